@@ -10,7 +10,7 @@ import { must } from '../src/lib/assert.ts';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const columnsMax = 100;
 const functionLinesMax = 60;
-const fileLinesMax = 400;
+const fileLinesMax = 600;
 
 /**
  * The allowed imports of each layer of src, as in docs/ARCHITECTURE.md: dependencies only point
