@@ -62,10 +62,21 @@ function keyOf(
   variable: (name: string) => string | undefined,
 ): string | null {
   if (text === undefined || text === '') return null;
+  if (isPath(text)) {
+    const way = `${option}=$NAME takes the key from the variable or secret NAME`;
+    throw wrong(`${option} is the path of a file that the member cannot read: ${way}`);
+  }
   if (!text.startsWith('$')) return text;
   const key = variable(text.slice(1));
   if (!key) throw wrong(`${option}: there is no variable ${text.slice(1)}`);
   return key;
+}
+
+/** etcd takes paths here. A path must never serve as the secret itself: it is easy to guess. */
+function isPath(text: string): boolean {
+  if (text.startsWith('$') || text.includes('-----BEGIN')) return false;
+  const isBase64 = /^[A-Za-z\d+][A-Za-z\d+/]*=*$/.test(text);
+  return !isBase64 && /[/\\]|\.[a-z]{2,6}$/i.test(text);
 }
 
 function ttlOf(text: string | undefined): number {

@@ -11,6 +11,7 @@ import { type Flag, parseFlags, variableOf } from '../../lib/flags.ts';
 import { memberConfig, SettingsError } from '../../member/config/member_config.ts';
 import { NOT_OBEYED, VARIABLES_ONLY } from '../../member/config/unsupported_vars.ts';
 import { type ConfigFile, readConfigFile } from './config_file.ts';
+import { withKeyFiles } from './key_files.ts';
 
 /** Variables that reach a member: etcd's settings, those of edgetcd, and secrets. */
 const MEMBER_VARIABLES = /^(ETCD|EDGETCD)_|^(PEER_SECRET|ALLOW_NONE_AUTHENTICATION)$/;
@@ -55,7 +56,8 @@ export function readEtcdCommandLine(
   const path = pathOfFile(command, argv, environment);
   if (path === null) {
     const line = new CommandLine(command, argv, { values: environment, file: null });
-    return { line, variables: { ...Object.fromEntries(ours), ...line.variables } };
+    const variables = { ...Object.fromEntries(ours), ...line.variables };
+    return { line, variables: withKeyFiles(line, variables) };
   }
   const file = openFile(command, path);
   const values = typeof file === 'string' ? {} : file.variables;
@@ -70,7 +72,8 @@ export function readEtcdCommandLine(
     }
   }
   const kept = ours.filter(([name]) => !isIgnored(name));
-  return { line, variables: { ...Object.fromEntries(kept), ...values, ...line.variables } };
+  const variables = { ...Object.fromEntries(kept), ...values, ...line.variables };
+  return { line, variables: withKeyFiles(line, variables) };
 }
 
 function pathOfFile(
