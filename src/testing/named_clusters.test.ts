@@ -172,3 +172,18 @@ it('a new cluster accepts the tokens that are signed after its creation', async 
   await expectStatus(await gateway.fetch('/clusters/new', { method: 'PUT', headers }), 201);
   expect([await use(older), await use(await token())]).toEqual([401, 200]);
 });
+
+it('a member of a cluster cannot move to an address outside of the deployment', async () => {
+  const gateway = open().openGateway();
+  const call = (method: string, body: object) =>
+    gateway.fetch(`/clusters/new/v3/cluster/member/${method}`, post(body));
+  const added = await call('add', { peerURLs: ['do://m2'], isLearner: true });
+  const { ID } = ((await added.json()) as { readonly member: { readonly ID: string } }).member;
+  const peerURLs = ['http://peer.invalid:2380'];
+  await expectStatus(await call('update', { ID, peerURLs }), 400, /has to be do:/);
+  const headers = { 'content-type': 'application/json' };
+  const byV2 = { ...post({ peerURLs }), method: 'PUT', headers };
+  const path = `/clusters/new/v2/members/${BigInt(ID).toString(16)}`;
+  expect((await gateway.fetch(path, byV2)).ok).toBe(false);
+  expect(await (await call('list', {})).text()).not.toContain('peer.invalid');
+});

@@ -46,3 +46,11 @@ it('the directory has room for all clusters, however small they have to be', () 
   expect(cluster?.quotaBackendBytes).toBe(1_000_000);
   expect(directory?.quotaBackendBytes).toBe(defaults.quotaBackendBytes);
 });
+
+it('no secret of the deployment reaches a cluster, not even one that edgetcd does not know', () => {
+  const names = ['PEER_SECRET', 'ETCD_ROOT_PASSWORD', 'EDGETCD_CLUSTER_KEY', 'KEY_OF_THE_APP'];
+  const secrets = Object.fromEntries(names.map((name) => [name, 'hush']));
+  const bindings = secrets as unknown as MemberBindings;
+  const given = [clusterVariables(bindings, DEFINITION), directoryVariables(bindings)];
+  expect(JSON.stringify(given)).not.toContain('hush');
+});

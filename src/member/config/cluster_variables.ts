@@ -1,28 +1,48 @@
 import type { ClusterDefinition } from '../../api/cluster_definition.ts';
 import type { MemberBindings } from './bindings.ts';
+import type { MemberEnv } from './member_config.ts';
 
-/** Variables for the deployment's own cluster. A named cluster has values of its own or none. */
-const OWN_CLUSTER = {
-  ETCD_NAME: '',
-  ETCD_DISCOVERY: '',
-  ETCD_DISCOVERY_SRV: '',
-  ETCD_DISCOVERY_SRV_NAME: '',
-  ETCD_INITIAL_ADVERTISE_PEER_URLS: '',
-  ETCD_ADVERTISE_CLIENT_URLS: '',
-  ETCD_INITIAL_CLUSTER_STATE: 'new',
-  ETCD_LOCATION_HINTS: '',
-  ETCD_ROOT_PASSWORD: '',
-  // Tokens that a cluster signs with the key of the deployment would be valid in all others.
-  ETCD_AUTH_TOKEN: '',
-  // Each of these may keep the deployment's own cluster awake. So many clusters have to sleep.
-  EDGETCD_QUIESCE_AFTER: '',
-  ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK: '',
-  ETCD_FEATURE_GATES: '',
-  EDGETCD_IDENTITY_CLUSTER: '',
-  EDGETCD_RESTORE: '',
-} as const;
+/**
+ * The variables of the deployment that apply to its named clusters. The root of such a cluster may
+ * be a stranger, so no secret is among them: a token that it signed with the key in ETCD_AUTH_TOKEN
+ * would also be valid in all other clusters. Nor is any variable that keeps a cluster awake.
+ */
+const SHARED: readonly (keyof MemberEnv)[] = [
+  'EDGETCD_BACKUP_INTERVAL',
+  'EDGETCD_BACKUP_RETENTION',
+  'EDGETCD_JURISDICTION',
+  'ETCD_AUTH_TOKEN_TTL',
+  'ETCD_AUTO_COMPACTION_MODE',
+  'ETCD_AUTO_COMPACTION_RETENTION',
+  'ETCD_CORRUPT_CHECK_TIME',
+  'ETCD_ELECTION_TIMEOUT',
+  'ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME',
+  'ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES',
+  'ETCD_EXPERIMENTAL_WARNING_APPLY_DURATION',
+  'ETCD_EXPERIMENTAL_WARNING_UNARY_REQUEST_DURATION',
+  'ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL',
+  'ETCD_HEARTBEAT_INTERVAL',
+  'ETCD_LOG_LEVEL',
+  'ETCD_MAX_CONCURRENT_STREAMS',
+  'ETCD_MAX_REQUEST_BYTES',
+  'ETCD_MAX_TXN_OPS',
+  'ETCD_METRICS',
+  'ETCD_QUOTA_BACKEND_BYTES',
+  'ETCD_SNAPSHOT_CATCHUP_ENTRIES',
+  'ETCD_SNAPSHOT_COUNT',
+  'ETCD_STRICT_RECONFIG_CHECK',
+  'ETCD_WARNING_APPLY_DURATION',
+  'ETCD_WARNING_UNARY_REQUEST_DURATION',
+  'ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL',
+];
 
-/** The variables for a member of a named cluster. Most are those of the deployment. */
+function sharedBindings(bindings: MemberBindings): MemberBindings {
+  const { MEMBER, BACKUPS } = bindings;
+  const variables = Object.fromEntries(SHARED.map((name) => [name, bindings[name]]));
+  return { ...variables, MEMBER, ...(BACKUPS && { BACKUPS }) };
+}
+
+/** The variables for a member of a named cluster. */
 export function clusterVariables(
   bindings: MemberBindings,
   definition: ClusterDefinition,
@@ -33,8 +53,7 @@ export function clusterVariables(
   );
   const quota = limits.bytes === undefined ? {} : { ETCD_QUOTA_BACKEND_BYTES: `${limits.bytes}` };
   return {
-    ...bindings,
-    ...OWN_CLUSTER,
+    ...sharedBindings(bindings),
     ...quota,
     ETCD_INITIAL_CLUSTER: members.map((member) => `${member.name}=do://${member.name}`).join(','),
     // The ids derive from it, so a cluster that replaces a deleted one has others.
@@ -50,8 +69,7 @@ export function clusterVariables(
 /** The variables of the directory: a cluster of one member, which only the deployment can reach. */
 export function directoryVariables(bindings: MemberBindings): MemberBindings {
   return {
-    ...bindings,
-    ...OWN_CLUSTER,
+    ...sharedBindings(bindings),
     ETCD_INITIAL_CLUSTER: 'directory=do://directory',
     ETCD_INITIAL_CLUSTER_TOKEN: 'directory',
     // A full directory could not even record a deletion.

@@ -1,3 +1,4 @@
+import { EtcdError } from '../../api/error.ts';
 import { type Jurisdiction, objectsIn } from '../../api/jurisdiction.ts';
 import type { Location } from '../../api/location.ts';
 import { locationInUrl, nameInUrl } from '../../api/peer_url.ts';
@@ -44,6 +45,10 @@ export function connectPeer(
       () => objects.getByName(`${settings.cluster}/${name}`, options),
       linkLimits,
     );
+  }
+  // The root of a named cluster may be a stranger, who must not direct requests of the deployment.
+  if (settings.definition !== null) {
+    return { request: () => Promise.reject(EtcdError.of('memberElsewhere')) };
   }
   const fetcher: Fetcher = { fetch: (target, init) => fetch(target, init) };
   return httpLink(fetcher, peer.url, settings.peerSecret, linkLimits);

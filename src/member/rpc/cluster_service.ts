@@ -47,7 +47,7 @@ export function clusterService(member: RunningMember): Route[] {
       });
     }),
     unary(method.memberAdd, async (request, context) => {
-      checkUrls(request.peerURLs);
+      checkUrls(member, request.peerURLs);
       if (isLeader(member)) return addMember(member, request, context);
       const response = await member.leaderClient.call(method.memberAdd, request, context);
       const { ID = 0n } = response.member ?? {};
@@ -82,7 +82,7 @@ export function clusterService(member: RunningMember): Route[] {
         await member.consensus.linearizable(context);
         if (!hasMember(member, memberId)) throw EtcdError.of('memberNotFound');
       }
-      checkUrls(peerUrls);
+      checkUrls(member, peerUrls);
       const value = { $typeName: 'edgetcd.MemberUpdate' as const, memberId, peerUrls };
       await member.consensus.propose({ case: 'memberUpdate', value }, context);
       return create(MemberUpdateResponseSchema, {
@@ -192,6 +192,8 @@ function hasMember(member: RunningMember, memberId: bigint): boolean {
 }
 
 /** As in etcd, there must be at least one URL, and each must have only scheme, host and port. */
-function checkUrls(urls: readonly string[]): void {
+function checkUrls({ environment }: RunningMember, urls: readonly string[]): void {
   if (urls.length === 0 || !urls.every(isPeerUrl)) throw EtcdError.of('memberUrlsInvalid');
+  const isNamed = environment.config.definition !== null;
+  if (isNamed && urls.some((url) => nameInUrl(url) === '')) throw EtcdError.of('memberElsewhere');
 }
