@@ -91,7 +91,7 @@ export class Clients {
     await this.#call(0, (url) => call(url, '/v3/kv/put', { key: encode(name) }));
   }
 
-  /** Sends puts that fail, with an error that depends on the feature level. */
+  /** Sends puts that fail, so that the members compare the outcomes of errors too. */
   async #failToPut(): Promise<void> {
     for (let at = 0; !this.#isOver; at++) {
       await this.#call(at, (url) => missingPut(url));
@@ -100,15 +100,12 @@ export class Clients {
   }
 }
 
-/** Sends a put that needs an existing key and lease. @returns which of them the error names */
-export async function missingPut(url: string): Promise<'key' | 'lease'> {
+/** Sends a put that needs an existing key and lease, and expects an error about either. */
+async function missingPut(url: string): Promise<void> {
   try {
-    const request = { key: encode('none'), ignore_value: true, lease: '99' };
-    await call(url, '/v3/kv/put', request);
+    await call(url, '/v3/kv/put', { key: encode('none'), ignore_value: true, lease: '99' });
   } catch (error) {
-    const text = error instanceof CallFailed ? error.message : '';
-    if (text.includes('key not found')) return 'key';
-    if (text.includes('requested lease not found')) return 'lease';
+    if (error instanceof CallFailed && /(key|lease) not found/.test(error.message)) return;
     throw error;
   }
   throw new CallFailed('the put succeeded');

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { must } from '../../src/lib/assert.ts';
 import { BinaryReader } from '../../src/lib/binary.ts';
+import { utf8 } from '../../src/lib/bytes.ts';
 import { DATABASES } from '../../src/node/supervisor/data_directory.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import {
@@ -12,7 +13,7 @@ import {
   memberUrl,
 } from '../../src/node/supervisor/worker_bindings.ts';
 import { startWorkerd, type WorkerdProcess } from '../../src/node/supervisor/workerd.ts';
-import { decodeMeta, META_KEY, type Meta } from '../../src/state/meta.ts';
+import { decodeMeta, type Meta } from '../../src/state/meta.ts';
 import { call } from '../e2e/client.ts';
 import { eventually } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
@@ -99,22 +100,32 @@ export class FederationMember {
 
   /** The applied index, and the checksum over the outcomes of all commands up to it. */
   async outcome(): Promise<Pick<Meta, 'appliedIndex' | 'chain'>> {
-    const { appliedIndex, chain } = decodeMeta(await this.#metaRow());
+    const { appliedIndex, chain } = decodeMeta(await this.#row('meta'));
     return { appliedIndex, chain };
   }
 
   /** The version of the state's rows. */
   async stateVersion(): Promise<number> {
-    return new BinaryReader(await this.#metaRow()).varint();
+    return new BinaryReader(await this.#row('meta')).varint();
   }
 
-  /** Describes the state, after all rows are written. */
-  async #metaRow(): Promise<Uint8Array> {
+  /** The feature level of the cluster, as far as this member has applied it. */
+  async featureLevel(): Promise<number> {
+    const reader = new BinaryReader(await this.#row('version'));
+    // The version of etcd and the target of a downgrade come first.
+    reader.text();
+    reader.text();
+    return reader.done ? 0 : reader.varint();
+  }
+
+  /** The row that has the name of its table as its key, after all rows are written. */
+  async #row(table: 'meta' | 'version'): Promise<Uint8Array> {
     await call(this.url, '/v3/maintenance/defragment', {});
     return this.#read((database) => {
-      const tables = "SELECT name FROM sqlite_master WHERE name LIKE 'state!_meta!_%' ESCAPE '!'";
-      const { name } = must(database.prepare(tables).get(), 'the state');
-      const row = database.prepare(`SELECT v FROM ${name} WHERE k = ?`).get(META_KEY);
+      const tables = `SELECT name FROM sqlite_master WHERE name GLOB 'state_${table}_*'`;
+      const found = database.prepare(tables).get();
+      const { name } = must(found, `the table ${table}`);
+      const row = database.prepare(`SELECT v FROM ${name} WHERE k = ?`).get(utf8(table));
       return must(row, 'a row')['v'] as Uint8Array;
     });
   }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterEach, expect, it } from 'vitest';
+import { FEATURE_LEVEL } from '../../src/config/features.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { freePort, HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
@@ -9,15 +10,15 @@ import { quietBindings } from '../deployment.ts';
 import { call } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
-import { Clients, missingPut } from './clients.ts';
-import { bundlePrevious } from './release.ts';
+import { Clients } from './clients.ts';
+import { bundlePrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
 /** How long clients call members of these releases. */
 const MIXED_MS = 3_000;
 
 /**
  * After a deployment, each object keeps the previous code until it restarts. This class runs the
- * code that a variable selects for the object.
+ * code that a variable selects for the object. `/level` shows the feature level of the cluster.
  */
 const ENTRY = `
 import { DurableObject } from 'cloudflare:workers';
@@ -30,7 +31,15 @@ export class EtcdMember extends DurableObject {
     return new (isCurrent ? current : previous).EtcdMember(ctx, env);
   }
 }
-export default current.default;`;
+export default {
+  async fetch(request, env, ctx) {
+    if (!request.url.endsWith('/level')) return current.default.fetch(request, env, ctx);
+    const context = { token: null, timeoutMs: null, requireLeader: false };
+    const member = env.MEMBER.getByName('edgetcd/m1');
+    const reply = await member.call('/v3/kv/range', '{"key":"AA=="}', context);
+    return Response.json(reply.featureLevel ?? null);
+  },
+};`;
 
 const workshop = new Workshop();
 let miniflare: Miniflare | null = null;
@@ -74,15 +83,19 @@ it('members of one deployment work together while some still run the previous re
   miniflare = new Miniflare(optionsFor([]));
   await miniflare.ready;
   await eventually('the members serve', 30_000, () => isHealthy(url));
+  const reachLevel = (level: number) =>
+    eventually(`the cluster uses feature level ${level}`, 30_000, async () => {
+      return (await (await fetch(`${url}/level`)).json()) === level;
+    });
+  await reachLevel(PREVIOUS_FEATURE_LEVEL);
   const clients = new Clients([url], 'k/');
   for (const upgraded of [['m1'], ['m1', 'm2'], ['m1', 'm2', 'm3']]) {
     await sleep(MIXED_MS);
-    expect(await missingPut(url)).toBe('key');
+    await reachLevel(PREVIOUS_FEATURE_LEVEL);
     await miniflare.setOptions(optionsFor(upgraded));
     await eventually('the members serve again', 30_000, () => isHealthy(url));
   }
-  const usesFeatures = async () => (await missingPut(url)) === 'lease';
-  await eventually('the new features are in use', 10_000, usesFeatures);
+  await reachLevel(FEATURE_LEVEL);
   await clients.stop();
   expect([...clients.wrong]).toEqual([]);
   expect(clients.calls).toBeGreaterThan(100);

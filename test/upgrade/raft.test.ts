@@ -3,14 +3,16 @@ import { seededPrng } from '../../src/lib/prng.ts';
 import { chaos, converge } from '../../src/raft/chaos.test-util.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { ELECTION_MS, MemoryDisk, memberId, TestNetwork } from '../../src/raft/testing.ts';
-import { loadPreviousRaft } from './previous_raft.ts';
+import { importPrevious } from './release.ts';
 
 const SEEDS = 150;
 const QUIET_MS = 10_000;
 
-let createPrevious: Awaited<ReturnType<typeof loadPreviousRaft>>;
+let createPrevious: (...of: ConstructorParameters<typeof Raft>) => Raft;
 beforeAll(async () => {
-  createPrevious = await loadPreviousRaft();
+  const entry = "export { Raft } from './src/raft/raft.ts';";
+  const previous = await importPrevious<{ Raft: typeof Raft }>(entry);
+  createPrevious = (...of) => new previous.Raft(...of);
 });
 
 it('cores of both releases form one safe group, whichever restarts with the other', () => {
@@ -35,13 +37,12 @@ it('cores of both releases form one safe group, whichever restarts with the othe
   expect(committed).toBeGreaterThan(10 * SEEDS);
 });
 
-/** Members of the previous release never begin a silence, because it is off there by default. */
-describe('a group that sleeps by default only in this release', () => {
+describe('an idle group of both releases', () => {
   function mixedGroup(previous: readonly number[]): TestNetwork {
     const net = TestNetwork.ofVoters(3);
     for (const n of [1, 2, 3]) {
-      const isPrevious = previous.includes(n);
-      const options = isPrevious ? { createCore: createPrevious } : { quiesceAfterMs: QUIET_MS };
+      const core = previous.includes(n) && { createCore: createPrevious };
+      const options = { quiesceAfterMs: QUIET_MS, ...core };
       net.add(memberId(n), new MemoryDisk(net.member(n).disk.confState), options);
     }
     net.elect(1).propose('a');
@@ -60,8 +61,8 @@ describe('a group that sleeps by default only in this release', () => {
     return count;
   };
 
-  it.each([[[2]], [[2, 3]]])(
-    'falls silent under a new leader with members %j before it',
+  it.each([[[1]], [[1, 2]], [[2]], [[2, 3]]])(
+    'sleeps and wakes while the members %j run the previous release',
     (previous) => {
       const net = mixedGroup(previous);
       expect(messagesIn(net, 100 * ELECTION_MS)).toBe(0);
@@ -80,13 +81,4 @@ describe('a group that sleeps by default only in this release', () => {
       expect(net.member(3).appliedTexts).toContain('b');
     },
   );
-
-  it('stays awake under a leader of the previous release', () => {
-    const net = mixedGroup([1]);
-    expect(messagesIn(net, 100 * ELECTION_MS)).toBeGreaterThan(100);
-    expect(net.leader?.raft.status.term).toBe(1);
-    net.member(2).propose('b');
-    net.advance(ELECTION_MS);
-    expect(net.member(3).appliedTexts).toContain('b');
-  });
 });

@@ -1,16 +1,22 @@
 import type { Command } from '../../src/api/gen/command_pb.ts';
-import { zeroMessage } from '../../src/api/json_decode.ts';
-import { type FieldPlan, type MessagePlan, planOf } from '../../src/api/message_plan.ts';
+import type { zeroMessage } from '../../src/api/json_decode.ts';
+import type { FieldPlan, MessagePlan, planOf } from '../../src/api/message_plan.ts';
 import { must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
 import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
 const TEXTS = [
   ...['', 'a', 'b', 'x', 'root', 'root', 'guest', '3.5.0', 'http://h:1', 'http://h:2', '/a*'],
   ...['/1', '/1/a', '/1/a', '/1/b/c', '/1/a/d', '/1/_hidden', '\ufeffa', '/1/\ufeffb'],
 ];
 const KEYS = ['', 'a', 'a', 'b', 'ab', 'c', '\0'].map(utf8);
-const COMMANDS = planOf('edgetcd.Command').fields.filter(({ oneof }) => oneof !== null);
+
+/** The messages of a release. */
+export interface Schema {
+  readonly planOf: typeof planOf;
+  readonly zeroMessage: typeof zeroMessage;
+}
 
 /** Commands after which most others fail, so only few logs have them. */
 const RARE = new Set(['alarm', 'authEnable', 'authBootstrap', 'v2AuthSwitch']);
@@ -18,18 +24,21 @@ const RARE = new Set(['alarm', 'authEnable', 'authBootstrap', 'v2AuthSwitch']);
 /** Random commands of every kind, with few names and small numbers, so that they interact. */
 export class RandomCommands {
   readonly #prng: Prng;
+  readonly #schema: Schema;
   /** Each log has only some kinds of commands. */
   readonly #kinds: readonly FieldPlan[];
   /** The time in commands. */
   nowMs = 1_000_000;
 
-  constructor(prng: Prng) {
+  constructor(prng: Prng, schema: Schema) {
     this.#prng = prng;
+    this.#schema = schema;
+    const all = schema.planOf('edgetcd.Command').fields.filter(({ oneof }) => oneof !== null);
     const share = this.#pick([0.1, 0.3, 0.6]);
     const isChosen = ({ localName }: FieldPlan) =>
       prng.next() < (RARE.has(localName) ? 0.08 : share);
-    const chosen = COMMANDS.filter(isChosen);
-    this.#kinds = chosen.length > 0 ? chosen : COMMANDS;
+    const chosen = all.filter(isChosen);
+    this.#kinds = chosen.length > 0 ? chosen : all;
   }
 
   /** @param revision the current one of the store */
@@ -45,7 +54,7 @@ export class RandomCommands {
   }
 
   #message(plan: MessagePlan, revision: number, depth: number): Record<string, unknown> {
-    const message = zeroMessage(plan);
+    const message = this.#schema.zeroMessage(plan);
     for (const field of plan.fields) {
       const isName = ['name', 'key', 'path'].includes(field.name);
       if (!isName && this.#prng.next() < 0.4) continue;
@@ -74,8 +83,8 @@ export class RandomCommands {
         return this.#pick([...type.nameByNumber.keys()]);
       case 'int32':
       case 'uint32':
-        // No cluster with the previous release has a level.
-        return name === 'feature_level' ? 0 : intBetween(this.#prng, 0, 3);
+        // No cluster with a member of the previous release has a higher level.
+        return intBetween(this.#prng, 0, name === 'feature_level' ? PREVIOUS_FEATURE_LEVEL : 3);
       default: {
         if (name.endsWith('_ms')) return BigInt(this.nowMs + this.#pick([-500, 500, 100_000]));
         const near = Math.max(0, revision - intBetween(this.#prng, -1, 3));

@@ -6,24 +6,11 @@ import { fileURLToPath } from 'node:url';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 
 /** The previous release, whose members and gateway must work together with today's. */
-const PREVIOUS = '7a6e4cf';
+const PREVIOUS = '4a0ff88';
+/** Its level in src/config/features.ts. */
+export const PREVIOUS_FEATURE_LEVEL = 1;
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-
-/**
- * The bundle has the dependencies that are installed here. This is the one difference to those of
- * the release that matters: its protobuf library decoded strings without a byte order mark.
- */
-const DEPENDENCIES = `
-import { configureTextEncoding } from '@bufbuild/protobuf/wire';
-
-const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-configureTextEncoding({
-  encodeUtf8: (text) => encoder.encode(text),
-  decodeUtf8: (bytes) => decoder.decode(bytes),
-  checkUtf8: (text) => text.isWellFormed(),
-});`;
 
 const WORKER = "export * from './src/worker.ts'; export { default } from './src/worker.ts';";
 
@@ -38,10 +25,15 @@ export async function bundlePrevious(entry = WORKER): Promise<string> {
     const source = execFileSync('git', ['archive', PREVIOUS, 'src'], { cwd: root, maxBuffer });
     execFileSync('tar', ['-x', '-C', directory], { input: source });
     symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
-    writeFileSync(join(directory, 'dependencies.ts'), DEPENDENCIES);
-    writeFileSync(join(directory, 'entry.ts'), `import './dependencies.ts';\n${entry}`);
+    writeFileSync(join(directory, 'entry.ts'), entry);
     return await bundleWorker(join(directory, 'entry.ts'));
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Loads a module of the previous release into this process. @param entry imports from `./src` */
+export async function importPrevious<Exports>(entry: string): Promise<Exports> {
+  const source = Buffer.from(await bundlePrevious(entry)).toString('base64');
+  return import(/* @vite-ignore */ `data:text/javascript;base64,${source}`);
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, expect, it } from 'vitest';
+import { FEATURE_LEVEL, isEnabled } from '../../src/config/features.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { call, currentRevision, hashAgreement, leaderAmong, scan } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
@@ -7,9 +8,9 @@ import { readOwnStates } from '../e2e/own_state.ts';
 import { freePorts } from '../e2e/real_etcd.ts';
 import { Watcher } from '../e2e/watcher.ts';
 import { runWriters } from '../e2e/writers.ts';
-import { Clients, missingPut } from './clients.ts';
+import { Clients } from './clients.ts';
 import { Federation } from './federation.ts';
-import { bundlePrevious } from './release.ts';
+import { bundlePrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
 /** How long clients call a cluster of two releases before the next member is replaced. */
 const MIXED_MS = 2_500;
@@ -49,6 +50,9 @@ async function replaceAll(cluster: Federation, script: string, prefix: string): 
   const leader = members[await leaderAmong(urls)];
   const ordered = [...members.filter((member) => member !== leader), leader];
   for (const member of ordered) {
+    for (const each of members) {
+      expect(await each.featureLevel()).toBeLessThanOrEqual(PREVIOUS_FEATURE_LEVEL);
+    }
     await member?.replace(script);
     await sleep(MIXED_MS);
   }
@@ -71,7 +75,14 @@ async function replaceAll(cluster: Federation, script: string, prefix: string): 
   await expectEqualMembers(cluster, revision);
 }
 
-/** Writes values that earlier releases store in another way. */
+function reachLevel({ members }: Federation, level: number): Promise<unknown> {
+  return eventually(`all members use feature level ${level}`, 30_000, async () => {
+    const levels = await Promise.all(members.map((member) => member.featureLevel()));
+    return levels.every((each) => each === level);
+  });
+}
+
+/** Writes values that get rows of their own. */
 async function putLarge(url: string): Promise<void> {
   for (let i = 0; i < LARGE_KEYS; i += 100) {
     const success = Array.from({ length: 100 }, (_, at) => {
@@ -101,16 +112,15 @@ it('members are replaced one by one under load by the next release, and back', a
   const { members, urls } = federation;
   const [url = ''] = urls;
 
+  await reachLevel(federation, PREVIOUS_FEATURE_LEVEL);
   let isUpgraded = false;
   const reading = readOwnStates(urls, () => isUpgraded);
-  expect(await missingPut(url)).toBe('key');
   await replaceAll(federation, current, 'up/');
   isUpgraded = true;
   const own = await reading;
   expect(own.old).toEqual([]);
   expect(own.count).toBeGreaterThan(100);
-  const usesFeatures = async () => (await missingPut(url)) === 'lease';
-  await eventually('the new features are in use', 10_000, usesFeatures);
+  await reachLevel(federation, FEATURE_LEVEL);
 
   await putLarge(url);
   const large = await scan(url, 'large/');
@@ -119,10 +129,11 @@ it('members are replaced one by one under load by the next release, and back', a
   expect(await versions()).toEqual([3, 3, 3]);
 
   await call(url, '/v3/maintenance/downgrade', { action: 'ENABLE', version: '3.4.0' });
-  for (const member of members) await member.healthy();
-  expect(await versions()).toEqual([2, 2, 2]);
   // Each member must have applied the downgrade before it is replaced.
-  for (const member of urls) expect(await missingPut(member)).toBe('key');
+  await reachLevel(federation, FEATURE_LEVEL - 1);
+  for (const member of members) await member.healthy();
+  const version = isEnabled('largeValues', FEATURE_LEVEL - 1) ? 3 : 2;
+  expect(await versions()).toEqual([version, version, version]);
   await replaceAll(federation, previous, 'down/');
   for (const member of urls) expect((await scan(member, 'large/')).kvs).toEqual(large.kvs);
   await call(url, '/v3/maintenance/downgrade', { action: 'CANCEL' });
