@@ -62,7 +62,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'node/supervisor': {
     values: [
-      ...['api', 'config', 'metrics'],
+      ...['api', 'config', 'metrics', 'transport'],
       ...['node/common', 'node/console', 'node/fast_http', 'node/grpc'],
       ...['node/tools', 'node/worker_bundle'],
     ],

@@ -3,6 +3,7 @@ import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './cluster_request.ts';
 import type { EtcdError } from './error.ts';
 import type { MemberHint } from './member_hint.ts';
+import type { MemberState } from './member_state.ts';
 import type { RestoreStatus, RestoreStep } from './restore_step.ts';
 
 /**
@@ -74,6 +75,8 @@ export interface PlainReply {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
+  /** Absent while the member serves. */
+  readonly state?: MemberState;
 }
 
 /**

@@ -35,7 +35,9 @@ export type FrameBody =
   /** A joining member introduces itself before it takes part. */
   | { readonly kind: 'hello' }
   /** Asks for the members of the cluster, before the sender knows its own id. */
-  | { readonly kind: 'members' };
+  | { readonly kind: 'members' }
+  /** The member's own supervisor is about to stop it: a leader hands over, and then responds. */
+  | { readonly kind: 'handOver' };
 
 export interface Frame {
   readonly sender: PeerIdentity;
@@ -96,7 +98,8 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   const [, , , , kind, a, b, c, d] = list;
   const sender = senderOf(list);
   if (kind === 'messages') return { sender, body: { kind, messages: decodeMessages(a) } };
-  if (kind === 'hello' || kind === 'members') return { sender, body: { kind } };
+  if (kind === 'hello' || kind === 'members' || kind === 'handOver')
+    return { sender, body: { kind } };
   if (kind === 'call' && typeof a === 'string' && b instanceof Uint8Array) {
     return { sender, body: { kind, path: a, request: b, caller: callerOf(c, d) } };
   }

@@ -27,6 +27,11 @@ export class Host {
     this.#environment = { PATH: path, HOME: home, ...environment };
   }
 
+  /** What it has printed since its last start. */
+  get output(): string {
+    return this.#output;
+  }
+
   /** Runs the command. Programs are found by name, whatever their path in the files. */
   start(): void {
     const [program = '', ...args] = this.#command.split(' ');
@@ -67,6 +72,13 @@ export class Host {
       await once(child, 'close');
     }
     return child.exitCode;
+  }
+
+  /** Signals all its processes, like Ctrl-C in a terminal, and waits until they have ended. */
+  async interrupt(): Promise<void> {
+    const child = must(this.#child, 'it was started');
+    sendSignal(-must(child.pid, 'it has a process'), 'SIGINT');
+    await once(child, 'close');
   }
 
   /** Kills all its processes at once. */

@@ -5,7 +5,7 @@ import { must } from '../../src/lib/assert.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { readCompose } from '../self_hosting/compose_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from '../self_hosting/unit_file.ts';
-import { call, changeMembers, get, put } from './client.ts';
+import { call, changeMembers, get, leaderAmong, put } from './client.ts';
 import { eventually, Workshop } from './cluster.ts';
 import { type Environment, Host } from './host.ts';
 import { freePorts } from './real_etcd.ts';
@@ -45,8 +45,11 @@ function host(command: string, environment: Environment, url: string): Host {
   return made;
 }
 
-/** Puts and gets a key, kills a member, and restarts all members. No write is lost. */
-async function live(members: readonly Host[]): Promise<void> {
+/** Puts and gets a key, kills a member, stops the leader, and restarts all. No write is lost. */
+async function live(
+  members: readonly Host[],
+  stopLeader: (leader: Host) => Promise<unknown>,
+): Promise<void> {
   for (const member of members) member.start();
   await Promise.all(members.map((member) => member.waitFor(/is ready/, 60_000)));
   const [first, second, third] = members.map((member) => member.url);
@@ -63,6 +66,12 @@ async function live(members: readonly Host[]): Promise<void> {
   members[0]?.start();
   await members[0]?.waitFor(/is ready/, 60_000);
   expect(await get(must(first, 'm1'), 'b')).toBe('2');
+
+  // Only a leader that hands over learns of a later term before it ends.
+  const leader = must(members[await leaderAmong(members.map(({ url }) => url))], 'a leader');
+  const { raftTerm } = await call(leader.url, '/v3/maintenance/status', {});
+  await stopLeader(leader);
+  expect(leader.output).toContain(`follower in term ${Number(raftTerm) + 1}`);
 
   for (const code of await Promise.all(members.map((member) => member.stop()))) {
     expect(code).toBe(0);
@@ -97,7 +106,10 @@ describe('docker-compose.yml', () => {
       return { name, made, check: healthcheck.test.map((part) => placed(part, places)) };
     });
     const proxy = must(all.find(({ name }) => name === 'proxy')?.made, 'a proxy');
-    await live(all.flatMap(({ made }) => (made === proxy ? [] : [made])));
+    await live(
+      all.flatMap(({ made }) => (made === proxy ? [] : [made])),
+      (leader) => leader.stop(),
+    );
 
     proxy.start();
     await proxy.waitFor(/proxy is ready/, 30_000);
@@ -145,7 +157,7 @@ describe('the systemd unit', () => {
     const members = environments.map((environment, i) =>
       host(command, environment, memberUrl(must(ports[2 * i], 'a port'))),
     );
-    await live(members);
+    await live(members, (leader) => leader.interrupt());
 
     // The third machine is lost with its disk. A new one takes over its name and addresses.
     const [first, , third] = members;

@@ -102,7 +102,7 @@ export class ClusterJoin {
         identity = await joinOtherCluster(self, members, identity, rejection, env);
         continue;
       }
-      env.reportFailure(rejection.reason);
+      env.reportFailure(rejection.reason, rejection.status === 'removed');
       // The rejection is a better reason than "not added again yet", so it stays.
       const silent = { ...env, reportWaiting: () => {} };
       identity = await findOwnMemberId(self, members, identity.memberId, silent);

@@ -31,7 +31,7 @@ export interface JoinEnvironment {
   /** Reports why the member does not take part yet. */
   reportWaiting(reason: string): void;
   /** Reports why the member may not take part, where only an operator can help. */
-  reportFailure(reason: string): void;
+  reportFailure(reason: string, isRemoved?: boolean): void;
   /** Ends this instance. The platform starts the next one. */
   restart(reason: string): void;
 }

@@ -3,6 +3,7 @@ import { requestTimeoutMs } from '../../config.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
+import { transferTarget } from './reconfig_check.ts';
 
 /** Transfers the leadership to a chosen member, and resolves the calls that wait for it. */
 export class LeadershipTransfer {
@@ -28,6 +29,33 @@ export class LeadershipTransfer {
       const { soft } = this.#node;
       if (soft.term > term && soft.leader !== null) throw EtcdError.of('leaderChanged');
       if (environment.nowMs() >= deadlineMs) throw EtcdError.of('timeout');
+      await this.#change();
+    }
+  }
+
+  /**
+   * Hands over to the best placed voter, so that the others need not wait for an election timeout
+   * when this member stops. Returns when another member leads, or after that timeout.
+   */
+  async beforeStop(): Promise<void> {
+    const environment = this.#environment;
+    const node = this.#node;
+    const { electionTimeoutMs, heartbeatIntervalMs } = environment.config;
+    const deadlineMs = environment.nowMs() + electionTimeoutMs;
+    // The instance before this one may have led the sleeping cluster, and the others still follow
+    // it. A read makes this one lead again.
+    const mayHaveLed = node.isQuiescent && node.status.raft.leader === null;
+    if (mayHaveLed) await new Promise((resolve) => node.barrier(electionTimeoutMs, resolve));
+    let target: MemberId | null = null;
+    while (environment.nowMs() < deadlineMs) {
+      const { raft } = node.status;
+      if (raft.role === 'leader') {
+        // The target may have stopped too. Otherwise it stays: two candidates could split the vote.
+        const heardMs: number = raft.progress.get(target ?? '')?.lastContactMs ?? -Infinity;
+        if (environment.nowMs() - heardMs > 2 * heartbeatIntervalMs) target = transferTarget(raft);
+        if (target === null) return;
+        node.transferLeadership(target);
+      } else if (target === null || raft.leader !== null) return;
       await this.#change();
     }
   }

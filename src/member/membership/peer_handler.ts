@@ -44,6 +44,11 @@ export async function handlePeerFrame(
   };
   if (typeof frame === 'string') return respond('failed', frame);
   const { sender, body } = frame;
+  // The supervisor has the secret of the peers, but is no member.
+  if (body.kind === 'handOver') {
+    await server?.leadershipTransfer.beforeStop();
+    return respond('ok', '');
+  }
   // A joining member does not know its own id yet, so its identity cannot be checked.
   if (body.kind === 'members') {
     // The member list of a removed member is out of date.

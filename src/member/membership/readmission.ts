@@ -53,6 +53,10 @@ export class Readmission {
     return this.#reason;
   }
 
+  get isRemoved(): boolean {
+    return this.#env.meta.number(REMOVED_ROW) !== null;
+  }
+
   /** Records that a peer reported the removal, so that it also holds after a restart. */
   recordRemoval(): void {
     this.#env.meta.set(REMOVED_ROW, 1);

@@ -28,6 +28,7 @@ import { checkReplySize, checkRequestSize } from '../rpc/size_limits.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
 import { MemberLifecycle, RESPONSE_MS } from './member_lifecycle.ts';
+import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
 import { ABSENT, type ClusterObject, NamedCluster } from './named_cluster.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
@@ -214,7 +215,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     const server = 'server' in status && status.kind !== 'removed' ? status.server : null;
     const reason = 'reason' in status ? status.reason : '';
     if (path === '/root') return checkRoot(server, caller);
-    return serveStatus(path, query, server, reason, this.#meter);
+    const reply = await serveStatus(path, query, server, reason, this.#meter);
+    return server === null ? { ...reply, state: stateOf(status) } : reply;
   }
 
   async #activity(): Promise<Activity> {

@@ -221,10 +221,10 @@ export class MemberLifecycle implements MemberObject {
     for (const note of settings.notes) env.log('warn', note);
     const join = new ClusterJoin(env);
     this.#join = join;
-    const { reason } = join.readmission;
+    const { reason, isRemoved } = join.readmission;
     if (reason !== null) {
-      this.#fail(reason);
-      if (reason !== REMOVED) await join.announceLoss();
+      this.#fail(reason, isRemoved);
+      if (!isRemoved) await join.announceLoss();
       return;
     }
     // A client's first request to a cluster of one member creates it, and waits here.
@@ -288,7 +288,7 @@ export class MemberLifecycle implements MemberObject {
         this.#status = { kind: 'starting', reason };
         conditions.report(reason);
       },
-      reportFailure: (reason) => this.#fail(reason),
+      reportFailure: (reason, isRemoved) => this.#fail(reason, isRemoved),
       restart: (reason) => this.#ctx.abort(reason),
       peerEvents: {
         after,
@@ -378,12 +378,12 @@ export class MemberLifecycle implements MemberObject {
     if (server === null) return;
     this.#stopServing();
     this.#join?.readmission.recordRemoval();
-    this.#status = { kind: 'failed', reason: REMOVED };
+    this.#status = { kind: 'failed', reason: REMOVED, isRemoved: true };
     server.node.stop();
   }
 
-  #fail(reason: string): void {
-    this.#status = { kind: 'failed', reason };
+  #fail(reason: string, isRemoved = false): void {
+    this.#status = { kind: 'failed', reason, isRemoved };
     console.error(reason);
   }
 

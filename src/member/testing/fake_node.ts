@@ -22,6 +22,8 @@ export class FakeNode {
   isQuiescent = false;
   /** The other voters. */
   readonly peers: MemberId[] = [];
+  /** What the leader knows of them. */
+  readonly progress = new Map<MemberId, { match: number; lastContactMs: number }>();
   /** The commands that the part under test has proposed, with the term that they require. */
   readonly proposed: { readonly request: Command['request']; readonly onlyInTerm: number }[] = [];
   readonly log: CommittedEntry[] = [];
@@ -59,7 +61,10 @@ export class FakeNode {
     const { role, leader, term } = this.soft;
     const voters = [this.#environment.identity.memberId, ...this.peers];
     const confState = { voters, votersOutgoing: [], learners: [] };
-    return { raft: { role, leader, term, confState, lastIndex: this.machine.appliedIndex } };
+    const { progress } = this;
+    return {
+      raft: { role, leader, term, confState, progress, lastIndex: this.machine.appliedIndex },
+    };
   }
 
   guard<T>(work: () => T): T | null {

@@ -51,13 +51,14 @@ test.each([
 test('the server of an unavailable member responds 503 with the reason, and frees its port', async () => {
   const listener = { host: HOST, port: await freePort() };
   const url = `http://${listener.host}:${listener.port}`;
-  const standIn = await UnavailableServer.listen([listener], 'the disk is full');
+  const standIn = await UnavailableServer.listen([listener], 'the disk is full', 'starting');
   const health = await fetch(`${url}/health`);
   expect(health.status).toBe(503);
+  expect(health.headers.get('x-etcd-member-state')).toBe('starting');
   expect(await health.json()).toEqual({ health: 'false', reason: 'the disk is full' });
   const call = await fetch(`${url}/v3/kv/range`, { method: 'POST', body: '{}' });
   expect(call.status).toBe(503);
   expect(await call.json()).toMatchObject({ code: 14, message: 'etcdserver: the disk is full' });
   await standIn.close();
-  await (await UnavailableServer.listen([listener], 'again')).close();
+  await (await UnavailableServer.listen([listener], 'again', 'failed')).close();
 });

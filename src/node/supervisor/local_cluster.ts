@@ -131,6 +131,8 @@ export class LocalCluster {
   /** Stops all members, kills those that take too long, and unlocks the directory. */
   async stop(): Promise<void> {
     await Promise.all(this.clientPorts.map((port) => port.drain()));
+    // Several members are the cluster, or most of it, and no successor could go on without them.
+    if (this.members.length === 1) await this.members[0]?.handOver();
     const stops = Promise.allSettled(this.members.map((member) => member.stop()));
     await Promise.race([stops, sleep(stopTimeoutMs, undefined, { ref: false })]);
     this.kill();

@@ -8,6 +8,7 @@ import {
   findDiskFault,
   hasDatabases,
 } from './disk_fault.ts';
+import { handOver } from './hand_over.ts';
 import { type Probe, probeMember } from './probe.ts';
 import { sendSignal } from './process.ts';
 import { UnavailableServer } from './unavailable_server.ts';
@@ -22,8 +23,8 @@ const diskTrialMs = 1_000;
 export const backoff = { firstMs: 500, maxMs: 10_000, resetAfterMs: 30_000 } as const;
 
 /**
- * A terminal sends Ctrl-C to the members as well as to the supervisor. After an exit the supervisor
- * waits this long for its own signal before it reports a crash.
+ * A service manager may send SIGTERM to the members as well as to the supervisor. After an exit the
+ * supervisor waits this long for its own signal before it reports a crash.
  */
 const signalDelayMs = 150;
 const probeEveryMs = 100;
@@ -82,6 +83,11 @@ export class SupervisedMember {
     });
   }
 
+  /** Waits a bounded time until the member does not lead. */
+  async handOver(): Promise<void> {
+    if (this.pid !== null) await handOver(this.options.spec);
+  }
+
   /** Ends the process and the supervision. */
   async stop(): Promise<void> {
     this.stopping.abort();
@@ -108,7 +114,7 @@ export class SupervisedMember {
         return probe;
       }
       if (probe.state === 'refused' && refusals >= refusalsMin) {
-        this.reportRefusal(probe.reason);
+        this.reportRefusal(probe.reason, probe.isRemoved);
         return probe;
       }
       await sleep(probeEveryMs);
@@ -123,7 +129,7 @@ export class SupervisedMember {
     this.fault = findDiskFault(spec.persistPath, freeBytesMin);
     if (this.fault !== null) return null;
     const onLine: WorkerdSpec['onLine'] = (stream, line) => this.handleLine(stream, line);
-    const started = await startWorkerd({ ...spec, onLine });
+    const started = await startWorkerd({ ...spec, onLine, ignoresTerminal: true });
     this.current = started;
     this.setPid(started.pid);
     // A stop during the start found no process to end.
@@ -171,12 +177,14 @@ export class SupervisedMember {
     const { spec, console } = this.options;
     const { signal } = this.stopping;
     this.reportRefusal(reason);
-    const standIn = await UnavailableServer.listen(spec.listeners, reason).catch(
-      (error: unknown) => {
-        console.warning(`${this.name}: ${messageOf(error)}`);
-        return null;
-      },
-    );
+    const standIn = await UnavailableServer.listen(
+      spec.listeners,
+      reason,
+      isFinal ? 'failed' : 'starting',
+    ).catch((error: unknown) => {
+      console.warning(`${this.name}: ${messageOf(error)}`);
+      return null;
+    });
     const isFaulty = (): boolean =>
       isFinal
         ? hasDatabases(spec.persistPath)
@@ -220,10 +228,10 @@ export class SupervisedMember {
   }
 
   /** Reports a reason once, however many probes and restarts repeat it. */
-  private reportRefusal(reason: string): void {
+  private reportRefusal(reason: string, isRemoved = false): void {
     if (this.lastRefusal === reason) return;
     this.lastRefusal = reason;
-    if (/permanently removed/.test(reason)) this.options.onRemoved?.();
+    if (isRemoved) this.options.onRemoved?.();
     this.options.console.warning(`${this.name} does not serve: ${reason}`);
   }
 

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { ERRORS } from '../../api/error.ts';
+import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
 import { portIsFree } from './ports.ts';
 import { probeMember } from './probe.ts';
 
@@ -12,13 +13,13 @@ describe('probeMember', () => {
 
   /** A member with these responses. */
   async function member(
-    health: [number, string],
-    status: [number, string],
+    health: [number, string, MemberState?],
+    status: [number, string, MemberState?],
     port = 0,
   ): Promise<string> {
     server = createServer((request, response) => {
-      const [code, body] = request.url === '/health' ? health : status;
-      response.writeHead(code).end(body);
+      const [code, body, state] = request.url === '/health' ? health : status;
+      response.writeHead(code, state ? { [MEMBER_STATE_HEADER]: state } : {}).end(body);
     }).listen(port, '127.0.0.1');
     await once(server, 'listening');
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -38,9 +39,13 @@ describe('probeMember', () => {
     expect(await probeMember(url, 1_000)).toEqual({ state: 'waiting', reason: 'no leader' });
   });
 
-  test('a member that refuses to serve gives the reason', async () => {
-    const url = await member([503, '{"health":"false","reason":"lost its data"}'], [503, '{}']);
-    expect(await probeMember(url, 1_000)).toEqual({ state: 'refused', reason: 'lost its data' });
+  test.each([
+    ['starting', 'it is catching up', { state: 'waiting' }],
+    ['failed', 'it is waiting for nothing', { state: 'refused', isRemoved: false }],
+    ['removed', 'it has left', { state: 'refused', isRemoved: true }],
+  ] as const)('the state %s counts, whatever the reason says', async (state, reason, probe) => {
+    const url = await member([503, JSON.stringify({ health: 'false', reason }), state], [503, '']);
+    expect(await probeMember(url, 1_000)).toEqual({ ...probe, reason });
   });
 
   test('a healthy member gives unauthenticated clients no details', async () => {

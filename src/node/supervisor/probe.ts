@@ -1,7 +1,7 @@
-import { request } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { ERRORS } from '../../api/error.ts';
+import { MEMBER_STATE_HEADER, memberStateIn } from '../../api/member_state.ts';
 import { messageOf } from '../common/start_error.ts';
+import { requestMember } from './member_request.ts';
 
 /** The state of a member, as seen from outside. */
 export type Probe =
@@ -15,29 +15,19 @@ export type Probe =
       /** The member does not vote yet. */
       readonly learner?: true;
     }
-  /**
-   * The member runs but cannot serve: its peers reject it, or its data or settings are unusable.
-   */
-  | { readonly state: 'refused'; readonly reason: string }
+  /** The member runs, but will not serve without an operator. */
+  | { readonly state: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly state: 'waiting'; readonly reason: string };
-
-/**
- * Reasons of a healthy member that cannot serve at the moment: those of etcd's /health, a member
- * that is starting or has no leader, and a disk that may recover. Any other reason needs the
- * operator.
- */
-const temporaryReasons =
-  /^(RAFT NO LEADER|QGET ERROR|RANGE ERROR|ALARM)|waiting|starting|timed out|finds no leader|member starts when/i;
 
 /** Requests /health and /v3/maintenance/status once. Never throws. */
 export async function probeMember(url: string, timeoutMs: number): Promise<Probe> {
   try {
-    const health = await send('GET', `${url}/health`, timeoutMs);
-    const reason = reasonOf(health.body);
-    if (health.status === 503 && reason !== null && !temporaryReasons.test(reason)) {
-      return { state: 'refused', reason };
-    }
-    return await probeStatus(url, health.status === 200, timeoutMs);
+    const health = await requestMember(`${url}/health`, timeoutMs);
+    const state = memberStateIn(health.headers[MEMBER_STATE_HEADER]);
+    if (state === null) return await probeStatus(url, health.status === 200, timeoutMs);
+    const reason = reasonOf(health.body) ?? state;
+    if (state === 'starting') return { state: 'waiting', reason };
+    return { state: 'refused', reason, isRemoved: state === 'removed' };
   } catch (error) {
     return { state: 'waiting', reason: connectionReason(error) };
   }
@@ -45,20 +35,14 @@ export async function probeMember(url: string, timeoutMs: number): Promise<Probe
 
 async function probeStatus(url: string, healthy: boolean, timeoutMs: number): Promise<Probe> {
   const path = '/v3/maintenance/status';
-  const { status, body } = await send('POST', url + path, timeoutMs, '{}');
+  const { status, body } = await requestMember(url + path, timeoutMs, { body: '{}' });
   // Authentication is enabled, or the member is closed until it is. /health responds in both cases.
   if (healthy && status !== 200) {
     const [, closed] = ERRORS.closed;
     const isClosed = stringField(parse(body), 'message') === closed;
     return { state: 'ready', memberId: null, leaderId: null, ...(isClosed && { closed: true }) };
   }
-  if (status !== 200) {
-    const reason = reasonOf(body);
-    if (status === 503 && reason !== null && !temporaryReasons.test(reason)) {
-      return { state: 'refused', reason };
-    }
-    return { state: 'waiting', reason: reason ?? `status ${status}` };
-  }
+  if (status !== 200) return { state: 'waiting', reason: reasonOf(body) ?? `status ${status}` };
   const memberId = stringField(field(parse(body), 'header'), 'member_id');
   const leaderId = stringField(parse(body), 'leader');
   if (memberId === null || leaderId === null || leaderId === '0') {
@@ -66,23 +50,6 @@ async function probeStatus(url: string, healthy: boolean, timeoutMs: number): Pr
   }
   const learner = field(parse(body), 'isLearner') === true;
   return { state: 'ready', memberId, leaderId, ...(learner ? { learner } : {}) };
-}
-
-/** Sends a request without fetch, which refuses some ports that a member may listen on. */
-function send(
-  method: string,
-  url: string,
-  timeoutMs: number,
-  content = '',
-): Promise<{ readonly status: number; readonly body: string }> {
-  return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(timeoutMs);
-    const sent = request(url, { method, agent: false, signal }, (response) => {
-      const status = response.statusCode ?? 0;
-      text(response).then((body) => resolve({ status, body }), reject);
-    });
-    sent.on('error', reject).end(content);
-  });
 }
 
 function reasonOf(text: string): string | null {

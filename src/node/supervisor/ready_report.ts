@@ -51,7 +51,7 @@ export async function showReady(
       return showTable(cluster, console, states);
     }
     console.warning(
-      `no leader after ${readyWithinMs / 1_000} s; still waiting (Ctrl-C stops the cluster)`,
+      `no member serves after ${readyWithinMs / 1_000} s; still waiting (Ctrl-C stops the cluster)`,
     );
   }
 }

@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
+import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
 import { healthReply, isProbePath } from '../../metrics/health.ts';
 import type { Listener } from '../common/listen_url.ts';
 
@@ -17,8 +18,12 @@ export class UnavailableServer {
   }
 
   /** @throws Error when a port is unavailable */
-  static async listen(listeners: readonly Listener[], reason: string): Promise<UnavailableServer> {
-    const standIn = new UnavailableServer(listeners.map(() => refusing(reason)));
+  static async listen(
+    listeners: readonly Listener[],
+    reason: string,
+    state: MemberState,
+  ): Promise<UnavailableServer> {
+    const standIn = new UnavailableServer(listeners.map(() => refusing(reason, state)));
     try {
       await Promise.all(
         standIn.#servers.map(
@@ -46,10 +51,11 @@ export class UnavailableServer {
   }
 }
 
-function refusing(reason: string): Server {
+function refusing(reason: string, state: MemberState): Server {
   const server = createServer((request, response) => {
     const { contentType, body } = refusalOf(request, reason);
     request.resume();
+    response.setHeader(MEMBER_STATE_HEADER, state);
     // The next request needs a new connection, because the member may have started by then.
     response.writeHead(503, { 'content-type': contentType, connection: 'close' }).end(body);
   });

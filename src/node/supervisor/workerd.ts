@@ -33,6 +33,11 @@ export interface WorkerdSpec {
   readonly v8Flags?: readonly string[];
   /** The port on loopback at which V8's inspector listens; by default there is none. */
   readonly inspectorPort?: number;
+  /**
+   * A terminal signals all its processes. With this option the member survives Ctrl-C and a hangup,
+   * so that the caller, which handles both, can let it hand over its leadership.
+   */
+  readonly ignoresTerminal?: boolean;
   /** Called with each line that the process writes. */
   onLine(stream: 'stdout' | 'stderr', line: string): void;
 }
@@ -51,6 +56,12 @@ export interface WorkerdProcess {
 
 /** How long workerd may finish requests in flight after SIGTERM before it is killed. */
 const drainMs = 500;
+
+/**
+ * Node cannot start a process that ignores signals, but a shell can. The program keeps the shell's
+ * pid, and stays in our process group, so that SIGKILL for the group ends it too.
+ */
+const IGNORING_TERMINAL = ['/bin/sh', '-c', 'trap "" INT HUP; exec "$@"', 'sh'] as const;
 
 /** Starts a member. @throws Error when workerd does not start */
 export async function startWorkerd(spec: WorkerdSpec): Promise<WorkerdProcess> {
@@ -101,7 +112,9 @@ function launch(directory: string, spec: WorkerdSpec, resolver: string | null): 
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const inspector =
     inspectorPort === undefined ? [] : [`--inspector-addr=${HOST}:${inspectorPort}`];
-  const child = spawn(workerdProgram, ['serve', '--control-fd=3', ...inspector, path], {
+  const serve = [workerdProgram, 'serve', '--control-fd=3', ...inspector, path] as const;
+  const [program, ...args] = spec.ignoresTerminal ? [...IGNORING_TERMINAL, ...serve] : serve;
+  const child = spawn(program, args, {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     env: { ...process.env, ...variables },
   });
