@@ -1,6 +1,8 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { limits } from '../config.ts';
+import { concatBytes } from '../lib/bytes.ts';
 import { anyMessage } from './arbitrary.test-util.ts';
 import {
   decodeAnyCommand,
@@ -12,6 +14,8 @@ import {
 import { decodeWrite } from './command_codec.ts';
 import { CommandSchema } from './gen/command_pb.ts';
 import { PutRequestSchema, TxnRequestSchema } from './gen/rpc_pb.ts';
+import { decodeBinary } from './protobuf.ts';
+import { WireWriter } from './wire.ts';
 
 const anyCommand = anyMessage(CommandSchema);
 
@@ -100,5 +104,41 @@ describe('decodeCommand', () => {
       }),
       { numRuns: 2000 },
     );
+  });
+});
+
+describe('a request that a member accepts fits in the log', () => {
+  const head = create(CommandSchema, { memberId: 'm1' });
+
+  function field(tag: number, bytes: Uint8Array): Uint8Array {
+    const writer = new WireWriter();
+    writer.message(tag, bytes);
+    return writer.written;
+  }
+
+  /** Transactions and their operations in turn, that many messages deep. */
+  function nested(depth: number): Uint8Array {
+    let bytes: Uint8Array = new Uint8Array(0);
+    for (let level = depth - 1; level > 0; level--) bytes = field(level % 2 ? 18 : 34, bytes);
+    return bytes;
+  }
+
+  /** Groups of an unknown field, which decoders skip. */
+  const groups = (depth: number) => new Uint8Array(2 * (depth - 1)).fill(123).fill(124, depth - 1);
+
+  test.each([nested, groups])('however deep it is: %o', (build) => {
+    const encoded = build(99);
+    const value = decodeBinary(TxnRequestSchema, encoded);
+    const { request } = decodeCommand(encodeCommandOf(head, { case: 'txn', value, encoded }));
+    expect(request.case).toBe('txn');
+    expect(() => decodeBinary(TxnRequestSchema, build(100))).toThrow(/recursion depth/);
+  });
+
+  test('although it repeats a large field', () => {
+    const once = field(18, new Uint8Array(1_000_000));
+    const encoded = concatBytes([once, once]);
+    const value = decodeBinary(PutRequestSchema, encoded);
+    const { length } = encodeCommandOf(head, { case: 'put', value, encoded });
+    expect(length).toBeLessThan(limits.rowBytesMax);
   });
 });

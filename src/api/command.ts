@@ -1,4 +1,5 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { limits } from '../config.ts';
 import {
   type CommandHead,
   decodeWrite,
@@ -32,7 +33,9 @@ export function encodeCommand(fields: CommandFields): Uint8Array {
 export function encodeCommandOf(head: CommandHead, request: CommandRequest): Uint8Array {
   const { case: kind, encoded } = request;
   const isWrite = kind === 'put' || kind === 'deleteRange' || kind === 'txn';
-  if (encoded && isWrite && isPlainHead(head)) return encodeWrite(head, kind, encoded);
+  // A field that a client repeats counts once towards the limit, but would not fit in a row twice.
+  const fits = encoded !== undefined && encoded.length <= limits.requestBytesMax;
+  if (fits && isWrite && isPlainHead(head)) return encodeWrite(head, kind, encoded);
   return encodeCommand({ ...head, request });
 }
 

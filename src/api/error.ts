@@ -1,4 +1,5 @@
 import { CLIENT_ERRORS, CLOSED, Code } from './client_errors.ts';
+import { outcomeOfError } from './outcome.ts';
 
 export { Code } from './client_errors.ts';
 
@@ -184,6 +185,11 @@ export class EtcdError extends Error {
    */
   withCode(code: Code): EtcdError {
     return new EtcdError(code, this.message);
+  }
+
+  /** The same text for a request that has had an effect: its code must not deny that. */
+  afterEffect(): EtcdError {
+    return outcomeOfError(this) === 'none' ? this.withCode(Code.unknown) : this;
   }
 }
 

@@ -5,6 +5,8 @@ import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from './gen/rpc_pb.ts';
 
+export { waits } from './waiting_methods.ts';
+
 export type MethodKind = 'unary' | 'server_streaming' | 'bidi_streaming';
 
 /** One method of the v3 API, as gRPC and the JSON gateway expose it. */
@@ -84,16 +86,6 @@ const ROUTES: readonly (readonly [path: string, method: DescMethod])[] = [
 
 /** The methods of the gateway, aliases included, in the order of etcd's documentation. */
 export const METHODS: readonly Method[] = ROUTES.map(([path, method]) => methodAt(path, method));
-
-/**
- * Unary methods that respond only after an event (a lock is released, an election is won). They are
- * delivered in a way that detects clients that disconnect while they wait.
- */
-const WAITING: ReadonlySet<string> = new Set(['/v3/lock/lock', '/v3/election/campaign']);
-
-export function waits(path: string): boolean {
-  return WAITING.has(path);
-}
 
 const byPath: ReadonlyMap<string, Method> = new Map(METHODS.map((method) => [method.path, method]));
 

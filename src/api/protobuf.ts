@@ -37,6 +37,12 @@ const DECODERS = new Map<string, (reader: WireReader) => Message | null>([
   [TxnRequestSchema.typeName, decodeTxn],
 ]);
 
+/**
+ * The log's decoder allows 100 levels, and a command is one level around its request. An entry that
+ * it rejects has no proposer, whose client would wait in vain.
+ */
+const REQUEST_DEPTH = { recursionLimit: 99 } as const;
+
 /** Decodes a request, which may refer to the bytes. @throws EtcdError if they are malformed */
 export function decodeBinary<Schema extends DescMessage>(
   schema: Schema,
@@ -45,7 +51,7 @@ export function decodeBinary<Schema extends DescMessage>(
   const byHand = DECODERS.get(schema.typeName)?.(new WireReader(bytes));
   if (byHand) return byHand as MessageShape<Schema>;
   try {
-    return fromBinary(schema, bytes);
+    return fromBinary(schema, bytes, REQUEST_DEPTH);
   } catch (error) {
     const [code, text] = ERRORS.unreadableRequest;
     throw new EtcdError(code, `${text}: ${messageOf(error)}`);

@@ -139,6 +139,13 @@ describe('a write', () => {
     expect(channel.requests.length).toBe(1);
   });
 
+  it('has an unknown outcome if any of its attempts has', async () => {
+    const lost = new FakeChannel(fails(connectionLost(true)));
+    const full = new FakeChannel(fails(errorOf(Code.resourceExhausted, 'no space')));
+    const grant = callsOf([lost, full]).unary('/v3/lease/grant', {}, { idempotent: true });
+    await expect(grant).rejects.toMatchObject({ message: 'no space', outcome: 'unknown' });
+  });
+
   it('is always retried if it is idempotent', async () => {
     const lost = new FakeChannel(fails(connectionLost(true)));
     const good = new FakeChannel();

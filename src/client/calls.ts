@@ -1,12 +1,20 @@
 import { Code } from '../api/client_errors.ts';
 import type { ResponseHeader, StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import { mayRepeat } from '../api/outcome.ts';
 import { isRead } from '../api/read_methods.ts';
 import { must } from '../lib/assert.ts';
 import type { CallContext, Channel, Encoded, Init, StreamPath, UnaryPath } from './channel.ts';
 import type { Clock } from './clock.ts';
 import { Dependents } from './dependents.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
-import { clientClosed, connectionLost, EtcdError, isPassing, isTokenInvalid } from './error.ts';
+import {
+  afterUnknownOutcome,
+  clientClosed,
+  connectionLost,
+  EtcdError,
+  isPassing,
+  isTokenInvalid,
+} from './error.ts';
 import { HangUp, type Limits, nowMs, sleep } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { LogIn, Tokens } from './tokens.ts';
@@ -118,10 +126,12 @@ export class Calls {
     options: UnaryOptions = {},
   ): Promise<UnaryMethods[P]['response']> {
     const encoded = this.#encode(path, request);
-    const { idempotent = isRead(path) } = options;
-    const response = await this.#repeat(this.limits(options), idempotent, ({ channel }, context) =>
-      channel.unary(path, encoded, context),
-    );
+    const limits = this.limits(options);
+    const once: Try<UnaryMethods[P]['response']> = ({ channel }, context) =>
+      channel.unary(path, encoded, context);
+    const response = await (options.idempotent
+      ? this.#repeatWrite(limits, once)
+      : this.#repeat(limits, isRead(path), once));
     this.#note(response.header);
     return response;
   }
@@ -133,10 +143,11 @@ export class Calls {
     body: object | null,
     options: CallOptions = {},
   ): Promise<unknown> {
-    const idempotent = method === 'GET' || method === 'PATCH';
-    return this.#repeat(this.limits(options), idempotent, async ({ channel }, context) =>
-      channel.json?.(method, path, body, context),
-    );
+    const limits = this.limits(options);
+    const once: Try<unknown> = async ({ channel }, context) =>
+      channel.json?.(method, path, body, context);
+    if (method === 'PATCH') return this.#repeatWrite(limits, once);
+    return this.#repeat(limits, method === 'GET', once);
   }
 
   /**
@@ -346,7 +357,7 @@ export class Calls {
           throw error;
         } else {
           this.#endpoints.leave(endpoint);
-          if (error.outcome === 'unknown' && !idempotent) throw error;
+          if (!mayRepeat(error.outcome, idempotent)) throw error;
         }
         // That the time ended before a further attempt was sent says less than the attempt before.
         const isUnsent = error.code === Code.deadlineExceeded && error.outcome === 'none';
@@ -355,6 +366,20 @@ export class Calls {
         if (leftMs < PAUSE_MS_MIN) throw cause;
         await sleep(Math.min(Calls.pauseMs(tries), leftMs / 2), limits.signal, this.closed);
       }
+    }
+  }
+
+  /** Repeats an idempotent write. Its error tells the outcome of all attempts, not of the last. */
+  async #repeatWrite<T>(limits: Limits, once: Try<T>): Promise<T> {
+    let mayBeDone = false;
+    const noted = (error: unknown): never => {
+      mayBeDone ||= error instanceof EtcdError && error.outcome === 'unknown';
+      throw error;
+    };
+    try {
+      return await this.#repeat(limits, true, (...args) => once(...args).catch(noted));
+    } catch (error) {
+      throw mayBeDone ? afterUnknownOutcome(error) : error;
     }
   }
 

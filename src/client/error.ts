@@ -1,12 +1,8 @@
-import { CLIENT_ERRORS, CLOSED, Code, LIMITED } from '../api/client_errors.ts';
+import { CLIENT_ERRORS, Code } from '../api/client_errors.ts';
+import { isRefusal, type Outcome, outcomeOfError, outcomeOfLoss } from '../api/outcome.ts';
 
 export { Code } from '../api/client_errors.ts';
-
-/**
- * What an error says about a write. `none`: the write was not done and never will be. `unknown`:
- * the write may have been done, or may still be done.
- */
-export type Outcome = 'none' | 'unknown';
+export type { Outcome } from '../api/outcome.ts';
 
 /** The error of a failed call, with etcd's code and message. */
 export class EtcdError extends Error {
@@ -95,19 +91,6 @@ export class EtcdNoLeaderError extends EtcdError {
   }
 }
 
-/** Messages by which a server guarantees that it has changed nothing. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  CLIENT_ERRORS.noLeader[1],
-  CLIENT_ERRORS.tooManyRequests[1],
-  CLIENT_ERRORS.notCapable[1],
-  CLIENT_ERRORS.learnerUnsupported[1],
-  CLIENT_ERRORS.tooManyOperations[1],
-]);
-
-function isRefusal(message: string): boolean {
-  return REFUSALS.has(message) || message.startsWith(CLOSED) || message.startsWith(LIMITED);
-}
-
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
 
 /** @param refused whether the server has stated separately that it changed nothing */
@@ -116,25 +99,22 @@ export function errorOf(code: number, message: string, refused = false): EtcdErr
   if (message === CLIENT_ERRORS.leaseNotFound[1]) return new EtcdLeaseInvalidError();
   if (message === CLIENT_ERRORS.electionNoLeader[1]) return new EtcdNoLeaderError();
   if (message === CLIENT_ERRORS.sessionExpired[1]) return new EtcdLockFailedError();
-  const isVague = UNCLEAR.has(known) && !refused && !isRefusal(message);
-  return new EtcdError(known, message, isVague ? 'unknown' : 'none');
+  return new EtcdError(known, message, outcomeOfError({ code: known, message }, refused));
 }
-
-/** Codes that leave open whether a write was done. All others reject the request itself. */
-const UNCLEAR: ReadonlySet<Code> = new Set<Code>([
-  Code.unavailable,
-  Code.deadlineExceeded,
-  Code.canceled,
-  Code.internal,
-  Code.unknown,
-]);
 
 /** The connection failed. @param sent whether the request may have reached the server */
 export function connectionLost(sent: boolean, cause?: unknown): EtcdError {
   const text = sent ? 'the connection was lost' : 'no connection';
   const why = cause === undefined ? '' : `: ${reasonOf(cause)}`;
-  const outcome = sent ? 'unknown' : 'none';
-  return new EtcdError(Code.unavailable, `${text}${why}`, outcome, { cause });
+  return new EtcdError(Code.unavailable, `${text}${why}`, outcomeOfLoss(sent), { cause });
+}
+
+/** The error of an attempt, for a call that an earlier attempt may have done. */
+export function afterUnknownOutcome(error: unknown): unknown {
+  // The subclasses describe the state of the cluster, and callers tell them by their class.
+  const isPlain = error instanceof EtcdError && error.constructor === EtcdError;
+  if (!isPlain || error.outcome === 'unknown') return error;
+  return new EtcdError(error.code, error.message, 'unknown', { cause: error });
 }
 
 /** The caller's deadline has passed. */

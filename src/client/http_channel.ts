@@ -1,5 +1,6 @@
 import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
 import { NOTHING_DONE } from '../api/stream_call.ts';
+import { waits } from '../api/waiting_methods.ts';
 import type { CallContext, Channel, Encoded, Fetcher, StreamPath, UnaryPath } from './channel.ts';
 import { clientClosed, connectionLost, EtcdError, errorOf, notEtcd, reasonOf } from './error.ts';
 import { encodeJson, fromJson } from './json.ts';
@@ -72,14 +73,16 @@ export class HttpChannel implements Channel {
     context: CallContext,
   ): Promise<unknown> {
     const hangUp = new HangUp(context.deadlineMs, context.signal, this.#closed.signal);
+    let isSent = false;
     try {
       const response = await this.#send(method, path, body, context, hangUp.signal);
-      const text = await textOf(response, context.deadlineMs === Infinity);
-      if (!response.ok) throw this.#refusal(response, text);
+      isSent = true;
+      const text = await textOf(response, context.deadlineMs === Infinity || waits(path));
+      if (!response.ok || isFailure(text)) throw this.#refusal(response, text);
       if (response.status === 204) return null;
       return path === '/metrics' ? text : this.#parsed(text);
     } catch (error) {
-      throw this.#lost(error, hangUp.signal);
+      throw this.#lost(error, hangUp.signal, isSent);
     } finally {
       hangUp.done();
     }
@@ -136,10 +139,14 @@ export class HttpChannel implements Channel {
     return mayPass(status) ? connectionLost(true, why) : notEtcd(this.#url, why);
   }
 
-  /** Converts an error of fetch to a lost connection. The signal's reason stays as it is. */
-  #lost(error: unknown, signal: AbortSignal): unknown {
+  /**
+   * Converts an error of fetch to a lost connection. The signal's reason stays as it is.
+   * @param isSent the response has begun
+   */
+  #lost(error: unknown, signal: AbortSignal, isSent = false): unknown {
     if (error instanceof EtcdError) return error;
     if (signal.aborted) return signal.reason;
+    if (isSent) return connectionLost(true, error);
     const why = `${reasonOf(error)} ${codeOf(error)}`;
     if (HOPELESS.test(why)) return notEtcd(this.#url, error);
     return connectionLost(!UNSENT.test(why), error);
@@ -185,6 +192,15 @@ function refusalOf(text: string): Refusal {
 async function textOf(response: Response, mayWait: boolean): Promise<string> {
   if (!mayWait || response.body === null) return response.text();
   let text = '';
-  for await (const line of readLines(response.body)) text += line;
+  for await (const line of readLines(response.body)) {
+    // The server breaks the body off after it.
+    if (isFailure(line)) return line;
+    text += line;
+  }
   return text;
+}
+
+/** Whether this is an error. That of a call that has waited for long follows the status 200. */
+function isFailure(text: string): boolean {
+  return text.startsWith('{"error":');
 }

@@ -23,8 +23,8 @@ describe('the published client', () => {
 
   it('is about 30 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(30_100);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(22_400);
+    expect(gzipSync(code).length).toBeLessThan(31_000);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(23_000);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

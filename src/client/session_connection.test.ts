@@ -111,6 +111,14 @@ describe('a session connection', () => {
     expect(all.map(({ results }) => results)).toEqual([['none: no'], [], ['4']]);
   });
 
+  it('keeps its frames small while the socket is not open yet', async () => {
+    const large = new Uint8Array(1_000_000);
+    for (let i = 0; i < 3; i++) connection.call('/v3/kv/put', large, context, new Waiting());
+    socket.emit('open');
+    await settled();
+    expect(socket.frames()).toEqual([['hello null'], ['1:2'], ['2:2'], ['3:2']]);
+  });
+
   it('sends the hello with the first call if the socket is already open', async () => {
     const opened = Object.assign(new FakeSocket(), { readyState: 1 });
     const channel = new SessionChannel('http://etcd', async () => opened);

@@ -77,6 +77,8 @@ export class SessionConnection {
   /** The operations up to this id have been sent. */
   #lastSentId = 0;
   readonly #writer = new ClientFrameWriter();
+  /** Frames that became full before the socket was open. They precede that of the writer. */
+  readonly #fullFrames: Uint8Array[] = [];
   #flushing = false;
   #receivedBytes = 0;
   #acknowledgedBytes = 0;
@@ -215,7 +217,10 @@ export class SessionConnection {
   }
 
   #write(id: number, method: number, request: Uint8Array, timeoutMs: number, action: number): void {
-    if (this.#writer.length + request.length > FRAME_BYTES) this.#flush();
+    if (this.#writer.length + request.length > FRAME_BYTES) {
+      if (this.#state !== 'connecting') this.#flush();
+      else if (this.#writer.length > 0) this.#fullFrames.push(this.#writer.take());
+    }
     this.#writer.operation({ id, method, request, timeoutMs, action });
     this.#flushSoon();
   }
@@ -243,6 +248,9 @@ export class SessionConnection {
       this.#usedMs = nowMs();
       this.#heardMs = Math.min(this.#heardMs, this.#usedMs);
       this.#checkAt(this.#usedMs + SWEEP_MS);
+    }
+    if (this.#fullFrames.length > 0) {
+      for (const frame of this.#fullFrames.splice(0)) this.#socket.send(frame);
     }
     this.#socket.send(this.#writer.take());
   }

@@ -1,4 +1,6 @@
 import type { CallContext, CallReply, MemberRpc } from '../api/call.ts';
+import { EtcdError } from '../api/error.ts';
+import { encodeError } from '../api/error_body.ts';
 import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../api/stream_call.ts';
 import { limits } from '../config.ts';
 import { utf8 } from '../lib/bytes.ts';
@@ -15,6 +17,12 @@ const BLANK_BYTE = 0x0a;
  * client waits.
  */
 const BLANKS_MAX = 64 * 1024;
+
+/**
+ * How long the text of an error is on its way before its body is aborted. The runtime, proxies and
+ * `fetch` drop what they have not passed on at that moment.
+ */
+const ERROR_LINGER_MS = 500;
 
 /**
  * The length of a response with room for blanks and the result, which contains ids and twice the
@@ -72,9 +80,9 @@ export async function askWaiting(
 
 /**
  * Writes the body of a response whose 200 was sent before the outcome was known. The head declared
- * its length, and blanks fill the rest. An error is written and the body then aborted, which leaves
- * it incomplete, so that no client can mistake it for a lock. (Without a length, a proxy in between
- * may make an aborted body look like a complete one.)
+ * its length, and blanks fill the rest. An error is written as a line and the body then aborted,
+ * which leaves it incomplete, so that no client can mistake it for a lock. (Without a length, a
+ * proxy in between may make an aborted body look like a complete one.)
  */
 async function writeWhenDone(
   writer: WritableStreamDefaultWriter<Uint8Array>,
@@ -92,19 +100,17 @@ async function writeWhenDone(
     else hungUp.abort();
   }, limits.streamHeartbeatMs);
   void write(blanks(1));
-  try {
-    const { status, body } = await reply;
-    clearInterval(beat);
-    const answer = utf8(body);
-    await write(answer);
-    const isWhole = status === 200 && writtenBytes <= lengthBytes;
-    if (!isWhole) return await writer.abort(new Error(body));
+  const { status, body } = await reply.catch((error: unknown) =>
+    encodeError(error instanceof EtcdError ? error : EtcdError.of('internal')),
+  );
+  clearInterval(beat);
+  await write(utf8(`${body}\n`));
+  if (status === 200 && writtenBytes <= lengthBytes) {
     await write(blanks(lengthBytes - writtenBytes));
-    await writer.close();
-  } catch (error) {
-    clearInterval(beat);
-    await writer.abort(error).catch(() => {});
+    return writer.close().catch(() => {});
   }
+  await new Promise((resolve) => setTimeout(resolve, ERROR_LINGER_MS));
+  await writer.abort(new Error(body)).catch(() => {});
 }
 
 function blanks(count: number): Uint8Array {

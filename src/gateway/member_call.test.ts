@@ -6,6 +6,11 @@ import { FakeMembers, OK, platformError, REFUSED } from './fake_members.ts';
 const PUT = '/v3/kv/put';
 const RANGE = '/v3/kv/range';
 
+const overload = platformError('Durable Object is overloaded. Too many requests queued.', {
+  overloaded: true,
+});
+const RESET = { overloaded: true, durableObjectReset: true };
+
 describe('routing', () => {
   it('sends writes to the leader named in the last response', async () => {
     const members = new FakeMembers();
@@ -204,6 +209,31 @@ describe('when a member fails', () => {
     },
   );
 
+  it.each([
+    ['a storage timeout', 'Durable Object storage operation exceeded timeout', RESET],
+    [
+      'exhausted memory',
+      "Durable Object's isolate exceeded its memory limit",
+      { overloaded: true },
+    ],
+    ['a reset with a full queue', overload.message, RESET],
+    [
+      'the overload of an object that it called',
+      overload.message,
+      { overloaded: true, remote: true },
+    ],
+    ['a broken connection', 'Network connection lost.', { retryable: true }],
+  ])('a write that %s has ended is not repeated, but a read is', async (_, message, marks) => {
+    const outcomeOf = async (path: string) => {
+      const members = new FakeMembers();
+      members.behave('m1', () => platformError(message, marks));
+      return { body: await (await members.post(path)).json(), asked: members.asked };
+    };
+    const unknown = { code: 14, message: expect.stringMatching(/connection lost/) };
+    expect(await outcomeOf(PUT)).toMatchObject({ body: unknown, asked: ['m1'] });
+    expect(await outcomeOf(RANGE)).toMatchObject({ body: { ok: true }, asked: ['m1', 'm2'] });
+  });
+
   it('the client is told to slow down if all are overloaded', async () => {
     const members = new FakeMembers();
     for (const name of ['m1', 'm2', 'm3']) members.behave(name, () => overload);
@@ -214,5 +244,3 @@ describe('when a member fails', () => {
     expect(members.asked).toEqual(['m1', 'm2', 'm3']);
   });
 });
-
-const overload = platformError('Durable Object is overloaded.', { overloaded: true });

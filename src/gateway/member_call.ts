@@ -1,5 +1,6 @@
 import type { MemberRpc } from '../api/call.ts';
 import { Code, ERRORS, EtcdError } from '../api/error.ts';
+import { mayRepeat, outcomeOfError, outcomeOfPlatformError } from '../api/outcome.ts';
 import { isRead } from '../api/read_methods.ts';
 import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
@@ -88,7 +89,8 @@ export async function callWithFailover<T extends Reply>(
   } catch (error) {
     // Also after a lost write, so that the next one goes to another member.
     const areFound = await cluster.findOthers();
-    if (!destination.read || !areFound) throw error;
+    const outcome = error instanceof EtcdError ? outcomeOfError(error) : 'unknown';
+    if (!areFound || !mayRepeat(outcome, destination.read)) throw error;
     return callMembers(cluster, destination, ask);
   }
   if (destination.mustExist) {
@@ -113,7 +115,7 @@ const FOUNDING_PAUSE_MS = 50;
  * A member may have executed a request whose call was lost. A read is then retried at another
  * member. A write is not: its client gets an error which says that the outcome is unknown. A reply
  * with `retry` proves that the request had no effect, so even a write may go to another member. So
- * does the platform's report that the object is overloaded: it has dropped the request.
+ * does the platform's report that it has dropped the request from the object's queue.
  * @throws EtcdError if there is no reply
  */
 async function callMembers<T extends Reply>(
@@ -139,15 +141,16 @@ async function callMembers<T extends Reply>(
       // If the first member has no cluster yet, the others only wait for it.
       if (!refusal?.isAbsent) refusal = reply;
     } catch (error) {
-      if (isOverloaded(error)) {
+      const outcome = outcomeOfPlatformError(error);
+      if (outcome === 'none') {
         cluster.load.spare(member);
         failure = overloaded();
       } else {
         cluster.load.failed(member);
         cluster.failed(member);
         failure = connectionLost();
-        if (!destination.read) throw failure;
       }
+      if (!mayRepeat(outcome, destination.read)) throw failure;
     } finally {
       ended();
     }
@@ -169,14 +172,6 @@ function firstMember(cluster: Cluster, destination: RoutingHints): string {
 
 function memberNotFound(): EtcdError {
   return EtcdError.of('memberNotFound');
-}
-
-/**
- * Whether the platform rejected the request before it reached the object, because too many are
- * queued.
- */
-function isOverloaded(error: unknown): boolean {
-  return error instanceof Error && 'overloaded' in error && error.overloaded === true;
 }
 
 /**

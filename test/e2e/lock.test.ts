@@ -1,6 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { failure } from '../../src/client/fake_servers.ts';
+import { Etcd, EtcdLockFailedError } from '../../src/client/index.ts';
 import { must } from '../../src/lib/assert.ts';
+import { textOf, utf8 } from '../../src/lib/bytes.ts';
 import { CallFailed, call, encode, scan } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 
@@ -134,5 +137,32 @@ describe('locks of a local cluster while its members are killed', () => {
     for (const ID of ['2', '1']) await call(url, '/v3/lease/revoke', { ID });
     await refused;
     expect((await scan(url, 'lock/')).kvs).toEqual([]);
+  });
+
+  test('say why a long wait has failed, in a body that breaks off', async () => {
+    const url = endpoint(0);
+    for (const ID of ['1', '2', '3']) await call(url, '/v3/lease/grant', { TTL: '120', ID });
+    const name = encode('lock');
+    await call(url, '/v3/lock/lock', { name, lease: '1' });
+    const etcd = new Etcd({ endpoints: [url] });
+    const request = { name: utf8('lock'), lease: 3n };
+    const byClient = failure(etcd.call('/v3/lock/lock', request, { timeoutMs: 60_000 }));
+    await eventually('the client waits', 10_000, async () => {
+      return (await scan(url, 'lock/')).kvs.length === 2;
+    });
+    const body = JSON.stringify({ name, lease: '2' });
+    // The head comes after five seconds.
+    const response = await fetch(`${url}/v3/lock/lock`, { method: 'POST', body });
+    const parts: string[] = [];
+    const reading = failure(
+      must(response.body, 'a body').pipeTo(
+        new WritableStream({ write: (chunk) => void parts.push(textOf(chunk)) }),
+      ),
+    );
+    for (const ID of ['2', '3', '1']) await call(url, '/v3/lease/revoke', { ID });
+    expect([response.status, await reading]).toEqual([200, expect.any(TypeError)]);
+    expect(JSON.parse(parts.join(''))).toMatchObject({ message: 'mutex: session is expired' });
+    expect(await byClient).toBeInstanceOf(EtcdLockFailedError);
+    etcd.close();
   });
 });

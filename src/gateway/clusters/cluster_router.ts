@@ -56,7 +56,7 @@ export class ClusterRouter {
       const way = 'the variable EDGETCD_CLUSTERS of a deployment enables them';
       throw new EtcdError(Code.notFound, `edgetcd: there are no named clusters here: ${way}`);
     }
-    if (url !== null) return fetch(url + request.url.slice(startOfPath(request)), request);
+    if (url !== null) return forward(request, url);
     if (name === undefined) return this.#list(request, env);
     checkName(name);
     if (operation === undefined) return this.#administer(request, env, name);
@@ -166,6 +166,18 @@ export class ClusterRouter {
       this.#clusters.set(env, clusters);
     }
     return clusters;
+  }
+}
+
+/**
+ * Passes a request on to the deployment that has the named clusters. The runtime does not report
+ * whether a failed request was sent, so its outcome is unknown. @throws EtcdError
+ */
+async function forward(request: Request, url: string): Promise<Response> {
+  try {
+    return await fetch(url + request.url.slice(startOfPath(request)), request);
+  } catch {
+    throw EtcdError.of('timeoutDueToConnectionLost');
   }
 }
 

@@ -102,7 +102,8 @@ export class LockQueue {
         return { waiter, entered, owned };
       } catch (error) {
         void this.#cancel(waiter);
-        throw error;
+        // The key is in the queue, and stays there if the member cannot remove it.
+        throw error instanceof EtcdError ? error.afterEffect() : error;
       }
     }
   }

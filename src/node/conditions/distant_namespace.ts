@@ -63,7 +63,7 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
   };
 }
 
-/** As the platform reports it: see the gateway's `isOverloaded`. */
+/** As the platform reports it: see api/outcome.ts. */
 function overloaded(): Error {
   const error = new Error('Durable Object is overloaded. Too many requests queued.');
   return Object.assign(error, { overloaded: true });

@@ -1,4 +1,5 @@
 import { EtcdError } from '../../api/error.ts';
+import { outcomeOfLoss } from '../../api/outcome.ts';
 import { methodNumber, type SessionPath } from '../../api/session_methods.ts';
 import { Action } from '../../api/session_request.ts';
 import type { Answer } from '../../api/session_response.ts';
@@ -133,7 +134,7 @@ class Call implements Operation {
   }
 
   lost(sent: boolean): void {
-    if (sent) this.#listener.failed(EtcdError.of('timeoutDueToConnectionLost'));
-    else this.#listener.unsent();
+    if (outcomeOfLoss(sent) === 'none') this.#listener.unsent();
+    else this.#listener.failed(EtcdError.of('timeoutDueToConnectionLost'));
   }
 }

@@ -1,6 +1,7 @@
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
+import { mayRepeat, outcomeOfLoss } from '../../api/outcome.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { methodNumber, type SessionPath } from '../../api/session_methods.ts';
 import { Action } from '../../api/session_request.ts';
@@ -146,11 +147,8 @@ class SessionCall implements UpstreamCall, Operation {
   lost(sent: boolean): void {
     if (this.#over) return;
     const request = this.#request;
-    const isUnary = this.#method.kind === 'unary';
-    const mayRepeat = !sent || (isUnary && isRead(this.#method.path));
-    if (isUnary && mayRepeat && request !== null && --this.#triesLeft > 0) {
-      return this.#begin(request);
-    }
+    const isSafe = mayRepeat(outcomeOfLoss(sent), isRead(this.#method.path));
+    if (request !== null && isSafe && --this.#triesLeft > 0) return this.#begin(request);
     const unsent = this.#session?.refusal ?? unreachable();
     this.#end(sent ? EtcdError.of('timeoutDueToConnectionLost') : unsent);
   }

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
+import { mayRepeat, outcomeOfLoss } from '../../api/outcome.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
 import {
@@ -175,7 +176,7 @@ export class ReverseProxy {
       if (isDisconnected) break;
       metrics.dropped(method, 'failed_sending_request');
       director.failed(endpoint, outcome.reason);
-      if (!outcome.isUnsent && !outgoing.isRepeatable) {
+      if (!mayRepeat(outcomeOfLoss(!outcome.isUnsent), outgoing.isRepeatable)) {
         isNothingDone = false;
         break;
       }
