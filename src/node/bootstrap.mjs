@@ -20,6 +20,7 @@ const commands = {
   bench: { typescript: 'bench/main.ts' },
   sim: { typescript: 'test/sim/main.ts' },
   hunt: { typescript: 'test/hunt.ts' },
+  'test:system': { typescript: 'test/system/main.ts' },
   test: { program: 'vitest/vitest.mjs', args: ['run', '--config', 'test/vitest.config.ts'] },
   'test:e2e': {
     program: 'vitest/vitest.mjs',

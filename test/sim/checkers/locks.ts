@@ -20,11 +20,11 @@ export interface Grant {
  * there are never two owners. The key is newer than that of every previous owner.
  */
 export class LockChecker {
-  readonly #world: World;
-  readonly #log: CommittedLog;
+  readonly #world: Pick<World, 'coverage'>;
+  readonly #log: Pick<CommittedLog, 'model' | 'momentAt'>;
   readonly #tokens = new Map<string, { revision: number; token: number }[]>();
 
-  constructor(world: World, log: CommittedLog) {
+  constructor(world: Pick<World, 'coverage'>, log: Pick<CommittedLog, 'model' | 'momentAt'>) {
     this.#world = world;
     this.#log = log;
   }

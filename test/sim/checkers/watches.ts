@@ -13,6 +13,11 @@ import type { World } from '../world.ts';
 import type { CommittedLog } from './committed_log.ts';
 import type { ShownChecker } from './shown.ts';
 
+/** The part of the committed log that the checks need. The system test has no other. */
+interface Committed {
+  readonly model: Pick<CommittedLog['model'], 'store' | 'moment'>;
+}
+
 /** One range that a client watches, across successive streams. */
 export class WatchedRange {
   readonly name: string;
@@ -31,13 +36,17 @@ export class WatchedRange {
 
 /** W1 to W9, checked on the responses that clients receive. */
 export class WatchChecker {
-  readonly #world: World;
-  readonly #log: CommittedLog;
-  readonly #shown: ShownChecker;
+  readonly #world: Pick<World, 'coverage'>;
+  readonly #log: Committed;
+  readonly #shown: Pick<ShownChecker, 'answers'>;
   /** Checks that wait until the committed log includes the current step. */
   #pending: (() => void)[] = [];
 
-  constructor(world: World, log: CommittedLog, shown: ShownChecker) {
+  constructor(
+    world: Pick<World, 'coverage'>,
+    log: Committed,
+    shown: Pick<ShownChecker, 'answers'>,
+  ) {
     this.#world = world;
     this.#shown = shown;
     this.#log = log;

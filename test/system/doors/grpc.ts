@@ -1,0 +1,70 @@
+import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bufbuild/protobuf';
+import { Client, credentials, Metadata } from '@grpc/grpc-js';
+import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
+import { must } from '../../../src/lib/assert.ts';
+import { CallError, type Door, type Target, type WatchTransport } from './door.ts';
+
+export function grpcDoor(target: Target): Door {
+  const client = connect(target);
+  return {
+    call: (method, request, timeoutMs) =>
+      new Promise((resolve, reject) => {
+        const options = { deadline: Date.now() + timeoutMs };
+        const metadata = metadataOf(target, false);
+        client.makeUnaryRequest(
+          ...codecOf(method),
+          request,
+          metadata,
+          options,
+          (error, response) =>
+            error === null
+              ? resolve(must(response, 'a call without an error has a response'))
+              : reject(new CallError(error.code, error.details)),
+        );
+      }),
+    close: () => client.close(),
+  };
+}
+
+export const watchByGrpc: WatchTransport = async function* (target, options) {
+  const { request, requireLeader, signal } = options;
+  const { watch } = Watch.method;
+  const client = connect(target);
+  const stream = client.makeBidiStreamRequest(...codecOf(watch), metadataOf(target, requireLeader));
+  const cancel = () => stream.cancel();
+  stream.on('error', () => {});
+  signal.addEventListener('abort', cancel);
+  try {
+    stream.write(create(watch.input, { requestUnion: { case: 'createRequest', value: request } }));
+    yield* stream as AsyncIterable<WatchResponse>;
+  } finally {
+    signal.removeEventListener('abort', cancel);
+    cancel();
+    client.close();
+  }
+};
+
+function connect({ grpc }: Target): Client {
+  return new Client(must(grpc, 'the run has gRPC'), credentials.createInsecure(), {
+    'grpc.max_receive_message_length': -1,
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.max_reconnect_backoff_ms': 1_000,
+    'grpc.enable_http_proxy': 0,
+  });
+}
+
+function codecOf({ parent, name, input, output }: DescMethod) {
+  return [
+    `/${parent.typeName}/${name}`,
+    (request: Message) => Buffer.from(toBinary(input, request)),
+    (bytes: Buffer) => fromBinary(output, bytes),
+  ] as const;
+}
+
+function metadataOf({ token, cluster }: Target, requireLeader: boolean): Metadata {
+  const metadata = new Metadata();
+  if (token !== null) metadata.set('token', token);
+  if (cluster !== null) metadata.set('edgetcd-cluster', cluster);
+  if (requireLeader) metadata.set('hasleader', 'true');
+  return metadata;
+}

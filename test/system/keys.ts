@@ -1,0 +1,24 @@
+import { randomFillSync } from 'node:crypto';
+import { utf8 } from '../../src/lib/bytes.ts';
+
+/** All keys of the test begin with this, and the user of a run with authentication has no others. */
+export const ALL = 's/';
+/** Keys without a lease. Only these are deleted by ranges. */
+export const DATA = `${ALL}data/`;
+export const LEASED = `${ALL}leased/`;
+export const LOCK = `${ALL}lock`;
+
+export function prefixRange(prefix: string) {
+  const next = String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+  return { key: utf8(prefix), rangeEnd: utf8(prefix.slice(0, -1) + next) };
+}
+
+/** Random values of this length are never equal. */
+const UNIQUE_BYTES = 12;
+let count = 0;
+
+/** A put that the history can tell from every other: by its value, or else by its key. */
+export function uniquePut(key: string, bytes = UNIQUE_BYTES) {
+  const name = bytes >= UNIQUE_BYTES ? key : `${key}/${++count}`;
+  return { key: utf8(name), value: randomFillSync(new Uint8Array(bytes)) };
+}

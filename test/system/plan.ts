@@ -1,0 +1,127 @@
+import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { chance, pick, pickWeighted, shuffled } from '../sim/random.ts';
+import { DOORS, type DoorName, WATCH_TRANSPORTS, type WatchTransportName } from './doors/doors.ts';
+
+export const SHAPES = ['start', 'members', 'deployed'] as const;
+
+export const EVENTS = [
+  'kill',
+  'killAll',
+  'stop',
+  'partition',
+  'slowLink',
+  'replace',
+  'platformErrors',
+  'largeRevision',
+  'churn',
+  'sleep',
+  'loseSleepingLeader',
+  'cutOffSleeper',
+  'restartAsleep',
+  'compactAsleep',
+  'restore',
+] as const;
+export type EventName = (typeof EVENTS)[number];
+
+/** The seeds of CI. plan.test.ts checks what they cover together. */
+export const FIXED_SEEDS = [1, 2, 3];
+
+export const MiB = 1024 * 1024;
+
+/** Everything that the seed decides before a run. The timing of real processes does the rest. */
+export interface Plan {
+  readonly seed: number;
+  readonly shape: (typeof SHAPES)[number];
+  readonly size: 1 | 3;
+  readonly isNamed: boolean;
+  readonly hasAuth: boolean;
+  readonly sleeps: boolean;
+  readonly doors: readonly DoorName[];
+  readonly watches: readonly WatchTransportName[];
+  readonly hasGrpc: boolean;
+  readonly valueBytesMax: number;
+  /** A small quota also lowers the thresholds of flushes and log segments. */
+  readonly quotaBytes: number;
+  /** Entries between two compactions of the log. */
+  readonly snapshotCount: number;
+  /** Where backups go, and for `directory` that they are restored into a new one. */
+  readonly backup: 'file' | 'bucket' | 'directory';
+  readonly events: readonly EventName[];
+}
+
+export function planOf(seed: number, prng: Prng): Plan {
+  const shape = pick(prng, SHAPES);
+  const isNamed = chance(prng, shape === 'deployed' ? 0.45 : 0.2);
+  const doors = shuffled(prng, Object.keys(DOORS) as DoorName[]).slice(0, 3);
+  const transports = shuffled(prng, Object.keys(WATCH_TRANSPORTS) as WatchTransportName[]);
+  const watches = transports.slice(0, intBetween(prng, 2, 3));
+  const special =
+    shape === 'deployed' ? 'bucket' : shape === 'start' && !isNamed ? 'directory' : 'file';
+  const plan: Omit<Plan, 'events'> = {
+    seed,
+    shape,
+    size: chance(prng, 0.75) ? 3 : 1,
+    isNamed,
+    hasAuth: chance(prng, 0.5),
+    sleeps: isNamed || chance(prng, 0.8),
+    doors,
+    watches,
+    hasGrpc: doors.includes('grpc') || watches.includes('grpc'),
+    valueBytesMax: pick(prng, [2_000, 100_000, 1_000_000]),
+    quotaBytes: pick(prng, [4 * MiB, 256 * MiB]),
+    snapshotCount: pick(prng, [20, 200, 10_000]),
+    backup: chance(prng, 0.35) ? special : 'file',
+  };
+  const weights = EVENTS.map((event) => [event, weightOf(event, plan)] as const);
+  const possible = weights.filter(([, weight]) => weight > 0);
+  const events = Array.from({ length: 5 }, () => pickWeighted(prng, possible));
+  // The long events are worth one try in a run.
+  return { ...plan, events: events.filter((e, i) => e === 'kill' || events.indexOf(e) === i) };
+}
+
+/** Whether a fault can hit one member of three. `npm start` has a named cluster in one process. */
+export function hasSeparatePeers({ size, shape, isNamed }: Omit<Plan, 'events'>): boolean {
+  return size === 3 && (shape === 'deployed' || !isNamed);
+}
+
+/** 0 if the run cannot have the event. */
+function weightOf(event: EventName, plan: Omit<Plan, 'events'>): number {
+  const { shape, sleeps, quotaBytes } = plan;
+  const hasLinks = hasSeparatePeers(plan) && shape !== 'start';
+  const weights: Record<EventName, number | false> = {
+    kill: 3,
+    killAll: 2,
+    stop: shape === 'members' ? 4 : 1,
+    partition: hasSeparatePeers(plan) && 3,
+    slowLink: hasLinks && (shape === 'members' ? 4 : 1),
+    replace: plan.size === 3 && 2,
+    platformErrors: shape === 'deployed' && 5,
+    largeRevision: quotaBytes > 100 * MiB && 3,
+    churn: quotaBytes < 100 * MiB && 3,
+    sleep: sleeps && 2,
+    loseSleepingLeader: sleeps && hasSeparatePeers(plan) && 2,
+    cutOffSleeper: sleeps && hasLinks && 2,
+    restartAsleep: sleeps && 1,
+    compactAsleep: sleeps && 1,
+    restore: 1,
+  };
+  return weights[event] || 0;
+}
+
+export function describePlan(plan: Plan): string {
+  return [
+    `${plan.shape}, ${plan.size} ${plan.size === 1 ? 'member' : 'members'}`,
+    plan.isNamed && 'named',
+    plan.hasAuth && 'authentication',
+    !plan.sleeps && 'never asleep',
+    `values up to ${plan.valueBytesMax} B`,
+    `quota ${plan.quotaBytes / MiB} MiB`,
+    `snapshot count ${plan.snapshotCount}`,
+    `backup by ${plan.backup}`,
+    `doors ${plan.doors.join(' ')}`,
+    `watches ${plan.watches.join(' ')}`,
+    `events ${plan.events.join(' ')}`,
+  ]
+    .filter(Boolean)
+    .join(', ');
+}

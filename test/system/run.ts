@@ -1,0 +1,133 @@
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { Violation } from '../sim/violation.ts';
+import { backUp, restore } from './backups.ts';
+import { Bounds } from './bounds.ts';
+import { CallError } from './doors/door.ts';
+import { EVENT_SCRIPTS } from './events.ts';
+import type { History } from './history.ts';
+import { describePlan, type EventName, MiB, type Plan } from './plan.ts';
+import { Replay } from './replay.ts';
+import { Scene, type Surroundings } from './scene.ts';
+import { Site } from './site.ts';
+
+export interface RunOptions {
+  readonly plan: Plan;
+  readonly prng: Prng;
+  readonly checkout: string;
+  readonly port: number;
+  readonly print: ((line: string) => void) | null;
+}
+
+export interface Report {
+  /** Null if every check has held. */
+  readonly failure: string | null;
+  readonly summary: string;
+}
+
+/** No run needs this long; a command of the product or the test itself hangs. */
+const RUN_MS_MAX = 600_000;
+
+/** Runs one plan. A run that fails keeps its directory, with the log and the data. */
+export async function run({ plan, prng, checkout, port, print }: RunOptions): Promise<Report> {
+  const directory = mkdtempSync(join(tmpdir(), `edgetcd-system-${plan.seed}-`));
+  const logFile = join(directory, 'log');
+  let isOver = false;
+  const log = (text: string): void => {
+    if (isOver) return;
+    const line = `${(performance.now() / 1_000).toFixed(2)} ${text}`;
+    appendFileSync(logFile, `${line}\n`);
+    print?.(line);
+  };
+  let fail: (error: unknown) => void = () => {};
+  const failed = new Promise<never>((_, reject) => {
+    fail = reject;
+  });
+  const crashed = (what: string) => fail(new Violation('Y4', what));
+  const site = new Site({ plan, checkout, directory, port, log, crashed });
+  const bounds = new Bounds(plan, site.shape);
+  const sampling = setInterval(() => bounds.check().catch(fail), 1_000);
+  const limit = setTimeout(() => fail(new Violation('V2', 'the run does not end')), RUN_MS_MAX);
+  const scenes: Scene[] = [];
+  log(describePlan(plan));
+  const failure = await Promise.race([
+    play({ site, prng, log, fail }, directory, scenes),
+    failed,
+  ]).then(
+    () => null,
+    (error) => (error instanceof Violation ? error.message : String(error?.stack ?? error)),
+  );
+  log(failure ?? 'every check has held');
+  isOver = true;
+  clearInterval(sampling);
+  clearTimeout(limit);
+  await Promise.all([site.shape.close(), ...scenes.map((scene) => scene.close())]);
+  const summary = summaryOf(
+    scenes.map(({ history }) => history),
+    bounds,
+  );
+  if (failure !== null) return { failure: `${failure}\n  the log is ${logFile}`, summary };
+  rmSync(directory, { recursive: true, force: true });
+  return { failure, summary };
+}
+
+/** The events under load, with a restore where the plan has one, and another at the end. */
+async function play(surroundings: Surroundings, directory: string, scenes: Scene[]): Promise<void> {
+  const { site, prng, log } = surroundings;
+  await site.found();
+  let scene = new Scene(surroundings, new Replay());
+  scenes.push(scene);
+  await scene.allServe();
+  for (const events of splitAtRestores(site.plan.events)) {
+    // The last event precedes the recovery, so that no request of the test helps with it.
+    const backupAt = intBetween(prng, 0, Math.max(0, events.length - 1));
+    const happen = async (some: readonly Exclude<EventName, 'restore'>[]) => {
+      for (const event of some) {
+        await underLoad(scene);
+        log(`event: ${event}`);
+        await EVENT_SCRIPTS[event](scene);
+      }
+    };
+    await happen(events.slice(0, backupAt));
+    await underLoad(scene);
+    const backup = await backUp(scene, directory);
+    await happen(events.slice(backupAt));
+    log('the faults are over');
+    await scene.finish();
+    log(`restores revision ${backup.revision}`);
+    const revision = await restore(site, backup);
+    scene = new Scene(surroundings, scene.replay.restored(backup.revision, revision));
+    scenes.push(scene);
+    for (const member of site.members) await scene.readAll(member, revision);
+  }
+  await scene.finish();
+}
+
+function underLoad(scene: Scene): Promise<void> {
+  scene.startLoad();
+  return sleep(intBetween(scene.prng, 1_000, 2_500));
+}
+
+function splitAtRestores(events: readonly EventName[]): Exclude<EventName, 'restore'>[][] {
+  const parts: Exclude<EventName, 'restore'>[][] = [[]];
+  for (const event of events) {
+    if (event === 'restore') parts.push([]);
+    else parts.at(-1)?.push(event);
+  }
+  return parts;
+}
+
+function summaryOf(histories: readonly History[], { peaks }: Bounds): string {
+  const results = histories.flatMap(({ calls }) => calls.map(({ result }) => result));
+  const errors = results.filter((result) => result instanceof CallError);
+  const notDone = errors.filter(({ isNotDone }) => isNotDone).length;
+  const revisions = histories.reduce((sum, history) => sum + history.revisions.size, 0);
+  const [files, memory] = [peaks.fileBytes, peaks.processBytes].map((n) => Math.round(n / MiB));
+  return (
+    `${results.length} calls (${notDone} not done, ${errors.length - notDone} unknown), ` +
+    `${revisions} revisions, at most ${files} MiB of files and ${memory} MiB of memory`
+  );
+}

@@ -1,0 +1,77 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { bundleWorker } from '../../../src/node/supervisor/bundle.ts';
+import {
+  compatibilityDate,
+  compatibilityFlags,
+} from '../../../src/node/supervisor/workerd_config.ts';
+import { FAULTS_PATH, type Faults } from './faulty_platform.ts';
+import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
+
+const beside = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
+
+/** The deployed shape under Miniflare: one Worker, whose objects reach each other by stubs. */
+export class Deployment extends Shape {
+  readonly urls = [localUrl(this.options.port)];
+  readonly #bridge = `127.0.0.1:${this.options.port + 1}`;
+  #script: Promise<string> | null = null;
+
+  async start(): Promise<void> {
+    const { plan, env, port } = this.options;
+    this.#script ??= this.#bundle();
+    const names = Array.from({ length: plan.size }, (_, member) => memberName(member));
+    const members = names.map((name) => `${name}=do://${name}`).join();
+    const settings = {
+      script: await this.#script,
+      port,
+      directory: this.dataDirectory,
+      hasBucket: plan.backup === 'bucket',
+      compatibilityDate,
+      compatibilityFlags,
+      bindings: { ...env, ETCD_INITIAL_CLUSTER: members },
+    };
+    const main = [beside('miniflare_main.mjs'), JSON.stringify(settings)];
+    // The heap of an isolate on Cloudflare. V8 ends the process if the members need more.
+    this.keepRunning('miniflare', main, { MINIFLARE_WORKERD_V8_FLAGS: '--max-heap-size=128' });
+    if (!plan.hasGrpc) return;
+    const flags = ['--endpoints', localUrl(port), '--listen', this.#bridge];
+    this.keepRunning('grpc-proxy', [BOOTSTRAP, 'grpc-proxy', ...flags]);
+  }
+
+  override grpcOf(): string | null {
+    return this.options.plan.hasGrpc ? this.#bridge : null;
+  }
+
+  /** The platform resets the object. */
+  kill(member: number): Promise<void> {
+    return this.#send({ reset: memberName(member) });
+  }
+
+  setLinks(fault: { member: number; kind: LinkFault } | null): Promise<void> {
+    return this.#send({ link: fault && { member: memberName(fault.member), kind: fault.kind } });
+  }
+
+  override setPlatformErrors(errorShare: number): Promise<void> {
+    return this.#send({ errorShare });
+  }
+
+  async #send(faults: Partial<Faults>): Promise<void> {
+    const init = { method: 'POST', body: JSON.stringify(faults) };
+    // A process that is down has no faults when it returns.
+    await fetch(localUrl(this.options.port) + FAULTS_PATH, init).catch(() => {});
+  }
+
+  async #bundle(): Promise<string> {
+    const { checkout, directory } = this.options;
+    const [entry, script] = [join(directory, 'entry.ts'), join(directory, 'worker.mjs')];
+    const source = `
+      import * as worker from ${JSON.stringify(join(checkout, 'src/worker.ts'))};
+      import { withFaults } from ${JSON.stringify(beside('faulty_platform.ts'))};
+      const { default: gateway, EtcdMember } = withFaults(worker);
+      export { gateway as default, EtcdMember };`;
+    writeFileSync(entry, source);
+    writeFileSync(script, await bundleWorker(entry));
+    return script;
+  }
+}

@@ -1,0 +1,134 @@
+import { type Delay, delaySocket, pass, sleep } from '../../../src/node/conditions/delivery.ts';
+import type { LinkFault } from './shape.ts';
+
+/** Runs in workerd, around the unchanged Worker. The test posts the faults to this path. */
+export const FAULTS_PATH = '/system-test/faults';
+
+export interface Faults {
+  link: { readonly member: string; readonly kind: LinkFault } | null;
+  /** The share of the gateway's calls that fail. */
+  errorShare: number;
+  /** A member whose object the platform resets at once. */
+  reset: string;
+}
+
+type WorkerModule = Pick<typeof import('../../../src/worker.ts'), 'default' | 'EtcdMember'>;
+type Env = ConstructorParameters<WorkerModule['EtcdMember']>[1];
+type Stub = Record<string, (...args: unknown[]) => Promise<unknown>>;
+
+/** Objects have no bandwidth limit that a test could set, so a slow link is a distant one. */
+const SLOW_LINK_MS = 150;
+const POLL_MS = 50;
+
+/** Errors of the platform for a call that never reached the object. */
+const BEFORE = [
+  ['Durable Object is overloaded. Too many requests queued.', { overloaded: true }],
+  ['Durable Object is overloaded. Requests queued for too long.', { overloaded: true }],
+  ['Network connection lost.', { retryable: true }],
+] as const;
+
+/** Errors of the platform that end a call which has taken effect. */
+const AFTER = [
+  [
+    'Durable Object storage operation exceeded timeout which caused object to be reset.',
+    { overloaded: true, durableObjectReset: true },
+  ],
+  ["Durable Object's isolate exceeded its memory limit and was reset.", { overloaded: true }],
+  [
+    'Durable Object reset because its code was updated.',
+    { retryable: true, durableObjectReset: true },
+  ],
+  ['Network connection lost.', { retryable: true }],
+] as const;
+
+/** The Worker on a platform that fails. Locally all objects share an isolate, and so the faults. */
+export function withFaults(worker: WorkerModule): WorkerModule {
+  const faults: Omit<Faults, 'reset'> = { link: null, errorShare: 0 };
+  const objects = new Set<string>();
+  const gatewayEnvs = new WeakMap<object, object>();
+
+  const failing = async (call: () => Promise<unknown>, method: string): Promise<unknown> => {
+    if (Math.random() < faults.errorShare / 2) throw platformError(BEFORE);
+    const result = await call();
+    // A stream that has begun fails in its body instead.
+    if (method !== 'fetch' && Math.random() < faults.errorShare / 2) throw platformError(AFTER);
+    return result;
+  };
+
+  const faultBetween = (ends: readonly string[]): LinkFault | null => {
+    const { link } = faults;
+    return link && ends.some((name) => name.endsWith(`/${link.member}`)) ? link.kind : null;
+  };
+
+  /** A promise of one object cannot wake another, so a held message polls. */
+  const delayBetween = (...ends: string[]): Delay => {
+    const healed = async () => {
+      while (faultBetween(ends) === 'cut') await sleep(POLL_MS);
+    };
+    const fault = faultBetween(ends);
+    return { durable: fault === 'cut' ? healed() : null, ms: fault === 'slow' ? SLOW_LINK_MS : 0 };
+  };
+
+  class EtcdMember extends worker.EtcdMember {
+    constructor(ctx: DurableObjectState, env: Env) {
+      const own = ctx.id.name ?? '';
+      const linked = intercept(env, async (call, method, peer) => {
+        // The directory of named clusters is no peer.
+        if (method !== 'fetch' && method !== 'raft') return call();
+        const delay = () => delayBetween(own, peer);
+        await pass(delay());
+        const result = await call();
+        if (result instanceof Response && result.webSocket)
+          delaySocket(result.webSocket, delay, delay);
+        await pass(delay());
+        return result;
+      });
+      super(ctx, linked);
+      objects.add(own);
+    }
+
+    reset(): void {
+      this.ctx.abort('the system test resets the object');
+    }
+  }
+
+  const fetch: WorkerModule['default']['fetch'] = async (request, env, context) => {
+    if (new URL(request.url).pathname !== FAULTS_PATH) {
+      // The gateway keeps its state for each env.
+      if (!gatewayEnvs.has(env)) gatewayEnvs.set(env, intercept(env, failing));
+      return worker.default.fetch(request, gatewayEnvs.get(env) as typeof env, context);
+    }
+    const { reset, ...changes } = (await request.json()) as Partial<Faults>;
+    Object.assign(faults, changes);
+    const stubs = [...objects].filter((name) => name.endsWith(`/${reset}`));
+    await Promise.allSettled(stubs.map((name) => namespaceOf(env).getByName(name)['reset']?.()));
+    return new Response(null, { status: 204 });
+  };
+
+  return { default: { ...worker.default, fetch }, EtcdMember };
+}
+
+function namespaceOf(env: object) {
+  return (env as { MEMBER: { getByName(name: string, ...options: unknown[]): Stub } }).MEMBER;
+}
+
+/** The env with a namespace whose stubs make each call through a function. */
+function intercept<E extends object>(
+  env: E,
+  through: (call: () => Promise<unknown>, method: string, object: string) => Promise<unknown>,
+): E {
+  const getByName = (name: string, ...options: unknown[]): Stub => {
+    const stub = namespaceOf(env).getByName(name, ...options);
+    const get = (_: Stub, method: string) =>
+      method === 'then'
+        ? undefined
+        : (...args: unknown[]) => through(async () => stub[method]?.(...args), method, name);
+    return new Proxy({}, { get });
+  };
+  return { ...env, MEMBER: { getByName } };
+}
+
+function platformError(errors: readonly (readonly [string, object])[]): Error {
+  const [message, properties] = errors[Math.floor(Math.random() * errors.length)] ?? [];
+  return Object.assign(new Error(message), properties);
+}

@@ -1,0 +1,69 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { PeerRelay, secretOf } from './peer_relay.ts';
+import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
+
+/** `edgetcd member` for each member, as on machines of their own, with a relay between them. */
+export class SeparateMembers extends Shape {
+  /** A named cluster lives in one process, so its run needs no others. */
+  readonly #members = this.options.plan.isNamed || this.options.plan.size === 1 ? [0] : [0, 1, 2];
+  readonly urls = this.#members.map((member) => localUrl(this.#portsOf(member).client));
+  readonly #relay = new PeerRelay();
+  readonly #wiped = new Set<number>();
+  #listening: Promise<unknown> | null = null;
+
+  async start(): Promise<void> {
+    this.#listening ??= Promise.all(
+      this.#members.map((member) => {
+        const { relay, peer } = this.#portsOf(member);
+        return this.#relay.listen(relay, member, peer);
+      }),
+    );
+    await this.#listening;
+    for (const member of this.#members) {
+      const args = [BOOTSTRAP, 'member', ...this.#flagsOf(member)];
+      this.keepRunning(memberName(member), args, { PEER_SECRET: secretOf(member) });
+    }
+  }
+
+  kill(member: number): Promise<void> {
+    return this.end(memberName(member), 'SIGKILL');
+  }
+
+  override stop(member: number): Promise<void> {
+    return this.end(memberName(member), 'SIGTERM');
+  }
+
+  override async wipe(member: number): Promise<void> {
+    await this.kill(member);
+    rmSync(join(this.dataDirectory, memberName(member)), { recursive: true });
+    this.#wiped.add(member);
+  }
+
+  async setLinks(fault: { member: number; kind: LinkFault } | null): Promise<void> {
+    this.#relay.fault = fault;
+  }
+
+  override async close(): Promise<void> {
+    await super.close();
+    this.#relay.close();
+  }
+
+  #flagsOf(member: number): string[] {
+    const { client, peer, relay } = this.#portsOf(member);
+    const peers = this.#members.map((m) => `${memberName(m)}=${localUrl(this.#portsOf(m).relay)}`);
+    return [
+      ...['--name', memberName(member)],
+      ...['--data-dir', join(this.dataDirectory, memberName(member))],
+      ...['--listen-client-urls', localUrl(client), '--advertise-client-urls', localUrl(client)],
+      ...['--listen-peer-urls', localUrl(peer), '--initial-advertise-peer-urls', localUrl(relay)],
+      ...['--initial-cluster', peers.join()],
+      ...['--initial-cluster-state', this.#wiped.has(member) ? 'existing' : 'new'],
+    ];
+  }
+
+  #portsOf(member: number) {
+    const client = this.options.port + 3 * member;
+    return { client, peer: client + 1, relay: client + 2 };
+  }
+}

@@ -1,0 +1,112 @@
+import { join } from 'node:path';
+import type { Plan } from '../plan.ts';
+import { Program } from './program.ts';
+
+/** Trouble between one member and its peers. */
+export type LinkFault = 'cut' | 'slow';
+
+/** What a slow link carries, and what the manual says is enough. */
+export const SLOW_LINK_BYTES_PER_SECOND = 2_000_000 / 8;
+
+export interface ShapeOptions {
+  readonly plan: Plan;
+  /** The checkout whose product runs. */
+  readonly checkout: string;
+  readonly directory: string;
+  /** The first of the twenty ports of this run. */
+  readonly port: number;
+  /** The variables of the deployment. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly log: (line: string) => void;
+  /** A program has ended on its own. */
+  readonly crashed: (what: string) => void;
+}
+
+/** One way to run the product. Members are numbered from 0, and named m1, m2 and m3. */
+export abstract class Shape {
+  /** The addresses for clients: one, or one for each member. */
+  abstract readonly urls: readonly string[];
+  protected readonly options: ShapeOptions;
+  readonly #programs = new Map<string, Program>();
+  #isClosed = false;
+
+  constructor(options: ShapeOptions) {
+    this.options = options;
+  }
+
+  /** Starts what does not run. It does not wait until the members serve. */
+  abstract start(): Promise<void>;
+
+  /** Ends one member at once. It stays down until the next start, if the shape can keep it down. */
+  abstract kill(member: number): Promise<void>;
+
+  /** Begins a fault of the member's links, or ends all such faults. */
+  abstract setLinks(fault: { member: number; kind: LinkFault } | null): Promise<void>;
+
+  /** Stops one member as its operator would. Absent where only all of them stop together. */
+  stop?(member: number): Promise<void>;
+
+  /** Kills a member and deletes its data. Absent where the platform keeps the data. */
+  wipe?(member: number): Promise<void>;
+
+  /** The share of the gateway's calls that the platform fails. Absent without such a platform. */
+  setPlatformErrors?(share: number): Promise<void>;
+
+  grpcOf(url: string): string | null {
+    return new URL(url).host;
+  }
+
+  /** The directory below which all databases are. */
+  get dataDirectory(): string {
+    return join(this.options.directory, 'data');
+  }
+
+  get processGroups(): number[] {
+    return [...this.#programs.values()].map(({ pid }) => pid);
+  }
+
+  async endAll(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    await Promise.all([...this.#programs.values()].map((program) => program.end(signal)));
+  }
+
+  /** Runs a command of edgetcd to its end. @returns null if it succeeds, else its last line */
+  async command(args: readonly string[]): Promise<string | null> {
+    if (this.#isClosed) return 'the run is over';
+    const { checkout: cwd, env, log } = this.options;
+    const name = `edgetcd ${args[0]}`;
+    const onLine = (line: string) => log(`${name}: ${line}`);
+    const program = new Program({ name, args: [BOOTSTRAP, ...args], env, cwd, onLine });
+    this.#programs.set(name, program);
+    return (await program.exited) === 0 ? null : program.lastLine;
+  }
+
+  /** Starts a program of this name, unless it runs. */
+  protected keepRunning(name: string, args: readonly string[], more = {}): void {
+    if (this.#isClosed || this.#programs.get(name)?.isRunning) return;
+    const { checkout: cwd, env, log, crashed } = this.options;
+    const onLine = (line: string) => log(`${name}: ${line}`);
+    const onExit = (how: string) => crashed(`${name} has exited with ${how}`);
+    const options = { name, args, env: { ...env, ...more }, cwd, onLine, onExit };
+    this.#programs.set(name, new Program(options));
+  }
+
+  protected async end(name: string, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    await this.#programs.get(name)?.end(signal);
+  }
+
+  /** Ends everything for good. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.endAll('SIGKILL');
+  }
+}
+
+export const BOOTSTRAP = 'src/node/bootstrap.mjs';
+
+export function memberName(member: number): string {
+  return `m${member + 1}`;
+}
+
+export function localUrl(port: number): string {
+  return `http://127.0.0.1:${port}`;
+}
