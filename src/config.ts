@@ -1,6 +1,7 @@
 import { backupDefaults, backupLimits } from './config/backup.ts';
 import { clusterLimits } from './config/clusters.ts';
 import { discoveryDefaults, discoveryLimits } from './config/discovery.ts';
+import { diskLimits } from './config/disk.ts';
 import { gatewayLimits } from './config/gateway.ts';
 import { largeValueLimits } from './config/large_values.ts';
 import { loneMemory } from './config/memory.ts';
@@ -13,6 +14,7 @@ export const limits = {
   ...backupLimits,
   ...clusterLimits,
   ...discoveryLimits,
+  ...diskLimits,
   ...gatewayLimits,
   ...largeValueLimits,
   ...v2Limits,
@@ -149,21 +151,10 @@ export const limits = {
   snapshotPauseMs: 2,
   /** One chunk of a snapshot, below the platform's row limit and small enough for one fetch. */
   snapshotChunkBytes: 1_048_576,
-  /**
-   * Log bytes written since the last compaction that make the next one due, however few the
-   * entries.
-   */
-  logCompactionBytes: 256 * 1024 * 1024,
   /** Responses to reads of this size count towards `repliesBytesMax`. */
   largeReplyBytes: 256 * 1024,
   /** Reads with large responses that wait for others. */
   largeReadsWaitingMax: 256,
-  /**
-   * Rows (batches) in one log segment. A segment is a table of its own, because dropping a table
-   * costs no rows.
-   */
-  logSegmentRows: 4_096,
-  logSegmentBytes: 64 * 1024 * 1024,
   /**
    * How long a member may send messages without a commit: see member/raft_node/fencing.ts. The rows
    * of a member that only serves reads cost $0.26 a month.

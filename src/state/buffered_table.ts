@@ -131,9 +131,9 @@ export class BufferedTable<T> {
     }
   }
 
-  /** Keys and values of the range. */
-  *entries(range: KeyRange): Generator<TableEntry<T>> {
-    for (const page of this.#pages(range, false, Number.POSITIVE_INFINITY)) yield* page;
+  /** Keys and values of the range. @param wanted see {@link scan} */
+  *entries(range: KeyRange, wanted = Number.POSITIVE_INFINITY): Generator<TableEntry<T>> {
+    for (const page of this.#pages(range, false, wanted)) yield* page;
   }
 
   /** The keys of the range, without what another table has of their values. */
@@ -279,7 +279,7 @@ export class BufferedTable<T> {
     last: { readonly bytes: number },
   ): Generator<Row[]> {
     let { start, end } = range;
-    let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax);
+    let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax, Math.max(1, wanted));
     let left = wanted;
     for (;;) {
       const page = this.#store.scan(this.#table, { start, end }, pageRows, reverse);

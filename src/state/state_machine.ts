@@ -55,6 +55,9 @@ import type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts'
 export type { CommittedEntry } from './entry.ts';
 export type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts';
 
+/** A put reads its key and its lease. Other commands may read any number of rows. */
+const PUT_ROWS = 2;
+
 /**
  * The replicated state machine: the same entries produce the same state on every member. The state
  * lives in the rows of a store, with unflushed changes in memory above them. The applied index is
@@ -71,6 +74,7 @@ export class StateMachine {
   #appliedTerm: number;
   readonly #chain: OutcomeChecksum;
   #unflushedCommands = 0;
+  #replayRows = 0;
   readonly #pins = new Pins();
   /** The size of the tables as last measured; null when rows have been written since. */
   #sizeBytes: number | null = null;
@@ -91,6 +95,16 @@ export class StateMachine {
 
   get appliedIndex(): number {
     return this.#appliedIndex;
+  }
+
+  /** The state up to this entry is in rows, whatever has caused the flush. */
+  get flushedIndex(): number {
+    return this.#appliedIndex - this.#unflushedCommands;
+  }
+
+  /** About how many rows a new instance would read to apply the unflushed entries again. */
+  get replayRows(): number {
+    return this.#replayRows;
   }
 
   get appliedTerm(): number {
@@ -134,12 +148,14 @@ export class StateMachine {
     this.#appliedTerm = term;
     this.#chain.next(index);
     this.#unflushedCommands++;
+    this.#replayRows++;
     if (data.length === 0) return null;
     const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
     const origin = command === null ? NO_ORIGIN : originOf(command);
     // A leader proposes a configuration change only once, with a sequence of its own.
     if (command !== null && !confChange && !this.#origins.isNew(origin)) return null;
     const request = command?.request ?? { case: undefined };
+    this.#replayRows += request.case === 'put' ? PUT_ROWS : Number.POSITIVE_INFINITY;
     const outcome = isStaleTerm(command, term, confChange)
       ? STALE_TERM
       : execute(this.#parts, request, command ?? undefined, index);
@@ -170,6 +186,7 @@ export class StateMachine {
     this.#parts.flush();
     this.#writeMeta();
     this.#unflushedCommands = 0;
+    this.#replayRows = 0;
     this.#sizeBytes = null;
   }
 

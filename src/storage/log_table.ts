@@ -4,18 +4,19 @@ import type { Entry } from '../raft/message.ts';
 import { decodeBatch, encodeBatch, type LogBatch } from './log_batch.ts';
 import type { MetaTable } from './meta_table.ts';
 import { blobOf, type Sql } from './sql.ts';
+import { addRow, emptyTableSize, type TableSize } from './table_size.ts';
 
 /**
  * A table of batches. The log drops whole segments, which writes no rows, instead of deleting rows.
  */
-interface Segment {
+interface Segment extends TableSize {
   readonly number: number;
   /**
    * The first index of the segment. Entries from the next segment's first index on are not in it.
    */
-  first: number;
-  rows: number;
-  bytes: number;
+  readonly first: number;
+  /** The size counts the rows that begin before this index. */
+  next: number;
 }
 
 /**
@@ -26,12 +27,16 @@ interface Segment {
 export class LogTable {
   readonly #sql: Sql;
   readonly #meta: MetaTable;
+  readonly #segmentBytes: number;
   #segments: Segment[];
+  /** The rows that the next instance would read to learn the size of the log. */
+  #unsavedRows = 0;
   #lastIndex: number;
   /** The batch that was read last: a peer that catches up continues there. */
   #cached: LogBatch | null = null;
 
-  constructor(sql: Sql, meta: MetaTable, snapshotIndex: number) {
+  constructor(sql: Sql, meta: MetaTable, snapshotIndex: number, segmentBytes: number) {
+    this.#segmentBytes = segmentBytes;
     this.#sql = sql;
     this.#meta = meta;
     this.#segments = this.#loadSegments();
@@ -43,7 +48,7 @@ export class LogTable {
     return this.#lastIndex;
   }
 
-  /** The approximate size of the log in the database, including partly filled pages. */
+  /** The size of the log in the database, including partly filled pages. */
   get bytes(): number {
     let bytes = 0;
     for (const segment of this.#segments) bytes += segment.bytes;
@@ -84,6 +89,23 @@ export class LogTable {
     return must(batch.entries[index - batch.firstIndex], `no entry ${index}`).term;
   }
 
+  /** See `logOverflow` in member_disk.ts. Only whole segments free space. */
+  overflow(bytesMax: number, upTo: number): number {
+    let index = 0;
+    for (let at = 0, { bytes } = this; bytes > bytesMax; at++) {
+      const following = this.#segments[at + 1];
+      if (following === undefined || following.first > upTo + 1) break;
+      index = following.first - 1;
+      bytes -= must(this.#segments[at], 'segment').bytes;
+    }
+    return index;
+  }
+
+  /** Saves the size of the log, unless the next instance needs only a few rows to measure it. */
+  saveSize(): void {
+    if (this.#unsavedRows > limits.wakeRowsMax) this.#saveSegments();
+  }
+
   /** Drops the segments that hold no entry after `index`. */
   compact(index: number): void {
     while (this.#segments.length > 1 && must(this.#segments[1], 'segment').first <= index + 1) {
@@ -107,17 +129,22 @@ export class LogTable {
     const body = encodeBatch(entries, commit);
     const segment = this.#segmentFor(first);
     this.#sql.run(`INSERT INTO log_${segment.number} VALUES (?, ?)`, first, body);
-    segment.rows++;
-    segment.bytes += pagedBytes(body.length);
+    this.#count(segment, first, body.length);
+  }
+
+  #count(segment: Segment, first: number, bodyBytes: number): void {
+    addRow(segment, first, bodyBytes);
+    segment.next = first + 1;
+    this.#unsavedRows++;
   }
 
   /** The last segment, or a new one if that is full. */
   #segmentFor(first: number): Segment {
     const last = this.#segments.at(-1);
-    if (last && last.rows < limits.logSegmentRows && last.bytes < limits.logSegmentBytes) {
+    if (last && last.rows < limits.logSegmentRows && last.bytes < this.#segmentBytes) {
       return last;
     }
-    const segment = { number: (last?.number ?? 0) + 1, first, rows: 0, bytes: 0 };
+    const segment = emptySegment((last?.number ?? 0) + 1, first);
     this.#sql.run(
       `CREATE TABLE IF NOT EXISTS log_${segment.number} (first INTEGER PRIMARY KEY, body BLOB NOT NULL)`,
     );
@@ -146,6 +173,8 @@ export class LogTable {
           firstIndex,
         );
       }
+      this.#measure(Object.assign(segment, emptySegment(number, segment.first)));
+      this.#saveSegments();
     }
     this.#lastIndex = index - 1;
   }
@@ -183,41 +212,41 @@ export class LogTable {
 
   #loadSegments(): Segment[] {
     const saved = JSON.parse(this.#meta.text('logSegments') ?? '[]') as SavedSegment[];
-    return saved.map(([number, first, bytes = 0], at) =>
-      // The size of the last segment is not saved with each row, so it is measured here.
-      at === saved.length - 1
-        ? { number, first, ...this.#measure(number) }
-        : { number, first, rows: limits.logSegmentRows, bytes },
-    );
+    return saved.map(([number, first, bytes, rest], at) => {
+      const segment = { ...emptySegment(number, first), ...(rest && { bytes, ...rest }) };
+      // The size of the last segment is not saved with each row. Earlier releases saved estimates.
+      if (rest === undefined || at === saved.length - 1) this.#measure(segment);
+      return segment;
+    });
   }
 
-  #measure(segment: number): Pick<Segment, 'rows' | 'bytes'> {
-    const lengths = this.#sql.rows(`SELECT length(body) FROM log_${segment}`);
-    const bytes = lengths.reduce((sum, [length]) => sum + pagedBytes(Number(length)), 0);
-    return { rows: lengths.length, bytes };
+  /** Adds the rows that the size of the segment does not count yet. */
+  #measure(segment: Segment): void {
+    const query = `SELECT first, length(body) FROM log_${segment.number} WHERE first >= ?`;
+    for (const [first, length] of this.#sql.rows(query, segment.next)) {
+      this.#count(segment, Number(first), Number(length));
+    }
   }
 
   #saveSegments(): void {
-    const list: SavedSegment[] = this.#segments.map(({ number, first, bytes }) => [
-      number,
-      first,
-      bytes,
-    ]);
+    const list = this.#segments.map(
+      ({ number, first, bytes, ...rest }): SavedSegment => [number, first, bytes, rest],
+    );
     this.#meta.set('logSegments', JSON.stringify(list));
+    this.#unsavedRows = 0;
   }
 }
 
-type SavedSegment = [number: number, first: number, bytes?: number];
+/** Earlier releases neither write nor read the last element. */
+type SavedSegment = [
+  number: number,
+  first: number,
+  bytes: number,
+  rest?: Omit<Segment, 'number' | 'first' | 'bytes'>,
+];
 
-/** The size of an SQLite page, and how much of a large row an overflow page holds. */
-const PAGE_BYTES = 4_096;
-const CHAINED_PAGE_BYTES = 4_092;
-
-/** The bytes that a row takes in the file: large rows continue in overflow pages. */
-function pagedBytes(length: number): number {
-  if (length < PAGE_BYTES / 2) return length + 12;
-  if (length < PAGE_BYTES) return PAGE_BYTES;
-  return Math.ceil(length / CHAINED_PAGE_BYTES) * PAGE_BYTES;
+function emptySegment(number: number, first: number): Segment {
+  return { number, first, next: first, ...emptyTableSize() };
 }
 
 /** Splits entries into parts that fit in one row each. */

@@ -16,7 +16,8 @@ export interface LoadedLog {
 }
 
 /** Values of a member besides log and state. Each is a row of its own. */
-export type ValueName = 'leaseDeadlines' | 'compactionSamples' | 'keyComparison' | 'lastBackup';
+export type ValueName =
+  'leaseDeadlines' | 'compactionSamples' | 'keyComparison' | 'lastBackup' | 'tokenSweep';
 
 /** The leader that a member knew in a term. */
 export interface KnownLeader {
@@ -49,6 +50,13 @@ export interface MemberDisk extends LogReader {
   checkCurrentInstance(): void;
   /** Compacts the log up to and including `meta.index`, at once or in larger steps. */
   compact(meta: SnapshotMeta): void;
+  /**
+   * The index up to which to compact the log so that it takes at most `bytesMax`, or comes as close
+   * as it can with an index up to `upTo`. 0 if that would free nothing.
+   */
+  logOverflow(bytesMax: number, upTo: number): number;
+  /** The member falls asleep: saves what spares its next instance reading the log. */
+  saveLogSize(): void;
   /**
    * Calls `send`, and holds what it sends until everything written so far is durable. If a write
    * fails, nothing is sent and the instance ends.

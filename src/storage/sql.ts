@@ -28,6 +28,7 @@ export interface SqlCursor {
 export class Sql {
   readonly #backend: SqlBackend;
   readonly counters: SqlCounters = { rowsRead: 0, rowsWritten: 0 };
+  #hasFailed = false;
 
   constructor(backend: SqlBackend) {
     this.#backend = backend;
@@ -38,11 +39,11 @@ export class Sql {
    * open, and with it the table.
    */
   run(query: string, ...bindings: SqlValue[]): void {
-    this.#count(this.#backend.exec(query, ...bindings));
+    this.#count(this.#exec(query, bindings));
   }
 
   rows(query: string, ...bindings: SqlValue[]): SqlValue[][] {
-    const cursor = this.#backend.exec(query, ...bindings);
+    const cursor = this.#exec(query, bindings);
     const rows = [...cursor.raw()];
     this.#count(cursor);
     return rows;
@@ -53,10 +54,24 @@ export class Sql {
    * would cross into the platform and back three times, which costs as much as finding the row.
    */
   row(query: string, ...bindings: SqlValue[]): SqlValue[] | null {
-    const cursor = this.#backend.exec(query, ...bindings);
+    const cursor = this.#exec(query, bindings);
     const [first] = cursor.toArray();
     this.#count(cursor);
     return first === undefined ? null : Object.values(first);
+  }
+
+  /** Whether the storage has refused a statement of this instance. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  #exec(query: string, bindings: readonly SqlValue[]): SqlCursor {
+    try {
+      return this.#backend.exec(query, ...bindings);
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error;
+    }
   }
 
   #count({ rowsRead, rowsWritten }: SqlCursor): void {

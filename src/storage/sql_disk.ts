@@ -1,3 +1,4 @@
+import { logBudget } from '../config/disk.ts';
 import { assert } from '../lib/assert.ts';
 import type { Entry, SnapshotMeta } from '../raft/message.ts';
 import type { HardState, PersistBatch } from '../raft/ready.ts';
@@ -5,6 +6,7 @@ import type { TableName } from '../state/table_store.ts';
 import { LogTable } from './log_table.ts';
 import type { KnownLeader, LoadedLog, MemberDisk, ValueName } from './member_disk.ts';
 import { MetaTable } from './meta_table.ts';
+import { Reserve } from './reserve.ts';
 import type { Sql } from './sql.ts';
 import { SqlTableStore } from './sql_table_store.ts';
 
@@ -28,17 +30,28 @@ export class SqlDisk implements MemberDisk {
   readonly state: SqlTableStore;
   readonly meta: MetaTable;
   readonly #log: LogTable;
+  readonly #reserve: Reserve;
+  readonly #quotaBytes: number;
   readonly #durability: Durability;
   #snapshot: SnapshotMeta;
 
   /** @param tables the tables of the state machine, opaque to the storage */
-  constructor(sql: Sql, durability: Durability, tables: readonly TableName[]) {
+  constructor(sql: Sql, durability: Durability, tables: readonly TableName[], quotaBytes: number) {
+    this.#quotaBytes = quotaBytes;
     this.#durability = durability;
     this.meta = new MetaTable(sql);
     this.meta.checkSchema();
     this.#snapshot = this.#loadJson<SnapshotMeta>('snapshot') ?? NOTHING;
-    this.state = new SqlTableStore(sql, this.meta, tables, () => this.#log.bytes);
-    this.#log = new LogTable(sql, this.meta, this.#snapshot.index);
+    this.state = new SqlTableStore(
+      sql,
+      this.meta,
+      tables,
+      () => this.#log.bytes + this.#reserve.bytes,
+    );
+    const { segmentBytes } = logBudget(quotaBytes);
+    this.#log = new LogTable(sql, this.meta, this.#snapshot.index, segmentBytes);
+    this.#reserve = new Reserve(sql, this.meta);
+    if (this.#reserve.bytes > 0 && this.#isOverQuota) this.#reserve.release();
   }
 
   load(): LoadedLog {
@@ -102,6 +115,15 @@ export class SqlDisk implements MemberDisk {
   compact(meta: SnapshotMeta): void {
     this.#saveSnapshot(meta);
     this.#log.compact(meta.index);
+    if (!this.#isOverQuota) this.#reserve.grow();
+  }
+
+  logOverflow(bytesMax: number, upTo: number): number {
+    return this.#log.overflow(bytesMax, upTo);
+  }
+
+  saveLogSize(): void {
+    this.#log.saveSize();
   }
 
   entries(low: number, high: number, bytesMax: number): readonly Entry[] {
@@ -126,6 +148,10 @@ export class SqlDisk implements MemberDisk {
       () => done(null),
       (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
     );
+  }
+
+  get #isOverQuota(): boolean {
+    return this.state.sizeBytes() >= this.#quotaBytes;
   }
 
   #install(meta: SnapshotMeta): void {

@@ -19,7 +19,7 @@ export class SqlTableStore implements TableStore {
   readonly #tables: readonly TableName[];
   readonly #otherBytes: () => number;
   #generation: number;
-  /** The bytes of the staged rows. */
+  /** The bytes that the staged tables take in the database. */
   #stagedBytes = 0;
   /** The tables that exist. */
   #live: Map<TableName, Queries>;
@@ -114,8 +114,9 @@ export class SqlTableStore implements TableStore {
   }
 
   stagePut(table: TableName, rows: readonly Row[]): void {
+    const before = this.#sql.databaseBytes;
     this.#insert(this.#staged, this.#generation + 1, table, rows);
-    for (const { key, value } of rows) this.#stagedBytes += key.length + value.length;
+    this.#stagedBytes += this.#sql.databaseBytes - before;
   }
 
   stageClear(): void {

@@ -78,6 +78,21 @@ export class InstanceDisk implements MemberDisk {
     this.#change({ type: 'compact', meta });
   }
 
+  logOverflow(bytesMax: number, upTo: number): number {
+    const { live } = this;
+    let bytes = 0;
+    let index = live.lastIndex;
+    for (; index > live.snapshot.index; index--) {
+      bytes += must(live.entry(index), 'an entry of the log').data.length;
+      if (bytes > bytesMax) break;
+    }
+    index = Math.min(index, upTo);
+    return index > live.snapshot.index ? index : 0;
+  }
+
+  /** The image knows its size without reading. */
+  saveLogSize(): void {}
+
   entries(low: number, high: number, bytesMax: number): readonly Entry[] {
     assert(low < high && high <= this.live.lastIndex + 1, `no entries [${low}, ${high})`);
     const entries: Entry[] = [];

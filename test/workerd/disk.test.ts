@@ -1,10 +1,11 @@
 import { abortAllDurableObjects } from 'cloudflare:test';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { limits } from '../../src/config.ts';
 import { InvariantError } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../../src/raft/message.ts';
 import type { PersistBatch } from '../../src/raft/ready.ts';
-import { blobOf } from '../../src/storage/sql.ts';
+import { blobOf, Sql } from '../../src/storage/sql.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 const CONFIG: ConfState = {
@@ -30,6 +31,29 @@ function meta(index: number, term: number): SnapshotMeta {
 }
 
 const ROW = { key: utf8('k'), value: utf8('v') };
+
+describe('a large database', () => {
+  it('holds space back beside the state, until a member starts above its quota', () =>
+    inScratch('disk-reserve', (scratch) => {
+      const { sql } = scratch;
+      const disk = scratch.disk();
+      disk.write(batch({ entries: entries(1, 20) }));
+      disk.compact(meta(1, 1));
+      expect(scratch.tables('log_')).toEqual(['log_1']);
+
+      const own = Object.getOwnPropertyDescriptor(Sql.prototype, 'databaseBytes')?.get;
+      const large = () => limits.reserveFromBytes + Number(own?.call(sql));
+      vi.spyOn(sql, 'databaseBytes', 'get').mockImplementation(large);
+      const [bytes, stateBytes] = [sql.databaseBytes, disk.state.sizeBytes()];
+      for (let index = 2; index <= 20; index++) disk.compact(meta(index, 1));
+      expect(sql.databaseBytes - bytes).toBeGreaterThanOrEqual(limits.reserveBytes);
+      expect(sql.databaseBytes - bytes).toBeLessThan(limits.reserveBytes + limits.reserveRowBytes);
+      expect(scratch.disk().state.sizeBytes()).toBe(stateBytes);
+
+      scratch.disk(limits.reserveFromBytes).compact(meta(20, 1));
+      expect(sql.databaseBytes).toBe(bytes);
+    }));
+});
 
 describe('the database of a member', () => {
   it('is initially empty', () =>

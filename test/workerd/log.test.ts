@@ -164,7 +164,7 @@ describe('log segments', () => {
       fillSegments(log, 2);
       const from = logSegmentRows - 5;
       log.append(run(from, from + 20, 2), 0);
-      expect(scratch.tables('log_')).toHaveLength(1 + 1);
+      expect(scratch.tables('log_')).toHaveLength(1);
       for (const each of [log, scratch.log()]) {
         expect(each.lastIndex).toBe(from + 20);
         expect([from - 1, from, from + 20].map((index) => each.term(index))).toEqual([1, 2, 2]);
@@ -187,6 +187,51 @@ describe('log segments', () => {
       expect(scratch.log(100).lastIndex).toBe(100);
       log.append(run(101, 102, 3), 100);
       expect(read(scratch.log(100), 101, 103)).toEqual(['101/3', '102/3']);
+    }));
+});
+
+describe('the size of the log', () => {
+  it.each([8, 300, 1_400, 2_100, 4_040, 4_200, 8_300, 50_000, 700_000])(
+    'is what SQLite needs for entries of %i bytes',
+    (bytes) =>
+      inScratch(`log-size-${bytes}`, (scratch) => {
+        const log = scratch.log();
+        const before = scratch.sql.databaseBytes;
+        for (let index = 1; index <= Math.min(1_000, 4e6 / bytes); index++) {
+          log.append(run(index, index, 1, bytes), 0);
+        }
+        const expectExact = ({ bytes: counted }: LogTable) =>
+          expect(Math.abs(scratch.sql.databaseBytes - before - counted)).toBeLessThan(3 * 4_096);
+        expectExact(log);
+        expectExact(scratch.log());
+        log.append(run(3, 3, 2, bytes), 0);
+        expectExact(log);
+        expectExact(scratch.log());
+      }),
+  );
+
+  it('costs a new instance few rows once it is saved, also in a list of an earlier release', () =>
+    inScratch('log-size-saved', (scratch) => {
+      const log = scratch.log();
+      for (let index = 1; index <= 500; index++) log.append(run(index, index, 1), 0);
+      scratch.meta.set('logSegments', '[[1,1,999999]]');
+      scratch.log().saveSize();
+      const later = scratch.log();
+      later.append(run(501, 501, 1), 0);
+      expect(scratch.rowsWritten(() => later.saveSize())).toBe(0);
+      const before = scratch.sql.counters.rowsRead;
+      expect(scratch.log().bytes).toBe(later.bytes);
+      expect(scratch.sql.counters.rowsRead - before).toBeLessThan(10);
+      expect(later.bytes - log.bytes).toBeLessThan(5_000);
+    }));
+
+  it('tells a new instance which segments exceed a budget', () =>
+    inScratch('log-overflow', (scratch) => {
+      const written = scratch.log(0, 150_000);
+      for (let index = 1; index <= 9; index++) written.append(run(index, index, 1, 100_000), 0);
+      const log = scratch.log(0, 150_000);
+      expect([1e6, 600_000, 0].map((bytesMax) => log.overflow(bytesMax, 9))).toEqual([0, 4, 8]);
+      expect([1, 2, 5].map((upTo) => log.overflow(0, upTo))).toEqual([0, 2, 4]);
     }));
 });
 

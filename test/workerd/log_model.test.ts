@@ -6,7 +6,7 @@ import { inScratch, type Scratch } from './scratch.ts';
 // So small that a few steps cross every limit.
 vi.mock('../../src/config.ts', async (original) => {
   const config = await original<typeof import('../../src/config.ts')>();
-  const limits = { ...config.limits, logSegmentRows: 3, logSegmentBytes: 400, rowBytesMax: 150 };
+  const limits = { ...config.limits, logSegmentRows: 3, rowBytesMax: 150 };
   return { ...config, limits };
 });
 

@@ -1,11 +1,15 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
+import { logBudget } from '../../src/config/disk.ts';
+import { defaults } from '../../src/config.ts';
 import { TABLES } from '../../src/state/table_store.ts';
 import { LogTable } from '../../src/storage/log_table.ts';
 import { MetaTable } from '../../src/storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../src/storage/sql.ts';
 import { SqlDisk } from '../../src/storage/sql_disk.ts';
 import { SqlTableStore } from '../../src/storage/sql_table_store.ts';
+
+const SEGMENT_BYTES = logBudget(defaults.quotaBackendBytes).segmentBytes;
 
 /** The database of an object, opened as by an instance that has just started. */
 export class Scratch {
@@ -21,15 +25,15 @@ export class Scratch {
     return new MetaTable(this.sql);
   }
 
-  log(snapshotIndex = 0): LogTable {
-    return new LogTable(this.sql, this.meta, snapshotIndex);
+  log(snapshotIndex = 0, segmentBytes = SEGMENT_BYTES): LogTable {
+    return new LogTable(this.sql, this.meta, snapshotIndex, segmentBytes);
   }
 
   store(): SqlTableStore {
     return new SqlTableStore(this.sql, this.meta, TABLES);
   }
 
-  disk(): SqlDisk {
+  disk(quotaBytes: number = defaults.quotaBackendBytes): SqlDisk {
     return new SqlDisk(
       this.sql,
       {
@@ -37,6 +41,7 @@ export class Scratch {
         sync: () => this.#storage.sync(),
       },
       TABLES,
+      quotaBytes,
     );
   }
 

@@ -11,6 +11,11 @@ const root = new URL('../..', import.meta.url).pathname;
  */
 const deployment = await bundledDeployment('deployment');
 
+/** Tests that create clusters with options of their own. */
+const NAMED_ONLY = ['bounds'];
+
+const pathOf = (file: string) => `test/workerd/${file}.test.ts`;
+
 /** @param bindings of the first deployment */
 function project(name: string, include: readonly string[], bindings: Record<string, string>) {
   return {
@@ -27,7 +32,8 @@ function project(name: string, include: readonly string[], bindings: Record<stri
     ],
     test: {
       name,
-      include: include.map((file) => `test/workerd/${file}.test.ts`),
+      include: include.map(pathOf),
+      exclude: bindings['CLUSTER_PATH'] ? [] : NAMED_ONLY.map(pathOf),
       setupFiles: ['test/property_seed.ts'],
       testTimeout: 60_000,
       hookTimeout: 60_000,
@@ -51,7 +57,7 @@ export default defineConfig({
     silent: 'passed-only',
     projects: [
       project('the cluster of the deployment', ['**/*'], { CLUSTER_PATH: '' }),
-      project('a named cluster', API, NAMED),
+      project('a named cluster', [...API, ...NAMED_ONLY], NAMED),
     ],
   },
 });

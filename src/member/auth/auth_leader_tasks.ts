@@ -1,5 +1,6 @@
 import type { Command } from '../../api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
+import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -18,31 +19,43 @@ export class AuthLeaderTasks implements TimedTask {
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #passwords: Passwords;
-  #sweptMs = 0;
+  #sweptMs: number;
+  /**
+   * When the tokens that this member last saw will all have expired, by the wall clock; 0 if no
+   * sweep is planned. It is saved, so that an instance need not read the tokens to wake or sleep.
+   */
+  #dueMs: number;
   #isBootstrapping = false;
 
   constructor(environment: MemberEnvironment, node: Node, passwords: Passwords) {
     this.#environment = environment;
     this.#node = node;
     this.#passwords = passwords;
+    this.#sweptMs = environment.nowMs();
+    const saved = environment.disk.loadValue('tokenSweep');
+    this.#dueMs = saved === null ? 0 : new BinaryReader(saved).varint();
   }
 
   /** Removes expired tokens. A token that is used after its end is rejected in any case. */
   tick(): void {
     const nowMs = this.#environment.nowMs();
-    if (!this.#isLeader || nowMs < this.#sweptMs + limits.authTokenSweepMs) return;
+    const wallClockMs = this.#environment.wallClockMs();
+    const isDue = this.#dueMs !== 0 && wallClockMs >= this.#dueMs;
+    if (!this.#isLeader || (!isDue && nowMs < this.#sweptMs + limits.authTokenSweepMs)) return;
     this.#sweptMs = nowMs;
-    if (this.#node.machine.tokens.hasExpired(this.#environment.wallClockMs())) this.#expire();
+    if (isDue) this.#plan(0);
+    if (this.#node.machine.tokens.hasExpired(wallClockMs)) this.#expire();
   }
 
-  /** One wake removes all tokens, after the last has expired. */
+  /** One wake removes all tokens, after the last has expired. It plans the next for newer ones. */
   sleep(): number | null {
-    const lastMs = this.#isLeader ? this.#node.machine.tokens.lastExpiryMs : null;
-    return lastMs === null ? null : lastMs + 1;
+    if (!this.#isLeader) return null;
+    if (this.#dueMs === 0) this.#plan((this.#node.machine.tokens.lastExpiryMs ?? -1) + 1);
+    return this.#dueMs === 0 ? null : this.#dueMs;
   }
 
   wake(): void {
-    this.#sweptMs = 0;
+    this.#sweptMs = this.#environment.nowMs();
   }
 
   /** Called when the member becomes the leader. */
@@ -72,6 +85,12 @@ export class AuthLeaderTasks implements TimedTask {
         retry();
       },
     );
+  }
+
+  #plan(dueMs: number): void {
+    if (dueMs === this.#dueMs) return;
+    this.#dueMs = dueMs;
+    this.#environment.disk.saveValue('tokenSweep', new BinaryWriter(8).varint(dueMs).finish());
   }
 
   #expire(): void {

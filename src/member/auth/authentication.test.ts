@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { CallContext } from '../../api/call.ts';
 import { ERRORS } from '../../api/error.ts';
 import { limits } from '../../config.ts';
@@ -210,5 +210,20 @@ describe('the leader', () => {
     await environment.pass(0);
     expect(state.machine.tokens.isEmpty).toBe(true);
     expect(tasks.sleep()).toBeNull();
+  });
+
+  it('reads no token when a later instance wakes and falls asleep before that time', async () => {
+    const { state, authentication, environment, add, logIn, node } = await setUp();
+    await add('ann', 'secret');
+    state.enable({});
+    await logIn('ann', 'secret');
+    const dueMs = authentication.tasks.sleep();
+    const tokens = vi.spyOn(state.machine, 'tokens', 'get');
+    const { tasks } = new Authentication(environment, node.node);
+    await environment.pass(60_000);
+    tasks.wake();
+    tasks.tick();
+    expect(tasks.sleep()).toBe(dueMs);
+    expect(tokens).not.toHaveBeenCalled();
   });
 });

@@ -59,8 +59,13 @@ export class Maintenance {
   }
 
   /** Rejects a command for lack of space. @throws EtcdError always */
-  refuse(): Promise<never> {
-    return this.#quota.refuse();
+  refuse(request: Command['request']): Promise<never> {
+    return this.#quota.refuse(request);
+  }
+
+  /** A command has been applied without an error. */
+  applied(request: Command['request']): void {
+    this.#quota.applied(request);
   }
 
   /** @param revision 0 for the newest. @throws EtcdError */

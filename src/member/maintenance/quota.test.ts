@@ -56,18 +56,40 @@ describe('the backend quota', () => {
     const { quota, node } = setUp(cost);
     expect(quota.admits(request.put)).toBe(false);
     expect(quota.admits(request.delete)).toBe(true);
-    for (const refusal of [quota.refuse(), quota.refuse()]) {
+    for (const refusal of [quota.refuse(request.put), quota.refuse(request.put)]) {
       await expect(refusal).rejects.toThrow('mvcc: database space exceeded');
     }
-    await expect(quota.refuse()).rejects.toThrow('mvcc: database space exceeded');
+    await expect(quota.refuse(request.put)).rejects.toThrow('mvcc: database space exceeded');
     expect(node.proposed).toHaveLength(1);
     expect(node.machine.alarms()).toMatchObject([{ memberID: 1n, alarm: AlarmType.NOSPACE }]);
+  });
+
+  it('counts the writes in flight, for which it raises no alarm', async () => {
+    const { quota, node } = setUp(10_000);
+    node.pendingBytes = 9_999;
+    expect(quota.admits(request.put)).toBe(true);
+    node.pendingBytes = 10_000;
+    expect([quota.admits(request.put), quota.admits(request.delete)]).toEqual([false, true]);
+    await expect(quota.refuse(request.put)).rejects.toThrow('mvcc: database space exceeded');
+    expect(node.proposed).toEqual([]);
+  });
+
+  it('makes the leader raise the alarm after a write that another member has admitted', () => {
+    const { quota, node } = setUp(1);
+    node.commit(request.put);
+    quota.applied(request.delete);
+    node.leader = '2';
+    quota.applied(request.put);
+    expect(node.proposed).toEqual([]);
+    node.leader = '1';
+    for (let i = 0; i < 2; i++) quota.applied(request.put);
+    expect(node.proposed).toMatchObject([{ request: { case: 'alarm' } }]);
   });
 
   it('rejects requests even if the alarm cannot be raised', async () => {
     const { quota, node } = setUp(0);
     node.leader = null;
-    await expect(quota.refuse()).rejects.toThrow('mvcc: database space exceeded');
+    await expect(quota.refuse(request.put)).rejects.toThrow('mvcc: database space exceeded');
     expect(node.machine.alarms()).toEqual([]);
   });
 });

@@ -53,6 +53,9 @@ function costOfAll(ops: TxnRequest['success']): number {
  * Keeps a database below its size limit. Each member checks its own size before it proposes a
  * command that needs space. The first member without space rejects the command and raises an alarm
  * by a log entry, so that all members reject such commands from the same entry on.
+ *
+ * A member cannot count the writes that others have in flight, and its size is out of date while it
+ * lags. So the leader also raises the alarm once a write has taken it over the limit, as in etcd.
  */
 export class Quota {
   readonly #environment: MemberEnvironment;
@@ -64,25 +67,42 @@ export class Quota {
     this.#node = node;
   }
 
-  /** Whether the limit leaves room for the command. */
+  /** Whether the limit leaves room for the command, and the writes in flight have not taken it. */
   admits(request: Command['request']): boolean {
     const cost = costBytes(request);
-    const { quotaBackendBytes } = this.#environment.config;
-    return cost === 0 || this.#node.machine.sizeBytes + cost < quotaBackendBytes;
+    return cost === 0 || Math.max(cost, this.#node.pendingBytes) < this.#roomBytes;
   }
 
-  /** Raises the alarm, and then rejects the command. @throws EtcdError always */
-  async refuse(): Promise<never> {
-    if (!this.#isRaised) {
-      // The command is rejected even if the alarm cannot be replicated: this member has no space.
-      this.#raising ??= raiseNoSpace(this.#environment, this.#node)
-        .catch(() => undefined)
-        .finally(() => {
-          this.#raising = null;
-        });
-      await this.#raising;
-    }
+  /**
+   * Raises the alarm, and then rejects the command. Writes in flight alone raise none, because they
+   * may turn out to need no space. @throws EtcdError always
+   */
+  async refuse(request: Command['request']): Promise<never> {
+    // The command is rejected even if the alarm cannot be replicated: this member has no space.
+    if (costBytes(request) >= this.#roomBytes) await this.#raise();
     throw EtcdError.of('noSpace');
+  }
+
+  /** A command has been applied without an error. */
+  applied(request: Command['request']): void {
+    const { soft, machine } = this.#node;
+    // An entry of an earlier term may be followed by a compaction that has made room.
+    const isOwn = soft.role === 'leader' && machine.appliedTerm === soft.term;
+    if (isOwn && this.#roomBytes <= 0 && costBytes(request) > 0) void this.#raise();
+  }
+
+  get #roomBytes(): number {
+    return this.#environment.config.quotaBackendBytes - this.#node.machine.sizeBytes;
+  }
+
+  async #raise(): Promise<void> {
+    if (this.#raising === null && this.#isRaised) return;
+    this.#raising ??= raiseNoSpace(this.#environment, this.#node)
+      .catch(() => undefined)
+      .finally(() => {
+        this.#raising = null;
+      });
+    await this.#raising;
   }
 
   get #isRaised(): boolean {

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { INTERNAL } from '../../api/caller.ts';
+import { encodeCommand } from '../../api/command.ts';
 import { limits } from '../../config.ts';
 import { seededPrng } from '../../lib/prng.ts';
-import type { ConfState, Entry, SnapshotMeta } from '../../raft/message.ts';
+import type { ConfState, SnapshotMeta } from '../../raft/message.ts';
 import { MemoryTableStore } from '../../state/memory_store.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { Checkpoints } from './checkpoints.ts';
@@ -15,37 +17,60 @@ const confState: ConfState = {
   autoLeave: false,
 };
 
-/** A member that applies empty entries. */
+/** The log may have so many entries, and three times as many during a transfer. */
+const LOG_ENTRIES = 8;
+
+/** A member whose entries take one byte of the log each, and by default change nothing. */
 class Rig {
   readonly compacted: SnapshotMeta[] = [];
   readonly machine = new StateMachine(new MemoryTableStore());
   readonly checkpoints: Checkpoints;
+  readonly #isAlone: boolean;
 
-  constructor() {
-    const disk = {
+  constructor({ snapshotCount = 10, bytesMax = 1_000, isAlone = false } = {}) {
+    this.#isAlone = isAlone;
+    const disk: Partial<MemberDisk> = {
       term: () => 7,
-      compact: (meta: SnapshotMeta) => void this.compacted.push(meta),
-    } as unknown as MemberDisk;
+      compact: (meta) => void this.compacted.push(meta),
+      logOverflow: (most, upTo) => {
+        const index = Math.min(upTo, this.machine.appliedIndex - most);
+        return index > (this.compacted.at(-1)?.index ?? 0) ? index : 0;
+      },
+      saveLogSize: () => {},
+    };
     const policy = {
-      snapshotCount: 10,
+      snapshotCount,
       snapshotCatchUpEntries: 5,
+      log: { bytesMax, transferBytesMax: 3 * bytesMax, segmentBytes: 1 },
       prng: seededPrng(1),
       quiesceAfterMs: 0,
     };
-    this.checkpoints = new Checkpoints(disk, policy, 0, 0);
+    this.checkpoints = new Checkpoints(disk as MemberDisk, policy, 0, this.machine);
   }
 
-  apply(count: number): void {
+  get due(): number | null {
+    return this.checkpoints.compactionDue({ isAlone: this.#isAlone, isQuiescent: false });
+  }
+
+  apply(count: number, data: Uint8Array = new Uint8Array(0)): void {
     for (let i = 0; i < count; i++) {
-      const index = this.machine.appliedIndex + 1;
-      this.machine.apply({ index, term: 7, data: new Uint8Array(0) });
+      this.machine.apply({ index: this.machine.appliedIndex + 1, term: 7, data });
     }
+  }
+
+  /** A turn, and the sync that it asks for. @returns whether it asked */
+  turn(isQuiescent = false): boolean {
+    const soft = { role: 'follower', leader: null, term: 7 } as const;
+    const group = { isAlone: this.#isAlone, isQuiescent };
+    const needsSync = this.checkpoints.writeIfDue(this.machine, soft, group, 0);
+    if (needsSync) this.checkpoints.durable(this.checkpoints.flushedIndex);
+    return needsSync;
   }
 
   /** Flushes the state and makes its rows durable. */
   settle(): void {
-    this.checkpoints.flush(this.machine);
-    this.checkpoints.durable(this.checkpoints.flushedIndex);
+    this.machine.flush();
+    this.turn();
   }
 }
 
@@ -53,14 +78,15 @@ describe('the log', () => {
   it('can be compacted once the state is durable, not merely flushed', () => {
     const rig = new Rig();
     rig.apply(15);
-    expect(rig.checkpoints.compactionDue).toBeNull();
-    rig.checkpoints.flush(rig.machine);
-    expect(rig.checkpoints.compactionDue).toBeNull();
-    rig.checkpoints.durable(rig.checkpoints.flushedIndex);
-    expect(rig.checkpoints.compactionDue).toBe(10);
+    expect(rig.due).toBeNull();
+    // As a compaction of keys, a backup and a defragmentation do.
+    rig.machine.flush();
+    expect(rig.due).toBeNull();
+    expect([rig.turn(), rig.turn()]).toEqual([true, false]);
+    expect(rig.due).toBe(10);
     rig.checkpoints.compact(10, confState);
     expect(rig.compacted).toEqual([{ index: 10, term: 7, confState }]);
-    expect(rig.checkpoints.compactionDue).toBeNull();
+    expect(rig.due).toBeNull();
   });
 
   it('is not compacted while a snapshot is being sent', () => {
@@ -68,21 +94,31 @@ describe('the log', () => {
     rig.apply(15);
     rig.settle();
     const { close } = rig.checkpoints.openSnapshot(rig.machine);
-    expect(rig.checkpoints.compactionDue).toBeNull();
+    expect(rig.due).toBeNull();
     close();
-    expect(rig.checkpoints.compactionDue).toBe(10);
+    expect(rig.due).toBe(10);
   });
 
-  it('is compacted earlier if its entries are large', () => {
-    const rig = new Rig();
-    rig.apply(3);
-    rig.settle();
-    const data = new Uint8Array(limits.logCompactionBytes / 2);
-    const entry: Entry = { index: 1, term: 7, kind: 0, data };
-    rig.checkpoints.wrote([entry]);
-    expect(rig.checkpoints.compactionDue).toBeNull();
-    rig.checkpoints.wrote([entry]);
-    expect(rig.checkpoints.compactionDue).toBe(3);
+  it.each([
+    ['keeps its budget for followers', false, 20 - LOG_ENTRIES],
+    ['of a lone member keeps nothing', true, 20],
+  ])('%s, also when no entry changes the state', (_, isAlone, index) => {
+    const rig = new Rig({ snapshotCount: 10_000, bytesMax: LOG_ENTRIES, isAlone });
+    rig.apply(20);
+    expect(rig.turn()).toBe(true);
+    expect(rig.due).toBe(index);
+  });
+
+  it('ends a transfer instead of growing without limit behind it', () => {
+    const rig = new Rig({ snapshotCount: 10_000, bytesMax: LOG_ENTRIES });
+    const { next } = rig.checkpoints.openSnapshot(rig.machine);
+    rig.apply(3 * LOG_ENTRIES);
+    rig.turn();
+    expect(rig.due).toBeNull();
+    rig.apply(1);
+    rig.turn();
+    expect(rig.due).toBe(2 * LOG_ENTRIES + 1);
+    expect(next).toThrow('reading a closed snapshot');
   });
 
   it('is not compacted below an installed snapshot, which ends open ones', () => {
@@ -94,5 +130,24 @@ describe('the log', () => {
     rig.checkpoints.compact(10, confState);
     expect(rig.compacted).toEqual([]);
     expect(next).toThrow('reading a closed snapshot');
+  });
+});
+
+describe('a member that falls asleep', () => {
+  it('flushes only if its next instance would read many rows', () => {
+    const rig = new Rig({ snapshotCount: 10_000 });
+    rig.apply(limits.wakeRowsMax);
+    expect(rig.turn(true)).toBe(false);
+    rig.apply(1);
+    expect([rig.turn(), rig.turn(true), rig.turn(true)]).toEqual([false, true, false]);
+  });
+
+  it('flushes after one command that may read any number of rows', () => {
+    const rig = new Rig({ snapshotCount: 10_000 });
+    const origin = { memberId: 'a', epoch: 1n, sequence: 1n, timeMs: 0n, onlyInTerm: 0n };
+    const value = { $typeName: 'edgetcd.AuthTokensExpire' } as const;
+    const request = { case: 'authTokensExpire', value } as const;
+    rig.apply(1, encodeCommand({ ...origin, ...INTERNAL, request }));
+    expect(rig.turn(true)).toBe(true);
   });
 });

@@ -1,6 +1,8 @@
-import { limits } from '../../config.ts';
+import { type LogBudget, logBudget } from '../../config/disk.ts';
+import { defaults, limits } from '../../config.ts';
 import type { Prng } from '../../lib/prng.ts';
-import type { ConfState, Entry } from '../../raft/message.ts';
+import type { ConfState } from '../../raft/message.ts';
+import type { Raft } from '../../raft/raft.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { MemberDisk } from '../../storage/member_disk.ts';
@@ -11,10 +13,15 @@ export interface CheckpointPolicy {
   readonly snapshotCount: number;
   /** Entries kept behind the compaction point for slow followers. */
   readonly snapshotCatchUpEntries: number;
+  /** By default that of the default quota. */
+  readonly log?: LogBudget;
   readonly prng: Prng;
   /** The idle time after which the group falls silent; 0: never. */
   readonly quiesceAfterMs: number;
 }
+
+/** What the core knows of the cluster. */
+type Group = Pick<Raft, 'isAlone' | 'isQuiescent'>;
 
 /**
  * Flushes the state to rows in batches, and compacts the log behind them. The order matters: the
@@ -24,12 +31,12 @@ export interface CheckpointPolicy {
 export class Checkpoints {
   readonly #disk: MemberDisk;
   readonly #policy: CheckpointPolicy;
+  readonly #log: LogBudget;
   readonly #idleRecord: IdleRecord;
   /** The state up to here is in rows. The rows up to `durableIndex` are known to be durable. */
-  #flushedIndex = 0;
+  #flushedIndex: number;
   #durableIndex = 0;
   #compactedIndex: number;
-  #logBytes = 0;
   /** The share of the limits on unflushed changes at which the next flush is due. */
   #flushShare: number;
   /** Snapshots in transfer to peers: the log after them must exist when they arrive. */
@@ -41,9 +48,11 @@ export class Checkpoints {
     disk: MemberDisk,
     policy: CheckpointPolicy,
     compactedIndex: number,
-    confIndex: number,
+    machine: StateMachine,
   ) {
-    this.#confIndex = confIndex;
+    this.#confIndex = machine.membership.confIndex;
+    this.#flushedIndex = machine.flushedIndex;
+    this.#log = policy.log ?? logBudget(defaults.quotaBackendBytes);
     this.#disk = disk;
     this.#policy = policy;
     this.#idleRecord = new IdleRecord(disk, policy.quiesceAfterMs);
@@ -58,13 +67,30 @@ export class Checkpoints {
 
   /**
    * Called in every turn: records commit index and leader when the member is idle, and flushes the
-   * state when enough changes are unflushed. @returns whether it flushed
+   * state when that is due.
+   * @returns whether rows were flushed since the last turn, also by a compaction of keys
    */
-  writeIfDue(machine: StateMachine, soft: SoftState, nowMs: number): boolean {
-    this.#idleRecord.look(machine.appliedIndex, soft, nowMs);
-    if (!machine.needsFlush(this.#flushShare)) return false;
-    this.flush(machine);
-    return true;
+  writeIfDue(machine: StateMachine, soft: SoftState, group: Group, nowMs: number): boolean {
+    const { appliedIndex } = machine;
+    const { isQuiescent: isAsleep } = group;
+    this.#idleRecord.look(appliedIndex, soft, nowMs);
+    // The platform may evict a member that sleeps, and every wake would read the same rows again.
+    if (isAsleep) this.#disk.saveLogSize();
+    if (
+      this.#open.size > 0 &&
+      this.#disk.logOverflow(this.#log.transferBytesMax, appliedIndex) > 0
+    ) {
+      this.#closeSnapshots();
+    }
+    const isDue =
+      machine.needsFlush(this.#flushShare) ||
+      (isAsleep && machine.replayRows > limits.wakeRowsMax) ||
+      // Entries that change nothing, such as rejected writes, fill only the log.
+      this.#overflow(group, appliedIndex) > machine.flushedIndex;
+    if (isDue) this.#flush(machine);
+    const before = this.#flushedIndex;
+    this.#flushedIndex = machine.flushedIndex;
+    return this.#flushedIndex > before;
   }
 
   /**
@@ -72,10 +98,9 @@ export class Checkpoints {
    * members apply the same entries and would flush at the same time. The random share spreads the
    * flushes, so that the other members can form a quorum.
    */
-  flush(machine: StateMachine): void {
+  #flush(machine: StateMachine): void {
     machine.flush();
     this.#flushShare = randomShare(this.#policy);
-    this.#flushedIndex = machine.appliedIndex;
   }
 
   /** The rows flushed up to here are durable. */
@@ -87,24 +112,21 @@ export class Checkpoints {
    * The index up to which to compact the log: the state is durable there, and enough entries remain
    * for slower followers. Null if compaction would gain little.
    */
-  get compactionDue(): number | null {
+  compactionDue(group: Group): number | null {
     const { snapshotCount, snapshotCatchUpEntries } = this.#policy;
     if (this.#open.size > 0) return null;
-    // When the entries are large, the log keeps none for slower followers.
-    const isLarge = this.#logBytes >= limits.logCompactionBytes;
-    const index = this.#durableIndex - (isLarge ? 0 : snapshotCatchUpEntries);
-    if (index < this.#confIndex) return null;
-    return index - this.#compactedIndex >= (isLarge ? 1 : snapshotCount) ? index : null;
+    const byCount = this.#durableIndex - snapshotCatchUpEntries;
+    const isLong = byCount - this.#compactedIndex >= snapshotCount && byCount >= this.#confIndex;
+    const index = Math.max(isLong ? byCount : 0, this.#overflow(group, this.#durableIndex));
+    return index > this.#compactedIndex ? Math.max(index, this.#confIndex) : null;
   }
 
-  /** Counts the bytes of entries that were written to the log. */
-  wrote(entries: readonly Entry[]): void {
-    for (const { data } of entries) this.#logBytes += data.length;
-  }
-
-  /** Opens a snapshot of the current state. The log is not compacted until it is closed. */
+  /**
+   * Opens a snapshot of the current state. The log is not compacted until it is closed: by its
+   * reader, or because the log has outgrown its budget.
+   */
   openSnapshot(machine: StateMachine): OpenSnapshot {
-    this.flush(machine);
+    this.#flush(machine);
     const source = machine.openSnapshot();
     this.#open.add(source);
     const close = () => {
@@ -120,15 +142,22 @@ export class Checkpoints {
     if (index <= this.#compactedIndex) return;
     this.#disk.compact({ index, term: this.#disk.term(index), confState });
     this.#compactedIndex = index;
-    this.#logBytes = 0;
   }
 
   /** A snapshot has replaced the state, and the log up to here. */
   installed(index: number): void {
     this.#compactedIndex = index;
     this.#confIndex = index;
-    this.#logBytes = 0;
     // Open snapshots would continue to read, but from the rows of the new state.
+    this.#closeSnapshots();
+  }
+
+  /** The index up to which the log is too large. A lone member keeps no entries for followers. */
+  #overflow({ isAlone }: Group, upTo: number): number {
+    return this.#disk.logOverflow(isAlone ? 0 : this.#log.bytesMax, upTo);
+  }
+
+  #closeSnapshots(): void {
     for (const source of this.#open) source.close();
     this.#open.clear();
   }

@@ -34,6 +34,7 @@ function endsWith(checkCurrentInstance: () => void): Error[] {
     state: new MemoryTableStore(),
     load: () => ({ ...rows, snapshot: { index: 0, term: 0, confState: votersOnly([]) } }),
     saveEpoch: () => {},
+    logOverflow: () => 0,
     gate: (send) => send(),
     sync: (done) => done(null),
     checkCurrentInstance,

@@ -64,13 +64,8 @@ export class Node {
     this.#environment = environment;
     const loaded = loadAndBumpEpoch(environment.disk, options);
     this.#applier = new Applier(environment.disk.state, options, () => this.#raft.status.confState);
-    const { confIndex } = this.machine.membership;
-    this.#checkpoints = new Checkpoints(
-      environment.disk,
-      options,
-      loaded.snapshot.index,
-      confIndex,
-    );
+    const { index } = loaded.snapshot;
+    this.#checkpoints = new Checkpoints(environment.disk, options, index, this.machine);
     this.#snapshots = new SnapshotSender(options.memberId, loaded.epoch, environment);
     this.#peerRequests = new PendingPeerRequests(environment.links);
     this.#fence = new Fence(options.heartbeatIntervalMs, environment, loaded.epoch);
@@ -103,6 +98,11 @@ export class Node {
   /** Whether the cluster sleeps: see raft/quiescence.ts. */
   get isQuiescent(): boolean {
     return this.#isQuiescent;
+  }
+
+  /** The size of this member's writes that are not applied yet. */
+  get pendingBytes(): number {
+    return this.#requests.pendingBytes;
   }
 
   get status(): NodeStatus {
@@ -258,7 +258,7 @@ export class Node {
     this.#peerRequests.expire(nowMs - electionTimeoutMs, nowMs - 2 * heartbeatIntervalMs);
     const peerRequests = this.#peerRequests.take();
     const inputs = this.#takeInputs(nowMs);
-    const compacted = this.#checkpoints.compactionDue;
+    const compacted = this.#checkpoints.compactionDue(this.#raft);
     if (compacted !== null) inputs.push({ type: 'compact', index: compacted });
 
     const ready = this.#raft.step(inputs, nowMs);
@@ -322,7 +322,6 @@ export class Node {
 
   #write(batch: PersistBatch): void {
     this.#environment.disk.write(batch);
-    this.#checkpoints.wrote(batch.entries);
     if (!batch.snapshot) return this.machine.writeLargeValues();
     // The staged snapshot has replaced state and log.
     const { index } = batch.snapshot.meta;
@@ -335,7 +334,7 @@ export class Node {
 
   /** Flushes the state, opens snapshots and compacts the log. @returns whether any was due */
   #writeState({ nowMs, ready: { snapshotTargets }, compacted }: Turn): boolean {
-    const flushed = this.#checkpoints.writeIfDue(this.machine, this.#soft, nowMs);
+    const flushed = this.#checkpoints.writeIfDue(this.machine, this.#soft, this.#raft, nowMs);
     for (const to of snapshotTargets) {
       const snapshot = this.#checkpoints.openSnapshot(this.machine);
       this.#snapshots.begin(to, snapshot, this.#raft.confStateAt(snapshot.index));

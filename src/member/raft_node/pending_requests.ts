@@ -51,6 +51,10 @@ export class PendingRequests {
     return { ...this.#proposals.status, ...this.#reads.status };
   }
 
+  get pendingBytes(): number {
+    return this.#proposals.pendingBytes;
+  }
+
   /** Whether writes wait to be proposed. */
   get writesQueued(): boolean {
     return this.#proposals.queuedCount > 0 || this.#confChanges.due;

@@ -79,6 +79,10 @@ export class Proposals {
     return this.#pending.size;
   }
 
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
   get status(): ProposalStatus {
     return { pendingProposals: this.#pending.size, failedProposals: this.#failedCount };
   }

@@ -60,7 +60,7 @@ export class RaftRequests {
     if (this.#maintenance.admits(request)) {
       return this.#proposeAs(caller, request, context, done, 1);
     }
-    this.#maintenance.refuse().catch((error: EtcdError) => done({ error }));
+    this.#maintenance.refuse(request).catch((error: EtcdError) => done({ error }));
   }
 
   /** Proposes a command of the member itself, without the checks for clients. */

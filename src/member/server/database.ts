@@ -12,8 +12,13 @@ import { SqlTableStore } from '../../storage/sql_table_store.ts';
 import { recordName } from '../platform/object_name.ts';
 
 /** Opens the member's database. @throws Error when its rows do not have the current version */
-export function openDatabase(sql: Sql, durability: Durability, name: string): SqlDisk {
-  const disk = new SqlDisk(sql, durability, TABLES);
+export function openDatabase(
+  sql: Sql,
+  durability: Durability,
+  name: string,
+  quotaBytes: number,
+): SqlDisk {
+  const disk = new SqlDisk(sql, durability, TABLES, quotaBytes);
   recordName(disk.meta, name);
   return disk;
 }

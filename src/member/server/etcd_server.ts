@@ -1,3 +1,4 @@
+import { logBudget, withinQuota } from '../../config/disk.ts';
 import { limits } from '../../config.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -70,6 +71,7 @@ export class EtcdServer extends RunningMember {
     this.v2?.applied(result);
     const { command, error } = result;
     if (error) return;
+    this.maintenance.applied(command.request);
     const { case: kind } = command.request;
     if (kind === 'compaction') void this.compaction.run();
     if (kind === 'clusterVersionSet' || kind === 'downgradeInfoSet') this.largeValues.run();
@@ -107,6 +109,7 @@ function nodeOptions(
   observer: ServerObserver,
   server: () => EtcdServer,
 ): NodeOptions {
+  const memory = withinQuota(config.memory, config.quotaBackendBytes);
   return {
     memberId: identity.memberId,
     initialMembers: initialMembers(identity),
@@ -117,10 +120,11 @@ function nodeOptions(
     quiesceAfterMs: config.quiesceAfterMs,
     snapshotCount: config.snapshotCount,
     snapshotCatchUpEntries: config.snapshotCatchUpEntries,
+    log: logBudget(config.quotaBackendBytes),
     prng,
-    memory: config.memory,
+    memory,
     stateMachine: {
-      memory: config.memory,
+      memory,
       needsPrevKv: (name) => server().watches.wantsPrevious(name),
     },
     isAttended: () => server().watches.isWatched,

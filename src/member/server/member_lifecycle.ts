@@ -117,7 +117,7 @@ export class MemberLifecycle implements MemberObject {
         this.#status = { kind: 'starting', reason: 'the member is starting: it migrates its data' };
         return migration.begin(this.#ctx, (reason) => this.#fail(reason));
       }
-      const disk = openDatabase(this.sql, storage, name);
+      const disk = openDatabase(this.sql, storage, name, settings.quotaBackendBytes);
       this.#inPlaceRestore = this.#openRestore(settings, disk);
       if (isBeingRestored(disk.meta)) {
         this.#status = { kind: 'starting', reason: BEING_RESTORED };
@@ -151,6 +151,8 @@ export class MemberLifecycle implements MemberObject {
 
   async alarm(): Promise<void> {
     this.meter.metrics.edge.alarms.inc();
+    // The next instance needs the alarm, and the platform repeats one that fails.
+    if (this.#status.kind === 'failed' && this.sql.hasFailed) throw new Error(this.#status.reason);
     this.#alarm.fired();
     const server = this.#server;
     if (server === null) this.#isWakeDue = true;
@@ -385,6 +387,10 @@ export class MemberLifecycle implements MemberObject {
   #fail(reason: string, isRemoved = false): void {
     this.#status = { kind: 'failed', reason, isRemoved };
     console.error(reason);
+    // The platform refuses SQL for a while at a daily or a spending limit. Requests would keep this
+    // instance in memory beyond that, so it makes way for one that tries again.
+    if (this.sql.hasFailed)
+      this.#timers.after(() => this.#ctx.abort(reason), limits.storageRetryMs);
   }
 
   /** After a broken invariant or a failed write, the object ends and restarts from its rows. */

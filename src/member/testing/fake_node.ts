@@ -20,6 +20,8 @@ export class FakeNode {
   hasQuorum = true;
   /** Whether the cluster sleeps. */
   isQuiescent = false;
+  /** The size of the writes in flight. */
+  pendingBytes = 0;
   /** The other voters. */
   readonly peers: MemberId[] = [];
   /** What the leader knows of them. */

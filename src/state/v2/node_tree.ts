@@ -105,7 +105,7 @@ export class Tree {
 
   /** The node with the earliest expiration, which may have passed; null if no node has one. */
   earliestExpiration(): { readonly expirationMs: number; readonly path: string } | null {
-    for (const { key } of this.#table.entries(prefixRange(EXPIRATIONS_PREFIX))) {
+    for (const { key } of this.#table.entries(prefixRange(EXPIRATIONS_PREFIX), 1)) {
       return ofExpirationKey(key);
     }
     return null;

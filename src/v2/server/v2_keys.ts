@@ -120,7 +120,7 @@ export class V2Keys {
     const { environment, maintenance } = this.#member;
     const { value } = request;
     if (value && marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
-    if (!maintenance.admits(request)) return maintenance.refuse();
+    if (!maintenance.admits(request)) return maintenance.refuse(request);
     return this.#member.consensus.proposeOwn(request, V2_CONTEXT);
   }
 
