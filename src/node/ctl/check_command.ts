@@ -9,7 +9,7 @@ import { badArguments, Exit, Failure, reasonOf } from './failure.ts';
 import { FORMATS } from './global_flags.ts';
 import { argumentBytes } from './go_text.ts';
 import { type Load, type Measured, runLoad } from './paced_load.ts';
-import { shellWord } from './shell_word.ts';
+import { commandFor } from './shell_word.ts';
 import type { Task } from './task.ts';
 
 const SMALL: Load = { perSecond: 150, clients: 50 };
@@ -65,7 +65,7 @@ async function checkPerf(task: Task): Promise<number> {
   if (!durationMs) throw badArguments('--duration must be like 60s');
   const prefix = task.line.value('prefix', (text) => text);
   const etcd = await task.etcd();
-  await checkEmpty(etcd, prefix);
+  await checkEmpty(task, etcd, prefix);
   const ended = new AbortController();
   void firstSignal().then(() => ended.abort());
   if (task.err.isTerminal) task.err.line(`writing keys for ${durationMs / 1_000} seconds`);
@@ -80,12 +80,12 @@ async function checkPerf(task: Task): Promise<number> {
 }
 
 /** @throws Failure if there are keys, which the check would delete */
-async function checkEmpty(etcd: Etcd, prefix: string): Promise<void> {
+async function checkEmpty(task: Task, etcd: Etcd, prefix: string): Promise<void> {
   const key = argumentBytes(prefix);
   const request = { key, rangeEnd: endOfPrefix(key), limit: 1, keysOnly: true };
   const { kvs } = await etcd.call('/v3/kv/range', request);
   if (kvs.length === 0) return;
-  const command = `edgetcd del --prefix ${shellWord(prefix)}`;
+  const command = commandFor(task, ['del', '--prefix', prefix]);
   throw new Failure(`prefix "${prefix}" has keys. Delete with '${command}' first`, Exit.input);
 }
 
