@@ -16,6 +16,7 @@ const units: Readonly<Record<keyof Usage, string>> = {
   rows_written: 'rows written',
   storage: 'GB stored for a month',
   logs: 'GB of logs',
+  backups: 'requests to the bucket',
 };
 
 /** @returns the bills of clusters with one and with three members: a month, and their creation */

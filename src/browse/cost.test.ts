@@ -37,8 +37,8 @@ it('reads the sums, their parts, and what the plan includes', () => {
   expect(cost.monthSoFar).toBeCloseTo(2 * 2.0736, 9);
   expect(cost.month).toBeCloseTo(2 * (4.1472 + 0.2), 9);
   expect(cost.monthAsleep).toBeCloseTo(0.4, 9);
-  // Both need 663,552 GB-s of which 400,000 are included.
-  expect(cost.monthBill).toBeCloseTo(5 + 2 * 4.1472 - 5, 9);
+  // Both need 663,552 GB-s of which 400,000 are included: the rest counts as a million.
+  expect(cost.monthBill).toBeCloseTo(5 + 12.5, 9);
   expect([cost.leases, cost.watches]).toEqual([2, null]);
   const duration = cost.kinds.find(({ kind }) => kind === 'duration');
   expect(duration).toMatchObject({ included: 400_000 });

@@ -3,8 +3,8 @@
  * for a unit, and the units that the plan includes for the whole account each month.
  *
  * Sources, read in December 2026, under https://developers.cloudflare.com:
- * /workers/platform/pricing, /durable-objects/platform/pricing, and /observability/pricing for the
- * logs, whose price is of 2026-12-01.
+ * /workers/platform/pricing, /durable-objects/platform/pricing, /r2/pricing, and
+ * /observability/pricing for the logs, whose price is of 2026-12-01.
  */
 export const prices = {
   /** Requests of clients to the Worker. Its CPU time has a price of its own. */
@@ -19,7 +19,16 @@ export const prices = {
   storage: { dollars: 0.2, included: 5 },
   /** Gigabytes of logs. */
   logs: { dollars: 0.25, included: 50 },
+  /** Requests that list the bucket of backups or write to it: R2's class A. */
+  backups: { dollars: 4.5 / 1e6, included: 1e6 },
 } as const;
+
+/** The platform rounds what exceeds the included amount up to a multiple of these units. */
+export const billedUnits: { readonly [K in keyof typeof prices]?: number } = {
+  requests: 1e6,
+  duration: 1e6,
+  backups: 1e6,
+};
 
 /** How the platform measures these units. */
 export const billing = {

@@ -22,8 +22,8 @@ it('shows each member, the sum, and what the included amounts leave of it', () =
   expect(duration('edgetcd_month_cost_dollars', 'member="m2",')).toBeCloseTo(2.0736, 9);
   expect(duration('edgetcd_projected_month_cost_dollars', 'member="m2",')).toBeCloseTo(4.1472, 9);
   expect(duration('edgetcd_deployment_month_cost_dollars')).toBeCloseTo(3 * 2.0736, 9);
-  expect(duration('edgetcd_deployment_month_bill_dollars')).toBeCloseTo(3 * 2.0736 - 5, 9);
-  expect(duration('edgetcd_deployment_projected_month_bill_dollars')).toBeCloseTo(7.4416, 9);
+  expect(duration('edgetcd_deployment_month_bill_dollars')).toBeCloseTo(12.5, 9);
+  expect(duration('edgetcd_deployment_projected_month_bill_dollars')).toBeCloseTo(12.5, 9);
   expect(series.get('edgetcd_deployment_projected_month_bill_dollars{kind="logs"}')).toBe(0);
 });
 
@@ -32,4 +32,10 @@ it('leaves out the sums while a member does not respond', () => {
   expect(names.some((name) => name.includes('member="m1"'))).toBe(true);
   expect(names.filter((name) => /deployment|"m2"/.test(name))).toEqual([]);
   expect(names).toEqual([...rendered({ m1: awake }, false).keys()]);
+});
+
+it('counts a kind as zero that a member of an earlier release does not report', () => {
+  const { backups: _, ...month } = awake.month;
+  const series = rendered({ m1: { ...awake, month } as MemberUsage });
+  expect(series.get('edgetcd_month_cost_dollars{member="m1",kind="backups"}')).toBe(0);
 });

@@ -38,7 +38,7 @@ function recordMembers(r: Registry, [period, name, text]: Period, usages: Usages
   );
   for (const [member, usage] of usages) {
     if (usage === null) continue;
-    for (const kind of KINDS) cost.with(member, kind).set(costOf(kind, usage[period][kind]));
+    for (const kind of KINDS) cost.with(member, kind).set(costOf(kind, usage[period][kind] ?? 0));
   }
 }
 

@@ -29,6 +29,7 @@ describe('the cost', () => {
     ['a month of activity', { activeSeconds: MONTH_SECONDS }, { duration: 4.1472 }],
     ['a gigabyte for a month', { byteSeconds: 1e9 * MONTH_SECONDS }, { storage: 0.2 }],
     ['a gigabyte of logs', { logBytes: 1e9 }, { logs: 0.25 }],
+    ['a million requests to the bucket', { bucketRequests: 1e6 }, { backups: 4.5 }],
   ])('of %s', (_, some, dollars) => {
     const usage = usageOf(counts(some));
     for (const kind of KINDS) {
@@ -36,7 +37,7 @@ describe('the cost', () => {
     }
   });
 
-  it('of three idle members that never sleep is that of the platform documentation', () => {
+  it('of three idle members that never sleep is rounded up to whole millions', () => {
     const usage = usageOf(
       counts({
         activeSeconds: 3 * MONTH_SECONDS,
@@ -44,8 +45,8 @@ describe('the cost', () => {
         alarm: MONTH_SECONDS / 25,
       }),
     );
-    expect(costBeyondIncluded('duration', usage.duration)).toBeCloseTo(7.44, 2);
-    expect(costBeyondIncluded('requests', usage.requests)).toBeCloseTo(0.64, 2);
+    expect(costBeyondIncluded('duration', usage.duration)).toBeCloseTo(12.5, 2);
+    expect(costBeyondIncluded('requests', usage.requests)).toBeCloseTo(0.75, 2);
     expect(costBeyondIncluded('rows_written', usage.rows_written)).toBe(0);
   });
 });

@@ -1,5 +1,5 @@
 import type { MemberHint } from '../api/member_hint.ts';
-import { billing, prices, usageLimits } from '../config/prices.ts';
+import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';
 import type { Activity } from './activity.ts';
 
 /** The events that come to an object, by the label `kind` of edgetcd_requests_total. */
@@ -22,6 +22,7 @@ export const COUNTS = [
   'activeSeconds',
   'byteSeconds',
   'logBytes',
+  'bucketRequests',
 ] as const;
 export type Counts = Record<(typeof COUNTS)[number], number>;
 
@@ -32,7 +33,7 @@ export const KINDS = Object.keys(prices) as readonly Kind[];
 
 /** What one member reports for the bill of its deployment. */
 export interface MemberUsage {
-  /** The usage of this month so far. */
+  /** The usage of this month so far. An earlier release knows fewer kinds. */
   readonly month: Usage;
   /** The usage of a month like the last hour. */
   readonly projection: Usage;
@@ -59,6 +60,7 @@ export function usageOf(counts: Counts): Usage {
     rows_written: counts.rowsWritten,
     storage: counts.byteSeconds / 1e9 / monthSeconds,
     logs: counts.logBytes / 1e9,
+    backups: counts.bucketRequests,
   };
 }
 
@@ -69,7 +71,9 @@ export function costOf(kind: Kind, quantity: number): number {
 
 /** The price of what exceeds the amount that the plan includes for the account. */
 export function costBeyondIncluded(kind: Kind, quantity: number): number {
-  return costOf(kind, Math.max(0, quantity - prices[kind].included));
+  const excess = Math.max(0, quantity - prices[kind].included);
+  const unit = billedUnits[kind];
+  return costOf(kind, unit === undefined ? excess : Math.ceil(excess / unit) * unit);
 }
 
 /** The price of everything that was counted. */

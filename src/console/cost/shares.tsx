@@ -10,6 +10,7 @@ const NAMES: Readonly<Record<string, readonly [name: string, about: string]>> = 
   rows_written: ['Rows written', 'the log, the keys and their history'],
   storage: ['Storage', 'also while the cluster sleeps'],
   logs: ['Logs', 'lines that members write'],
+  backups: ['Backups', 'requests to the bucket'],
 };
 
 /** A month like the last hour against a month asleep, and what each kind of use costs. */

@@ -325,7 +325,7 @@ export class MemberLifecycle implements MemberObject {
       prng: cryptoRandom(),
       peerStats: this.meter.peerStats,
       signedTokens: this.#signedTokens,
-      backupBucket: this.#bindings.BACKUPS ?? null,
+      backupBucket: this.meter.usage.metered(this.#bindings.BACKUPS),
       setAlarm: (atMs: number | null) =>
         this.#timers.set(atMs, () => {
           if (atMs !== null) this.meter.rang(atMs);

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import type { BackupBucket } from '../../api/backup.ts';
 import { MemberMetrics } from '../../metrics/member_metrics.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql } from '../../storage/sql.ts';
@@ -61,6 +62,15 @@ beforeEach(() => {
 });
 
 describe('the usage of a member', () => {
+  it('includes the billed requests to the bucket, which deletions are not', async () => {
+    const done = async () => null;
+    const bucket = { list: done, put: done, get: done, delete: done } as unknown as BackupBucket;
+    const { usage } = new Instance();
+    const metered = usage.metered(bucket);
+    await Promise.all([metered?.list(), metered?.put('a', ''), metered?.delete('a')]);
+    expect(usage.usage.month.backups).toBe(2);
+  });
+
   it('continues after a restart, whatever /metrics has shown', () => {
     const first = new Instance();
     for (let i = 1; i <= 5; i++) {

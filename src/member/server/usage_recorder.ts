@@ -1,3 +1,4 @@
+import type { BackupBucket } from '../../api/backup.ts';
 import type { MemberDescription } from '../../api/cluster_request.ts';
 import { billing, prices, usageLimits } from '../../config/prices.ts';
 import type { MemberMetrics } from '../../metrics/member_metrics.ts';
@@ -33,6 +34,7 @@ export class UsageRecorder {
   #saved = noCounts();
   #savedMs = Number.NEGATIVE_INFINITY;
   #logBytes = 0;
+  #bucketRequests = 0;
 
   constructor(
     sql: Sql,
@@ -55,6 +57,31 @@ export class UsageRecorder {
   /** The member has written a line to the log. */
   logged(message: string): void {
     this.#logBytes += message.length + billing.logLineBytes;
+  }
+
+  /** The same bucket, whose billed requests count for this member. */
+  metered(bucket: BackupBucket | undefined): BackupBucket | null {
+    if (bucket === undefined) return null;
+    const counted = <T>(request: T): T => {
+      this.#bucketRequests++;
+      return request;
+    };
+    return {
+      get: (...args: Parameters<BackupBucket['get']>) => bucket.get(...args),
+      delete: (keys) => bucket.delete(keys),
+      list: (options) => counted(bucket.list(options)),
+      put: (...args: Parameters<BackupBucket['put']>) => counted(bucket.put(...args)),
+      createMultipartUpload: async (...args) => {
+        const upload = await counted(bucket.createMultipartUpload(...args));
+        return {
+          key: upload.key,
+          uploadId: upload.uploadId,
+          abort: () => upload.abort(),
+          uploadPart: (...part) => counted(upload.uploadPart(...part)),
+          complete: (parts) => counted(upload.complete(parts)),
+        };
+      },
+    };
   }
 
   /** Saves the usage if a minute has passed since the last time. The awake member calls it. */
@@ -137,6 +164,7 @@ export class UsageRecorder {
       activeSeconds: this.active.ms / 1000,
       byteSeconds: 0,
       logBytes: this.#logBytes,
+      bucketRequests: this.#bucketRequests,
     };
   }
 }
