@@ -1,5 +1,6 @@
 import { EtcdError } from '../../api/error.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { Backlog, lengthOf } from './backlog.ts';
 import type { ServerCall } from './server_call.ts';
 
 /** A stream of responses to a client. */
@@ -8,7 +9,8 @@ export interface ClientStream {
   readonly pendingBytes: number;
   /** Calls back once, when `pendingBytes` has fallen far enough to resume the source. */
   drained(callback: () => void): void;
-  send(bytes: Uint8Array): void;
+  /** Sends one message. */
+  send(...chunks: readonly Uint8Array[]): void;
   end(error: EtcdError | null): void;
 }
 
@@ -19,7 +21,7 @@ export interface ClientStream {
 export class GrpcClientStream implements ClientStream {
   readonly #call: ServerCall;
   readonly #ended: (error: EtcdError | null) => void;
-  #pendingBytes = 0;
+  readonly #pending = new Backlog();
   #drained: (() => void) | null = null;
   #over = false;
 
@@ -30,21 +32,22 @@ export class GrpcClientStream implements ClientStream {
   }
 
   get pendingBytes(): number {
-    return this.#pendingBytes;
+    return this.#pending.bytes;
   }
 
   drained(callback: () => void): void {
     this.#drained = callback;
   }
 
-  send(bytes: Uint8Array): void {
+  send(...chunks: readonly Uint8Array[]): void {
     if (this.#over) return;
-    this.#pendingBytes += bytes.length;
-    this.#call.send(bytes, () => {
-      this.#pendingBytes -= bytes.length;
-      if (this.#pendingBytes < grpcProxyLimits.highWaterBytes / 2) this.#callDrained();
+    const length = lengthOf(chunks);
+    this.#pending.add(length);
+    this.#call.send(chunks, () => {
+      this.#pending.remove(length);
+      if (this.#pending.bytes < grpcProxyLimits.highWaterBytes / 2) this.#callDrained();
     });
-    if (this.#pendingBytes <= grpcProxyLimits.bufferBytesMax) return;
+    if (!this.#pending.isExceeded) return;
     const error = EtcdError.of('slowClient');
     this.#call.abort(error);
     this.#finish(error);

@@ -61,9 +61,9 @@ export class FakeWatchCall implements UpstreamCall {
     this.#listener.message(toBinary(WatchResponseSchema, response));
   }
 
-  event(revision: number, watchId: bigint, key = 'a'): void {
-    const kv = { key: new TextEncoder().encode(key), modRevision: BigInt(revision) };
-    this.answer(revision, { watchId, events: [{ kv }] });
+  event(revision: number, watchId: bigint, fragment = false): void {
+    const kv = { key: new TextEncoder().encode('a'), modRevision: BigInt(revision) };
+    this.answer(revision, { watchId, events: [{ kv }], fragment });
   }
 
   end(error: EtcdError | null): void {
@@ -104,8 +104,8 @@ export class FakeClient implements ClientStream {
     this.#drained?.();
   }
 
-  send(bytes: Uint8Array): void {
-    this.received.push(summaryOf(fromBinary(WatchResponseSchema, bytes)));
+  send(...chunks: readonly Uint8Array[]): void {
+    this.received.push(summaryOf(fromBinary(WatchResponseSchema, Buffer.concat(chunks))));
   }
 
   end(error: EtcdError | null): void {
@@ -121,5 +121,6 @@ function summaryOf(response: WatchResponse): string {
   if (canceled) parts.push('canceled');
   if (cancelReason !== '') parts.push(cancelReason);
   for (const { kv } of events) parts.push(`event ${kv?.modRevision}`);
+  if (response.fragment) parts.push('...');
   return parts.join(' ');
 }

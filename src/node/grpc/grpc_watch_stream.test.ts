@@ -4,12 +4,19 @@ import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { WatchRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { FakeClient, FakeUpstream } from './fake_upstream.ts';
 import { WatchStream } from './grpc_watch_stream.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 const NOBODY: CallContext = { token: null, timeoutMs: null, requireLeader: false };
+
+interface Fields {
+  readonly startRevision?: bigint;
+  readonly watchId?: bigint;
+  readonly fragment?: boolean;
+}
 
 let upstream: FakeUpstream;
 let broadcasts: WatchBroadcasts;
@@ -29,7 +36,7 @@ function connect(context = NOBODY) {
     received: client.received,
     client,
     close: () => stream.close(),
-    watch: (key: string, fields: { startRevision?: bigint; watchId?: bigint } = {}) =>
+    watch: (key: string, fields: Fields = {}) =>
       send({ case: 'createRequest', value: { key: utf8(key), ...fields } }),
     cancel: (watchId: bigint) => send({ case: 'cancelRequest', value: { watchId } }),
     progress: () => send({ case: 'progressRequest', value: {} }),
@@ -40,7 +47,7 @@ function request(
   requestUnion:
     | {
         case: 'createRequest';
-        value: { key: Uint8Array; startRevision?: bigint; watchId?: bigint };
+        value: Fields & { key: Uint8Array };
       }
     | { case: 'cancelRequest'; value: { watchId: bigint } }
     | { case: 'progressRequest'; value: object },
@@ -149,6 +156,33 @@ describe('current watches', () => {
     expect(b.received).toEqual(['0@9 created', '0@10 event 10']);
   });
 
+  it('are joined only with a token that is still valid', () => {
+    const [a, b, c] = [0, 1, 2].map(() => connect({ ...NOBODY, token: 'ann' }));
+    a?.watch('k');
+    const call = upstream.call(0);
+    call.answer(5, { watchId: 1n, created: true });
+    b?.watch('k');
+    expect(call.requested).toEqual(['create 1', 'create 2', 'cancel 2', 'progress']);
+    call.answer(5, { watchId: 2n, created: true });
+    call.answer(5, { watchId: 2n, canceled: true });
+    call.answer(5, { watchId: -1n });
+    c?.watch('k');
+    call.answer(5, { watchId: -1n, created: true, canceled: true, cancelReason: 'ended' });
+    call.answer(5, { watchId: -1n });
+    call.event(6, 1n);
+    expect(b?.received).toEqual(['0@5 created', '0@6 event 6']);
+    expect(c?.received).toEqual(['-1@5 created canceled ended']);
+  });
+
+  it('take another upstream stream when one is full', () => {
+    const [a, b] = [connect(), connect()];
+    for (let i = 0; i <= limits.watchesPerStreamMax; i++) a.watch(`k${i}`);
+    b.watch('k0');
+    b.watch(`k${limits.watchesPerStreamMax}`);
+    const counts = upstream.calls.map(({ requests }) => requests.length);
+    expect(counts).toEqual([limits.watchesPerStreamMax - 1, 2]);
+  });
+
   it('all end with the upstream connection', () => {
     const [a, b] = [connect(), connect()];
     a.watch('k');
@@ -186,6 +220,57 @@ describe('historical watches', () => {
   });
 });
 
+describe('create requests', () => {
+  it('get their responses in order, each before the events of its watch', () => {
+    const a = connect();
+    a.watch('past', { startRevision: 3n });
+    a.watch('now');
+    upstream.call(1).answer(9, { watchId: 1n, created: true });
+    upstream.call(1).event(10, 1n);
+    expect(a.received).toEqual([]);
+    upstream.call(0).answer(9, { watchId: 0n, created: true });
+    expect(a.received).toEqual(['0@9 created', '1@9 created', '1@10 event 10']);
+  });
+
+  it('get their response although a cancel request follows at once', () => {
+    const a = connect();
+    a.watch('k');
+    a.cancel(0n);
+    upstream.call(0).answer(9, { watchId: 1n, created: true });
+    expect(a.received).toEqual(['0@9 created', '0@9 canceled']);
+  });
+});
+
+describe('fragments', () => {
+  it.each([0n, 3n])(
+    'are joined for a client that wants none, from revision %d',
+    (startRevision) => {
+      const a = connect();
+      a.watch('k', { watchId: 1n, startRevision });
+      const call = upstream.call(0);
+      expect(call.requests[0]?.requestUnion.value).toMatchObject({ fragment: true });
+      call.answer(5, { watchId: 1n, created: true });
+      for (const fragment of [true, true, false]) call.event(6, 1n, fragment);
+      call.event(7, 1n, true);
+      call.answer(7, { watchId: 1n, canceled: true });
+      expect(a.received.slice(1)).toEqual(['1@6 event 6 event 6 event 6', '1@7 canceled']);
+    },
+  );
+
+  it('reach a client that wants them with no other response in between', () => {
+    const a = connect();
+    a.watch('large', { fragment: true });
+    a.watch('small');
+    const [own, shared] = [upstream.call(0), upstream.call(1)];
+    own.answer(5, { watchId: 0n, created: true });
+    shared.answer(5, { watchId: 1n, created: true });
+    own.event(6, 0n, true);
+    shared.event(7, 1n);
+    own.event(6, 0n);
+    expect(a.received.slice(2)).toEqual(['0@6 event 6 ...', '0@6 event 6', '1@7 event 7']);
+  });
+});
+
 describe('watch ids', () => {
   it('match etcd: from 0, skipping ids chosen by clients, and unique', () => {
     const a = connect();
@@ -195,11 +280,24 @@ describe('watch ids', () => {
     a.watch('again', { watchId: 2n });
     for (const id of [1n, 2n, 3n]) upstream.call(0).answer(5, { watchId: id, created: true });
     expect(a.received).toEqual([
-      '-1@- created canceled mvcc: duplicate watch ID provided on the WatchStream',
       '1@5 created',
       '0@5 created',
       '2@5 created',
+      '-1@- created canceled mvcc: duplicate watch ID provided on the WatchStream',
     ]);
+  });
+
+  it('can be used again right after a cancel request', () => {
+    const a = connect();
+    a.watch('k', { watchId: 7n, startRevision: 2n });
+    a.cancel(7n);
+    a.watch('k', { watchId: 7n, startRevision: 3n });
+    const own = upstream.call(0);
+    own.answer(5, { watchId: 7n, created: true });
+    own.answer(5, { watchId: 7n, canceled: true });
+    own.answer(5, { watchId: 7n, created: true });
+    expect(own.requested).toEqual(['create 7', 'cancel 7', 'create 7']);
+    expect(a.received).toEqual(['7@5 created', '7@5 canceled', '7@5 created']);
   });
 });
 
@@ -208,6 +306,19 @@ describe('a progress request', () => {
     const a = connect();
     a.progress();
     expect(upstream.calls).toEqual([]);
+  });
+
+  it('is repeated if a watch was created before its response', () => {
+    const a = connect();
+    a.watch('k');
+    const shared = upstream.call(0);
+    shared.answer(9, { watchId: 1n, created: true });
+    a.progress();
+    a.watch('k', { startRevision: 3n });
+    upstream.call(1).answer(9, { watchId: 1n, created: true });
+    shared.answer(9, { watchId: -1n });
+    expect(a.received).toEqual(['0@9 created', '1@9 created']);
+    expect(upstream.call(1).requested.at(-1)).toBe('progress');
   });
 
   it('covers all watches of the client', () => {

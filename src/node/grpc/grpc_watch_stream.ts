@@ -1,20 +1,31 @@
-import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { create, toBinary } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
-import type { EtcdError } from '../../api/error.ts';
+import { EtcdError } from '../../api/error.ts';
 import {
   type ResponseHeader,
   type WatchCreateRequest,
+  WatchProgressRequestSchema,
+  type WatchRequest,
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
 import { methodOf } from '../../api/methods.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import type { ClientStream } from './client_stream.ts';
 import type { Upstream, UpstreamCall } from './upstream.ts';
 import type { Subscriber, WatchBroadcast } from './watch_broadcast.ts';
-import { decodeWatchRequest, NO_WATCH, withWatchId } from './watch_message.ts';
+import {
+  type Chunks,
+  decodeHead,
+  decodeWatchRequest,
+  FragmentJoiner,
+  NO_WATCH,
+  withWatchId,
+} from './watch_message.ts';
+import { type Creation, WatchOutbox } from './watch_outbox.ts';
 
 const ID_IN_USE = 'mvcc: duplicate watch ID provided on the WatchStream';
 const METHOD = must(methodOf('/v3/watch'), 'watches are served');
@@ -22,8 +33,8 @@ const METHOD = must(methodOf('/v3/watch'), 'watches are served');
 /** What a watch stream needs from the gRPC proxy. */
 export interface WatchHost {
   readonly upstream: Upstream;
-  /** Returns the shared watches of the clients that use the same token. */
-  broadcastOf(context: CallContext): WatchBroadcast;
+  /** Returns shared watches of the clients with the same token, which have or can take this one. */
+  broadcastOf(context: CallContext, request: WatchCreateRequest): WatchBroadcast;
 }
 
 /** The subscription of this stream to a shared watch. */
@@ -32,6 +43,13 @@ interface Subscription {
   /** The header of the last response. */
   header: ResponseHeader | undefined;
   leave(): void;
+}
+
+/** A watch on the client's own upstream stream. */
+interface OwnWatch {
+  readonly wantsFragments: boolean;
+  /** Whether the cluster has yet to confirm its cancellation. */
+  isEnding: boolean;
 }
 
 /**
@@ -44,29 +62,33 @@ export class WatchStream {
   readonly #host: WatchHost;
   readonly #context: CallContext;
   readonly #client: ClientStream;
+  readonly #outbox: WatchOutbox;
+  /** Requests that wait for the response to an earlier one. */
+  readonly #requests: WatchRequest['requestUnion'][] = [];
   /** Subscriptions to shared watches, by the client's watch id. */
   readonly #subscriptions = new Map<bigint, Subscription>();
-  /** The ids of the watches on this client's own upstream stream. */
-  readonly #own = new Set<bigint>();
+  readonly #own = new Map<bigint, OwnWatch>();
   /** Own watches with a pending create request. The responses come in the same order. */
-  readonly #creating: bigint[] = [];
+  readonly #creating: Creation[] = [];
+  readonly #joiner = new FragmentJoiner();
   #ownCall: UpstreamCall | null = null;
   #nextId = 0n;
+  #createdCount = 0;
   #over = false;
 
   constructor(host: WatchHost, context: CallContext, client: ClientStream) {
     this.#host = host;
     this.#context = context;
     this.#client = client;
+    this.#outbox = new WatchOutbox(client);
   }
 
   /** @throws EtcdError if the bytes are not a watch request */
   receive(bytes: Uint8Array): void {
     if (this.#over) return;
-    const { requestUnion } = decodeWatchRequest(bytes);
-    if (requestUnion.case === 'createRequest') this.#create(requestUnion.value);
-    else if (requestUnion.case === 'cancelRequest') this.#cancel(requestUnion.value.watchId);
-    else if (requestUnion.case === 'progressRequest') this.#progress();
+    if (this.#requests.length >= limits.streamRequestsMax) throw EtcdError.of('tooManyRequests');
+    this.#requests.push(decodeWatchRequest(bytes).requestUnion);
+    this.#advance();
   }
 
   /** The client has disconnected, or its stream has ended. */
@@ -78,11 +100,28 @@ export class WatchStream {
     this.#subscriptions.clear();
   }
 
+  /** Handles requests in order. Create requests do not wait for each other. */
+  #advance(): void {
+    for (let [request] = this.#requests; request && !this.#over; [request] = this.#requests) {
+      const mustWait =
+        request.case === 'createRequest'
+          ? this.#own.get(request.value.watchId)?.isEnding
+          : this.#outbox.isCreating;
+      if (mustWait) return;
+      this.#requests.shift();
+      if (request.case === 'createRequest') this.#create(request.value);
+      else if (request.case === 'cancelRequest') this.#cancel(request.value.watchId);
+      else if (request.case === 'progressRequest') this.#progress();
+    }
+  }
+
   #create(request: WatchCreateRequest): void {
     const id = this.#chooseId(request.watchId);
-    if (id === null) return this.#reject();
-    if (request.startRevision === 0n && !request.fragment) this.#subscribe(id, request);
-    else this.#createOwn(id, request);
+    const creation = this.#outbox.expect(id ?? NO_WATCH);
+    if (id === null) return this.#reject(creation, { cancelReason: ID_IN_USE });
+    this.#createdCount++;
+    if (request.startRevision === 0n && !request.fragment) this.#subscribe(creation, request);
+    else this.#createOwn(creation, request);
   }
 
   /** Chooses ids as etcd does: from 0, without those in use. Null if the client's id is in use. */
@@ -96,47 +135,48 @@ export class WatchStream {
     return this.#own.has(id) || this.#subscriptions.has(id);
   }
 
-  #reject(): void {
-    const rejected = { watchId: NO_WATCH, created: true, canceled: true };
-    this.#send(create(WatchResponseSchema, { ...rejected, cancelReason: ID_IN_USE }));
+  #reject(creation: Creation, fields: ResponseFields): void {
+    const rejected = { ...fields, watchId: NO_WATCH, created: true, canceled: true };
+    this.#outbox.answer(creation, encode(rejected), false);
   }
 
-  #subscribe(id: bigint, request: WatchCreateRequest): void {
-    const broadcast = this.#host.broadcastOf(this.#context);
+  #subscribe(creation: Creation, request: WatchCreateRequest): void {
+    const broadcast = this.#host.broadcastOf(this.#context, request);
     // While one of the shared watches lags, new subscribers must wait. This watch does not.
     const joinTimeout = setTimeout(() => {
-      this.#unsubscribe(id);
-      this.#createOwn(id, request);
+      this.#unsubscribe(creation.watchId);
+      this.#createOwn(creation, request);
     }, grpcProxyLimits.joinMs);
     const subscription: Subscription = { broadcast, header: undefined, leave: () => undefined };
-    const leave = broadcast.follow(request, this.#subscriber(id, subscription, joinTimeout));
+    const leave = broadcast.follow(request, this.#subscriber(creation, subscription, joinTimeout));
     subscription.leave = () => {
       clearTimeout(joinTimeout);
       leave();
     };
-    this.#subscriptions.set(id, subscription);
+    this.#subscriptions.set(creation.watchId, subscription);
   }
 
-  #subscriber(id: bigint, subscription: Subscription, joinTimeout: NodeJS.Timeout): Subscriber {
+  #subscriber(creation: Creation, subscription: Subscription, timer: NodeJS.Timeout): Subscriber {
+    const { watchId } = creation;
     return {
       created: (header) => {
-        clearTimeout(joinTimeout);
+        clearTimeout(timer);
         subscription.header = header;
-        this.#send(responseOf({ watchId: id, created: true }, header));
+        this.#outbox.answer(creation, encode({ watchId, created: true, header }), true);
+        this.#advance();
       },
-      response: (body, header) => {
+      response: (chunks, header) => {
         subscription.header = header;
-        this.#client.send(withWatchId(body, id));
+        this.#outbox.send(watchId, withWatchId(chunks, watchId));
       },
-      over: (response) => {
-        clearTimeout(joinTimeout);
-        this.#subscriptions.delete(id);
-        this.#send({ ...response, watchId: response.created ? NO_WATCH : id });
+      over: ({ header, compactRevision, cancelReason }) => {
+        this.#unsubscribe(watchId);
+        const fields = { header, compactRevision, cancelReason };
+        if (creation.isAnswered) this.#send({ ...fields, watchId, canceled: true });
+        else this.#reject(creation, fields);
+        this.#advance();
       },
-      lost: (error) => {
-        clearTimeout(joinTimeout);
-        this.#end(error);
-      },
+      lost: (error) => this.#end(error),
     };
   }
 
@@ -147,43 +187,49 @@ export class WatchStream {
     return subscription;
   }
 
-  #createOwn(id: bigint, request: WatchCreateRequest): void {
-    this.#own.add(id);
-    this.#creating.push(id);
-    this.#sendOwn({ case: 'createRequest', value: { ...request, watchId: id } });
+  #createOwn(creation: Creation, request: WatchCreateRequest): void {
+    const { watchId } = creation;
+    this.#own.set(watchId, { wantsFragments: request.fragment, isEnding: false });
+    this.#creating.push(creation);
+    this.#sendOwn({ case: 'createRequest', value: { ...request, watchId, fragment: true } });
   }
 
-  #cancel(id: bigint): void {
-    if (this.#own.has(id)) {
-      this.#sendOwn({ case: 'cancelRequest', value: { watchId: id } });
-      return;
+  #cancel(watchId: bigint): void {
+    const own = this.#own.get(watchId);
+    if (own !== undefined) {
+      own.isEnding = true;
+      return this.#sendOwn({ case: 'cancelRequest', value: { watchId } });
     }
-    const subscription = this.#unsubscribe(id);
-    if (subscription === null) return;
-    this.#send(responseOf({ watchId: id, canceled: true }, subscription.header));
+    const subscription = this.#unsubscribe(watchId);
+    if (subscription !== null) this.#send({ watchId, canceled: true, header: subscription.header });
   }
 
   /** One response covers all watches of the stream. Without watches there is none, as in etcd. */
   #progress(): void {
     if (this.#own.size > 0) this.#sendOwn({ case: 'progressRequest', value: {} });
-    else this.#progressOfShared(null);
+    else this.#progressOfShared(undefined);
   }
 
-  /** @param limit the progress of the client's own watches; null if it has none */
-  #progressOfShared(limit: ResponseHeader | null): void {
-    const [subscription] = this.#subscriptions.values();
-    if (subscription === undefined) {
-      if (limit !== null) this.#sendProgress(limit);
-      return;
-    }
-    subscription.broadcast.progress((header) => {
-      const isBehind = limit !== null && header !== undefined && limit.revision < header.revision;
-      this.#sendProgress(isBehind ? limit : header);
-    });
+  /** @param ofOwn the progress of the client's own watches, if it has any */
+  #progressOfShared(ofOwn: ResponseHeader | undefined): void {
+    const broadcasts = new Set([...this.#subscriptions.values()].map(({ broadcast }) => broadcast));
+    const createdCount = this.#createdCount;
+    let lowest = ofOwn;
+    let left = broadcasts.size + 1;
+    const add = (header: ResponseHeader | undefined): void => {
+      if (header && (lowest === undefined || header.revision < lowest.revision)) lowest = header;
+      if (--left > 0) return;
+      if (createdCount !== this.#createdCount) this.#repeatProgress();
+      else if (lowest !== undefined) this.#send({ watchId: NO_WATCH, header: lowest });
+    };
+    for (const broadcast of broadcasts) broadcast.progress(add);
+    add(undefined);
   }
 
-  #sendProgress(header: ResponseHeader | undefined): void {
-    this.#send(responseOf({ watchId: NO_WATCH }, header));
+  /** The client would apply the response to a watch that it does not cover. */
+  #repeatProgress(): void {
+    this.#requests.push({ case: 'progressRequest', value: create(WatchProgressRequestSchema) });
+    this.#advance();
   }
 
   #sendOwn(requestUnion: OwnRequest): void {
@@ -197,15 +243,19 @@ export class WatchStream {
 
   #receivedOwn(bytes: Uint8Array): void {
     if (this.#over) return;
-    const response = fromBinary(WatchResponseSchema, bytes);
-    const { watchId, created, canceled, events } = response;
-    const createdId = created ? this.#creating.shift() : undefined;
-    if (canceled) this.#own.delete(createdId ?? watchId);
-    const isProgress = watchId === NO_WATCH && !created && !canceled && events.length === 0;
-    if (isProgress && this.#subscriptions.size > 0) {
-      return this.#progressOfShared(response.header ?? null);
-    }
-    this.#client.send(bytes);
+    const received = decodeHead(bytes);
+    const { watchId, created, canceled, fragment, header } = received.head;
+    const isPassed = received.hasEvents && this.#own.get(watchId)?.wantsFragments;
+    const chunks = isPassed ? received.chunks : this.#joiner.add(received);
+    if (chunks === null) return;
+    const creation = created ? must(this.#creating.shift(), 'a create request is pending') : null;
+    if (canceled) this.#own.delete(creation?.watchId ?? watchId);
+    if (creation !== null) this.#outbox.answer(creation, chunks, !canceled);
+    else if (watchId !== NO_WATCH) this.#outbox.send(watchId, chunks, fragment);
+    // A watch that is still being created is not covered.
+    else if (this.#outbox.isCreating) this.#repeatProgress();
+    else this.#progressOfShared(header);
+    this.#advance();
     if (this.#client.pendingBytes > grpcProxyLimits.highWaterBytes) this.#pauseUpstream();
   }
 
@@ -214,8 +264,8 @@ export class WatchStream {
     this.#client.drained(() => this.#ownCall?.resume());
   }
 
-  #send(response: WatchResponse): void {
-    if (!this.#over) this.#client.send(toBinary(WatchResponseSchema, response));
+  #send(fields: ResponseFields & { readonly watchId: bigint }): void {
+    if (!this.#over) this.#outbox.send(fields.watchId, encode(fields));
   }
 
   #end(error: EtcdError | null): void {
@@ -225,11 +275,12 @@ export class WatchStream {
   }
 }
 
-function responseOf(
-  fields: MessageInitShape<typeof WatchResponseSchema>,
-  header: ResponseHeader | undefined,
-): WatchResponse {
-  return create(WatchResponseSchema, header === undefined ? fields : { ...fields, header });
+type ResponseFields = Partial<Omit<WatchResponse, '$typeName' | 'header'>> & {
+  readonly header?: ResponseHeader | undefined;
+};
+
+function encode(fields: ResponseFields): Chunks {
+  return [toBinary(WatchResponseSchema, create(WatchResponseSchema, fields))];
 }
 
 type OwnRequest =

@@ -67,7 +67,7 @@ function watchStatus(call: ServerCall, statusOf: StatusOf, service: string): () 
   const check = async (): Promise<void> => {
     const status = await statusOf(service);
     if (over) return;
-    if (status !== last) call.send(encode(status), () => undefined);
+    if (status !== last) call.send([encode(status)], () => undefined);
     last = status;
     timer = setTimeout(() => void check(), WATCH_MS);
   };

@@ -167,9 +167,9 @@ describe('a server call', () => {
     begin();
     await until('the call', () => calls.length === 1);
     const [call] = calls;
-    call?.send(Buffer.from('m'), () => noted.push('written'));
+    call?.send([Buffer.from('m')], () => noted.push('written'));
     call?.end(null);
-    call?.send(Buffer.from('late'), () => noted.push('late'));
+    call?.send([Buffer.from('late')], () => noted.push('late'));
     call?.answer(Buffer.from('late'));
     call?.end(EtcdError.of('noLeader'));
     expect((await trailers()).get('grpc-status')).toBe('0');

@@ -5,6 +5,7 @@ import { grpcTimeoutMs } from '../../api/grpc_timeout.ts';
 import { limits } from '../../config.ts';
 import { concatBytes } from '../../lib/bytes.ts';
 import { messageOf } from '../../lib/error.ts';
+import { lengthOf } from './backlog.ts';
 import { encodeHeaders, type Headers } from './http2/hpack.ts';
 import type { ServerStream, StreamReceiver } from './http2/http2_stream.ts';
 
@@ -67,24 +68,35 @@ export class ServerCall implements StreamReceiver {
     this.#receiver = service(this);
   }
 
-  /** @param written called when flow control has let the whole message pass */
-  send(bytes: Uint8Array, written: () => void): void {
+  /**
+   * Sends one message. Large chunks are not copied, so that many clients can share them.
+   * @param written called when flow control has let the whole message pass
+   */
+  send(chunks: readonly Uint8Array[], written: (() => void) | null): void {
     if (this.#over) return;
-    if (!this.#hasBegun) this.#stream.out.headers(HEAD);
+    const { out } = this.#stream;
+    if (!this.#hasBegun) out.headers(HEAD);
     this.#hasBegun = true;
-    this.#stream.out.data(framed(bytes), written);
+    const length = lengthOf(chunks);
+    if (length <= COPIED_BYTES_MAX) return out.data(framed(chunks), written);
+    out.data(prefixOf(length), null);
+    chunks.forEach(({ buffer, byteOffset, byteLength }, at) => {
+      out.data(
+        Buffer.from(buffer, byteOffset, byteLength),
+        at < chunks.length - 1 ? null : written,
+      );
+    });
   }
 
   /** Sends the only response of a successful call, and ends the call. */
   answer(bytes: Uint8Array): void {
     if (this.#over) return;
+    if (bytes.length > COPIED_BYTES_MAX) {
+      this.send([bytes], null);
+      return this.end(null);
+    }
     this.#finish();
-    const { out } = this.#stream;
-    if (bytes.length <= COPIED_BYTES_MAX) return out.answer(HEAD, framed(bytes), OK);
-    out.headers(HEAD);
-    out.data(prefixOf(bytes), null);
-    out.data(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), null);
-    out.end(OK);
+    this.#stream.out.answer(HEAD, framed([bytes]), OK);
   }
 
   /** Ends the call after all messages that were sent. */
@@ -178,13 +190,13 @@ export class ServerCall implements StreamReceiver {
 const LATE = 'context deadline exceeded';
 const STATUS_OK = [['grpc-status', '0']] as const;
 
-function framed(message: Uint8Array): Buffer {
-  return Buffer.from(concatBytes([prefixOf(message), message]).buffer);
+function framed(chunks: readonly Uint8Array[]): Buffer {
+  return Buffer.from(concatBytes([prefixOf(lengthOf(chunks)), ...chunks]).buffer);
 }
 
-function prefixOf(message: Uint8Array): Buffer {
+function prefixOf(length: number): Buffer {
   const prefix = Buffer.alloc(PREFIX_BYTES);
-  prefix.writeUInt32BE(message.length, 1);
+  prefix.writeUInt32BE(length, 1);
   return prefix;
 }
 

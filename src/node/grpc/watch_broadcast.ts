@@ -9,17 +9,24 @@ import {
   type WatchResponse,
 } from '../../api/gen/rpc_pb.ts';
 import { methodOf } from '../../api/methods.ts';
+import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { mapKey } from '../../lib/bytes.ts';
 import type { Upstream, UpstreamCall } from './upstream.ts';
-import { decodeHead, NO_WATCH } from './watch_message.ts';
+import {
+  type Chunks,
+  decodeHead,
+  FragmentJoiner,
+  NO_WATCH,
+  type Received,
+} from './watch_message.ts';
 
 /** A client's watch, as a subscription to a shared one. */
 export interface Subscriber {
   /** The watch has started: the subscriber gets the events after the header's revision. */
   created(header: ResponseHeader | undefined): void;
-  /** @param body the encoded response, with another watch id */
-  response(body: Uint8Array, header: ResponseHeader | undefined): void;
+  /** @param chunks the encoded response, with another watch id */
+  response(chunks: Chunks, header: ResponseHeader | undefined): void;
   /** The cluster has rejected or cancelled the watch. */
   over(response: WatchResponse): void;
   /** The connection to the cluster is lost. */
@@ -28,13 +35,23 @@ export interface Subscriber {
 
 const METHOD = must(methodOf('/v3/watch'), 'watches are served');
 
+/** Gets the header of a progress response; none if the broadcast has no watches left. */
+type Progressed = (header: ResponseHeader | undefined) => void;
+
+/** Equal for requests that can share a watch. */
+export function identityOf(request: WatchCreateRequest): string {
+  return mapKey(toBinary(WatchCreateRequestSchema, { ...request, watchId: 0n }));
+}
+
 /** An upstream watch and its subscribers. */
 interface SharedWatch {
   readonly identity: string;
   readonly id: bigint;
   /** The subscribers whose watch has started. */
   readonly active: Set<Subscriber>;
-  /** The subscribers that wait for their start. */
+  /** The subscribers that start when the cluster has created the watch. */
+  readonly founders: Set<Subscriber>;
+  /** The subscribers that start at the next progress response. */
   readonly joining: Set<Subscriber>;
   /** Whether the cluster has created the watch. */
   created: boolean;
@@ -42,7 +59,7 @@ interface SharedWatch {
 
 /**
  * Shares watches that start at the current revision: equal watches of any number of clients are one
- * upstream watch, and all upstream watches use one stream.
+ * upstream watch, and the upstream watches of a broadcast use one stream.
  *
  * A client that joins an existing watch must get exactly the events after the creation of its own:
  * none that it may have seen, and all later ones.
@@ -52,29 +69,33 @@ interface SharedWatch {
  *    received everything up to its revision.
  * 3. The subscriber starts at this revision, and gets the same responses as the others from then
  *    on.
+ *
+ * Before that the cluster checks its token, which may have ended since it created the watch.
  */
 export class WatchBroadcast {
   readonly #call: UpstreamCall;
   readonly #emptied: () => void;
   readonly #byIdentity = new Map<string, SharedWatch>();
   readonly #byId = new Map<bigint, SharedWatch>();
-  /** Watches with a pending create request. The responses come in the same order. */
-  readonly #creating: SharedWatch[] = [];
+  /** The callbacks of pending create requests. The responses come in the same order. */
+  readonly #creating: ((response: WatchResponse) => void)[] = [];
+  readonly #joiner = new FragmentJoiner();
+  readonly #hasToken: boolean;
   /** The callbacks of the progress request in flight, and those of the next one. */
-  #progressInFlight: (() => void)[] | null = null;
-  #progressPending: (() => void)[] = [];
-  #progressHeader: ResponseHeader | undefined;
+  #progressInFlight: Progressed[] | null = null;
+  #progressPending: Progressed[] = [];
   #lastId = 0n;
   #over = false;
 
   /** @param emptied called when the last subscriber has left, or the stream has ended */
   constructor(upstream: Upstream, context: CallContext, emptied: () => void) {
     this.#emptied = emptied;
+    this.#hasToken = context.token !== null;
     this.#call = upstream.open(
       METHOD,
       { ...context, timeoutMs: null },
       {
-        message: (bytes) => this.#received(bytes, decodeHead(bytes)),
+        message: (bytes) => this.#received(decodeHead(bytes)),
         end: (error) => this.#lost(error),
       },
     );
@@ -84,45 +105,66 @@ export class WatchBroadcast {
     return this.#byId.size;
   }
 
-  get isOver(): boolean {
-    return this.#over;
+  /** Whether the stream can take another watch. One place stays free for checking tokens. */
+  get hasRoom(): boolean {
+    return this.#byId.size < limits.watchesPerStreamMax - 1;
+  }
+
+  has(identity: string): boolean {
+    return this.#byIdentity.has(identity);
   }
 
   /** @returns a function that ends the subscription; the subscriber gets nothing after it */
   follow(request: WatchCreateRequest, subscriber: Subscriber): () => void {
-    const watch = this.#watchOf(request);
-    watch.joining.add(subscriber);
-    if (watch.created) this.#admitLater(watch, subscriber);
+    const identity = identityOf(request);
+    const known = this.#byIdentity.get(identity);
+    const watch = known ?? this.#open(identity, request);
+    if (known === undefined || !(known.created || this.#hasToken)) watch.founders.add(subscriber);
+    else this.#join(watch, request, subscriber);
     return () => this.#leave(watch, subscriber);
   }
 
   /** Calls back when the subscribers have received everything up to the header's revision. */
-  progress(done: (header: ResponseHeader | undefined) => void): void {
-    this.#progressPending.push(() => done(this.#progressHeader));
+  progress(done: Progressed): void {
+    if (this.#over) return done(undefined);
+    this.#progressPending.push(done);
     this.#requestProgress();
   }
 
-  #watchOf(request: WatchCreateRequest): SharedWatch {
-    const wanted = create(WatchCreateRequestSchema, { ...request, watchId: 0n });
-    const identity = mapKey(toBinary(WatchCreateRequestSchema, wanted));
-    const known = this.#byIdentity.get(identity);
-    if (known !== undefined) return known;
-    const id = ++this.#lastId;
+  #open(identity: string, request: WatchCreateRequest): SharedWatch {
+    const id = this.#create(request, (response) => this.#handleCreated(watch, response));
     const watch: SharedWatch = {
       identity,
       id,
       active: new Set(),
+      founders: new Set(),
       joining: new Set(),
       created: false,
     };
     this.#byIdentity.set(identity, watch);
     this.#byId.set(id, watch);
-    this.#creating.push(watch);
-    this.#send({ case: 'createRequest', value: { ...wanted, watchId: id } });
     return watch;
   }
 
-  #admitLater(watch: SharedWatch, subscriber: Subscriber): void {
+  /** @returns the id of the upstream watch */
+  #create(request: WatchCreateRequest, answered: (response: WatchResponse) => void): bigint {
+    const watchId = ++this.#lastId;
+    this.#creating.push(answered);
+    this.#send({ case: 'createRequest', value: { ...request, watchId, fragment: true } });
+    return watchId;
+  }
+
+  #join(watch: SharedWatch, request: WatchCreateRequest, subscriber: Subscriber): void {
+    watch.joining.add(subscriber);
+    if (this.#hasToken) {
+      // A watch that ends at once: the cluster checks it like any other.
+      const watchId = this.#create(request, (response) => {
+        if (!response.canceled || !watch.joining.has(subscriber)) return;
+        this.#leave(watch, subscriber);
+        subscriber.over(response);
+      });
+      this.#send({ case: 'cancelRequest', value: { watchId } });
+    }
     this.progress((header) => {
       if (!watch.joining.delete(subscriber)) return;
       watch.active.add(subscriber);
@@ -131,16 +173,10 @@ export class WatchBroadcast {
   }
 
   #leave(watch: SharedWatch, subscriber: Subscriber): void {
-    watch.active.delete(subscriber);
-    watch.joining.delete(subscriber);
-    if (watch.active.size + watch.joining.size > 0 || !this.#forget(watch)) return;
-    if (this.#byId.size > 0) {
-      this.#send({ case: 'cancelRequest', value: { watchId: watch.id } });
-      return;
-    }
-    this.#over = true;
-    this.#call.cancel();
-    this.#emptied();
+    for (const group of groupsOf(watch)) group.delete(subscriber);
+    if (groupsOf(watch).some(({ size }) => size > 0) || !this.#forget(watch)) return;
+    if (this.#byId.size > 0) this.#send({ case: 'cancelRequest', value: { watchId: watch.id } });
+    else this.#close();
   }
 
   /** @returns whether the watch existed */
@@ -150,6 +186,14 @@ export class WatchBroadcast {
     return true;
   }
 
+  #close(): void {
+    this.#over = true;
+    this.#call.cancel();
+    this.#emptied();
+    const callbacks = [...(this.#progressInFlight ?? []), ...this.#progressPending];
+    for (const done of callbacks) done(undefined);
+  }
+
   #requestProgress(): void {
     if (this.#progressInFlight !== null || this.#progressPending.length === 0 || this.#over) return;
     this.#progressInFlight = this.#progressPending;
@@ -157,62 +201,70 @@ export class WatchBroadcast {
     this.#send({ case: 'progressRequest', value: {} });
   }
 
-  #received(body: Uint8Array, response: WatchResponse): void {
-    if (response.created) return this.#handleCreated(response);
-    if (response.watchId === NO_WATCH) return this.#handleProgress(response);
-    const watch = this.#byId.get(response.watchId);
+  #received(received: Received): void {
+    const chunks = this.#joiner.add(received);
+    if (chunks === null) return;
+    const { head } = received;
+    // A rejection does not name its watch.
+    if (head.created) return must(this.#creating.shift(), 'a create request is pending')(head);
+    if (head.watchId === NO_WATCH) return this.#handleProgress(head);
+    const watch = this.#byId.get(head.watchId);
     // All subscribers of the watch have left.
     if (watch === undefined) return;
-    if (response.canceled) return this.#handleCanceled(watch, response);
-    for (const subscriber of watch.active) subscriber.response(body, response.header);
+    if (head.canceled) return this.#handleCanceled(watch, head);
+    for (const subscriber of watch.active) subscriber.response(chunks, head.header);
   }
 
   #handleProgress({ header }: WatchResponse): void {
     const callbacks = this.#progressInFlight;
     if (callbacks === null) return;
     this.#progressInFlight = null;
-    this.#progressHeader = header;
-    for (const done of callbacks) done();
+    for (const done of callbacks) done(header);
     this.#requestProgress();
   }
 
-  /** Handles the response to the oldest create request. A rejection does not name the watch. */
-  #handleCreated(response: WatchResponse): void {
-    const watch = must(this.#creating.shift(), 'the response is to a pending create request');
+  #handleCreated(watch: SharedWatch, response: WatchResponse): void {
     if (this.#byId.get(watch.id) !== watch) return;
     if (response.canceled) return this.#handleCanceled(watch, response);
     watch.created = true;
-    for (const subscriber of watch.joining) {
+    for (const subscriber of watch.founders) {
+      watch.founders.delete(subscriber);
       watch.active.add(subscriber);
       subscriber.created(response.header);
     }
-    watch.joining.clear();
   }
 
   #handleCanceled(watch: SharedWatch, response: WatchResponse): void {
     this.#forget(watch);
-    for (const subscriber of [...watch.active, ...watch.joining]) subscriber.over(response);
-    if (this.#byId.size > 0) return;
-    this.#over = true;
-    this.#call.cancel();
-    this.#emptied();
+    const subscribers = removeAll(watch);
+    if (this.#byId.size === 0) this.#close();
+    for (const subscriber of subscribers) subscriber.over(response);
   }
 
   #lost(error: EtcdError | null): void {
     if (this.#over) return;
     this.#over = true;
-    const watches = [...this.#byId.values()];
+    const subscribers = [...this.#byId.values()].flatMap(removeAll);
     this.#byId.clear();
     this.#byIdentity.clear();
     this.#emptied();
-    for (const { active, joining } of watches) {
-      for (const subscriber of [...active, ...joining]) subscriber.lost(error);
-    }
+    for (const subscriber of subscribers) subscriber.lost(error);
   }
 
   #send(requestUnion: Parameters<typeof requestOf>[0]): void {
     this.#call.send(toBinary(WatchRequestSchema, requestOf(requestUnion)));
   }
+}
+
+function groupsOf({ active, founders, joining }: SharedWatch): Set<Subscriber>[] {
+  return [active, founders, joining];
+}
+
+/** @returns the subscribers that the watch had */
+function removeAll(watch: SharedWatch): Subscriber[] {
+  const subscribers = groupsOf(watch).flatMap((group) => [...group]);
+  for (const group of groupsOf(watch)) group.clear();
+  return subscribers;
 }
 
 type RequestUnion =

@@ -1,7 +1,8 @@
 import type { CallContext } from '../../api/call.ts';
+import type { WatchCreateRequest } from '../../api/gen/rpc_pb.ts';
 import type { WatchHost } from './grpc_watch_stream.ts';
 import type { Upstream } from './upstream.ts';
-import { WatchBroadcast } from './watch_broadcast.ts';
+import { identityOf, WatchBroadcast } from './watch_broadcast.ts';
 
 /**
  * The shared watches of the gRPC proxy. Only clients with the same token share watches, because the
@@ -9,7 +10,8 @@ import { WatchBroadcast } from './watch_broadcast.ts';
  */
 export class WatchBroadcasts implements WatchHost {
   readonly upstream: Upstream;
-  readonly #broadcasts = new Map<string, WatchBroadcast>();
+  /** A token has several when its watches do not fit on one upstream stream. */
+  readonly #broadcasts = new Map<string, Set<WatchBroadcast>>();
 
   constructor(upstream: Upstream) {
     this.upstream = upstream;
@@ -18,19 +20,25 @@ export class WatchBroadcasts implements WatchHost {
   /** The number of upstream watches that clients share. */
   get sharedCount(): number {
     let count = 0;
-    for (const broadcast of this.#broadcasts.values()) count += broadcast.watchCount;
+    for (const broadcasts of this.#broadcasts.values()) {
+      for (const { watchCount } of broadcasts) count += watchCount;
+    }
     return count;
   }
 
-  broadcastOf(context: CallContext): WatchBroadcast {
+  broadcastOf(context: CallContext, request: WatchCreateRequest): WatchBroadcast {
     const { token, requireLeader } = context;
     const name = JSON.stringify([token, requireLeader]);
-    const known = this.#broadcasts.get(name);
-    if (known !== undefined && !known.isOver) return known;
+    const broadcasts = this.#broadcasts.get(name) ?? new Set();
+    const identity = identityOf(request);
+    const all = [...broadcasts];
+    const known = all.find((each) => each.has(identity)) ?? all.find(({ hasRoom }) => hasRoom);
+    if (known !== undefined) return known;
     const broadcast: WatchBroadcast = new WatchBroadcast(this.upstream, context, () => {
-      if (this.#broadcasts.get(name) === broadcast) this.#broadcasts.delete(name);
+      broadcasts.delete(broadcast);
+      if (broadcasts.size === 0) this.#broadcasts.delete(name);
     });
-    this.#broadcasts.set(name, broadcast);
+    this.#broadcasts.set(name, broadcasts.add(broadcast));
     return broadcast;
   }
 }

@@ -27,8 +27,19 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   }
 }
 
-/** Decodes a response without its events, which members write after all other fields. */
-export function decodeHead(bytes: Uint8Array): WatchResponse {
+/** An encoded response in several chunks, which are never copied. */
+export type Chunks = readonly Uint8Array[];
+
+/** A response of a member. */
+export interface Received {
+  /** The response without its events. */
+  readonly head: WatchResponse;
+  readonly hasEvents: boolean;
+  readonly chunks: Chunks;
+}
+
+/** Decodes a response except for its events, which members write after all other fields. */
+export function decodeHead(bytes: Uint8Array): Received {
   const reader = new WireReader(bytes);
   let end = 0;
   for (;;) {
@@ -38,16 +49,40 @@ export function decodeHead(bytes: Uint8Array): WatchResponse {
     if ((tag & 7) === VARINT) reader.varint64();
     else reader.view();
   }
-  return fromBinary(WatchResponseSchema, bytes.subarray(0, end));
+  const head = bytes.subarray(0, end);
+  const hasEvents = end < bytes.length;
+  const chunks = hasEvents ? [head, bytes.subarray(end)] : [head];
+  return { head: fromBinary(WatchResponseSchema, head), hasEvents, chunks };
+}
+
+/**
+ * Joins the fragments on one upstream stream. The bridge always asks for fragments, because a
+ * member can send only those beyond the size of a message.
+ */
+export class FragmentJoiner {
+  /** The encoded events of the fragments so far. */
+  #events: Uint8Array[] = [];
+
+  /** @returns the complete response, or null if more fragments follow */
+  add({ head, hasEvents, chunks }: Received): Chunks | null {
+    if (head.fragment) {
+      this.#events.push(...chunks.slice(1));
+      return null;
+    }
+    const events = this.#events;
+    if (events.length === 0) return chunks;
+    this.#events = [];
+    // Only the end of their watch interrupts fragments.
+    return hasEvents ? chunks.toSpliced(1, 0, ...events) : chunks;
+  }
 }
 
 /**
  * Gives an encoded response another watch id, so a response to many watches is decoded and encoded
  * only once. Parsers of protobuf take the last value of a field.
  */
-export function withWatchId(body: Uint8Array, watchId: bigint): Uint8Array {
-  const writer = new WireWriter(body.length + 1 + varint64Size(watchId));
-  writer.raw(body);
+export function withWatchId(chunks: Chunks, watchId: bigint): Chunks {
+  const writer = new WireWriter(1 + varint64Size(watchId));
   writer.varint(WATCH_ID_TAG, watchId);
-  return writer.written;
+  return [...chunks, writer.written];
 }
