@@ -255,9 +255,18 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     }
   }
 
-  #stream(): AsyncGenerator<api.WatchResponse, void, void> {
-    const createRequest = { ...this.#create, startRevision: this.#next };
-    return this.#calls.stream('/v3/watch', { createRequest }, { signal: this.#ended.signal });
+  /** Asks for fragments and joins them, because a revision may exceed any limit of a message. */
+  async *#stream(): AsyncGenerator<api.WatchResponse, void, void> {
+    const createRequest = { ...this.#create, startRevision: this.#next, fragment: true };
+    const { signal } = this.#ended;
+    let fragments: (readonly api.Event[])[] = [];
+    for await (const response of this.#calls.stream('/v3/watch', { createRequest }, { signal })) {
+      fragments.push(response.events);
+      if (response.fragment) continue;
+      const events = fragments.length === 1 ? response.events : fragments.flat();
+      fragments = [];
+      yield { ...response, events };
+    }
   }
 
   /**
