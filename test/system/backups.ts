@@ -25,7 +25,7 @@ export async function backUp(scene: Scene, directory: string): Promise<Backup> {
   if (site.plan.backup === 'bucket') {
     return insist('a backup in the bucket', async () => {
       const { status, text } = await site.request(0, '/backups');
-      const name: string = (status === 200 && JSON.parse(text).backups.at(-1)) || '';
+      const name: string = (status === 200 && JSON.parse(text).backups.at(-1)?.name) || '';
       const revision = Number(/-r(\d+)-/.exec(name)?.[1]);
       if (revision > replay.revision) return { name, revision };
       throw CallError.lost(`the bucket has ${text}`);

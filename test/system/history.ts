@@ -128,7 +128,8 @@ function fingerprinted<T extends object>(message: T): T {
       continue;
     }
     // A key is copied, because it may be a view of a large frame.
-    const kept = name === 'value' ? createHash('sha1').update(field).digest() : field;
+    const isValue = name === 'value' && field.length > 0;
+    const kept = isValue ? createHash('sha1').update(field).digest() : field;
     Object.assign(message, { [name]: Uint8Array.from(kept) });
   }
   return message;
