@@ -25,6 +25,7 @@ export default defineConfig({
             'test/self_hosting/**/*.test.ts',
             'test/scenarios/**/*.test.ts',
             'test/sim/**/*.test.ts',
+            'test/system/**/*.test.ts',
           ],
         },
       },

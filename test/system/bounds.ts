@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { diskBytesMax } from '../../src/config/disk.ts';
 import { holds } from '../sim/violation.ts';
 import { MiB, type Plan } from './plan.ts';
 import type { Shape } from './shapes/shape.ts';
@@ -11,11 +12,6 @@ import type { Shape } from './shapes/shape.ts';
  * collector have not returned yet, so it finds leaks and whole responses, not single megabytes.
  */
 const PROCESS_BYTES_MAX = 768 * MiB;
-
-/** The bound of the manual on the files of one member. */
-export function fileBytesMax({ quotaBytes }: Plan): number {
-  return 4 * quotaBytes + 24 * MiB;
-}
 
 /** Y8 and Y9: files and memory stay within their bounds. */
 export class Bounds {
@@ -31,7 +27,7 @@ export class Bounds {
   /** @throws Violation */
   async check(): Promise<void> {
     const { peaks } = this;
-    const limit = fileBytesMax(this.#plan);
+    const limit = diskBytesMax(this.#plan.quotaBytes);
     for (const [database, bytes] of databasesIn(this.#shape.dataDirectory)) {
       peaks.fileBytes = Math.max(peaks.fileBytes, bytes);
       holds(bytes <= limit, 'Y8', () => `${database} has ${bytes} bytes, the bound is ${limit}`);

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, KV } from '../../src/api/gen/rpc_pb.ts';
+import { diskBytesMax } from '../../src/config/disk.ts';
 import { must } from '../../src/lib/assert.ts';
 import { intBetween } from '../../src/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
-import { fileBytesMax } from './bounds.ts';
 import { DATA, prefixRange } from './keys.ts';
 import { attempt, eventually, insist } from './patience.ts';
 import { type EventName, hasSeparatePeers } from './plan.ts';
@@ -181,7 +181,7 @@ async function churn(scene: Scene): Promise<void> {
   const bytes = pick(prng, [60_000, 250_000]);
   const client = scene.anyClient();
   await scene.stopLoad();
-  for (let written = 0; written < 1.3 * fileBytesMax(site.plan); ) {
+  for (let written = 0; written < 1.2 * diskBytesMax(site.plan.quotaBytes); ) {
     for (const end = written + site.plan.quotaBytes / 4; written < end; written += bytes) {
       await scene.put(0, `${DATA}churn`, bytes, client);
     }

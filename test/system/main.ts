@@ -1,3 +1,4 @@
+import './doors/native_base64.ts';
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
