@@ -99,6 +99,11 @@ export const limits = {
    * the commit index by 5,000.
    */
   pendingProposalsMax: 5_000,
+  /**
+   * Writes of one member that are proposed and not applied. Three members keep the leader's appends
+   * in flight full with it.
+   */
+  inflightProposalBytesMax: 2 * 1024 * 1024,
   /** Pending reads at one member. */
   pendingReadsMax: 10_000,
   /** How long reads gather for the next read index request while a response is on its way. */

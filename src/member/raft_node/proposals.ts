@@ -46,6 +46,12 @@ interface Pending {
   readonly deadlineMs: number;
   readonly done: (outcome: ProposalOutcome) => void;
   sequence: number;
+  /** The core has got it since it was last queued. */
+  isInFlight: boolean;
+  /** The core has got it at some time, so it may be applied. */
+  wasProposed: boolean;
+  /** When it has waited too long for room among those in flight; null before it waits. */
+  refuseMs: number | null;
 }
 
 /**
@@ -53,6 +59,9 @@ interface Pending {
  * leader, more than once: after a change of leader or a failed connection, all commands that have
  * not been applied are proposed again in the same order. The state machine applies each
  * (member, epoch, sequence) at most once and never out of order, so a repetition is harmless.
+ *
+ * Only some megabytes are in flight. More would not be committed sooner, but would delay heartbeats
+ * and time out with an unknown outcome. A write that waits here for too long is refused instead.
  */
 export class Proposals {
   /** In order of sequence: new commands get the largest number, and maps keep insertion order. */
@@ -66,6 +75,7 @@ export class Proposals {
   #movedMs = 0;
   #lastSequence = 0;
   #pendingBytes = 0;
+  #inFlightBytes = 0;
   #failedCount = 0;
   #nextDeadlineMs: number | null = null;
   readonly #bytesMax: number;
@@ -92,8 +102,13 @@ export class Proposals {
     return this.#pending.size > this.#queue.length;
   }
 
+  /** The number of commands that wait to be proposed; 0 while there is no room for them. */
   get queuedCount(): number {
-    return this.#queue.length;
+    return this.#isFlightFull ? 0 : this.#queue.length;
+  }
+
+  get #isFlightFull(): boolean {
+    return this.#inFlightBytes >= limits.inflightProposalBytesMax;
   }
 
   /** When {@link expire} next has something to do; may be early. */
@@ -117,37 +132,56 @@ export class Proposals {
       this.#nextDeadlineMs = deadlineMs;
     }
     this.#pendingBytes += bytes;
-    this.#enqueue({ encode, bytes, deadlineMs, done, sequence: 0 });
+    this.#enqueue({
+      encode,
+      bytes,
+      deadlineMs,
+      done,
+      sequence: 0,
+      isInFlight: false,
+      wasProposed: false,
+      refuseMs: null,
+    });
   }
 
-  /** The next commands, encoded: at least one, then as many as fit in both limits. */
+  /** The next commands, encoded: at least one if there is room, then as many as fit the limits. */
   take(countMax: number, bytesMax: number): Uint8Array[] {
     let count = 0;
-    for (let bytes = 0; count < Math.min(countMax, this.#queue.length); count++) {
+    const roomBytes = Math.min(bytesMax, limits.inflightProposalBytesMax - this.#inFlightBytes);
+    for (let bytes = 0; count < Math.min(countMax, this.queuedCount); count++) {
       bytes += this.#queue[count]?.bytes ?? 0;
-      if (count > 0 && bytes > bytesMax) break;
+      if (count > 0 && bytes > roomBytes) break;
     }
     const batch = this.#queue.splice(0, count);
     this.#taken = batch.filter(({ sequence }) => this.#pending.has(sequence));
-    return this.#taken.map((pending) => pending.encode(pending.sequence));
+    return this.#taken.map((pending) => {
+      pending.isInFlight = true;
+      pending.wasProposed = true;
+      this.#inFlightBytes += pending.bytes;
+      return pending.encode(pending.sequence);
+    });
   }
 
   /** The core has dropped the last `count` commands of the batch: they are the next to propose. */
   putBack(count: number): void {
     assert(count <= this.#taken.length, 'more is given back than was taken');
-    if (count > 0) this.#queue = [...this.#taken.slice(-count), ...this.#queue];
+    const dropped = this.#taken.slice(this.#taken.length - count);
+    for (const pending of dropped) this.#landed(pending);
+    if (count > 0) this.#queue = [...dropped, ...this.#queue];
     this.#taken = [];
   }
 
   /**
    * Proposes everything again when no command has been applied for this long. A leader that has no
-   * room, or has abandoned a transfer of its leadership, drops forwarded proposals silently.
+   * room, or has abandoned a transfer of its leadership, drops forwarded proposals silently. Large
+   * commands get more time, because their repetition would slow down a leader that is only busy.
    */
   resendStalled(nowMs: number, stallTimeoutMs: number): void {
-    if (this.#moved || this.#pending.size === 0 || this.#queue.length > 0) {
+    const timeoutMs = stallTimeoutMs * (this.#isFlightFull ? 3 : 1);
+    if (this.#moved || this.#pending.size === 0 || this.queuedCount > 0) {
       this.#moved = false;
       this.#movedMs = nowMs;
-    } else if (nowMs - this.#movedMs >= stallTimeoutMs) {
+    } else if (nowMs - this.#movedMs >= timeoutMs) {
       this.#movedMs = nowMs;
       this.resend();
     }
@@ -158,6 +192,7 @@ export class Proposals {
    */
   resend(): void {
     this.#queue = [...this.#pending.values()];
+    for (const pending of this.#queue) this.#landed(pending);
   }
 
   /** A command of this instance has been applied. */
@@ -168,6 +203,7 @@ export class Proposals {
     for (const pending of this.#pending.values()) {
       if (pending.sequence > sequence) break;
       this.#pending.delete(pending.sequence);
+      this.#landed(pending);
       if (pending.sequence !== sequence) {
         skipped.push(pending);
         continue;
@@ -193,6 +229,7 @@ export class Proposals {
   }
 
   expire(nowMs: number, error: () => EtcdError): void {
+    if (this.#isFlightFull) this.#refuseLate(nowMs);
     if (this.#nextDeadlineMs === null || nowMs < this.#nextDeadlineMs) return;
     let next: number | null = null;
     for (const pending of this.#pending.values()) {
@@ -208,6 +245,25 @@ export class Proposals {
   failAll(error: EtcdError): void {
     for (const pending of this.#pending.values()) this.#finish(pending, error);
     this.#queue = [];
+  }
+
+  /** Refuses the writes that have waited for a third of their time: they need the rest. */
+  #refuseLate(nowMs: number): void {
+    const late = this.#queue.filter((pending) => {
+      pending.refuseMs ??= nowMs + (pending.deadlineMs - nowMs) / 3;
+      return !pending.wasProposed && nowMs >= pending.refuseMs;
+    });
+    if (late.length === 0) return;
+    for (const pending of late) {
+      if (this.#pending.has(pending.sequence))
+        this.#finish(pending, EtcdError.of('tooManyRequests'));
+    }
+    this.#queue = this.#queue.filter(({ sequence }) => this.#pending.has(sequence));
+  }
+
+  #landed(pending: Pending): void {
+    if (pending.isInFlight) this.#inFlightBytes -= pending.bytes;
+    pending.isInFlight = false;
   }
 
   #enqueue(pending: Pending): void {
@@ -228,6 +284,7 @@ export class Proposals {
 
   #finish(pending: Pending, error: EtcdError): void {
     this.#failedCount++;
+    this.#landed(pending);
     this.#pending.delete(pending.sequence);
     this.#pendingBytes -= pending.bytes;
     pending.done({ error });
