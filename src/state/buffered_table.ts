@@ -24,6 +24,9 @@ export interface TableEntry<T> {
 /** A scan starts with few rows, because they may be large, and reads more once they prove small. */
 const FIRST_PAGE_ROWS = 16;
 
+/** Rows whose values are read together from another table. Their size is known only afterwards. */
+const COMPLETED_ROWS = 32;
+
 /**
  * A table of the store, with the changes since the last flush in memory. Reads see both. A flush
  * writes each changed key once, however often it changed.
@@ -254,9 +257,12 @@ export class BufferedTable<T> {
         if (name === rowName) continue;
         page.push({ key, value: this.#decode(key, value) });
       }
-      const whole = complete(page);
-      last.bytes = whole.reduce((bytes, { value }) => bytes + this.#codec.sizeOf(value), 0);
-      yield whole;
+      last.bytes = 0;
+      for (let from = 0; from < page.length; from += COMPLETED_ROWS) {
+        const whole = complete(page.slice(from, from + COMPLETED_ROWS));
+        for (const { value } of whole) last.bytes += this.#codec.sizeOf(value);
+        yield whole;
+      }
     }
     const rest: TableEntry<T>[] = [];
     for (const name of names.slice(at)) this.#pushDirty(rest, name);
