@@ -44,6 +44,8 @@ export interface CallContext {
   readonly admission?: Admission;
   /** The call is the gateway's own, so the limit on the requests of clients does not apply. */
   readonly isInternal?: boolean;
+  /** The caller takes a successful response as `content`, in this encoding. */
+  readonly pieces?: 'json' | 'protobuf';
 }
 
 /** A credential of the deployment, which counts instead of a token of the cluster. */
@@ -55,9 +57,18 @@ export interface Admission {
   readonly expiresMs: number | null;
 }
 
+/** A response as bytes, or as a stream of them. */
+export interface Content {
+  readonly body: Uint8Array | ReadableStream<Uint8Array>;
+  /** The size of the response in protobuf. */
+  readonly bytes: number;
+}
+
 export interface CallReply {
   readonly status: number;
   readonly body: string;
+  /** Replaces the body: in protobuf always, in JSON if it is large. Earlier releases have none. */
+  readonly content?: Content;
   /** The name of the leader as far as this member knows: only a routing hint. */
   readonly leader: string | null;
   /** The request had no effect, not even a proposal, so the gateway may try another member. */

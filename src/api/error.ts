@@ -17,6 +17,10 @@ export const ERRORS = {
   leaseProvided: [Code.invalidArgument, 'etcdserver: lease is provided'],
   tooManyOps: [Code.invalidArgument, 'etcdserver: too many operations in txn request'],
   duplicateKey: [Code.invalidArgument, 'etcdserver: duplicate key given in txn request'],
+  tooManyKeptBytes: [
+    Code.invalidArgument,
+    'edgetcd: the puts with ignore_value keep more than 16 MiB of values: divide the transaction',
+  ],
   invalidSortOption: [Code.invalidArgument, 'etcdserver: invalid sort option'],
   futureRevision: [Code.outOfRange, 'etcdserver: mvcc: required revision is a future revision'],
   noSpace: [Code.resourceExhausted, 'etcdserver: mvcc: database space exceeded'],

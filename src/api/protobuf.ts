@@ -3,7 +3,7 @@ import { fromBinary, type Message, type MessageShape, toBinary } from '@bufbuild
 import { utf8 } from '../lib/bytes.ts';
 import { messageOf } from '../lib/error.ts';
 import { ERRORS, EtcdError } from './error.ts';
-import type { Event, KeyValue } from './gen/kv_pb.ts';
+import { type Event, type KeyValue, KeyValueSchema } from './gen/kv_pb.ts';
 import {
   DeleteRangeRequestSchema,
   type DeleteRangeResponse,
@@ -64,6 +64,7 @@ const ENCODERS = new Map<string, (message: never) => Uint8Array>([
   [DeleteRangeResponseSchema.typeName, encodeDelete],
   [TxnResponseSchema.typeName, encodeTxn],
   [WatchResponseSchema.typeName, encodeWatch],
+  [KeyValueSchema.typeName, encodeKeyValue],
 ]);
 
 export function encodeBinary<Schema extends DescMessage>(
@@ -196,6 +197,16 @@ function keyValueSize(kv: KeyValue): number {
 
 function writeKeyValue(writer: WireWriter, tag: number, kv: KeyValue): void {
   writer.head(tag, keyValueSize(kv));
+  writeKeyValueFields(writer, kv);
+}
+
+function encodeKeyValue(kv: KeyValue): Uint8Array {
+  const writer = new WireWriter(keyValueSize(kv));
+  writeKeyValueFields(writer, kv);
+  return writer.written;
+}
+
+function writeKeyValueFields(writer: WireWriter, kv: KeyValue): void {
   writer.bytes(10, kv.key);
   writer.integer(16, kv.createRevision);
   writer.integer(24, kv.modRevision);

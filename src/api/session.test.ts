@@ -30,6 +30,7 @@ const anyHello = fc.record({
   version: fc.nat({ max: 9 }),
   token: fc.option(fc.string({ unit: 'grapheme' })),
   requireLeader: fc.boolean(),
+  takesPieces: fc.boolean(),
 });
 
 describe('session frames', () => {

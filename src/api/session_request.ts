@@ -16,6 +16,7 @@ export interface Hello {
   /** Null if no token was sent. */
   readonly token: string | null;
   readonly requireLeader: boolean;
+  readonly takesPieces?: boolean;
 }
 
 /** One call, or the next request of a stream. */
@@ -47,7 +48,7 @@ export interface ClientFrame {
 
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { hello: 10, operation: 18, received: 24 } as const;
-const HELLO = { version: 8, token: 18, requireLeader: 24 } as const;
+const HELLO = { version: 8, token: 18, requireLeader: 24, takesPieces: 32 } as const;
 const OPERATION = { id: 8, method: 16, request: 26, timeout: 32, action: 40 } as const;
 
 /** Decodes a complete frame. @throws MalformedFrame */
@@ -73,14 +74,16 @@ function readHello(reader: WireReader): Hello {
   let version = 0;
   let token: string | null = null;
   let requireLeader = false;
+  let takesPieces = false;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === HELLO.version) version = readNumber(reader);
     else if (tag === HELLO.token) token = textOf(readBytes(reader));
     else if (tag === HELLO.requireLeader) requireLeader = readNumber(reader) !== 0;
+    else if (tag === HELLO.takesPieces) takesPieces = readNumber(reader) !== 0;
     else skipField(reader, tag);
   }
-  return { version, token, requireLeader };
+  return { version, token, requireLeader, takesPieces };
 }
 
 function readOperation(reader: WireReader): Operation {
@@ -104,11 +107,12 @@ function readOperation(reader: WireReader): Operation {
 
 /** Packs operations into frames: operations that are issued at the same time share a frame. */
 export class ClientFrameWriter extends WireWriter {
-  hello({ version, token, requireLeader }: Hello): void {
+  hello({ version, token, requireLeader, takesPieces = false }: Hello): void {
     const inside = new WireWriter();
     inside.number(HELLO.version, version);
     if (token !== null) inside.message(HELLO.token, utf8(token));
     inside.flag(HELLO.requireLeader, requireLeader);
+    inside.flag(HELLO.takesPieces, takesPieces);
     this.message(FRAME.hello, inside.written);
   }
 

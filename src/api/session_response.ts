@@ -28,6 +28,8 @@ export interface Answer {
   /** More responses to the same operation follow. */
   readonly more: boolean;
   readonly failure: Failure | null;
+  /** The next answers to this call continue the response. */
+  readonly isPiece?: true;
 }
 
 export interface ServerFrame {
@@ -38,7 +40,7 @@ export interface ServerFrame {
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { welcome: 10, answer: 18 } as const;
 const WELCOME = { version: 8, clusterId: 16, memberId: 24, leaderId: 32 } as const;
-const ANSWER = { id: 8, response: 18, more: 24, failure: 34 } as const;
+const ANSWER = { id: 8, response: 18, more: 24, failure: 34, isPiece: 40 } as const;
 const FAILURE = { code: 8, message: 18 } as const;
 
 /** Decodes a complete frame. @throws MalformedFrame */
@@ -72,16 +74,18 @@ function readAnswer(reader: WireReader): Answer {
   let id = 0;
   let response: Uint8Array | null = null;
   let more = false;
+  let isPiece = false;
   let failure: Failure | null = null;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === ANSWER.id) id = readNumber(reader);
     else if (tag === ANSWER.response) response = readBytes(reader);
     else if (tag === ANSWER.more) more = readNumber(reader) !== 0;
+    else if (tag === ANSWER.isPiece) isPiece = readNumber(reader) !== 0;
     else if (tag === ANSWER.failure) failure = readFailure(readMessage(reader));
     else skipField(reader, tag);
   }
-  return { id, response, more, failure };
+  return isPiece ? { id, response, more, failure, isPiece } : { id, response, more, failure };
 }
 
 function readFailure(reader: WireReader): Failure {
@@ -112,6 +116,14 @@ export class ServerFrameWriter extends WireWriter {
     this.number(ANSWER.id, id);
     this.message(ANSWER.response, response);
     this.flag(ANSWER.more, more);
+  }
+
+  /** Writes a part of a response. An `answer` with the rest, which may be empty, completes it. */
+  piece(id: number, piece: Uint8Array): void {
+    this.head(FRAME.answer, numberSize(id) + messageSize(piece.length) + 2);
+    this.number(ANSWER.id, id);
+    this.message(ANSWER.response, piece);
+    this.flag(ANSWER.isPiece, true);
   }
 
   /** Writes the last response of a stream that ended successfully. */

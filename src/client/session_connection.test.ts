@@ -111,6 +111,22 @@ describe('a session connection', () => {
     expect(all.map(({ results }) => results)).toEqual([['none: no'], [], ['4']]);
   });
 
+  it('joins the pieces of a response, between which others arrive', async () => {
+    const [large, small] = [new Waiting(), new Waiting()];
+    begin(large);
+    begin(small);
+    socket.emit('open');
+    await settled();
+    socket.answer((writer) => {
+      writer.piece(1, new Uint8Array(10));
+      writer.answer(2, new Uint8Array(1), false);
+      writer.piece(1, new Uint8Array(20));
+    });
+    expect([large.results, small.results]).toEqual([[], ['1']]);
+    socket.answer((writer) => writer.answer(1, new Uint8Array(0), false));
+    expect(large.results).toEqual(['30']);
+  });
+
   it('keeps its frames small while the socket is not open yet', async () => {
     const large = new Uint8Array(1_000_000);
     for (let i = 0; i < 3; i++) connection.call('/v3/kv/put', large, context, new Waiting());

@@ -2,7 +2,7 @@ import { CLIENT_ERRORS } from '../api/client_errors.ts';
 import { SESSION_RECEIVED_EVERY_BYTES, SESSION_VERSION } from '../api/session_methods.ts';
 import { Action, ClientFrameWriter } from '../api/session_request.ts';
 import { type Answer, decodeServerFrame, type Welcome } from '../api/session_response.ts';
-import { EMPTY_BYTES } from '../lib/bytes.ts';
+import { concatBytes, EMPTY_BYTES } from '../lib/bytes.ts';
 import { nowMs } from './limits.ts';
 
 /** How often the client checks a connection with pending operations. */
@@ -72,6 +72,8 @@ export class SessionConnection {
   #state: 'connecting' | 'open' | 'over' = 'connecting';
   #welcome: Welcome | null = null;
   readonly #operations = new Map<number, Operation>();
+  /** The beginnings of large responses. */
+  readonly #pieces = new WeakMap<Operation, Uint8Array[]>();
   /** The last operation in the writer, or in an earlier frame. */
   #lastId = 0;
   /** The operations up to this id have been sent. */
@@ -213,7 +215,7 @@ export class SessionConnection {
   }
 
   #hello(): void {
-    this.#writer.hello({ version: SESSION_VERSION, ...this.#identity });
+    this.#writer.hello({ version: SESSION_VERSION, takesPieces: true, ...this.#identity });
   }
 
   #write(id: number, method: number, request: Uint8Array, timeoutMs: number, action: number): void {
@@ -259,8 +261,15 @@ export class SessionConnection {
     const operation = this.#operations.get(answer.id);
     // The client has canceled the operation.
     if (operation === undefined) return;
+    const { response, isPiece } = answer;
+    const pieces = this.#pieces.get(operation);
+    if (isPiece) {
+      this.#pieces.set(operation, [...(pieces ?? []), response ?? EMPTY_BYTES]);
+      return;
+    }
     if (!answer.more) this.#operations.delete(answer.id);
-    operation.answered(answer);
+    if (pieces === undefined || response === null) operation.answered(answer);
+    else operation.answered({ ...answer, response: concatBytes([...pieces, response]) });
   }
 
   /** Schedules the next check. One timer serves all of them. */

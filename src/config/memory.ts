@@ -46,10 +46,16 @@ export interface MemoryBudget {
    */
   readonly watchBufferBytesMax: number;
   /**
-   * Characters of a response. An RPC between Worker and object carries 32 MiB, and the response
-   * takes four times its size while it is built and passed on.
+   * Characters of a response in one piece. An RPC between Worker and object carries 32 MiB, and the
+   * response takes four times its size while it is built and passed on.
    */
   readonly replyCharsMax: number;
+  /**
+   * The size of any response in protobuf. In pieces it takes little more than its keys and values,
+   * and so less than the largest response in one piece. Also the room for all such responses to
+   * reads, and again to writes.
+   */
+  readonly responseBytesMax: number;
   /** The data of large responses to reads in one event. Further reads wait. */
   readonly repliesBytesMax: number;
 }
@@ -69,6 +75,7 @@ export const loneMemory: MemoryBudget = {
   streamsBufferBytesMax: 40 * MiB,
   watchBufferBytesMax: 24 * MiB,
   replyCharsMax: 24 * MiB,
+  responseBytesMax: 24 * MiB,
   repliesBytesMax: Number.POSITIVE_INFINITY,
 };
 
@@ -118,6 +125,7 @@ export const namedMemory: MemoryBudget = {
   watchBufferBytesMax: 1 * MiB,
   /** As for members that share an isolate: a page of large values must pass. */
   replyCharsMax: 8 * MiB,
+  responseBytesMax: 24 * MiB,
   repliesBytesMax: 2 * MiB,
 };
 
@@ -125,7 +133,23 @@ export const namedMemory: MemoryBudget = {
 export const undivided = {
   uncommittedBytesMax: 8 * MiB,
   replyCharsMax: 8 * MiB,
+  responseBytesMax: 24 * MiB,
   repliesBytesMax: 6 * MiB,
+} as const;
+
+/**
+ * The values that the puts of one transaction keep by `ignore_value`. Every member holds their new
+ * versions in memory until the flush, and a small request could otherwise ask for 200 MB. It decides
+ * the result of a command, so it is the same for all members.
+ */
+export const KEPT_BYTES_MAX = 16 * MiB;
+
+/** Responses in pieces. */
+export const responseLimits = {
+  /** A piece takes about a millisecond to encode. It has at least one key with its value. */
+  pieceBytes: 256 * KiB,
+  /** What the client of a session may leave unread before the next piece waits: some round trips. */
+  unreadBytesMax: 2 * MiB,
 } as const;
 
 /** @param members how many members may share the isolate, at least one */

@@ -1,8 +1,8 @@
-import type { CallContext, CallReply } from '../api/call.ts';
+import type { CallContext, CallReply, Content } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { METHODS, type Method, waits } from '../api/methods.ts';
 import { binaryOfJson, jsonOfBinary } from '../api/transcode.ts';
-import { textOf, utf8 } from '../lib/bytes.ts';
+import { concatBytes, textOf } from '../lib/bytes.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import { admitted, callContext } from './call_context.ts';
 import { CORS_HEADERS } from './cors.ts';
@@ -53,7 +53,7 @@ export async function answerWebRpc(
   const headers = { ...WEB_RPC_HEADERS, 'Content-Type': protocol.contentType };
   try {
     const answer = await call(request, method, protocol, { site, bounds });
-    return new Response(protocol.success(answer), { headers });
+    return new Response(answer, { headers });
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const { status, contentType, body } = protocol.failure(error);
@@ -61,13 +61,13 @@ export async function answerWebRpc(
   }
 }
 
-/** @returns the response message in the encoding of the protocol @throws EtcdError */
+/** @returns the body of a success @throws EtcdError */
 async function call(
   request: Request,
   method: Method,
   protocol: WebProtocol,
   { site, bounds }: { readonly site: Deployment; readonly bounds: BodyBounds },
-): Promise<Uint8Array> {
+): Promise<BodyInit> {
   if (method.kind !== 'unary') {
     const words = `${method.name} is a stream: POST ${method.path}, or a session, has it`;
     throw new EtcdError(Code.unimplemented, words);
@@ -80,20 +80,53 @@ async function call(
     ? knownBody(site.cluster, method, textOf(bytes))
     : jsonOfBinary(method.input, bytes);
   const context = admitted(contextOf(request.headers), site);
-  const reply = await ask(request, site, { path: method.path, body, context });
+  const pieces = protocol.isJson ? 'json' : 'protobuf';
+  const reply = await ask(request, site, { path: method.path, body, context }, pieces);
   if (reply.status !== 200) throw errorOf(reply);
-  return protocol.isJson ? utf8(reply.body) : binaryOfJson(method.output, reply.body);
+  if (protocol.isJson) return reply.content?.body ?? reply.body;
+  return enveloped(protocol, reply.content ?? transcoded(method, reply.body));
+}
+
+/** For calls that wait, and members of earlier releases. @throws EtcdError */
+function transcoded({ output }: Method, json: string): Content {
+  try {
+    const body = binaryOfJson(output, json);
+    return { body, bytes: body.length };
+  } catch (error) {
+    // The decoder has the limits of a request.
+    throw error instanceof EtcdError ? error.afterEffect() : error;
+  }
+}
+
+function enveloped(protocol: WebProtocol, { body, bytes }: Content): BodyInit {
+  const [before, after] = protocol.envelope(bytes);
+  if (body instanceof Uint8Array) return concatBytes([before, body, after]);
+  // The beginning of a message in protobuf is a message too, so the client needs the length.
+  const { readable, writable } = new FixedLengthStream(before.length + bytes + after.length);
+  const writer = writable.getWriter();
+  const reader = body.getReader();
+  const copy = async (): Promise<void> => {
+    await writer.write(before);
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      await writer.write(next.value);
+    }
+    await writer.write(after);
+    await writer.close();
+  };
+  copy().catch((error: unknown) => Promise.allSettled([writer.abort(error), reader.cancel()]));
+  return readable;
 }
 
 function ask(
   request: Request,
   site: Deployment,
   { path, body, context }: { path: string; body: string; context: CallContext },
+  pieces: NonNullable<CallContext['pieces']>,
 ): Promise<CallReply> {
   return callWithFailover(site.cluster, callDestination(request, path), (member) =>
     waits(path)
       ? askWaiting(member, { path, body, context }, request.signal)
-      : member.call(path, body, context),
+      : member.call(path, body, { ...context, pieces }),
   );
 }
 

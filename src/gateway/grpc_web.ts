@@ -1,7 +1,7 @@
 import { Code, EtcdError } from '../api/error.ts';
 import { httpStatusOf, messageTooLarge } from '../api/error_body.ts';
 import { limits } from '../config.ts';
-import { concatBytes, utf8 } from '../lib/bytes.ts';
+import { concatBytes, EMPTY_BYTES, utf8 } from '../lib/bytes.ts';
 
 /** The encoding of a unary call in one of the protocols for web pages. */
 export interface WebProtocol {
@@ -11,7 +11,8 @@ export interface WebProtocol {
   readonly isJson: boolean;
   /** Extracts the message from a request's body. @throws EtcdError */
   message(body: Uint8Array): Uint8Array;
-  success(message: Uint8Array): Uint8Array;
+  /** What precedes and follows a response message of this size. */
+  envelope(bytes: number): readonly [Uint8Array, Uint8Array];
   failure(error: EtcdError): {
     readonly status: number;
     readonly contentType: string;
@@ -64,7 +65,7 @@ function connect(contentType: string, isJson: boolean): WebProtocol {
     contentType,
     isJson,
     message: (body) => body,
-    success: (message) => message,
+    envelope: () => [EMPTY_BYTES, EMPTY_BYTES],
     failure: ({ code, message }) => ({
       status: code === Code.canceled ? CONNECT_CANCELED : httpStatusOf(code),
       contentType: 'application/json',
@@ -94,8 +95,7 @@ const GRPC_WEB: WebProtocol = {
     }
     return body.subarray(PREFIX_BYTES);
   },
-  success: (message) =>
-    concatBytes([frame(0, message), frame(TRAILERS, utf8('grpc-status:0\r\n'))]),
+  envelope: (bytes) => [prefixOf(0, bytes), frame(TRAILERS, utf8('grpc-status:0\r\n'))],
   failure({ code, message }) {
     const words = encodeURIComponent(message);
     const trailers = utf8(`grpc-status:${code}\r\ngrpc-message:${words}\r\n`);
@@ -105,8 +105,12 @@ const GRPC_WEB: WebProtocol = {
 };
 
 function frame(flags: number, payload: Uint8Array): Uint8Array {
+  return concatBytes([prefixOf(flags, payload.length), payload]);
+}
+
+function prefixOf(flags: number, payloadBytes: number): Uint8Array {
   const prefix = new Uint8Array(PREFIX_BYTES);
   prefix[0] = flags;
-  new DataView(prefix.buffer).setUint32(1, payload.length);
-  return concatBytes([prefix, payload]);
+  new DataView(prefix.buffer).setUint32(1, payloadBytes);
+  return prefix;
 }

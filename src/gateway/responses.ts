@@ -21,7 +21,7 @@ const TEXT_ERROR_HEADERS = {
 } as const;
 
 /** The response of a method, as the member encoded it. */
-export function methodResponse(status: number, body: string): Response {
+export function methodResponse(status: number, body: BodyInit): Response {
   return new Response(body, {
     status,
     headers: status === 200 ? SUCCESS_HEADERS : FAILURE_HEADERS,
