@@ -5,6 +5,7 @@ import { diskLimits } from './config/disk.ts';
 import { gatewayLimits } from './config/gateway.ts';
 import { largeValueLimits } from './config/large_values.ts';
 import { loneMemory } from './config/memory.ts';
+import { sleepLimits } from './config/sleep.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
 import { assert } from './lib/assert.ts';
@@ -17,6 +18,7 @@ export const limits = {
   ...diskLimits,
   ...gatewayLimits,
   ...largeValueLimits,
+  ...sleepLimits,
   ...v2Limits,
   ...watchLimits,
   ...loneMemory,
@@ -165,8 +167,6 @@ export const limits = {
    * of a member that only serves reads cost $0.26 a month.
    */
   fenceWriteMs: 10_000,
-  /** The interval of the alarms that keep the platform from evicting a leader as idle. */
-  watchdogMs: 25_000,
   /** Requests in the body of one stream, which bounds what they open. */
   streamRequestsMax: 10_000,
   /** A service that waits for a slow reader resumes when fewer bytes than this are buffered. */
@@ -283,15 +283,6 @@ export const limits = {
   leaseTtlSecondsMax: 9_000_000_000,
   /** How often a member does what is due. etcd's leader checks for expired leases as often. */
   taskTickMs: 500,
-  /** How late a sleeping cluster may do maintenance, so that one wake is enough for all of it. */
-  sharedWakeMs: 10 * 60_000,
-  /**
-   * A sleeping cluster that wakes this much later than its alarm was down. Then no keepalive could
-   * arrive, and every lease gets its full TTL again.
-   */
-  lateWakeMs: 10_000,
-  /** When a member that cannot wake the cluster tries again. */
-  wakeRetryMs: 60_000,
   /** Lease revocations proposed in one check: etcd's rate is 1,000 a second. */
   leaseExpiriesPerCheck: 500,
   /** Leases that a new leader loads in one slice: a few milliseconds. */

@@ -25,6 +25,8 @@ export interface MemberEnvironment extends NodeEnvironment {
   readonly signedTokens: SignedTokens | null;
   /** Where the leader saves backups; null: nowhere. */
   readonly backupBucket: BackupBucket | null;
+  /** The wall clock for TTLs. Unlike the other clocks, it does not wait for overdue timers. */
+  databaseClockMs(): number;
   /** Calls back in an event of its own. The platform fires a timer of more than 24 days at once. */
   setTimer(callback: () => void, ms: number): void;
   /**
@@ -45,6 +47,8 @@ export interface MemberEnvironment extends NodeEnvironment {
 export interface TimedTask {
   /** The task may be late by some minutes in a sleeping cluster, to share a wake with others. */
   readonly mayWait?: true;
+  /** The task has work with a time, which must not wait for a request after a reset. */
+  readonly isPending?: boolean;
   /** Called twice a second while the cluster is awake: does what is due. */
   tick?(): void;
   /**

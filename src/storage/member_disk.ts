@@ -17,7 +17,12 @@ export interface LoadedLog {
 
 /** Values of a member besides log and state. Each is a row of its own. */
 export type ValueName =
-  'leaseDeadlines' | 'compactionSamples' | 'keyComparison' | 'lastBackup' | 'tokenSweep';
+  | 'leaseDeadlines'
+  | 'compactionSamples'
+  | 'keyComparison'
+  | 'lastBackup'
+  | 'tokenSweep'
+  | 'idleSince';
 
 /** The leader that a member knew in a term. */
 export interface KnownLeader {

@@ -52,6 +52,7 @@ export const SERVICE_HUNTS: Hunts = {
   leases: [
     'keepalive-unconfirmed',
     'renew-while-ending',
+    'lease-clock-behind-timers',
     'term-binding-ignored',
     'lease-expiry-ignores-generation',
     'lease-revoked-in-pieces',

@@ -125,6 +125,19 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'lease-clock-behind-timers',
+    origin: 'workerd: Date.now() does not pass a pending timer',
+    effect: 'a TTL that begins right after a stall is short by the length of the stall',
+    edits: [
+      {
+        file: 'src/member/lease/lessor.ts',
+        find: 'new LeaseClock(() => environment.databaseClockMs())',
+        replace:
+          'new LeaseClock(() => (MUTATED ? environment.nowMs() : environment.databaseClockMs()))',
+      },
+    ],
+  },
+  {
     name: 'lock-granted-blindly',
     origin: 'etcd #11408',
     effect: 'a lock goes to the next in the queue although the lease of that client has ended',

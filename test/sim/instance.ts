@@ -43,11 +43,18 @@ export interface InstanceOwner {
   ended(instance: Instance): void;
 }
 
+interface Timer {
+  readonly atMs: number;
+}
+
 /** The longest delay of a task in the event loop. */
 const DEFER_MAX_US = 100;
 
 /** The length of the burst of events after a pause. */
 const BURST_US = 2_000;
+
+/** An overdue timer takes a moment as well, in which other events arrive. */
+const OVERDUE_US = 1_000;
 
 /**
  * The sources whose events stay in order in such a burst: the disk, the instance's own tasks, and
@@ -106,7 +113,9 @@ export class Instance implements MemberEnvironment {
   readonly #world: World;
   readonly #observer: Observer;
   #running: Running | null = null;
-  #alarm = 0;
+  /** The pending timers, with their times by this instance's clock. */
+  readonly #timers = new Set<Timer>();
+  #alarm: Timer | null = null;
   #lastNowMs = 0;
   #deferredUs = 0;
   #backlog: { readonly verb: string; readonly run: () => void }[] = [];
@@ -253,8 +262,16 @@ export class Instance implements MemberEnvironment {
     this.#world.forget(this);
   }
 
+  /**
+   * The platform's clock does not pass a pending timer. After a pause it therefore shows a time of
+   * the past, until the overdue timers and those that they set have run.
+   */
   nowMs(): number {
-    this.#lastNowMs = Math.max(this.#lastNowMs, this.#localMs(this.#world.nowUs));
+    let nowMs = this.databaseClockMs();
+    if (this.#world.plan.timersHoldClock) {
+      for (const { atMs } of this.#timers) nowMs = Math.min(nowMs, atMs);
+    }
+    this.#lastNowMs = Math.max(this.#lastNowMs, nowMs);
     return this.#lastNowMs;
   }
 
@@ -262,20 +279,40 @@ export class Instance implements MemberEnvironment {
     return this.owner.wallClockMs();
   }
 
+  databaseClockMs(): number {
+    return this.#localMs(this.#world.nowUs);
+  }
+
   setAlarm(atMs: number | null): void {
-    const alarm = ++this.#alarm;
-    if (atMs === null) return;
-    const { clockRate, clockOffsetMs } = this.owner;
-    let atUs = Math.ceil(((atMs - clockOffsetMs) * 1000) / clockRate);
-    while (this.#localMs(atUs) < atMs) atUs += 1;
-    this.#world.at(atUs, () => {
-      if (alarm === this.#alarm) this.step('ticks', null, () => this.node.tick());
-    });
+    if (this.#alarm !== null) this.#timers.delete(this.#alarm);
+    this.#alarm = atMs === null ? null : this.#startTimer(atMs, 'ticks', () => this.node.tick());
   }
 
   /** By this instance's clock. */
   setTimer(callback: () => void, ms: number): void {
-    this.#world.after(ms / this.owner.clockRate, () => this.step('is called', null, callback));
+    this.#startTimer(this.nowMs() + ms, 'is called', callback);
+  }
+
+  #startTimer(atMs: number, verb: string, callback: () => void): Timer {
+    const timer = { atMs };
+    const { clockRate, clockOffsetMs } = this.owner;
+    let atUs = Math.ceil(((atMs - clockOffsetMs) * 1000) / clockRate);
+    while (this.#localMs(atUs) < atMs) atUs += 1;
+    this.#timers.add(timer);
+    const { nowUs, plan } = this.#world;
+    const fire = () => {
+      // Timers keep their order, also in the burst after a pause.
+      if (this.nowMs() < atMs) return this.#world.at(this.#world.nowUs + OVERDUE_US, deliver);
+      callback();
+      this.#finishEvent();
+      this.#timers.delete(timer);
+    };
+    const deliver = () => {
+      if (this.#timers.has(timer)) this.step(verb, null, fire);
+    };
+    const isOverdue = plan.timersHoldClock && atUs < nowUs - BURST_US;
+    this.#world.at(isOverdue ? nowUs + OVERDUE_US : atUs, deliver);
+    return timer;
   }
 
   setWakeup(atMs: number | null): void {

@@ -23,6 +23,8 @@ import { configOf, identityOf, VERSION_INDEX_BYTES } from './runtime.ts';
 import { InjectedSyncError } from './signals.ts';
 import type { World } from './world.ts';
 
+const ALARM_RETRY_MS = 2_000;
+
 /** The row of a cluster that uses all features. Without services, no leader raises the level. */
 function latestVersion() {
   const single = new Single();
@@ -150,10 +152,20 @@ export class Member implements InstanceOwner {
   setWakeup(atMs: number | null): void {
     const wakeup = ++this.#wakeup;
     if (atMs === null) return;
-    this.#world.after(Math.max(0, atMs - this.wallClockMs()), () => {
-      if (wakeup !== this.#wakeup) return;
-      this.current?.step('is woken', null, () => this.current?.runtime.wake());
-    });
+    const ring = () => {
+      if (wakeup !== this.#wakeup || this.retired) return;
+      const { current } = this;
+      // The platform repeats an alarm until an instance has handled it.
+      this.#world.after(ALARM_RETRY_MS, ring);
+      current?.step('is woken', null, () => {
+        if (wakeup !== this.#wakeup) return;
+        const handled = () => {
+          if (current.state === 'running' && wakeup === this.#wakeup) this.#wakeup++;
+        };
+        current.track(current.runtime.alarm().then(handled));
+      });
+    };
+    this.#world.after(Math.max(0, atMs - this.wallClockMs()), ring);
   }
 
   sync(instance: Instance, changes: readonly DiskChange[], done: Transaction['done']): void {

@@ -77,6 +77,8 @@ export interface Plan {
   readonly freezeMessages: boolean;
   /** Sockets stay with a superseded instance, and deliver messages as long as it runs. */
   readonly oldSockets: boolean;
+  /** A member's clock does not pass a pending timer, as on the platform. Locally it does. */
+  readonly timersHoldClock: boolean;
 }
 
 export interface MemberPlan {
@@ -111,6 +113,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     // Only in half of the runs, because superseded instances that still receive messages end sooner
     // and mislead less.
     oldSockets: seed % 4 < 2,
+    timersHoldClock: false,
     electionTimeoutMs,
     heartbeatIntervalMs: electionTimeoutMs / pick(prng, [5, 8, 10]),
     quiesceAfterMs: chance(prng, 0.25) ? electionTimeoutMs * intBetween(prng, 2, 6) : 0,
@@ -136,8 +139,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
 }
 
 /**
- * Leases last whole seconds, so these runs are longer, with the same number of operations. Their
- * clusters never become quiescent, because there is always pending work.
+ * Leases last whole seconds, so these runs are longer, with the same number of operations.
  */
 function adapted(plan: Plan, prng: Prng): Plan {
   const electionTimeoutMs = pick(prng, [200, 400]);
@@ -147,7 +149,8 @@ function adapted(plan: Plan, prng: Prng): Plan {
     ...plan,
     electionTimeoutMs,
     heartbeatIntervalMs: electionTimeoutMs / 5,
-    quiesceAfterMs: 0,
+    quiesceAfterMs: plan.seed % 3 === 0 ? 2 * electionTimeoutMs : 0,
+    timersHoldClock: plan.seed % 2 === 0,
     faultsMs,
     faultIntervalMs: electionTimeoutMs * pick(prng, [1, 2, 4]),
     latencyMs: plan.latencyMs * scale,

@@ -18,6 +18,16 @@ export interface SleepingLeases {
   readonly nowMs: number;
 }
 
+/** What is left of the leases after a sleep. */
+export interface Remaining {
+  /** A lease that is missing has its full TTL. */
+  readonly byLeaseMs: ReadonlyMap<bigint, number>;
+  /** No lease has less, unless its TTL is shorter. */
+  readonly leastMs: number;
+}
+
+export const NO_DEADLINES: Remaining = { byLeaseMs: new Map(), leastMs: 0 };
+
 /**
  * Keeps the deadlines of leases while the leader may be evicted. Without it, each wake would
  * restart every TTL, and a lease of an hour would never end in a cluster that is used twice an
@@ -46,21 +56,22 @@ export class DeadlineRecord {
     this.#isWritten = true;
   }
 
-  /** Returns the milliseconds that are left, by lease, and erases the record. */
-  take(index: number, wallClockMs: number): ReadonlyMap<bigint, number> {
-    const remaining = new Map<bigint, number>();
+  /** Returns what is left of the leases, and erases the record. */
+  take(index: number, wallClockMs: number): Remaining {
     const bytes = this.#disk.loadValue('leaseDeadlines');
-    if (bytes === null || bytes.length === 0) return remaining;
+    if (bytes === null || bytes.length === 0) return NO_DEADLINES;
     this.#isWritten = true;
     this.erase();
     const reader = new BinaryReader(bytes);
-    if (reader.varint() !== index) return remaining;
+    if (reader.varint() !== index) return NO_DEADLINES;
     const elapsedMs = wallClockMs - reader.varint();
     const sleepMs = reader.varint();
-    if (elapsedMs > sleepMs + limits.lateWakeMs) return remaining;
+    const { lateWakeMs, outageMs } = limits;
+    if (elapsedMs > sleepMs + outageMs) return NO_DEADLINES;
     const sleptMs = countedMs(elapsedMs, sleepMs);
-    while (!reader.done) remaining.set(reader.int64(), reader.varint() - sleptMs);
-    return remaining;
+    const byLeaseMs = new Map<bigint, number>();
+    while (!reader.done) byLeaseMs.set(reader.int64(), reader.varint() - sleptMs);
+    return { byLeaseMs, leastMs: elapsedMs > sleepMs + lateWakeMs ? lateWakeMs : 0 };
   }
 
   erase(): void {

@@ -6,7 +6,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import type { Lease } from '../../state/lease.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import { DeadlineRecord } from './deadline_record.ts';
+import { DeadlineRecord, NO_DEADLINES, type Remaining } from './deadline_record.ts';
 import { LeaseClock } from './lease_clock.ts';
 import { LeaseTable, type LeaseTiming } from './lease_table.ts';
 
@@ -37,10 +37,12 @@ export class Lessor implements TimedTask {
   readonly #clock: LeaseClock;
   readonly #record: DeadlineRecord;
   /** What was left of the leases when the cluster fell asleep. */
-  #remainingMs: ReadonlyMap<bigint, number> = new Map();
+  #remaining: Remaining = NO_DEADLINES;
   /** The leases with a running TTL; null on a follower. */
   #tracked: LeaseTable | null = null;
   #term = 0;
+  /** The last entry of the log when this leader fell asleep. */
+  #sleptIndex = 0;
   /** The leases up to this id have been loaded from the state; null: all. */
   #loadedUpTo: { readonly id: bigint | null } | null = null;
   /** Callbacks of {@link whenRevoked}, by lease. */
@@ -51,7 +53,7 @@ export class Lessor implements TimedTask {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
-    this.#clock = new LeaseClock(() => environment.nowMs());
+    this.#clock = new LeaseClock(() => environment.databaseClockMs());
     this.#record = new DeadlineRecord(environment.disk);
   }
 
@@ -62,6 +64,10 @@ export class Lessor implements TimedTask {
 
   get leading(): boolean {
     return this.#tracked !== null;
+  }
+
+  get isPending(): boolean {
+    return this.#node.machine.leaseCount > 0;
   }
 
   /** The latest term in which this member led. */
@@ -81,12 +87,8 @@ export class Lessor implements TimedTask {
   promote(term: number): void {
     this.demote();
     this.#term = term;
-    this.#tracked = new LeaseTable();
-    this.#loadedUpTo = { id: null };
     // The entry that opens the term follows the last one of the record.
-    const { lastIndex } = this.#node.status.raft;
-    this.#remainingMs = this.#record.take(lastIndex - 1, this.#environment.wallClockMs());
-    this.#loadSome(term);
+    this.#load(this.#node.status.raft.lastIndex - 1);
   }
 
   demote(): void {
@@ -117,24 +119,30 @@ export class Lessor implements TimedTask {
     for (const id of due) this.#proposeExpiry(id);
   }
 
-  /** Records the deadlines. The cluster must be awake shortly before the first one. */
+  /**
+   * The leader records the deadlines, and wakes the cluster shortly before the first one. A
+   * follower does not know them, but the first is within the shortest TTL. If it has heard nothing
+   * by then, the leader is lost, and its own alarm leads to an election.
+   */
   sleep(): number | null {
-    const tracked = this.#tracked;
     // While the alarm CORRUPT is active, no lease can end.
-    if (tracked === null || tracked.size === 0 || isCorrupt(this.#node.machine)) return null;
+    if (!this.isPending || isCorrupt(this.#node.machine)) return null;
+    const tracked = this.#tracked;
+    if (!tracked?.size) return this.#environment.wallClockMs() + this.#shortestTtlMs();
     const nowMs = this.#clock.nowMs();
     const sleepMs = Math.max(0, tracked.nextDeadlineMs - nowMs - EARLY_MS);
     this.#clock.sleep(nowMs + sleepMs);
-    const atMs = this.#environment.wallClockMs();
+    const atMs = this.#environment.databaseClockMs();
     const { lastIndex: index } = this.#node.status.raft;
+    this.#sleptIndex = index;
     this.#record.write({ index, atMs, sleepMs, nowMs, deadlines: tracked.deadlines() });
-    return atMs + sleepMs;
+    return this.#environment.wallClockMs() + sleepMs;
   }
 
   wake(): void {
-    this.#record.erase();
     const isLate = this.#clock.wake();
-    if (isLate && this.#tracked !== null) this.promote(this.#term);
+    if (isLate && this.#tracked !== null) this.#load(this.#sleptIndex);
+    this.#record.erase();
   }
 
   /**
@@ -211,10 +219,32 @@ export class Lessor implements TimedTask {
   #track({ id, generation, ttlSeconds }: Lease): LeaseTiming {
     const seconds = Math.min(Number(ttlSeconds), limits.leaseTtlSecondsMax);
     const ttlMs = seconds * 1000;
-    const deadlineMs = this.#clock.nowMs() + (this.#remainingMs.get(id) ?? ttlMs);
+    const { byLeaseMs, leastMs } = this.#remaining;
+    const leftMs = Math.max(byLeaseMs.get(id) ?? ttlMs, Math.min(ttlMs, leastMs));
+    const deadlineMs = this.#clock.nowMs() + leftMs;
     const lease = { generation, ttlMs, deadlineMs, isExpiring: false };
     this.#tracked?.add(id, lease);
     return lease;
+  }
+
+  /** Starts the TTLs anew, from the record of a sleep that began at this index. */
+  #load(index: number): void {
+    this.#tracked = new LeaseTable();
+    this.#loadedUpTo = { id: null };
+    this.#remaining = this.#record.take(index, this.#environment.databaseClockMs());
+    this.#loadSome(this.#term);
+  }
+
+  /** Reads the leases in slices, so that they are never all in memory. */
+  #shortestTtlMs(): number {
+    const { machine } = this.#node;
+    let seconds: number = limits.leaseTtlSecondsMax;
+    for (let after: bigint | null = null; ; ) {
+      const slice: readonly Lease[] = machine.leases(after, limits.leasesPerSlice);
+      for (const { ttlSeconds } of slice) seconds = Math.min(seconds, Number(ttlSeconds));
+      after = slice[limits.leasesPerSlice - 1]?.id ?? null;
+      if (after === null) return seconds * 1000;
+    }
   }
 
   /**
@@ -229,7 +259,7 @@ export class Lessor implements TimedTask {
     const isMore = slice.length === limits.leasesPerSlice && last !== undefined;
     this.#loadedUpTo = isMore ? { id: last.id } : null;
     if (isMore) this.#environment.setTimer(() => this.#loadSome(term), 0);
-    else this.#remainingMs = new Map();
+    else this.#remaining = NO_DEADLINES;
   }
 
   #forget(id: bigint): void {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { limits } from '../../config.ts';
 import { Rig } from './lessor_rig.test-util.ts';
 
 describe('in a sleeping cluster', () => {
@@ -52,12 +53,29 @@ describe('in a sleeping cluster', () => {
 
   it('every lease gets its full TTL again if the members were down when the alarm was due', () => {
     for (const wake of [(rig: Rig) => rig.wake(), (rig: Rig) => rig.restart()]) {
-      const rig = asleep(HOUR_MS + 60_000);
+      const rig = asleep(HOUR_MS + 120_000);
       wake(rig);
       rig.pass(1_000);
       expect(rig.proposed).toEqual([]);
       expect(rig.lessor.remainingTtl(1n)).toBe(3_599n);
     }
+  });
+
+  it('a late alarm leaves a lease only the time to reconnect', () => {
+    for (const wake of [(rig: Rig) => rig.wake(), (rig: Rig) => rig.restart()]) {
+      const rig = asleep(HOUR_MS + 60_000);
+      wake(rig);
+      expect(rig.lessor.remainingTtl(1n)).toBe(10n);
+      expect(rig.lessor.remainingTtl(2n)).toBe(3_600n);
+    }
+  });
+
+  it('a follower wakes after the shortest TTL, however many leases there are', () => {
+    const rig = new Rig();
+    for (let id = 1n; id <= limits.leasesPerSlice; id++) rig.grant(id, 3_600n);
+    rig.grant(BigInt(limits.leasesPerSlice + 1), 60n);
+    rig.sleep(0);
+    expect(rig.environment.wakeupMs).toBe(60_000);
   });
 
   it('every lease gets its full TTL again if another member has led since', () => {

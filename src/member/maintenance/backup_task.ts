@@ -40,6 +40,10 @@ export class BackupTask implements TimedTask {
     this.#last = saved && parseBackupName(textOf(saved));
   }
 
+  get isPending(): boolean {
+    return this.#isRunning || this.dueAtMs() !== null;
+  }
+
   tick(): void {
     const dueMs = this.dueAtMs();
     if (dueMs !== null && dueMs <= this.#environment.wallClockMs()) void this.run();

@@ -49,7 +49,9 @@ export class Waiters {
       const canceled = () => fail(EtcdError.of('canceled'));
       signal.addEventListener('abort', canceled);
       this.#waiters.add(waiter);
+      const endChecks = this.#member.quorumCheck.repeatFor('request');
       end = () => {
+        endChecks();
         signal.removeEventListener('abort', canceled);
         this.#waiters.delete(waiter);
       };

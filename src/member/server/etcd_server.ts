@@ -1,5 +1,7 @@
+import type { CommandRequest } from '../../api/command.ts';
 import { logBudget, withinQuota } from '../../config/disk.ts';
 import { limits } from '../../config.ts';
+import { membersOf } from '../../raft/configuration.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
@@ -47,14 +49,16 @@ export class EtcdServer extends RunningMember {
     this.readiness = new Readiness(environment, this.node);
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
     const tasks = [
-      ...[this.lessor, this.authentication.tasks, this.watching.streams],
+      ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
       ...this.maintenance.tasks,
       ...(this.v2 ? [this.v2.expirer] : []),
     ];
-    const guard = (tick: () => true) => this.node.guard(tick);
-    const { isQuiescent } = this.node;
     const phaseMs = (environment.config.definition?.createdMs ?? 0) % limits.sharedWakeMs;
-    this.#schedule = new TaskSchedule(environment, tasks, isQuiescent, guard, phaseMs);
+    this.#schedule = new TaskSchedule(environment, tasks, this.node.isQuiescent, {
+      guard: (work) => this.node.guard(work),
+      phaseMs,
+      hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
+    });
     this.node.start();
     void this.compaction.run();
     this.largeValues.run();
@@ -65,6 +69,12 @@ export class EtcdServer extends RunningMember {
     return this.#peerCalls.serve(frame);
   }
 
+  /** The platform's alarm has rung. If the wake finds no leader, the member stays awake. */
+  async alarm(): Promise<void> {
+    if (this.node.isQuiescent) await this.wake().catch(() => undefined);
+    else this.node.guard(() => this.#schedule.alarmCleared());
+  }
+
   applied(result: ApplyResult): void {
     this.lessor.applied(result);
     this.watching.applied(result);
@@ -73,6 +83,8 @@ export class EtcdServer extends RunningMember {
     if (error) return;
     this.maintenance.applied(command.request);
     const { case: kind } = command.request;
+    // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
+    if (beginsTtl(command.request)) this.#schedule.setWatchdog();
     if (kind === 'compaction') void this.compaction.run();
     if (kind === 'clusterVersionSet' || kind === 'downgradeInfoSet') this.largeValues.run();
   }
@@ -101,6 +113,11 @@ export class EtcdServer extends RunningMember {
     this.v2?.softStateChanged(state);
     this.leadershipTransfer.softStateChanged();
   }
+}
+
+function beginsTtl(request: CommandRequest): boolean {
+  if (request.case === 'v2Change') return request.value.expirationMs !== 0n;
+  return request.case === 'leaseGrant';
 }
 
 /** @param server returns the server, which exists before the node calls back */

@@ -21,6 +21,7 @@ import { REMOVED } from '../membership/peer_identity.ts';
 import { connectPeer } from '../membership/peer_set.ts';
 import { wipeIfReadmitted } from '../membership/readmission.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
+import { databaseClock } from '../platform/database_clock.ts';
 import {
   isDatabaseError,
   isDatabaseLocked,
@@ -153,19 +154,9 @@ export class MemberLifecycle implements MemberObject {
     this.meter.metrics.edge.alarms.inc();
     // The next instance needs the alarm, and the platform repeats one that fails.
     if (this.#status.kind === 'failed' && this.sql.hasFailed) throw new Error(this.#status.reason);
-    this.#alarm.fired();
     const server = this.#server;
     if (server === null) this.#isWakeDue = true;
-    else if (server.node.isQuiescent) await this.#wake(server);
-    else if (server.lessor.leading) await this.#alarm.ring();
-  }
-
-  async #wake(server: EtcdServer): Promise<void> {
-    try {
-      await server.wake();
-    } catch {
-      await this.#alarm.sleepUntil(Date.now() + limits.wakeRetryMs);
-    }
+    else await server.alarm();
   }
 
   /** See durable_object.ts. @returns null, or why the chunk is rejected */
@@ -322,6 +313,7 @@ export class MemberLifecycle implements MemberObject {
       ...(this.prepareMember && { prepareMember: this.prepareMember }),
       nowMs: this.#nowMs,
       wallClockMs: () => Date.now(),
+      databaseClockMs: databaseClock(this.sql),
       prng: cryptoRandom(),
       peerStats: this.meter.peerStats,
       signedTokens: this.#signedTokens,
@@ -332,7 +324,7 @@ export class MemberLifecycle implements MemberObject {
           this.#server?.node.tick();
         }),
       setTimer: (callback: () => void, ms: number) => this.#timers.after(callback, ms),
-      setWakeup: (atMs: number | null) => void this.#alarm.sleepUntil(atMs),
+      setWakeup: (atMs: number | null) => void this.#alarm.set(atMs),
       soon: microtask,
       defer: (callback: () => void) => this.#timers.defer(callback),
       log,
@@ -344,12 +336,10 @@ export class MemberLifecycle implements MemberObject {
       softState: (soft) => {
         this.meter.softState(soft, soft.role === 'follower' && started.node.isQuiescent);
         log('info', `${soft.role} in term ${soft.term}, leader ${soft.leader ?? 'unknown'}`);
-        if (soft.role === 'leader') this.#alarm.keepAwake();
         this.streams.leaderChanged();
       },
       quiescence: (isQuiescent) => {
         log('debug', isQuiescent ? 'the cluster sleeps' : 'the cluster is awake');
-        if (!isQuiescent && started.lessor.leading) this.#alarm.keepAwake();
       },
     });
     this.meter.usage.memberHints = () => started.membership.memberHints;
@@ -358,7 +348,7 @@ export class MemberLifecycle implements MemberObject {
       if (this.#status.kind !== 'catchingUp') return;
       this.#status = { kind: 'running', server: started };
       this.streams.start(started, this);
-      if (this.#isWakeDue) void this.#wake(started);
+      if (this.#isWakeDue) void started.alarm();
     });
     // A member that is not ready in time closes the sockets that the previous instance left open.
     started.readiness.hold((reason) => reason !== null && this.streams.stop());

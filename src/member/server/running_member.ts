@@ -24,6 +24,7 @@ import { RequestLimit } from '../rpc/request_limit.ts';
 import { ResponseHeaders } from '../rpc/response_headers.ts';
 import type { ProgressNotifier } from '../streams/watch_progress.ts';
 import { Watching } from '../streams/watching.ts';
+import { QuorumCheck } from './quorum_check.ts';
 
 const OWN_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 
@@ -47,6 +48,7 @@ export class RunningMember {
   readonly leaderClient: LeaderClient;
   readonly largeReads: LargeReads;
   readonly watching: Watching;
+  readonly quorumCheck: QuorumCheck;
   /** Whatever serves a request of a client counts it here. Null: there is no limit. */
   readonly requestLimit: RequestLimit | null;
   readonly #headers: ResponseHeaders;
@@ -69,6 +71,7 @@ export class RunningMember {
     this.login = new Login(environment, node, this.authentication, this.consensus);
     this.#headers = new ResponseHeaders(environment, node);
     this.watching = new Watching(environment, node, this.#headers);
+    this.quorumCheck = new QuorumCheck(environment, node);
     this.leaderClient = new LeaderClient(
       environment,
       node,

@@ -1,10 +1,12 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
+import { limits } from '../../config.ts';
 import { auth, Guarded, READ } from '../../state/testing/auth.ts';
 import { Single } from '../../state/testing/single.ts';
 import { Sql } from '../../storage/sql.ts';
 import { Authenticator } from '../auth/authenticator.ts';
 import { FakeEnvironment } from '../testing/fake_environment.ts';
+import { FakeMember } from '../testing/fake_member.ts';
 import { FakeNode } from '../testing/fake_node.ts';
 import type { EtcdServer } from './etcd_server.ts';
 import { MetricsRecorder } from './metrics_recorder.ts';
@@ -58,4 +60,36 @@ it('/root accepts only the token of a user with the role root', async () => {
   expect(await statusFor('abcdefghijklmnop.1')).toBe(401);
   expect(await statusFor(null)).toBe(400);
   expect((await checkRoot(null)).status).toBe(503);
+});
+
+describe('a sleeping member whose peers are gone', () => {
+  function setUp(peers = ['2', '3']) {
+    const member = new FakeMember();
+    Object.assign(member.fakeNode, { peers, isQuiescent: true, hasQuorum: false });
+    const meter = new MetricsRecorder(new Sql({ exec: () => noRows, databaseSize: 0 }), () => 0);
+    const statusOf = async (url: string) => {
+      const [path = '', query = ''] = url.split('?');
+      return (await serveStatus(path, query, member as unknown as EtcdServer, '', meter)).status;
+    };
+    return { member, statusOf };
+  }
+
+  it.each(['/health', '/readyz'])('passes %s only shortly after it had a quorum', async (url) => {
+    const { member, statusOf } = setUp();
+    expect(await statusOf(url)).toBe(503);
+    member.quorumCheck.sleep();
+    member.environment.advance(limits.quorumCheckMs - 1);
+    expect(await statusOf(url)).toBe(200);
+    member.environment.advance(1);
+    expect(await statusOf(url)).toBe(503);
+  });
+
+  it.each(['/livez', '/health?serializable=true', '/health?wake=false'])(
+    'asks no peer for %s',
+    async (url) => expect(await setUp().statusOf(url)).toBe(200),
+  );
+
+  it('needs no check if it is the only voter', async () => {
+    expect(await setUp([]).statusOf('/health')).toBe(200);
+  });
 });

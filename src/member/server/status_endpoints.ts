@@ -7,7 +7,12 @@ import { AlarmType, RangeRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { Activity } from '../../metrics/activity.ts';
-import { healthReply, inspectHealth, isProbePath } from '../../metrics/health.ts';
+import {
+  type HealthProbes,
+  healthReply,
+  inspectHealth,
+  isProbePath,
+} from '../../metrics/health.ts';
 import { METRICS_CONTENT_TYPE } from '../../metrics/member_metrics.ts';
 import type { MemberUsage } from '../../metrics/usage.ts';
 import type { EtcdServer } from './etcd_server.ts';
@@ -43,7 +48,8 @@ export async function serveStatus(
     const body = JSON.stringify(server.membership.memberHints ?? []);
     return { status: 200, contentType: 'application/json', body };
   }
-  const reply = await inspectHealth(path, query, probesOf(server, meter));
+  const mayWake = new URLSearchParams(query).get('wake') !== 'false';
+  const reply = await inspectHealth(path, query, probesOf(server, meter, mayWake));
   if (reply === null) {
     return { status: 404, contentType: 'text/plain; charset=utf-8', body: '404 page not found\n' };
   }
@@ -90,7 +96,8 @@ export function usageReply(meter: MetricsRecorder, activity: Activity): PlainRep
   return { status: 200, contentType: 'application/json', body };
 }
 
-function probesOf(server: EtcdServer, meter: MetricsRecorder): Parameters<typeof inspectHealth>[2] {
+/** @param mayWake false: a sleeping member does not confirm its quorum, however old it is */
+function probesOf(server: EtcdServer, meter: MetricsRecorder, mayWake: boolean): HealthProbes {
   const { check, checks } = meter.metrics.health;
   return {
     alarms: () =>
@@ -99,13 +106,13 @@ function probesOf(server: EtcdServer, meter: MetricsRecorder): Parameters<typeof
         .map(({ alarm }) => (alarm === AlarmType.CORRUPT ? 'CORRUPT' : 'NOSPACE')),
     notice: () => server.membership.directory.losses.map(({ reason }) => reason).join('; '),
     downgradeObstacle: () => server.largeValues.obstacle,
-    // Probes must not keep an idle cluster awake. It had a leader when it fell asleep.
+    // A sleeping cluster had a leader when it fell asleep. The read finds out whether it still has.
     hasLeader: () => server.node.soft.leader !== null || server.node.isQuiescent,
     isLearner: () => server.membership.isLearner,
     read: async (serializable) => {
       try {
-        const isConfirmed = !serializable && !server.node.isQuiescent;
-        if (isConfirmed) await server.consensus.linearizable(CONTEXT);
+        const isTrusted = mayWake ? server.quorumCheck.isConfirmedAsleep : server.node.isQuiescent;
+        if (!serializable && !isTrusted) await server.consensus.linearizable(CONTEXT);
         const request = create(RangeRequestSchema, { key: new Uint8Array(1), limit: 1n });
         server.machine.range(request, INTERNAL);
         return null;

@@ -42,8 +42,7 @@ it('lets tasks that may wait share a wake', () => {
   const tasks = [patient(sharedWakeMs + 1), patient(2 * sharedWakeMs - 1)];
   new TaskSchedule(environment, tasks, false).quiescenceChanged(true);
   expect(environment.wakeupMs).toBe(2 * sharedWakeMs);
-  const always = (tick: () => true) => tick();
-  new TaskSchedule(environment, tasks, false, always, 500).quiescenceChanged(true);
+  new TaskSchedule(environment, tasks, false, { phaseMs: 500 }).quiescenceChanged(true);
   expect(environment.wakeupMs).toBe(sharedWakeMs + 500);
   const urgent = taskAt(2 * sharedWakeMs - 5);
   new TaskSchedule(environment, [...tasks, urgent], false).quiescenceChanged(true);
@@ -57,10 +56,27 @@ it('clears the alarm when no task needs the cluster', () => {
   expect(environment.wakeupMs).toBeNull();
 });
 
+it('sets a watchdog for a lone member only after a while, or for work that has a time', () => {
+  const environment = new FakeEnvironment();
+  const task = { ...taskAt(null), isPending: false };
+  const schedule = new TaskSchedule(environment, [task], false);
+  const { watchdogMs, pendingWatchdogMs, taskTickMs } = limits;
+  environment.advance(watchdogMs - taskTickMs);
+  expect(environment.wakeupMs).toBeNull();
+  environment.advance(taskTickMs);
+  expect(environment.wakeupMs).toBe(2 * watchdogMs);
+  task.isPending = true;
+  schedule.setWatchdog();
+  environment.advance(pendingWatchdogMs);
+  expect(environment.wakeupMs).toBe(environment.timeMs);
+  schedule.alarmCleared();
+  expect(environment.wakeupMs).toBe(environment.timeMs + pendingWatchdogMs);
+});
+
 it('ends when the member has stopped', () => {
   const environment = new FakeEnvironment();
   const task = taskAt(1);
-  new TaskSchedule(environment, [task], false, () => null);
+  new TaskSchedule(environment, [task], false, { guard: () => null });
   environment.advance(10 * limits.taskTickMs);
   expect([environment.timers, task.calls]).toEqual([[], []]);
 });

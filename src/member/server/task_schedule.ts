@@ -1,35 +1,47 @@
 import { limits } from '../../config.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 
+type ScheduleEnvironment = Pick<MemberEnvironment, 'setTimer' | 'setWakeup' | 'wallClockMs'>;
+
+export interface ScheduleOptions {
+  /** Returns null without calling `work` once the member has stopped. */
+  readonly guard?: (work: () => true) => true | null;
+  /** Shifts the times that tasks share, so that many clusters do not wake together. */
+  readonly phaseMs?: number;
+  readonly hasPeers?: () => boolean;
+}
+
 /**
- * Runs the tasks of a member that have a time. While the cluster is awake, one timer calls all of
- * them. When it falls asleep, the timer stops, and an alarm of the platform is set for the first
- * task that needs the cluster.
+ * Runs the tasks of a member that have a time, and sets its alarm on the platform.
+ *
+ * While the cluster is awake, one timer calls all tasks, and the alarm is a watchdog. It keeps the
+ * platform from evicting an object that has only timers and outgoing calls. It also starts the
+ * member again after a reset: the next instance would sleep, although a lease may have to end or a
+ * peer may be behind.
+ *
+ * When the cluster falls asleep, the timer stops, and the alarm is set for the first task that
+ * needs the cluster.
  */
 export class TaskSchedule {
-  readonly #environment: Pick<MemberEnvironment, 'setTimer' | 'setWakeup'>;
+  readonly #environment: ScheduleEnvironment;
   readonly #tasks: readonly TimedTask[];
-  readonly #guard: (tick: () => true) => true | null;
-  readonly #phaseMs: number;
+  readonly #options: Required<ScheduleOptions>;
   #isAsleep: boolean;
   #isTimerSet = false;
+  #awakeSinceMs: number;
+  #watchdogAtMs = Number.POSITIVE_INFINITY;
 
-  /**
-   * @param guard returns null without calling `tick` once the member has stopped
-   * @param phaseMs shifts the times that tasks share, so that many clusters do not wake together
-   */
   constructor(
-    environment: Pick<MemberEnvironment, 'setTimer' | 'setWakeup'>,
+    environment: ScheduleEnvironment,
     tasks: readonly TimedTask[],
     isAsleep: boolean,
-    guard: (tick: () => true) => true | null = (tick) => tick(),
-    phaseMs = 0,
+    { guard = (work) => work(), phaseMs = 0, hasPeers = () => false }: ScheduleOptions = {},
   ) {
     this.#environment = environment;
     this.#tasks = tasks;
-    this.#guard = guard;
-    this.#phaseMs = phaseMs;
+    this.#options = { guard, phaseMs, hasPeers };
     this.#isAsleep = isAsleep;
+    this.#awakeSinceMs = environment.wallClockMs();
     this.#setTimer();
   }
 
@@ -37,15 +49,41 @@ export class TaskSchedule {
   quiescenceChanged(isAsleep: boolean): void {
     this.#isAsleep = isAsleep;
     if (!isAsleep) {
+      this.#awakeSinceMs = this.#environment.wallClockMs();
       for (const task of this.#tasks) task.wake?.();
+      this.alarmCleared();
       return this.#setTimer();
     }
-    const atMs = Math.min(...this.#tasks.map((task) => wakeupMs(task, this.#phaseMs)));
+    const atMs = Math.min(...this.#tasks.map((task) => wakeupMs(task, this.#options.phaseMs)));
     this.#environment.setWakeup(Number.isFinite(atMs) ? atMs : null);
+  }
+
+  /** The alarm has rung, or its time is of no use any longer. */
+  alarmCleared(): void {
+    this.#watchdogAtMs = Number.POSITIVE_INFINITY;
+    this.setWatchdog();
+  }
+
+  /** Sets the watchdog or moves it forward, if necessary. Each tick does so as well. */
+  setWatchdog(): void {
+    const nowMs = this.#environment.wallClockMs();
+    if (this.#isAsleep || this.#watchdogAtMs <= nowMs + limits.pendingWatchdogMs) return;
+    const atMs = nowMs + this.#watchdogMs(nowMs);
+    if (atMs >= this.#watchdogAtMs) return;
+    this.#watchdogAtMs = atMs;
+    this.#environment.setWakeup(atMs);
+  }
+
+  #watchdogMs(nowMs: number): number {
+    if (this.#tasks.some((task) => task.isPending)) return limits.pendingWatchdogMs;
+    // Most lone members sleep again long before an eviction, and each alarm costs a row.
+    const isNeeded = this.#options.hasPeers() || nowMs >= this.#awakeSinceMs + limits.watchdogMs;
+    return isNeeded ? limits.watchdogMs : Number.POSITIVE_INFINITY;
   }
 
   #tick(): true {
     for (const task of this.#tasks) task.tick?.();
+    this.setWatchdog();
     return true;
   }
 
@@ -54,7 +92,7 @@ export class TaskSchedule {
     this.#isTimerSet = true;
     this.#environment.setTimer(() => {
       this.#isTimerSet = false;
-      if (!this.#isAsleep && this.#guard(() => this.#tick())) this.#setTimer();
+      if (!this.#isAsleep && this.#options.guard(() => this.#tick())) this.#setTimer();
     }, limits.taskTickMs);
   }
 }

@@ -301,6 +301,19 @@ describe('over time', () => {
     expect(open().sink.record).toEqual([]);
   });
 
+  it('such a stream wakes a sleeping cluster, and again later while it is open', () => {
+    const { member, open } = setUp();
+    Object.assign(member.fakeNode, { peers: ['2', '3'], isQuiescent: true });
+    const barrier = vi.spyOn(member.fakeNode, 'barrier');
+    open();
+    expect([barrier.mock.calls.length, member.quorumCheck.sleep()]).toEqual([0, null]);
+    const { stream } = open(needy);
+    expect(barrier).toHaveBeenCalledOnce();
+    expect(member.quorumCheck.sleep()).toBe(limits.quorumCheckMs);
+    stream.gone();
+    expect(member.quorumCheck.sleep()).toBeNull();
+  });
+
   it('such a stream ends three election timeouts after the loss of the leader, others continue', () => {
     const { member, streams, open } = setUp();
     const [needs, does] = [open(needy).sink, open().sink];

@@ -12,7 +12,13 @@ import type { StreamSink } from './stream_sink.ts';
 /** The part of the server that streams need. */
 type StreamServer = Pick<
   EtcdServer,
-  'environment' | 'node' | 'authentication' | 'membership' | 'streamRoutes' | 'requestLimit'
+  | 'environment'
+  | 'node'
+  | 'quorumCheck'
+  | 'authentication'
+  | 'membership'
+  | 'streamRoutes'
+  | 'requestLimit'
 >;
 
 /** Something that needs periodic calls. */
@@ -30,6 +36,8 @@ export class StreamRegistry implements StreamOwner {
   readonly #open = new Set<ServerStream>();
   readonly #beating = new Set<Heartbeat>();
   readonly #onChange = new Map<ServerStream, () => void>();
+  /** The streams that require a leader, each with the function that ends its checks. */
+  readonly #requiringLeader = new Map<ServerStream, () => void>();
   /** The sum of `countedBytes`. Too high after clients have read; `#recount` corrects it. */
   #bufferedBytes = 0;
   #sweeping: ReturnType<typeof setTimeout> | null = null;
@@ -58,8 +66,11 @@ export class StreamRegistry implements StreamOwner {
     onChange?: () => void,
   ): ServerStream {
     return this.#start(method, context, sink, onChange, (stream, route) => {
-      if (context.requireLeader && !this.#hasLeader) stream.end(EtcdError.of('noLeader'));
-      else stream.open(route);
+      if (context.requireLeader) {
+        if (!this.#hasLeader) return stream.end(EtcdError.of('noLeader'));
+        this.#server.quorumCheck.checkNow();
+      }
+      stream.open(route);
     });
   }
 
@@ -97,9 +108,7 @@ export class StreamRegistry implements StreamOwner {
     const ms = limits.streamLeaderLossElections * electionTimeoutMs;
     this.#leaderless ??= setTimeout(() => {
       this.#leaderless = null;
-      for (const stream of [...this.#open]) {
-        if (stream.context.requireLeader) stream.end(EtcdError.of('noLeader'));
-      }
+      for (const stream of [...this.#requiringLeader.keys()]) stream.end(EtcdError.of('noLeader'));
     }, ms);
   }
 
@@ -117,11 +126,16 @@ export class StreamRegistry implements StreamOwner {
   opened(stream: ServerStream): void {
     this.#open.add(stream);
     if (stream.sink.sendHeartbeat) this.addHeartbeat(stream.sink as Heartbeat);
+    if (!stream.context.requireLeader) return;
+    const waiting = stream.sink.sendHeartbeat ? 'request' : 'socket';
+    this.#requiringLeader.set(stream, this.#server.quorumCheck.repeatFor(waiting));
   }
 
   closed(stream: ServerStream, code: Code): void {
     this.#object.meter.handled(stream.method.path, code, stream.startMs);
     this.#open.delete(stream);
+    this.#requiringLeader.get(stream)?.();
+    this.#requiringLeader.delete(stream);
     this.#count(stream, 0);
     this.#onChange.delete(stream);
     this.forget(stream.sink as Heartbeat);

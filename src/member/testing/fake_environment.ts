@@ -21,7 +21,7 @@ export class FakeEnvironment implements MemberEnvironment {
   readonly peerStats = new PeerStats();
   signedTokens: MemberEnvironment['signedTokens'] = null;
   readonly backupBucket = null;
-  /** The time of both clocks. */
+  /** The time of all clocks. */
   timeMs = 0;
   timers: Timer[] = [];
   /** When the platform would wake the member. */
@@ -60,6 +60,10 @@ export class FakeEnvironment implements MemberEnvironment {
   }
 
   wallClockMs(): number {
+    return this.timeMs;
+  }
+
+  databaseClockMs(): number {
     return this.timeMs;
   }
 

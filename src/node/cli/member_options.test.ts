@@ -16,6 +16,7 @@ test('the defaults are those of etcd', () => {
     variables: {
       ALLOW_NONE_AUTHENTICATION: 'yes',
       EDGETCD_LOOPBACK_ONLY: 'yes',
+      EDGETCD_QUIESCE_AFTER: '0',
       ETCD_ADVERTISE_CLIENT_URLS: 'http://127.0.0.1:2379',
       ETCD_INITIAL_ADVERTISE_PEER_URLS: 'http://localhost:2380',
       ETCD_LOG_LEVEL: 'info',
@@ -26,6 +27,11 @@ test('the defaults are those of etcd', () => {
     grpc: true,
     notes: [],
   });
+});
+
+test('a member sleeps only if the operator says so', () => {
+  const sleeping = { EDGETCD_QUIESCE_AFTER: '5000' };
+  expect(read('', sleeping)?.variables).toMatchObject(sleeping);
 });
 
 test('flags and variables are equivalent', () => {
@@ -58,6 +64,7 @@ test('flags and variables are equivalent', () => {
     logLevel: 'warn',
   });
   expect(byFlags?.variables).toEqual({
+    EDGETCD_QUIESCE_AFTER: '0',
     ETCD_NAME: 'm1',
     ETCD_ADVERTISE_CLIENT_URLS: 'http://a:2379',
     ETCD_INITIAL_ADVERTISE_PEER_URLS: 'http://a:2380',

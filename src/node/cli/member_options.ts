@@ -101,6 +101,8 @@ export function readMemberCommandLine(
       .join(','),
     // On loopback, every client already runs on this machine.
     ...(onLoopback ? { ALLOW_NONE_AUTHENTICATION: 'yes', EDGETCD_LOOPBACK_ONLY: 'yes' } : {}),
+    // On a machine of its own, a member saves nothing by sleeping.
+    EDGETCD_QUIESCE_AFTER: '0',
     ...variables,
     ETCD_NAME: name,
     ETCD_LOG_LEVEL: level,

@@ -127,7 +127,8 @@ async function probe(url: string): Promise<ProbeResult | null> {
     const startMs = performance.now();
     await ask(`${url}/version`);
     const latencyMs = performance.now() - startMs;
-    const isHealthy = await ask(`${url}/health`).then(
+    // A proxy without clients must not keep a deployment awake.
+    const isHealthy = await ask(`${url}/health?wake=false`).then(
       (status) => status === 200,
       () => false,
     );

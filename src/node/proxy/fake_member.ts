@@ -60,7 +60,8 @@ export class FakeMember {
     if (this.isMute) return;
     const { method = '', url = '', headers } = request;
     if (url === '/version') return void response.end('{}');
-    if (url === '/health') return void response.writeHead(this.isHealthy ? 200 : 503).end();
+    if (url?.split('?')[0] === '/health')
+      return void response.writeHead(this.isHealthy ? 200 : 503).end();
     const isSearch = /^\/(members|v2\/members|v3\/cluster\/member\/list)$/.test(url);
     if (isSearch) return void response.writeHead(404).end();
     const seen = { method, url, headers, body: await text(request).catch(() => '') };

@@ -23,7 +23,7 @@ export class MemberObject {
   readonly name: string;
   readonly #clock: ClusterClock;
   readonly #bindings: (caller: Isolate) => object;
-  readonly #database = new Database();
+  readonly #database = new Database(() => this.#clock.nowMs());
   readonly #alarm: { atMs: number | null; set(atMs: number | null): void };
   #cancelAlarm: () => void = () => {};
   #instance: Instance | null = null;

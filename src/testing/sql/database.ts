@@ -7,10 +7,15 @@ import { compile, type Result, type Statement, type Tables } from './statements.
  * storage, and rejects any other.
  */
 export class Database implements SqlBackend, Tables {
+  readonly nowMs: () => number;
   readonly #tables = new Map<string, SqlTable>();
   readonly #statements = new Map<string, Statement>();
   /** How to take back the changes of the current transaction, in their order. */
   #undo: (() => void)[] | null = null;
+
+  constructor(nowMs: () => number = Date.now) {
+    this.nowMs = nowMs;
+  }
 
   get databaseSize(): number {
     let bytes = 0;

@@ -10,6 +10,7 @@ export interface Result {
 
 /** The tables of a database. */
 export interface Tables {
+  readonly nowMs: () => number;
   tableNames(): string[];
   has(name: string): boolean;
   /** @throws Error if there is none of that name */
@@ -45,6 +46,7 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
   [/^DELETE FROM (\w+)( WHERE .+)$/, remove],
   // The other conditions exclude tables of the platform, of which there are none here.
   [/^SELECT name FROM sqlite_(?:master|schema) WHERE type = 'table'/, listTables],
+  [/^SELECT unixepoch\('subsec'\)$/, readClock],
   [/^SELECT (.+?) FROM (\w+)( WHERE .+?)?( ORDER BY \w+)?( DESC)?( LIMIT (?:\?|1))?$/, select],
 ];
 
@@ -102,6 +104,10 @@ function listTables(): Statement {
       ['name'],
       database.tableNames().map((name) => [name]),
     );
+}
+
+function readClock(): Statement {
+  return (database) => ({ ...found(['seconds'], [[database.nowMs() / 1000]]), rowsRead: 0 });
 }
 
 function select(parts: readonly string[]): Statement {

@@ -18,20 +18,28 @@ export class V2Expirer implements TimedTask {
     this.#member = member;
   }
 
+  get isPending(): boolean {
+    return this.#nextMs !== null;
+  }
+
   tick(): void {
+    if (this.#proposing || !this.#member.lessor.leading) return;
     const nextMs = this.#nextMs;
-    if (this.#proposing || nextMs === null) return;
+    if (nextMs === null) return;
     if (nextMs <= this.#member.environment.wallClockMs()) this.#propose();
   }
 
+  /** A follower wakes a little later, in case the leader is lost. */
   sleep(): number | null {
-    return this.#nextMs;
+    const nextMs = this.#nextMs;
+    if (nextMs === null || this.#member.lessor.leading) return nextMs;
+    return nextMs + limits.followerWakeDelayMs;
   }
 
-  /** When the next node expires; null if none can, or another member leads. */
+  /** When the next node expires; null if none can. */
   get #nextMs(): number | null {
-    const { lessor, machine } = this.#member;
-    return lessor.leading && !isCorrupt(machine) ? machine.v2.nextExpirationMs : null;
+    const { machine } = this.#member;
+    return isCorrupt(machine) ? null : machine.v2.nextExpirationMs;
   }
 
   #propose(): void {

@@ -113,7 +113,7 @@ export class V2Keys {
    */
   #expirationMs(ttlSeconds: number | null): number {
     if (ttlSeconds === null || ttlSeconds > limits.v2TtlSecondsMax) return 0;
-    return Math.max(1, this.#member.environment.wallClockMs() + ttlSeconds * 1000);
+    return Math.max(1, this.#member.environment.databaseClockMs() + ttlSeconds * 1000);
   }
 
   async #propose(request: Command['request']): Promise<ApplyResult> {

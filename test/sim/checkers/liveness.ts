@@ -1,12 +1,14 @@
 import { create } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../../src/api/error.ts';
 import { RangeRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
+import { limits } from '../../../src/config.ts';
 import { utf8 } from '../../../src/lib/bytes.ts';
 import type { Clients } from '../clients.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';
 import type { Member } from '../member.ts';
 import { LATENESS_MAX } from '../network.ts';
+import { isWhole } from '../plan.ts';
 import { holds } from '../violation.ts';
 import type { Goal } from '../workloads/workload.ts';
 import type { World } from '../world.ts';
@@ -14,6 +16,9 @@ import type { Checkers } from './checkers.ts';
 
 /** How many election timeouts the cluster may take to elect a leader that all members follow. */
 const ELECTIONS = 10;
+
+/** The last timers of the services, such as the deadlines of requests, are over after this time. */
+const SERVICE_TIMERS_MS = 30_000;
 
 /**
  * V1 to V5: once the faults end, the cluster recovers completely, soon, and without intervention.
@@ -41,21 +46,27 @@ export class LivenessChecker {
   /** Runs the cluster until it has recovered. @throws Violation */
   async check(goals: readonly Goal[]): Promise<void> {
     this.#clients.stop();
+    // A request would wake a sleeping cluster, and so hide an alarm that is missing.
+    if (this.#world.plan.quiesceAfterMs > 0) await this.#attains(goals, limits.watchdogMs);
     await this.#reaches('V1', 'one leader that all follow', () => this.#hasOneLeader());
     await this.#reaches('V2', 'an answer for every request', () => this.#clients.openCount === 0);
     // A member that catches up by a snapshot cannot report the outcome of its clients' writes.
     await this.#reaches('V3', 'equal members', () => this.#areEqual());
     await this.#serves();
-    for (const { invariant, missing, extraMs } of goals) {
-      const goal = () => missing() ?? 'nothing';
-      await this.#reaches(invariant, goal, () => missing() === null, extraMs);
-    }
+    await this.#attains(goals, 0);
     await this.#reaches('V3', 'equal members again', () => this.#areEqual());
     for (const member of this.#members) {
       const { machine } = instanceOf(member).node;
       this.#checkers.state.deepCheck(`member ${member.number}`, machine, 'V5');
     }
     if (this.#world.plan.quiesceAfterMs > 0) await this.#sleeps();
+  }
+
+  async #attains(goals: readonly Goal[], alarmMs: number): Promise<void> {
+    for (const { invariant, missing, extraMs } of goals) {
+      const goal = () => missing() ?? 'nothing';
+      await this.#reaches(invariant, goal, () => missing() === null, extraMs + alarmMs);
+    }
   }
 
   /** P4: an idle cluster becomes quiescent and sets no timer. V7: a request wakes it. */
@@ -65,7 +76,10 @@ export class LivenessChecker {
     // others awake. On the platform it ends when it is idle.
     for (const member of this.#members) for (const zombie of member.zombies) zombie.kill();
     const drowsyMs = 2 * quiesceAfterMs + (ELECTIONS + 2 * LATENESS_MAX) * electionTimeoutMs;
-    await this.#world.run(this.#world.nowUs + drowsyMs * 1000);
+    // Background work of the services continues only while the world tracks a call.
+    for (const member of this.#members) member.current?.track(new Promise(() => {}));
+    const servicesMs = isWhole(this.#world.plan) ? SERVICE_TIMERS_MS : 0;
+    await this.#world.run(this.#world.nowUs + (drowsyMs + servicesMs) * 1000);
     const before = this.#world.trace.count;
     await this.#world.run(this.#world.nowUs + 10 * drowsyMs * 1000);
     const events = this.#world.trace.count - before;
@@ -101,9 +115,8 @@ export class LivenessChecker {
   }
 
   #hasOneLeader(): boolean {
-    const [first, ...others] = this.#members;
-    // A lone member that has restarted elects itself when a request wakes it.
-    if (others.length === 0 && first?.current?.node.isQuiescent) return true;
+    // A leader that has restarted in a sleeping cluster is elected again when a request wakes it.
+    if (this.#members.every(({ current }) => current?.node.isQuiescent)) return true;
     const leaders = this.#members.map(({ current }) => current?.node.soft.leader ?? null);
     const terms = this.#members.map(({ current }) => current?.node.soft.term);
     const [leader, term] = [leaders[0], terms[0]];

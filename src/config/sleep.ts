@@ -1,0 +1,33 @@
+/** Limits that keep the guarantees of a cluster while it sleeps, and while objects are reset. */
+export const sleepLimits = {
+  /**
+   * The interval of the alarms of a member that is awake. They keep the platform from evicting it
+   * as idle, and start it again after a reset.
+   */
+  watchdogMs: 25_000,
+  /** The same while a lease or other work has a time. Each alarm costs a request and a row. */
+  pendingWatchdogMs: 10_000,
+  /** How late a sleeping cluster may do maintenance, so that one wake is enough for all of it. */
+  sharedWakeMs: 10 * 60_000,
+  /**
+   * A sleeping cluster that wakes this much later than its alarm may have been down, so that no
+   * keepalive could arrive. Each lease then has at least this time left, up to its TTL.
+   */
+  lateWakeMs: 10_000,
+  /**
+   * The platform's alarms are at most a minute late. A cluster that wakes later than this was down,
+   * and every lease gets its full TTL again.
+   */
+  outageMs: 70_000,
+  /** How long a follower waits for its leader to expire a node of v2: two ticks and a wake. */
+  followerWakeDelayMs: 2_000,
+  /** How long a member relies on the quorum with which its cluster fell asleep. */
+  quorumCheckMs: 10_000,
+  /**
+   * The longest time between checks for a WebSocket that requires a leader. Each check keeps the
+   * members in memory for about ten seconds, a sixtieth of this time.
+   */
+  quorumCheckMsMax: 10 * 60_000,
+  /** When an object repeats the creation or deletion of a named cluster that has failed. */
+  wakeRetryMs: 60_000,
+} as const;
