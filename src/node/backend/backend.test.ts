@@ -1,4 +1,6 @@
+import { create, toBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
+import { KeyValueSchema } from '../../api/gen/kv_pb.ts';
 import { concatBytes, toHex, utf8 } from '../../lib/bytes.ts';
 import { encodeUser, roleKey, userKey } from '../../state/auth/auth_records.ts';
 import { MemoryTableStore } from '../../state/memory_store.ts';
@@ -107,6 +109,16 @@ describe("etcd's backend", () => {
       deleted: true,
     });
     expect(() => readRevisionKey(utf8('short'))).toThrow('cut short');
+  });
+
+  it('is refused with the name of a key whose value does not fit into a row', () => {
+    const file = memoryFile();
+    const writer = new BboltWriter(file);
+    const kv = create(KeyValueSchema, { key: utf8('video'), value: new Uint8Array(2_000_000) });
+    const place = revisionKey({ revision: 2, sub: 0 }, false);
+    writer.bucket(Bucket.key).add(place, toBinary(KeyValueSchema, kv));
+    const source = file.source(writer.finish());
+    expect(() => new BackendImport(source)).toThrow('"video" has 2000005 bytes at revision 2');
   });
 
   it('contains users and their roles', () => {

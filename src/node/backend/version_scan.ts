@@ -1,6 +1,7 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { KeyValueSchema } from '../../api/gen/kv_pb.ts';
-import { bytesOfMapKey, mapKey } from '../../lib/bytes.ts';
+import { limits } from '../../config.ts';
+import { bytesOfMapKey, mapKey, textOf } from '../../lib/bytes.ts';
 import { crc32c } from '../../lib/crc32c.ts';
 import {
   compareRevisions,
@@ -8,8 +9,12 @@ import {
   type Revision,
   tombstone,
 } from '../../state/mvcc/key_version.ts';
+import { recordBytesMax } from '../../state/mvcc/version_codec.ts';
 import type { BboltReader } from '../bbolt/bbolt_reader.ts';
+import { BboltError } from '../bbolt/layout.ts';
 import { Bucket, readRevisionKey } from './buckets.ts';
+
+const KEY_BYTES_SHOWN = 256;
 
 /** The fields of a key's newest version that are kept in memory. */
 export interface Newest {
@@ -52,7 +57,8 @@ export class VersionScan {
     this.#file = file;
     this.#keysMax = keysMax;
     let [count, lastRevision] = [0, 1];
-    for (const { place } of this.#entries(0, Number.POSITIVE_INFINITY)) {
+    for (const { place, value } of this.#entries(0, Number.POSITIVE_INFINITY)) {
+      if (recordBytesMax(value.length) > limits.rowBytesMax) throw tooLarge(value, place);
       count++;
       lastRevision = Math.max(lastRevision, place.revision);
     }
@@ -139,6 +145,16 @@ export class VersionScan {
       at++;
     }
   }
+}
+
+function tooLarge(entry: Uint8Array, { revision }: Revision): BboltError {
+  const { key, value } = fromBinary(KeyValueSchema, entry);
+  const name = JSON.stringify(textOf(key.subarray(0, KEY_BYTES_SHOWN)));
+  return new BboltError(
+    `the key ${name} has ${key.length + value.length} bytes at revision ${revision}, and a row ` +
+      `holds ${limits.rowBytesMax}: delete or shorten it in etcd, compact the history, ` +
+      'and save another snapshot',
+  );
 }
 
 function versionOf(
