@@ -1,3 +1,5 @@
+import type { ClusterDefinition } from './cluster_definition.ts';
+
 /** The part of an R2 bucket that backups need. */
 export type BackupBucket = Pick<
   R2Bucket,
@@ -11,6 +13,21 @@ export interface Backup {
   readonly atMs: number;
   /** Identifies the state: the revision, and the checksum of all outcomes. */
   readonly state: string;
+}
+
+/** The response to GET /backups. Both lists begin with the oldest. */
+export interface BackupList {
+  readonly backups: readonly Backup[];
+  /** Those of deleted clusters that had the name of this one; absent if there are none. */
+  readonly ofDeleted?: readonly Backup[];
+}
+
+/**
+ * The time after which the backups under a cluster's name are its own. Earlier ones are those of a
+ * deleted cluster. @param definition null for the deployment's own cluster
+ */
+export function ownBackupsAfterMs(definition: ClusterDefinition | null): number {
+  return definition === null || definition.replacedMs === null ? 0 : definition.createdMs;
 }
 
 const NAME = /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+)\.snapshot$/;

@@ -23,7 +23,12 @@ export type ClusterRequest =
 
 export type ClusterReply =
   | { readonly outcome: 'created' | 'exists'; readonly definition: ClusterDefinition }
-  | { readonly outcome: 'described'; readonly description: MemberDescription }
+  | {
+      readonly outcome: 'described';
+      readonly description: MemberDescription;
+      /** See `ownBackupsAfterMs`. Members of earlier releases leave it out. */
+      readonly ownBackupsAfterMs?: number;
+    }
   /** Also the outcome of a deletion. */
   | { readonly outcome: 'absent' }
   /** The deletion has begun. The sender repeats the request until the cluster is absent. */

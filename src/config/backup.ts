@@ -10,6 +10,21 @@ export const backupLimits = {
    * event is limited.
    */
   restoreStepBytes: 4 * 1024 * 1024,
+  /**
+   * How long a member that is stopped for a restore waits for the next part of the backup, before
+   * it continues with its data. A part for each of seven members takes two minutes at 2 Mbit/s.
+   */
+  restoreIdleMs: 5 * 60_000,
+  /**
+   * The bytes that a backup reads between two alarms. Only an event renews the 30 seconds of CPU
+   * time of an object, and these bytes take about half a second.
+   */
+  backupAlarmBytes: 16 * 1024 * 1024,
+  /**
+   * Named clusters that are created together spread their first backups over this time, because
+   * many share an isolate. It ends before an idle cluster falls asleep, and so costs no wake.
+   */
+  firstBackupSpreadMs: 8_000,
   /** The delay before a failed backup is repeated: each attempt reads the whole state. */
   backupRetryMs: 10 * 60_000,
 } as const;

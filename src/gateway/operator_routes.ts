@@ -1,5 +1,6 @@
-import { listBackups } from '../api/backup.ts';
+import { type BackupList, listBackups } from '../api/backup.ts';
 import type { MemberRpc } from '../api/call.ts';
+import { FIRST_MEMBER, roleOf } from '../api/cluster_objects.ts';
 import { nameInUrl } from '../api/peer_url.ts';
 import type { RestoredMember, RestoreStatus, RestoreStep } from '../api/restore_step.ts';
 import { messageOf } from '../lib/error.ts';
@@ -35,7 +36,24 @@ export async function showBackups(
   const refused = refusal(site, request.headers);
   if (refused !== null) return refused;
   if (!BACKUPS) return textError(404, 'the deployment has no bucket with the binding BACKUPS');
-  return Response.json({ backups: await listBackups(BACKUPS, site.settings.cluster) });
+  const all = await listBackups(BACKUPS, site.settings.cluster);
+  const afterMs = await ownBackupsAfterMs(site);
+  if (afterMs === null) return textError(503, 'no member of the cluster is available');
+  const backups = all.filter(({ atMs }) => atMs > afterMs);
+  const ofDeleted = all.slice(0, all.length - backups.length);
+  const list: BackupList = { backups, ...(ofDeleted.length > 0 && { ofDeleted }) };
+  return Response.json(list);
+}
+
+/** Asks the members of a named cluster, without waking them. Null if none responds. */
+async function ownBackupsAfterMs({ settings, cluster }: Deployment): Promise<number | null> {
+  if (roleOf(`${settings.cluster}/${FIRST_MEMBER}`).kind !== 'named') return 0;
+  for (const name of cluster.names) {
+    const member: MemberRpc = cluster.object(name);
+    const reply = await member.cluster({ kind: 'describe' }).catch(() => null);
+    if (reply !== null) return reply.outcome === 'described' ? (reply.ownBackupsAfterMs ?? 0) : 0;
+  }
+  return null;
 }
 
 /**

@@ -1,6 +1,7 @@
 import { env } from 'cloudflare:workers';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { listBackups } from '../../src/api/backup.ts';
+import type { ClusterDefinition } from '../../src/api/cluster_definition.ts';
 import { SnapshotStream } from '../../src/api/snapshot_stream.ts';
 import { limits } from '../../src/config.ts';
 import { must } from '../../src/lib/assert.ts';
@@ -9,6 +10,7 @@ import { FakeMember } from '../../src/member/testing/fake_member.ts';
 import { installed, Single } from '../../src/state/testing/single.ts';
 
 const HOUR_MS = 3_600_000;
+const START_MS = Date.parse('2026-12-23T18:00:00Z');
 const bucket = env.BUCKET;
 
 /** A leader whose backups go to the runtime's R2. */
@@ -16,9 +18,9 @@ class Rig {
   readonly member: FakeMember;
   readonly task: BackupTask;
 
-  constructor(timeMs = Date.parse('2026-12-23T18:00:00Z')) {
+  constructor(definition: ClusterDefinition | null = null, timeMs = START_MS) {
     const hours = { backupIntervalMs: 24 * HOUR_MS, backupRetentionMs: 72 * HOUR_MS };
-    this.member = new FakeMember({ cluster: 'backup-test', ...hours });
+    this.member = new FakeMember({ cluster: 'backup-test', definition, ...hours });
     const { environment, fakeNode } = this.member;
     environment.timeMs = timeMs;
     environment.defer = (callback) => void setTimeout(callback, 0);
@@ -47,6 +49,8 @@ describe('scheduled backups', () => {
     for (let i = 0; i < 14; i++) single.put(`k${i}`, `${i % 10}`.repeat(1_000_000));
     const expected = single.machine.hashKv(0);
     await rig.pass(0);
+    // An alarm renews the CPU time of the object during a long backup.
+    expect(rig.member.environment.wakeupMs).toBe(START_MS);
     const [name = ''] = await names();
     expect(name).toMatch(/^backup-test\/20261223T180000Z-r15-[0-9a-f]+\.snapshot$/);
     const object = must(await bucket.get(name), 'the backup');
@@ -55,6 +59,30 @@ describe('scheduled backups', () => {
     const chunks = file.push(new Uint8Array(await object.arrayBuffer()));
     const machine = installed([...chunks, ...file.finish()]);
     expect(machine.hashKv(0)).toEqual(expected);
+  });
+
+  it('begin with the first data of a cluster', async () => {
+    const rig = new Rig();
+    expect(rig.task.dueAtMs()).toBeNull();
+    rig.member.single.grant(1n);
+    await rig.pass(0);
+    expect(await names()).toHaveLength(1);
+  });
+
+  it('of a deleted cluster neither count for the next one of its name nor expire', async () => {
+    const deleted = new Rig();
+    deleted.member.single.put('a');
+    await deleted.pass(0);
+    const createdMs = START_MS + HOUR_MS;
+    const plan = { name: 'room', members: [], jurisdiction: null, limits: {}, auth: null };
+    const rig = new Rig({ ...plan, createdMs, replacedMs: createdMs - 1 }, createdMs);
+    rig.member.single.put('a');
+    expect(rig.task.dueAtMs()).toBeGreaterThan(createdMs);
+    await rig.pass(1);
+    expect(await names()).toHaveLength(2);
+    rig.member.single.put('a');
+    await rig.pass(1_000);
+    expect((await names()).map((name) => name.slice(12, 20))).toEqual(['20261223', '20270203']);
   });
 
   it('are due an interval after the last one, if anything has changed', async () => {

@@ -3,18 +3,24 @@ import {
   type BackupBucket,
   backupName,
   listBackups,
+  ownBackupsAfterMs,
   parseBackupName,
 } from '../../api/backup.ts';
 import { limits } from '../../config.ts';
 import { textOf, utf8 } from '../../lib/bytes.ts';
 import { messageOf } from '../../lib/error.ts';
+import { FIRST_INDEX } from '../../state/v2/event_history.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import { idToUint64 } from '../identity.ts';
 import type { Node } from '../raft_node/node.ts';
 import { BackupUpload } from './backup_upload.ts';
 import { openSnapshotFile } from './snapshot_rpc.ts';
 
 /** The state is read in pieces, between which the member handles other events. */
 const SLICE_BYTES = limits.snapshotChunkBytes;
+const SLICES_PER_ALARM = Math.ceil(limits.backupAlarmBytes / SLICE_BYTES);
+/** The names of backups have whole seconds. */
+const SECOND_MS = 1_000;
 
 /**
  * Saves the state to an R2 bucket: at the leader, a chosen time after the last backup, and only if
@@ -37,7 +43,9 @@ export class BackupTask implements TimedTask {
     this.#node = node;
     this.#bucket = bucket;
     const saved = environment.disk.loadValue('lastBackup');
-    this.#last = saved && parseBackupName(textOf(saved));
+    const last = saved && parseBackupName(textOf(saved));
+    const isOwn = last !== null && last.atMs > ownBackupsAfterMs(environment.config.definition);
+    this.#last = isOwn ? last : null;
   }
 
   get isPending(): boolean {
@@ -60,7 +68,7 @@ export class BackupTask implements TimedTask {
     const { backupIntervalMs } = this.#environment.config;
     if (backupIntervalMs === 0 || this.#isRunning || this.#node.soft.role !== 'leader') return null;
     const last = this.#last;
-    if (last === null) return this.#retryAtMs;
+    if (last === null) return this.#isEmpty ? null : Math.max(this.#firstAtMs, this.#retryAtMs);
     if (last.state === this.#state) return null;
     return Math.max(last.atMs + backupIntervalMs, this.#retryAtMs);
   }
@@ -82,7 +90,9 @@ export class BackupTask implements TimedTask {
   async #run(): Promise<void> {
     const { config } = this.#environment;
     const nowMs = this.#environment.wallClockMs();
-    const backups = await listBackups(this.#bucket, config.cluster);
+    const afterMs = ownBackupsAfterMs(config.definition);
+    const all = await listBackups(this.#bucket, config.cluster);
+    const backups = all.filter(({ atMs }) => atMs > afterMs);
     const newest = backups.at(-1);
     if (newest !== undefined) {
       // Another leader may have saved this state, or an earlier one not long ago.
@@ -109,7 +119,7 @@ export class BackupTask implements TimedTask {
     const { machine, snapshot, file } = opened;
     const upload = new BackupUpload(this.#bucket, name);
     try {
-      for (let bytes = 0; ; ) {
+      for (let bytes = 0, slices = 0; ; ) {
         if (this.#node.machine !== machine) throw new Error('a snapshot has replaced the state');
         const piece = this.#node.guard(() => file.next());
         if (piece === null) throw new Error('the member has stopped');
@@ -118,6 +128,10 @@ export class BackupTask implements TimedTask {
         bytes += piece.blob.length;
         if (bytes < SLICE_BYTES) continue;
         bytes = 0;
+        // The alarm wakes the cluster, whose tasks set the next one when it falls asleep again.
+        if (++slices % SLICES_PER_ALARM === 0) {
+          this.#environment.setWakeup(this.#environment.wallClockMs());
+        }
         await new Promise<void>((resolve) => this.#environment.defer(resolve));
       }
       await hash.close();
@@ -137,6 +151,23 @@ export class BackupTask implements TimedTask {
       this.#environment.disk.saveValue('lastBackup', utf8(backup.name));
     }
     this.#last = backup;
+  }
+
+  /**
+   * The earliest time of the first backup. Its name must have a time after the cluster's creation.
+   */
+  get #firstAtMs(): number {
+    const { config, identity } = this.#environment;
+    if (config.definition === null) return 0;
+    const spreadMs = Math.min(limits.firstBackupSpreadMs, config.backupIntervalMs);
+    const offsetMs = Number(idToUint64(identity.clusterId) % BigInt(Math.ceil(spreadMs)));
+    return config.definition.createdMs + SECOND_MS + offsetMs;
+  }
+
+  /** Whether no client has stored anything yet. */
+  get #isEmpty(): boolean {
+    const { revision, leaseCount, auth, v2 } = this.#node.machine;
+    return revision === 1 && leaseCount === 0 && auth.revision <= 1 && v2.index === FIRST_INDEX;
   }
 
   /** Equal as long as no command has changed the state. */

@@ -9,7 +9,11 @@ import { assert } from '../../lib/assert.ts';
 export class BackupUpload {
   readonly #bucket: BackupBucket;
   readonly #name: string;
-  readonly #part: Uint8Array<ArrayBuffer>;
+  readonly #partBytesMax: number;
+  /**
+   * It grows with the content, because most backups are small and many clusters share an isolate.
+   */
+  #part = new Uint8Array(0);
   #partBytes = 0;
   #upload: R2MultipartUpload | null = null;
   readonly #uploaded: R2UploadedPart[] = [];
@@ -17,14 +21,15 @@ export class BackupUpload {
   constructor(bucket: BackupBucket, name: string, partBytes: number = limits.backupPartBytes) {
     this.#bucket = bucket;
     this.#name = name;
-    this.#part = new Uint8Array(partBytes);
+    this.#partBytesMax = partBytes;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
       // A full part leaves only when more follows, so that the last one is never empty.
-      if (this.#partBytes === this.#part.length) await this.#send();
-      const piece = bytes.subarray(at, at + this.#part.length - this.#partBytes);
+      if (this.#partBytes === this.#partBytesMax) await this.#send();
+      const piece = bytes.subarray(at, at + this.#partBytesMax - this.#partBytes);
+      this.#reserve(this.#partBytes + piece.length);
       this.#part.set(piece, this.#partBytes);
       this.#partBytes += piece.length;
       at += piece.length;
@@ -44,6 +49,13 @@ export class BackupUpload {
   /** Lets R2 delete the parts at once; it would keep them for a week. */
   async abort(): Promise<void> {
     await this.#upload?.abort();
+  }
+
+  #reserve(bytes: number): void {
+    if (bytes <= this.#part.length) return;
+    const larger = new Uint8Array(Math.min(2 * bytes, this.#partBytesMax));
+    larger.set(this.#part);
+    this.#part = larger;
   }
 
   async #send(): Promise<void> {

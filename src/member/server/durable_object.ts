@@ -1,4 +1,5 @@
 import { DurableObject } from 'cloudflare:workers';
+import { ownBackupsAfterMs } from '../../api/backup.ts';
 import type { CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
 import { roleOf } from '../../api/cluster_objects.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
@@ -115,6 +116,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (!this.#isOpen) usage.load();
     return {
       outcome: 'described',
+      ownBackupsAfterMs: ownBackupsAfterMs(definition),
       description: { limits: definition.limits, bytes: sql.databaseBytes, ...usage.summary },
     };
   }

@@ -8,7 +8,7 @@ import type { TableStore } from '../table_store.ts';
 import { eventKey, INDEX_KEY } from './node_rows.ts';
 
 /** The index of an empty store. As in etcd after its first start, the first write gets index 4. */
-const FIRST_INDEX = 3;
+export const FIRST_INDEX = 3;
 
 /** An event in the history. Its keys are paths of the complete tree. */
 export interface PastEvent extends V2Event {
