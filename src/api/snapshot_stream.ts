@@ -1,3 +1,4 @@
+import { limits } from '../config.ts';
 import { concatBytes, EMPTY_BYTES, equalBytes } from '../lib/bytes.ts';
 import { Sha256 } from '../lib/sha256.ts';
 import {
@@ -9,6 +10,9 @@ import {
   SnapshotFileError,
   type SnapshotInfo,
 } from './snapshot_file.ts';
+
+/** A full chunk and one more row, whose key and value each fit into a row of the database. */
+const CHUNK_BYTES_MAX = limits.snapshotChunkBytes + 2 * limits.rowBytesMax;
 
 /** Parses a snapshot file while it arrives. */
 export class SnapshotStream {
@@ -50,6 +54,8 @@ export class SnapshotStream {
     const chunks: Uint8Array[] = [];
     while (this.#bodyBytes >= CHUNK_PREFIX_BYTES) {
       const end = CHUNK_PREFIX_BYTES + chunkLength(this.#rest);
+      // A damaged length must not make the receiver keep the rest of the file in memory.
+      if (end > CHUNK_BYTES_MAX) throw new SnapshotFileError('the snapshot is damaged');
       if (this.#bodyBytes < end) break;
       chunks.push(this.#rest.subarray(CHUNK_PREFIX_BYTES, end));
       this.#take(end);

@@ -10,6 +10,11 @@ export const largeValueLimits = {
    * them blocks the member for 60 ms.
    */
   largeValuesWriteBytes: 65_536,
+  /**
+   * How many times more space large versions may take before they are moved. One of 1 kB has a row
+   * in both kv and history then, each with a page of 4 KiB.
+   */
+  unmovedSizeFactor: 8,
   /** Records of history checked in one step, and the bytes moved, which takes some milliseconds. */
   movedRecordsPerStep: 512,
   movedBytesPerStep: 131_072,

@@ -58,6 +58,8 @@ export function recordedMembers(store: TableStore): Pick<MemberTable, 'all' | 'k
  * authentication is enabled from the start. A lone founder also knows the versions that all members
  * support, so no leader has to propose them. A member that joins later starts without rows, and
  * receives them with a snapshot.
+ *
+ * The rows of a backup may be there already. It keeps its users if it ever had authentication.
  */
 export function writeInitialState(
   store: TableStore,
@@ -70,7 +72,7 @@ export function writeInitialState(
   assert(meta.appliedIndex === 0, 'a state that has begun begins anew');
   const parts = new Store(guarded, meta);
   for (const member of members) parts.members.begin(member);
-  if (auth !== null) for (const request of initialAuthCommands(auth)) evaluate(parts, request);
+  if (auth !== null && !parts.auth.everEnabled) enableInitialAuth(parts, auth);
   if (members.length === 1) {
     parts.version.agree({ version: ETCD_CLUSTER_VERSION, featureLevel: FEATURE_LEVEL });
   }
@@ -78,4 +80,13 @@ export function writeInitialState(
   parts.flush();
   const value = encodeMeta({ ...meta, appliedIndex: index, appliedTerm: term });
   guarded.put('meta', [{ key: META_KEY, value }]);
+}
+
+/** A backup without authentication may have some of these roles and users, which then stay. */
+function enableInitialAuth(parts: Store, auth: InitialAuth): void {
+  for (const request of initialAuthCommands(auth)) {
+    if (request.case === 'authRoleAdd' && parts.auth.role(request.value.name)) continue;
+    if (request.case === 'authUserAdd' && parts.auth.user(request.value.name)) continue;
+    evaluate(parts, request);
+  }
 }

@@ -9,7 +9,7 @@ import type { TableStore } from './table_store.ts';
  * In the order of versions. The first migration will produce version 4. Versions 2 and 3 are both
  * current: see schema.ts.
  */
-const STATE_MIGRATIONS: readonly Migration<TableStore>[] = [];
+export const STATE_MIGRATIONS: readonly Migration<TableStore>[] = [];
 
 /** The key of the position of an unfinished migration, in the table meta. */
 const PLACE_KEY = utf8('migration');

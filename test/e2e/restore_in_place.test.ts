@@ -68,7 +68,7 @@ describe('a restore in place', () => {
     for (const endpoint of endpoints) {
       await expect(get(endpoint, 'key')).rejects.toThrow(/503/);
     }
-    expect(await cancelRestore(client)).toMatch(/run the command again/);
+    await expect(cancelRestore(client)).rejects.toThrow(/run the command again/);
 
     await restoreDeployment(client, snapshot, BUMP, silent);
     // A second restore must not return to revisions that clients have seen after the first.
@@ -126,12 +126,12 @@ describe('a restore in place', () => {
         call(url, '/v3/cluster/member/remove', { ID: m1?.ID }).then(Boolean, () => false),
       );
       const client = new DeploymentClient([url], TOKEN);
-      const since = (await client.backups()).length;
+      const since = (await client.backups()).own.length;
       // Without a change after the last backup there is no other one.
       await put(url, 'key', 'old');
-      await eventually('a backup', 60_000, async () => (await client.backups()).length > since);
+      await eventually('a backup', 60_000, async () => (await client.backups()).own.length > since);
       await put(url, 'key', 'new');
-      const backup = must((await client.backups()).at(-1), 'a backup');
+      const backup = must((await client.backups()).own.at(-1), 'a backup');
       await restoreDeployment(client, { backup }, BUMP, silent);
       expect(await get(url, 'key')).toBe('old');
     } finally {

@@ -1,6 +1,7 @@
 import { EtcdError } from '../../api/error.ts';
 import type { Command, V2Change } from '../../api/gen/command_pb.ts';
 import { AlarmType, type PutRequest, type TxnRequest } from '../../api/gen/rpc_pb.ts';
+import { limits } from '../../config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -92,7 +93,11 @@ export class Quota {
   }
 
   get #roomBytes(): number {
-    return this.#environment.config.quotaBackendBytes - this.#node.machine.sizeBytes;
+    const { sizeBytes, largeValues } = this.#node.machine;
+    // The alarm would outlast the size that a snapshot has only until its large values are moved.
+    const isShrinking = largeValues.areSeparate && largeValues.areMoving;
+    const factor = isShrinking ? limits.unmovedSizeFactor : 1;
+    return factor * this.#environment.config.quotaBackendBytes - sizeBytes;
   }
 
   async #raise(): Promise<void> {

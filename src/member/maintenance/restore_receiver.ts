@@ -1,8 +1,6 @@
 import { messageOf } from '../../lib/error.ts';
-import { isReachable, migrateStep } from '../../lib/migration.ts';
-import { versionedState } from '../../state/migrations.ts';
-import { resetClusterIdentity } from '../../state/reset_cluster_identity.ts';
-import { SnapshotReceiver } from '../../state/snapshot.ts';
+import { installBackup, receiveBackup } from '../../state/restore.ts';
+import type { SnapshotReceiver } from '../../state/snapshot.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
 
 /** The reason why a member that serves, or is about to, rejects a snapshot. */
@@ -20,14 +18,12 @@ export class RestoreReceiver {
   constructor(disk: SqlDisk, atomically: (body: () => void) => void) {
     this.#disk = disk;
     this.#atomically = atomically;
-    disk.state.stageClear();
-    const versioned = versionedState(disk.state);
-    this.#receiver = new SnapshotReceiver(disk.state, (found) => isReachable(found, versioned));
+    this.#receiver = receiveBackup(disk.state);
   }
 
   /**
    * Takes the next chunk, or null after the last one.
-   * @param bumpRevision only with null: see {@link resetClusterIdentity}
+   * @param bumpRevision only with null: see {@link installBackup}
    * @returns null, or the reason why the chunk is rejected
    */
   take(chunk: Uint8Array | null, bumpRevision = 0): string | null {
@@ -39,12 +35,7 @@ export class RestoreReceiver {
       if (chunk !== null) this.#receiver.write(chunk);
       else {
         this.#receiver.finish();
-        this.#atomically(() => {
-          state.stageInstall();
-          // A backup by an earlier release has older rows. An interrupted restore starts over.
-          while (migrateStep(versionedState(state)));
-          resetClusterIdentity(state, bumpRevision);
-        });
+        this.#atomically(() => installBackup(state, bumpRevision));
       }
       return null;
     } catch (error) {

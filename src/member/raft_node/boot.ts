@@ -13,7 +13,7 @@ import { type NodeOptions, raftOptions } from './node_options.ts';
  * contains the founders. If it could replay the log from the start instead, it would miss them and
  * count wrong quorums.
  */
-const BEGINNING = { index: 1, term: 0 } as const;
+export const BEGINNING = { index: 1, term: 0 } as const;
 
 type InitialState = Pick<NodeOptions, 'initialMembers' | 'initialAuth'>;
 

@@ -3,24 +3,35 @@ import type { RestoredMember, RestoreStatus, RestoreStep } from '../../api/resto
 import { SnapshotStream } from '../../api/snapshot_stream.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
-import { isReachable, migrateStep } from '../../lib/migration.ts';
+import { writeInitialState } from '../../state/member_commands.ts';
 import { readMeta } from '../../state/meta.ts';
-import { versionedState } from '../../state/migrations.ts';
-import { resetClusterIdentity } from '../../state/reset_cluster_identity.ts';
-import { SnapshotReceiver } from '../../state/snapshot.ts';
+import { installBackup, receiveBackup } from '../../state/restore.ts';
+import type { SnapshotReceiver } from '../../state/snapshot.ts';
+import { StateMachine } from '../../state/state_machine.ts';
+import { TABLES } from '../../state/table_store.ts';
 import { forgetCluster } from '../../storage/forget_cluster.ts';
 import type { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Durability, SqlDisk } from '../../storage/sql_disk.ts';
+import { SqlTableStore } from '../../storage/sql_table_store.ts';
 import type { MemberConfig } from '../config/member_config.ts';
-import { clusterIdentity } from '../identity.ts';
+import { type ClusterIdentity, clusterIdentity, initialMembers } from '../identity.ts';
 import { recordFoundingIdentity } from '../membership/readmission.ts';
 import { DEFINITION_ROW, OBJECT_NAME_ROW } from '../platform/object_name.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
+import { BEGINNING } from '../raft_node/boot.ts';
 
 /** The rows of a member that is stopped for a restore, and of one that has installed it. */
 const PLAN_ROW = 'restore';
 const DONE_ROW = 'restored';
+/** The row with the time at which a stopped member gives the restore up. */
+const DEADLINE_ROW = 'restoreUntil';
+
+/** When an alarm starts the next instance, so that leases end even if no request arrives. */
+const NEXT_INSTANCE_MS = 1_000;
+
+/** Rolls the transaction of a trial back. */
+const TRIED = new Error('the trial has succeeded');
 
 interface Plan {
   readonly id: string;
@@ -29,11 +40,14 @@ interface Plan {
   readonly members: readonly RestoredMember[];
 }
 
+/** Bytes of the backup, from the operator or from the bucket. */
+type Part = Omit<Extract<RestoreStep, { kind: 'write' }>, 'id'>;
+
 /** What the restore needs of the object around the member. */
 export interface RestoreEnvironment {
   readonly sql: Sql;
   readonly disk: SqlDisk;
-  readonly durability: Durability;
+  readonly durability: Durability & Pick<DurableObjectStorage, 'setAlarm'>;
   readonly config: MemberConfig;
   readonly bucket: BackupBucket | null;
   /** The members of the cluster, and the entry that last changed them. */
@@ -54,21 +68,30 @@ export const BEING_RESTORED =
  * Replaces the data of a running cluster with a backup, under new ids.
  *
  * First all members stop, so no write can be acknowledged that the restore would lose unnoticed.
- * Each receives the whole state beside its old one. Only then does the first one install it, in one
- * transaction, and becomes a founder of a new cluster: one that serves only after all its founders
- * have met. So at no time do old and new data serve side by side, and an interrupted restore can be
- * repeated from the start. Until the first installation it can also be cancelled.
+ * Each receives the whole state beside its old one, and tries to start with it. Only then does the
+ * first one install it, in one transaction, and becomes a founder of a new cluster: one that serves
+ * only after all its founders have met. So at no time do old and new data serve side by side, and
+ * an interrupted restore can be repeated from the start. Until the first installation it can also
+ * be cancelled.
  */
 export class InPlaceRestore {
   readonly #env: RestoreEnvironment;
   readonly #plan: Plan | null;
+  readonly #meta: MetaTable;
+  #state: SqlTableStore;
   #file = new SnapshotStream();
   #receiver: SnapshotReceiver | null = null;
   #receivedBytes = 0;
+  /** The size above which a backup is refused. */
+  #bytesMax = 0;
+  /** The restore is installed or cancelled, and this instance is about to end. */
+  #isOver = false;
 
   constructor(env: RestoreEnvironment) {
     this.#env = env;
-    const text = env.disk.meta.text(PLAN_ROW);
+    this.#meta = env.disk.meta;
+    this.#state = env.disk.state;
+    const text = this.#meta.text(PLAN_ROW);
     this.#plan = text === null ? null : (JSON.parse(text) as Plan);
   }
 
@@ -82,98 +105,168 @@ export class InPlaceRestore {
     }
   }
 
+  /**
+   * Cancels a restore whose command has ended. That is safe while this member lacks a part of the
+   * backup, because no member installs it before all have it.
+   */
+  async alarm(): Promise<void> {
+    if (this.#plan?.earlier.length !== 0 || this.#isComplete || this.#isOver) return;
+    const deadlineMs = this.#meta.number(DEADLINE_ROW);
+    if (deadlineMs === null) return;
+    await (Date.now() < deadlineMs ? this.#env.durability.setAlarm(deadlineMs) : this.#cancel());
+  }
+
   async #take(step: RestoreStep): Promise<void> {
-    const { disk, restart } = this.#env;
     if (step.kind === 'status') return;
-    const isStopped = this.#plan?.id === step.id;
-    if (step.kind === 'stop') {
-      if (isStopped) return;
-      const { id, members } = step;
-      const plan: Plan = { id, earlier: this.#stoppedBy, members };
-      disk.meta.set(PLAN_ROW, JSON.stringify(plan));
-      await this.#env.durability.sync();
-      return restart(BEING_RESTORED);
-    }
-    if (!isStopped) {
+    const plan = this.#plan;
+    if (plan?.id !== step.id) {
+      if (step.kind === 'stop') return this.#stop({ ...step, earlier: this.#stoppedBy });
       if (step.kind === 'cancel' || this.#doneId === step.id) return;
       throw new Error('the member is not stopped for this restore');
     }
-    if (step.kind === 'write') return this.#write(step.at, step.bytes, step.isLast);
-    if (step.kind === 'copy') return this.#copy(step.backup);
-    if (step.kind === 'install') return this.#install(step.bumpRevision, step.seenRevision);
-    disk.state.stageClear();
-    this.#env.sql.run('DELETE FROM meta WHERE name = ?', PLAN_ROW);
-    await this.#env.durability.sync();
-    restart('the restore is cancelled');
+    if (step.kind === 'stop') return;
+    const identity = await this.#identityIn(plan);
+    const part = step.kind === 'copy' ? await this.#read(step.backup) : step;
+    // Nothing below waits before it has changed the rows, so steps cannot overlap.
+    if (this.#isOver || part === null) return;
+    if (part.kind === 'cancel') return this.#cancel();
+    if (part.kind === 'install') {
+      if (!this.#isComplete) throw new Error('the member has no complete backup yet');
+      const install = () => this.#install(plan.id, identity, part.bumpRevision, part.seenRevision);
+      this.#state = this.#env.durability.transactionSync(install);
+      return this.#end('the member starts with the restored data');
+    }
+    this.#write(plan.id, identity, part);
+    await this.#extendDeadline();
   }
 
-  #write(at: number, bytes: Uint8Array, isLast: boolean): void {
+  async #stop({ id, earlier, members }: Plan): Promise<void> {
+    const plan = { id, earlier, members };
+    // This fails for a member that the plan leaves out.
+    await this.#identityIn(plan);
+    this.#meta.set(PLAN_ROW, JSON.stringify(plan));
+    await this.#extendDeadline();
+    await this.#env.durability.sync();
+    this.#env.restart(BEING_RESTORED);
+  }
+
+  #extendDeadline(): Promise<void> {
+    const deadlineMs = Date.now() + limits.restoreIdleMs;
+    this.#meta.set(DEADLINE_ROW, deadlineMs);
+    return this.#env.durability.setAlarm(deadlineMs);
+  }
+
+  #cancel(): Promise<void> {
+    this.#state.stageClear();
+    for (const row of [PLAN_ROW, DEADLINE_ROW]) {
+      this.#env.sql.run('DELETE FROM meta WHERE name = ?', row);
+    }
+    return this.#end('the restore is cancelled');
+  }
+
+  async #end(reason: string): Promise<void> {
+    const { durability, restart } = this.#env;
+    this.#isOver = true;
+    await durability.setAlarm(Date.now() + NEXT_INSTANCE_MS);
+    await durability.sync();
+    restart(reason);
+  }
+
+  /**
+   * Reads the next part of a backup from the bucket, because an event has a limited CPU time. Null
+   * if no part is missing.
+   */
+  async #read(name: string): Promise<Part | null> {
+    const { bucket } = this.#env;
+    if (bucket === null) throw new Error('the deployment has no bucket with the binding BACKUPS');
+    if (this.#isComplete) return null;
+    const at = this.#receivedBytes;
+    const range = { offset: at, length: limits.restoreStepBytes };
+    const object = await bucket.get(name, { range });
+    if (object === null) throw new Error(`the bucket has no backup ${name}`);
+    const bytes = new Uint8Array(await object.arrayBuffer());
+    return { kind: 'write', at, bytes, isLast: at + bytes.length >= object.size };
+  }
+
+  #write(id: string, identity: ClusterIdentity, { at, bytes, isLast }: Part): void {
+    if (this.#isComplete) return;
     if (at === 0) this.#begin();
     // The status tells the sender where to continue.
-    if (at !== this.#receivedBytes || this.#isComplete || this.#receiver === null) return;
+    if (at !== this.#receivedBytes || this.#receiver === null) return;
     try {
-      for (const chunk of this.#file.push(bytes)) this.#receiver.write(chunk);
       this.#receivedBytes += bytes.length;
+      if (this.#receivedBytes > this.#bytesMax) throw this.#tooLarge;
+      for (const chunk of this.#file.push(bytes)) this.#receiver.write(chunk);
       if (!isLast) return;
       for (const chunk of this.#file.finish()) this.#receiver.write(chunk);
       this.#receiver.finish();
       // The platform may evict the member while the others receive the backup.
-      this.#env.disk.state.stageKeep(this.#plan?.id ?? '');
+      this.#state.stageKeep(id);
+      this.#try(id, identity);
     } catch (error) {
       this.#begin();
       throw error;
     }
   }
 
-  /** An event has a limited CPU time, so each step reads a part of the backup. */
-  async #copy(name: string): Promise<void> {
-    const { bucket } = this.#env;
-    if (bucket === null) throw new Error('the deployment has no bucket with the binding BACKUPS');
-    if (this.#isComplete) return;
-    const offset = this.#receivedBytes;
-    const range = { offset, length: limits.restoreStepBytes };
-    const object = await bucket.get(name, { range });
-    if (object === null) throw new Error(`the bucket has no backup ${name}`);
-    const bytes = new Uint8Array(await object.arrayBuffer());
-    this.#write(offset, bytes, offset + bytes.length >= object.size);
-  }
-
   #begin(): void {
-    const { state } = this.#env.disk;
-    state.stageClear();
-    const versioned = versionedState(state);
-    this.#receiver = new SnapshotReceiver(state, (found) => isReachable(found, versioned));
+    const state = this.#state;
+    this.#receiver = receiveBackup(state);
     this.#file = new SnapshotStream();
     this.#receivedBytes = 0;
+    // A file has each value up to twice. A member that exceeds its quota still takes its own
+    // backup.
+    this.#bytesMax = 2 * Math.max(this.#env.config.quotaBackendBytes, state.sizeBytes());
+  }
+
+  get #tooLarge(): Error {
+    const { quotaBackendBytes, definition } = this.#env.config;
+    const setting = definition ? 'limits.bytes of the cluster' : 'ETCD_QUOTA_BACKEND_BYTES';
+    return new Error(
+      `the backup exceeds the quota of ${quotaBackendBytes} bytes: raise ${setting}`,
+    );
   }
 
   get #isComplete(): boolean {
-    return this.#plan !== null && this.#env.disk.state.stageLabel === this.#plan.id;
+    return this.#plan !== null && this.#state.stageLabel === this.#plan.id;
   }
 
-  async #install(bumpRevision: number, seenRevision: number): Promise<void> {
-    const { sql, disk, config, durability } = this.#env;
-    const plan = this.#plan;
-    if (plan === null || !this.#isComplete)
-      throw new Error('the member has no complete backup yet');
-    const { id, members } = plan;
+  /**
+   * The token makes the ids new, so that no member of the old cluster is taken for one of these.
+   */
+  async #identityIn({ id, members }: Plan): Promise<ClusterIdentity> {
+    const { config } = this.#env;
     const self = members.find(({ name }) => name === config.self.name);
     if (self === undefined) throw new Error(`${config.self.name} is not among the members`);
-    // The token makes the ids new, so that no member of the old cluster is taken for one of these.
     const clusterToken = `${config.clusterToken}/${id}`;
-    const identity = await clusterIdentity({ self, members, identity: members, clusterToken });
-    durability.transactionSync(() => {
-      disk.state.stageInstall();
-      while (migrateStep(versionedState(disk.state)));
-      // The cluster may have been restored before, and be far ahead of the backup.
-      const behind = Math.max(0, seenRevision - readMeta(disk.state).revision);
-      resetClusterIdentity(disk.state, bumpRevision > 0 ? behind + bumpRevision : 0);
-      forgetCluster(sql, [OBJECT_NAME_ROW, USAGE_ROW, DEFINITION_ROW]);
-      recordFoundingIdentity(disk.meta, identity);
-      disk.meta.set(DONE_ROW, id);
-    });
-    await durability.sync();
-    this.#env.restart('the member starts with the restored data');
+    return clusterIdentity({ self, members, identity: members, clusterToken });
+  }
+
+  /** Installs the backup and opens it as the next instance will, then rolls all of that back. */
+  #try(id: string, identity: ClusterIdentity): void {
+    const { durability, config } = this.#env;
+    try {
+      durability.transactionSync(() => {
+        const state = this.#install(id, identity, 0, 0);
+        writeInitialState(state, BEGINNING, initialMembers(identity), config.initialAuth);
+        new StateMachine(state);
+        throw TRIED;
+      });
+    } catch (error) {
+      if (error === TRIED) return;
+      throw new Error(`the member cannot start with this backup: ${messageOf(error)}`);
+    }
+  }
+
+  /** Runs in a transaction. @returns the state as it is once the transaction is committed */
+  #install(id: string, identity: ClusterIdentity, bump: number, seen: number): SqlTableStore {
+    // A store remembers its tables, and a rollback does not undo that.
+    const state = new SqlTableStore(this.#env.sql, this.#meta, TABLES);
+    installBackup(state, bump, seen);
+    forgetCluster(this.#env.sql, [OBJECT_NAME_ROW, USAGE_ROW, DEFINITION_ROW]);
+    recordFoundingIdentity(this.#meta, identity);
+    this.#meta.set(DONE_ROW, id);
+    return state;
   }
 
   get #stoppedBy(): readonly string[] {
@@ -181,7 +274,7 @@ export class InPlaceRestore {
   }
 
   get #doneId(): string | null {
-    return this.#env.disk.meta.text(DONE_ROW);
+    return this.#meta.text(DONE_ROW);
   }
 
   #status(problem: string | null): RestoreStatus {
@@ -193,7 +286,7 @@ export class InPlaceRestore {
       membersIndex: this.#plan ? Number.MAX_SAFE_INTEGER : known.confIndex,
       stoppedBy: this.#stoppedBy,
       restoredBy: this.#doneId,
-      revision: readMeta(this.#env.disk.state).revision,
+      revision: readMeta(this.#state).revision,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,
       problem,

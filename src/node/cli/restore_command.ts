@@ -1,10 +1,12 @@
 import { isHelp } from '../../lib/flags.ts';
 import { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
+import type { DeploymentClient } from '../snapshot/deployment_client.ts';
 import {
   type DeploymentRestoreOptions,
   readDeploymentRestore,
 } from '../snapshot/deployment_options.ts';
+import type { RestoreSource } from '../snapshot/restore_deployment.ts';
 import { readRestoreCommandLine } from '../snapshot/restore_options.ts';
 import { run } from './run.ts';
 
@@ -40,25 +42,39 @@ async function restoreInPlace(options: DeploymentRestoreOptions): Promise<number
     console.line(await cancelRestore(client));
     return 0;
   }
+  // The members must not stay stopped after Ctrl-C.
+  const interruption = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.on(name, () => interruption.abort(new StartError(`the command has received ${name}`)));
+  }
+  const restore = (from: RestoreSource) =>
+    restoreDeployment(client, from, bumpRevision, console, interruption.signal);
   if ('backup' in source) {
-    const backups = await client.backups();
-    const newest = backups.slice(-5).join(', ');
-    if (newest === '') throw new StartError('the bucket has no backup yet');
-    const backup = backups.findLast((name) => [name, 'latest'].includes(source.backup));
-    if (backup === undefined)
-      throw new StartError(`the bucket has no backup ${source.backup}; the newest are ${newest}`);
+    const backup = await findBackup(client, source.backup);
     console.line(`restoring ${backup}`);
-    await restoreDeployment(client, { backup }, bumpRevision, console);
+    await restore({ backup });
   } else {
     const { openSnapshot } = await import('../snapshot/restore_cluster.ts');
     const snapshot = openSnapshot(source.file, skipHashCheck);
     console.line(`${source.file}: ${snapshot.title}`);
-    await restoreDeployment(client, snapshot, bumpRevision, console).finally(() =>
-      snapshot.close(),
-    );
+    await restore(snapshot).finally(() => snapshot.close());
   }
   console.line('the cluster serves the restored data');
   return 0;
+}
+
+/** A backup of a deleted cluster of the same name is found only by its own name. */
+async function findBackup(client: DeploymentClient, wanted: string): Promise<string> {
+  const { own, ofDeleted } = await client.backups();
+  const found = wanted === 'latest' ? own.at(-1) : [...own, ...ofDeleted].find((n) => n === wanted);
+  if (found !== undefined) return found;
+  const newest = own.slice(-5).join(', ');
+  if (newest !== '') {
+    throw new StartError(`the bucket has no backup ${wanted}; the newest are ${newest}`);
+  }
+  const last = ofDeleted.at(-1);
+  const hint = last ? `; the last one of a deleted cluster of this name is ${last}` : '';
+  throw new StartError(`the bucket has no backup yet${hint}`);
 }
 
 await run(main);

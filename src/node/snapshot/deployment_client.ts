@@ -1,14 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Backup } from '../../api/backup.ts';
+import type { BackupList } from '../../api/backup.ts';
 import type { RestoredMember, RestoreStatus } from '../../api/restore_step.ts';
 import { responseError } from '../common/response_error.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 
 type Query = Readonly<Record<string, string>>;
+type Body = string | Uint8Array<ArrayBuffer>;
+type Init = RequestInit & { readonly body?: Body };
 
 /** How long a member may be unreachable, and how often to try again. */
 const RESTART_MS = 20_000;
 const RETRY_MS = 250;
+
+/** The time for a response: that of the largest step at a member, and more for a slow upload. */
+const RESPONSE_MS = 30_000;
+const UPLOAD_BYTES_PER_MS = 32;
+/** The responses of a proxy or a supervisor whose member is down. */
+const DOWN = new Set([502, 503, 504]);
 
 class UnreachableError extends StartError {}
 
@@ -55,32 +63,52 @@ export class DeploymentClient {
   }
 
   /**
-   * Sends a step to a member. While the member restarts, the step has no effect, and the status no
-   * members. @throws StartError if the member rejects the step
+   * Sends a step to a member, and repeats it while the member restarts.
+   * @throws StartError if the member rejects the step, or does not come back
    */
-  async step(member: string, query: Query, body?: BodyInit): Promise<RestoreStatus> {
+  async step(member: string, query: Query, body?: Body): Promise<RestoreStatus> {
     const path = `/restore?${new URLSearchParams(query)}`;
     const headers = { 'x-etcd-endpoint': member };
     const init = { method: 'POST', headers, ...(body !== undefined && { body }) };
-    const status = await this.#send(this.#of(member), path, init);
-    if (status.problem !== null && status.members.length > 0)
-      throw new StartError(`${member}: ${status.problem}`);
-    return status;
+    for (let end: number | undefined; ; await sleep(RETRY_MS)) {
+      try {
+        const status = await this.#fetch<RestoreStatus>(this.#of(member), path, init);
+        if (status.problem === null) return status;
+        // The gateway reports a member that it cannot reach by a status without members.
+        if (status.members.length === 0) throw new UnreachableError(status.problem);
+        throw new StartError(`${member}: ${status.problem}`);
+      } catch (error) {
+        end ??= Date.now() + RESTART_MS;
+        if (!(error instanceof UnreachableError) || Date.now() > end) throw error;
+      }
+    }
   }
 
-  /** The names of the backups in the bucket, oldest first. @throws StartError */
-  async backups(): Promise<readonly string[]> {
+  /**
+   * The names of the backups in the bucket, oldest first: those of the cluster, and those of
+   * deleted clusters of its name. @throws StartError
+   */
+  async backups(): Promise<{ readonly own: string[]; readonly ofDeleted: string[] }> {
     const [endpoint = ''] = this.#endpoints;
-    const { backups } = await this.#fetch<{ backups: Backup[] }>(endpoint, '/backups');
-    return backups.map(({ name }) => name);
+    const { backups, ofDeleted = [] } = await this.#fetch<BackupList>(endpoint, '/backups');
+    return { own: backups.map(({ name }) => name), ofDeleted: ofDeleted.map(({ name }) => name) };
   }
 
-  /** Whether the cluster serves clients. */
-  async isHealthy(): Promise<boolean> {
-    const [endpoint = ''] = this.#endpoints;
-    const response = await fetch(`${endpoint}/health`).catch(() => null);
-    await response?.body?.cancel();
-    return response?.ok === true;
+  /**
+   * Why the cluster is not healthy, or null.
+   * @param members each of them must be healthy, where it has an endpoint of its own
+   * @param ignoredAlarms do not count
+   */
+  async illness(members: readonly string[], ignoredAlarms: readonly string[] = []) {
+    const query = new URLSearchParams(ignoredAlarms.map((alarm) => ['exclude', alarm]));
+    try {
+      for (const endpoint of new Set(members.map((member) => this.#of(member)))) {
+        await this.#fetch(endpoint, `/health?${query}`);
+      }
+      return null;
+    } catch (error) {
+      return messageOf(error);
+    }
   }
 
   #of(member: string): string {
@@ -90,27 +118,19 @@ export class DeploymentClient {
     return address;
   }
 
-  /** A member that restarts is unreachable for a moment, and every step may be repeated. */
-  async #send(endpoint: string, path: string, init: RequestInit): Promise<RestoreStatus> {
-    for (const end = Date.now() + RESTART_MS; ; await sleep(RETRY_MS)) {
-      try {
-        return await this.#fetch(endpoint, path, init);
-      } catch (error) {
-        if (!(error instanceof UnreachableError) || Date.now() > end) throw error;
-      }
-    }
-  }
-
-  async #fetch<T>(endpoint: string, path: string, init: RequestInit = {}): Promise<T> {
+  async #fetch<T>(endpoint: string, path: string, init: Init = {}): Promise<T> {
     const headers = { ...init.headers, authorization: `Bearer ${this.#token}` };
-    let response: Response;
+    const uploadMs = Math.ceil((init.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
+    const signal = AbortSignal.timeout(RESPONSE_MS + uploadMs);
     try {
-      response = await fetch(endpoint + path, { ...init, headers });
+      const response = await fetch(endpoint + path, { ...init, headers, signal });
+      if (response.ok) return (await response.json()) as T;
+      const error = await responseError(endpoint, response);
+      throw DOWN.has(response.status) ? new UnreachableError(error.message) : error;
     } catch (error) {
+      if (error instanceof StartError) throw error;
       throw new UnreachableError(`${endpoint}: ${messageOf(error)}`);
     }
-    if (response.ok) return (await response.json()) as T;
-    throw await responseError(endpoint, response);
   }
 }
 

@@ -12,20 +12,37 @@ const RETRY_MS = 250;
 const PATIENCE_MS = 60_000;
 /** How often a member may lose what it has received, by a restart. */
 const TRANSFERS_MAX = 5;
+/** A cluster with one of these alarms still serves. */
+const ALARMS = ['NOSPACE', 'CORRUPT'];
+
+const UNFINISHED =
+  'The restore is not complete, and the cluster serves no client: run the command again';
 
 /** A snapshot on this machine, or the name of a backup that the members can read themselves. */
 export type RestoreSource = SnapshotSource | { readonly backup: string };
 
+/** The requests that a restore needs. */
+export type RestoreClient = Pick<DeploymentClient, 'members' | 'status' | 'step' | 'illness'>;
+
+/** One run of the command. */
+interface Restore {
+  readonly client: RestoreClient;
+  readonly id: string;
+  readonly signal: AbortSignal | undefined;
+}
+
 /**
  * Replaces the data of a running cluster: see member/server/in_place_restore.ts. Until all members
- * have the whole backup, a failure leaves the cluster with its data.
+ * have the whole backup and have tried it, a failure leaves the cluster with its data.
+ * @param signal cancels the restore, unless the members are installing the backup
  * @throws StartError
  */
 export async function restoreDeployment(
-  client: DeploymentClient,
+  client: RestoreClient,
   source: RestoreSource,
   bumpRevision: number,
   console: Console,
+  signal?: AbortSignal,
 ): Promise<void> {
   const statuses = await client.members();
   const unavailable = statuses.find(({ problem }) => problem !== null);
@@ -33,133 +50,157 @@ export async function restoreDeployment(
   const names = statuses.map(({ name }) => name);
   const members = JSON.stringify(statuses[0]?.members);
   const id = randomBytes(16).toString('hex');
+  const earlier = statuses.flatMap(({ stoppedBy }) => stoppedBy);
+  let mayBeInstalled = earlier.length > 0;
   try {
     for (const name of names) {
-      await until(
-        client,
-        name,
-        { step: 'stop', id },
-        members,
-        ({ stoppedBy }) => stoppedBy[0] === id,
-      );
+      signal?.throwIfAborted();
+      const stop = () => client.step(name, { step: 'stop', id }, members);
+      await until(stop, ({ stoppedBy }) => stoppedBy[0] === id);
     }
     console.line(`${names.join(', ')} have stopped, and keep their data until all have the backup`);
-    const transfers = names.map((name) => async () => {
-      await transfer(client, name, source, id);
-      console.line(`${name} has the backup`);
-    });
-    // The members read the bucket at once, but share the connection of this machine.
-    if ('backup' in source) await Promise.all(transfers.map((start) => start()));
-    else for (const start of transfers) await start();
+    await transfer({ client, id, signal }, names, source);
+    signal?.throwIfAborted();
+    console.line(`${names.join(', ')} have the backup`);
     const seen = String(Math.max(...statuses.map(({ revision }) => revision)));
-    const bump = String(bumpRevision);
-    for (const name of names) {
-      const query = { step: 'install', id, 'bump-revision': bump, 'seen-revision': seen };
-      await until(client, name, query, undefined, ({ restoredBy }) => restoredBy === id);
-    }
+    const query = {
+      step: 'install',
+      id,
+      'bump-revision': `${bumpRevision}`,
+      'seen-revision': seen,
+    };
+    mayBeInstalled = true;
+    for (const name of names) await client.step(name, query);
   } catch (error) {
-    throw new StartError(`${messageOf(error)}. ${await undo(client, names, id)}`);
+    const outcome = await undo(client, names, [id, ...earlier], mayBeInstalled);
+    throw new StartError(`${messageOf(error)}. ${outcome ?? UNFINISHED}`);
   }
-  for (const end = Date.now() + PATIENCE_MS; !(await client.isHealthy()); await sleep(RETRY_MS)) {
-    if (Date.now() > end)
-      throw new StartError('the data is restored, but /health reports an error');
-  }
+  const illness = await untilServing(client, names);
+  if (illness !== null) throw new StartError(`the data is restored, but ${illness}`);
+  const alarm = await client.illness(names);
+  if (alarm !== null) console.line(`the backup has an alarm, which stays: ${alarm}`);
 }
 
 /** Ends an interrupted restore. @throws StartError if a member has installed it already */
-export async function cancelRestore(client: DeploymentClient): Promise<string> {
+export async function cancelRestore(client: RestoreClient): Promise<string> {
   const statuses = await client.members();
-  const [id] = statuses.flatMap(({ stoppedBy }) => stoppedBy.slice(0, 1));
-  if (id === undefined) throw new StartError('no member is stopped for a restore');
-  return undo(
-    client,
-    statuses.map(({ name }) => name),
-    id,
-  );
+  const ids = statuses.flatMap(({ stoppedBy }) => stoppedBy);
+  if (ids.length === 0) throw new StartError('no member is stopped for a restore');
+  const names = statuses.map(({ name }) => name);
+  const outcome = await undo(client, names, ids, true);
+  if (outcome === null) throw new StartError(UNFINISHED);
+  return outcome;
 }
 
-/** Cancels the restore if it can be. @returns what that means for the cluster */
+/**
+ * Cancels these restores, unless a member has installed one: the others must not continue with the
+ * old data then.
+ * @param mayBeInstalled whether a member that does not respond may have done so
+ * @returns what that means for the cluster; null if it stays stopped
+ */
 async function undo(
-  client: DeploymentClient,
+  client: RestoreClient,
   names: readonly string[],
-  id: string,
-): Promise<string> {
-  const again =
-    'The restore is not complete, and the cluster serves no client: run the command again';
-  try {
-    const statuses = await Promise.all(names.map((name) => client.status(name)));
-    // Where one member has new data already, the others must not continue with the old.
-    const stoppedBy = statuses.flatMap((status) => status.stoppedBy);
-    const isMixed = statuses.some(({ restoredBy }) => stoppedBy.includes(restoredBy ?? ''));
-    if (isMixed || statuses.some(({ problem }) => problem !== null)) return again;
-    for (const name of names) await client.step(name, { step: 'cancel', id });
-    return 'The members continue with the data that they had';
-  } catch {
-    return again;
+  ids: readonly string[],
+  mayBeInstalled: boolean,
+): Promise<string | null> {
+  const isInstalled = ({ restoredBy }: RestoreStatus) => ids.includes(restoredBy ?? '');
+  const ask = (name: string) => client.status(name).catch(() => null);
+  const statuses = mayBeInstalled ? await Promise.all(names.map(ask)) : [];
+  if (statuses.some((status) => status?.problem !== null || isInstalled(status))) return null;
+  const silent: string[] = [];
+  // In the order of the installation, whose first step may still be on its way.
+  for (const name of names) {
+    const status = await resume(client, name, ids).catch(() => null);
+    if (status === null ? mayBeInstalled : isInstalled(status)) return null;
+    if (status === null) silent.push(name);
   }
+  if (silent.length > 0) {
+    const way = `when ${silent.join(', ')} responds again, run the command with --cancel`;
+    return `The other members continue with the data that they had; ${way}`;
+  }
+  const illness = await untilServing(client, names);
+  return `The members continue with the data that they had${illness ? `, but ${illness}` : ''}`;
+}
+
+/** Lets a member continue that one of these restores has stopped. */
+async function resume(client: RestoreClient, name: string, ids: readonly string[]) {
+  let [id = ''] = ids;
+  const cancel = async () => {
+    const status = await client.step(name, { step: 'cancel', id });
+    [id = ''] = status.stoppedBy;
+    return status;
+  };
+  return until(cancel, () => !ids.includes(id));
 }
 
 /** Repeats a step after which the member restarts, until its status shows the effect. */
 async function until(
-  client: DeploymentClient,
-  name: string,
-  query: Readonly<Record<string, string>>,
-  body: string | undefined,
+  step: () => Promise<RestoreStatus>,
   isDone: (status: RestoreStatus) => boolean,
-): Promise<void> {
+): Promise<RestoreStatus> {
   for (const end = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
-    const status = await client.step(name, query, body);
-    if (isDone(status)) return;
-    if (Date.now() > end) throw new StartError(status.problem ?? `${name} does not restart`);
+    const status = await step();
+    if (isDone(status)) return status;
+    if (Date.now() > end) throw new StartError(`${status.name} does not restart`);
   }
 }
 
-async function transfer(
-  client: DeploymentClient,
-  name: string,
-  source: RestoreSource,
-  id: string,
-): Promise<void> {
-  for (let i = 0; i < TRANSFERS_MAX; i++) {
-    const isComplete =
+/** Waits for the members to serve clients. @returns null, or why they do not */
+async function untilServing(client: RestoreClient, names: readonly string[]) {
+  for (const end = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
+    const illness = await client.illness(names, ALARMS);
+    if (illness === null || Date.now() > end) return illness;
+  }
+}
+
+async function transfer(restore: Restore, names: readonly string[], source: RestoreSource) {
+  let missing = names;
+  for (let i = 0; i < TRANSFERS_MAX && missing.length > 0; i++) {
+    const complete =
       'backup' in source
-        ? await copy(client, name, source.backup, id)
-        : await send(client, name, source, id);
-    if (isComplete) return;
-    await sleep(RETRY_MS);
+        ? await Promise.all(missing.map((name) => copy(restore, name, source.backup)))
+        : await send(restore, missing, source);
+    missing = missing.filter((name) => !complete.includes(name));
   }
-  throw new StartError(`${name} restarts again and again while it receives the backup`);
+  if (missing.length === 0) return;
+  throw new StartError(`${missing[0]} restarts again and again while it receives the backup`);
 }
 
-/** The member reads the backup from the bucket. False if it has restarted and lost a part. */
-async function copy(
-  client: DeploymentClient,
-  name: string,
-  backup: string,
-  id: string,
-): Promise<boolean> {
+/**
+ * The member reads the backup from the bucket.
+ * @returns its name; null if it has restarted and lost a part
+ */
+async function copy({ client, id, signal }: Restore, name: string, backup: string) {
   for (let before = -1; ; ) {
+    signal?.throwIfAborted();
     const { receivedBytes, isComplete } = await client.step(name, { step: 'copy', id, backup });
-    if (isComplete) return true;
-    if (receivedBytes <= before) return false;
+    if (isComplete) return name;
+    if (receivedBytes <= before) return null;
     before = receivedBytes;
   }
 }
 
-/** Sends the snapshot to the member. False if it has restarted and lost a part. */
+/**
+ * Sends each piece of the snapshot to one member after the other, so that none waits for long.
+ * @returns the members that have all of it. The others have restarted and lost a part.
+ */
 async function send(
-  client: DeploymentClient,
-  name: string,
+  { client, id, signal }: Restore,
+  names: readonly string[],
   source: SnapshotSource,
-  id: string,
-): Promise<boolean> {
+): Promise<readonly (string | null)[]> {
+  const receivers = new Set(names);
   let at = 0;
   for (const { bytes, isLast } of snapshotBytes(source)) {
     const query = { step: 'write', id, at: String(at), ...(isLast && { last: 'true' }) };
-    const { receivedBytes, isComplete } = await client.step(name, query, bytes);
-    if (isComplete) return true;
     at += bytes.length;
-    if (receivedBytes !== at) return false;
+    for (const name of receivers) {
+      signal?.throwIfAborted();
+      const { receivedBytes, isComplete } = await client.step(name, query, bytes);
+      if (!isComplete && (isLast || receivedBytes !== at)) receivers.delete(name);
+    }
+    if (receivers.size === 0) break;
   }
-  return false;
+  return [...receivers];
 }

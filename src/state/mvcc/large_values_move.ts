@@ -22,6 +22,12 @@ interface Progress {
 /** Earlier releases have all versions in the tables kv and history. */
 const INITIAL: Progress = { areSeparate: false, cursor: null };
 
+/** Records that the large versions of a snapshot, which has none in that table, are to be moved. */
+export function beginSeparating(store: TableStore): void {
+  const value = encodeProgress({ areSeparate: true, cursor: EMPTY_BYTES });
+  store.put('meta', [{ key: PROGRESS_KEY, value }]);
+}
+
 /**
  * Moves existing large versions to the table value, and back for an earlier release, in steps. It
  * follows the history, which has every live version. Everything must be flushed.

@@ -1,0 +1,207 @@
+import { join } from 'node:path';
+import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RESTORED_REVISION_MAX } from '../../src/config/restore.ts';
+import { must } from '../../src/lib/assert.ts';
+import { Console } from '../../src/node/common/console.ts';
+import { StartError } from '../../src/node/common/start_error.ts';
+import { DeploymentClient } from '../../src/node/snapshot/deployment_client.ts';
+import { openSnapshot } from '../../src/node/snapshot/restore_cluster.ts';
+import {
+  cancelRestore,
+  type RestoreSource,
+  restoreDeployment,
+} from '../../src/node/snapshot/restore_deployment.ts';
+import { saveSnapshot } from '../../src/node/snapshot/save_snapshot.ts';
+import { META_KEY } from '../../src/state/meta.ts';
+import { SnapshotWriter } from '../../src/state/snapshot.ts';
+import { Single } from '../../src/state/testing/single.ts';
+import { bundledDeployment } from '../deployment.ts';
+import { encode } from './client.ts';
+import { eventually, Workshop } from './cluster.ts';
+
+const TOKEN = 'the-token-of-the-operator-of-this-deployment';
+const silent = new Console('error', { write: () => {} }, { write: () => {} });
+
+const workshop = new Workshop();
+let miniflare: Miniflare;
+let origin = '';
+
+beforeAll(async () => {
+  const deployment = await bundledDeployment('edgetcd');
+  const bindings = {
+    ...deployment.bindings,
+    EDGETCD_CLUSTERS: 'on',
+    EDGETCD_OPERATOR_TOKEN: TOKEN,
+    EDGETCD_BACKUP_INTERVAL: '1s',
+  };
+  const options = { ...deployment, bindings, r2Buckets: ['BACKUPS'], port: 0, cf: false };
+  miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  origin = (await miniflare.ready).origin;
+});
+afterAll(async () => {
+  await miniflare.dispose();
+  await workshop.clear();
+});
+
+/** A named cluster, as its operator uses it. */
+class Named extends DeploymentClient {
+  readonly url: string;
+  /** Runs before each step of a restore. */
+  beforeStep: (member: string, step: string | undefined) => void = () => {};
+
+  constructor(name: string) {
+    const url = `${origin}/clusters/${name}`;
+    super([url], TOKEN);
+    this.url = url;
+  }
+
+  override async step(...of: Parameters<DeploymentClient['step']>) {
+    this.beforeStep(of[0], of[1]['step']);
+    return super.step(...of);
+  }
+
+  async send<T>(method: string, path: string, body?: object): Promise<T> {
+    const headers = { authorization: `Bearer ${TOKEN}` };
+    const response = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${path}: ${text}`);
+    return JSON.parse(text || '{}');
+  }
+
+  put(key: string, value: string, lease = '0'): Promise<{ header: { revision: string } }> {
+    return this.send('POST', '/v3/kv/put', { key: encode(key), value: encode(value), lease });
+  }
+
+  async get(key: string): Promise<string | null> {
+    type Found = { kvs?: { value: string }[] };
+    const { kvs } = await this.send<Found>('POST', '/v3/kv/range', { key: encode(key) });
+    return kvs?.[0] ? atob(kvs[0].value) : null;
+  }
+
+  /** Puts a key. @returns the first backup in the bucket that has it */
+  async putAndBackUp(key: string, value: string): Promise<string> {
+    const { revision } = (await this.put(key, value)).header;
+    const find = async () => (await this.backups()).own.find((n) => n.includes(`-r${revision}-`));
+    await eventually(`a backup of revision ${revision}`, 30_000, async () => !!(await find()));
+    return must(await find(), 'the backup');
+  }
+
+  restore(source: RestoreSource, bumpRevision = 1_000, signal?: AbortSignal): Promise<void> {
+    return restoreDeployment(this, source, bumpRevision, silent, signal);
+  }
+}
+
+function sourceOf(chunks: readonly Uint8Array[]): RestoreSource {
+  return { chunks: () => chunks, title: '', close: () => {} };
+}
+
+/** A backup with so many values of this size, from `k0` on. */
+function backupOf(count: number, bytes: number): RestoreSource {
+  const single = new Single();
+  for (let i = 0; i < count; i++) single.put(`k${i}`, 'x'.repeat(bytes));
+  return sourceOf(single.snapshotChunks());
+}
+
+describe.concurrent('a named cluster', () => {
+  it('with roles and large values is restored from a file, then from the bucket', async () => {
+    const room = new Named('roles');
+    const roles = { reader: [{ permType: 'READ', key_utf8: '', prefix: true }] };
+    await room.send('PUT', '', { members: 3, roles });
+    const large = 'x'.repeat(1_000_000);
+    await room.put('large', large);
+    await room.send('POST', '/v3/auth/role/add', { name: 'added' });
+    await room.send('POST', '/v3/lease/grant', { ID: '7', TTL: '3' });
+    await room.put('leased', 'yes', '7');
+    const file = join(workshop.dataDir(), 'backup.db');
+    await saveSnapshot(room.url, null, file, TOKEN);
+    await room.put('large', 'later');
+
+    const snapshot = openSnapshot(file, false);
+    await room.restore(snapshot).finally(() => snapshot.close());
+    expect(await room.get('large')).toBe(large);
+    expect(await room.send('POST', '/v3/auth/role/list', {})).toMatchObject({
+      roles: ['added', 'reader', 'root'],
+    });
+    await eventually('the lease ends', 30_000, async () => (await room.get('leased')) === null);
+
+    const backup = await room.putAndBackUp('key', 'saved');
+    await room.put('key', 'later');
+    await room.restore({ backup });
+    expect([await room.get('key'), await room.get('large')]).toEqual(['saved', large]);
+  });
+
+  it('takes writes right after a restore that fills most of its quota', async () => {
+    const room = new Named('full');
+    await room.send('PUT', '', { limits: { bytes: 4_000_000 } });
+    await room.restore(backupOf(2_000, 1_200));
+    await room.put('key', 'later');
+    expect(await room.get('k1999')).toHaveLength(1_200);
+  });
+
+  it('has the backups of a deleted one of its name only on request', async () => {
+    const room = new Named('again');
+    await room.send('PUT', '', {});
+    const backup = await room.putAndBackUp('key', 'of the deleted one');
+    await room.send('DELETE', '');
+    await room.send('PUT', '', {});
+    expect(await room.backups()).toEqual({ own: [], ofDeleted: [backup] });
+    const own = await room.putAndBackUp('key', 'of the new one');
+    expect(await room.backups()).toEqual({ own: [own], ofDeleted: [backup] });
+    await room.restore({ backup });
+    expect(await room.get('key')).toBe('of the deleted one');
+  });
+});
+
+describe.concurrent('a restore that fails leaves the old data serving', () => {
+  const CONTINUE = 'The members continue with the data that they had$';
+
+  async function filled(name: string): Promise<Named> {
+    const room = new Named(name);
+    await room.send('PUT', '', { members: 3, limits: { bytes: 1_000_000 } });
+    await room.put('k0', 'old');
+    return room;
+  }
+
+  function unreadable(): RestoreSource {
+    const rows = [['meta', { key: META_KEY, value: Uint8Array.of(2) }] as const];
+    const writer = new SnapshotWriter({ index: 1, term: 1 }, rows.values());
+    return sourceOf([must(writer.next(), 'a chunk')]);
+  }
+
+  it.each([
+    ['large', () => backupOf(3, 1_000_000), 1, 'exceeds the quota of 1000000 bytes'],
+    ['unreadable', unreadable, 1, 'cannot start with this backup'],
+    ['missing', () => ({ backup: 'none' }), 1, 'has no backup none'],
+    ['raised-too-far', () => backupOf(1, 1), RESTORED_REVISION_MAX, 'is above'],
+  ])('if the backup is %s', async (name, source, bumpRevision, cause) => {
+    const room = await filled(name);
+    const failure = new RegExp(`${cause}.*${CONTINUE}`);
+    await expect(room.restore(source(), bumpRevision)).rejects.toThrow(failure);
+    expect(await room.get('k0')).toBe('old');
+  });
+
+  it('if the operator interrupts it', async () => {
+    const room = await filled('interrupted');
+    const interruption = new AbortController();
+    room.beforeStep = (_, step) => step === 'write' && interruption.abort(new Error('Ctrl-C'));
+    const restoring = room.restore(backupOf(1, 1), 1, interruption.signal);
+    await expect(restoring).rejects.toThrow(new RegExp(`^Ctrl-C. ${CONTINUE}`));
+    expect(await room.get('k0')).toBe('old');
+  });
+
+  it('at the other members, if one stops responding', async () => {
+    const room = await filled('silent');
+    let isDown = false;
+    room.beforeStep = (member, step) => {
+      isDown ||= step === 'write';
+      if (isDown && member === 'm3') throw new StartError('m3 is down');
+    };
+    await expect(room.restore(backupOf(1, 1))).rejects.toThrow(/^m3 is down. The other members/);
+    const isServed = async () => (await room.get('k0').catch(() => null)) === 'old';
+    await eventually('two members serve', 30_000, isServed);
+    room.beforeStep = () => {};
+    expect(await cancelRestore(room)).toMatch(new RegExp(CONTINUE));
+    expect((await room.members()).flatMap(({ stoppedBy }) => stoppedBy)).toEqual([]);
+  });
+});
