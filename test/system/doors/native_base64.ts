@@ -4,8 +4,9 @@
  * its work.
  */
 const methods = {
-  toBase64(this: Uint8Array): string {
-    return Buffer.from(this.buffer, this.byteOffset, this.length).toString('base64');
+  toBase64(this: Uint8Array, options?: { alphabet?: 'base64' | 'base64url' }): string {
+    const bytes = Buffer.from(this.buffer, this.byteOffset, this.length);
+    return bytes.toString(options?.alphabet ?? 'base64');
   },
   setFromBase64(this: Uint8Array, text: string) {
     const written = Buffer.from(this.buffer, this.byteOffset, this.length).write(text, 'base64');
