@@ -42,6 +42,14 @@ describe('large values', () => {
     expect(readMeta(member.store).hasLargeValues).toBe(true);
     expect(member.found('k')).toEqual([`k=${LARGE}`]);
   });
+
+  it('get no such rows at a revision that is too high for their keys', () => {
+    const member = restore(new Single(), new Single(), null, 2 ** 43);
+    member.put('k', LARGE);
+    member.machine.moveLargeValues(true);
+    expect(readMeta(member.store).hasLargeValues).toBe(false);
+    expect(member.found('k')).toEqual([`k=${LARGE}`]);
+  });
 });
 
 describe('a cluster that is defined with roles', () => {

@@ -7,12 +7,16 @@ import type { KeyMeta } from './key_index.ts';
 import { type KeyVersion, revisionOf } from './key_version.ts';
 import { decodeRest, historyKey, isUnread } from './version_codec.ts';
 
-/** Rows of the table value have a number for both, and transactions are rarely longer. */
+/**
+ * Rows of the table value have one exact number for a revision and a change in it. Transactions are
+ * rarely longer, and only a restore that raises the revision reaches a higher one.
+ */
 const SUB_MAX = 1_023;
+const REVISION_MAX = 2 ** 43 - 1;
 
 /** Whether a version gets a row of its own, if members may have such rows. */
-export function isLarge(payloadBytes: number, sub: number): boolean {
-  return payloadBytes >= limits.largeVersionBytes && sub <= SUB_MAX;
+export function isLarge(payloadBytes: number, revision: number, sub: number): boolean {
+  return payloadBytes >= limits.largeVersionBytes && sub <= SUB_MAX && revision <= REVISION_MAX;
 }
 
 /**
@@ -34,8 +38,8 @@ export class LargeValues {
   }
 
   /** Whether a new version gets a row there. */
-  takes(payloadBytes: number, sub: number): boolean {
-    return isLarge(payloadBytes, sub) && this.#isEnabled();
+  takes(payloadBytes: number, revision: number, sub: number): boolean {
+    return isLarge(payloadBytes, revision, sub) && this.#isEnabled();
   }
 
   put(rows: readonly Row[]): void {

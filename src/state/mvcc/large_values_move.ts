@@ -97,7 +97,7 @@ export class LargeValuesMove {
   #separated(record: HistoryRecord): HistoryRecord | null {
     const { revision, sub } = record;
     const { key, deleted, payloadBytes, isApart } = decodeRecord(record);
-    if (deleted || isApart || !isLarge(payloadBytes, sub)) return null;
+    if (deleted || isApart || !isLarge(payloadBytes, revision, sub)) return null;
     this.#values.put([{ key: historyKey(record), value: restOf(record) }]);
     this.#replaceLive(key, record, EMPTY_BYTES);
     return { revision, sub, body: keyBody(key) };

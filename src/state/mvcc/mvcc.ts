@@ -219,7 +219,7 @@ export class Mvcc {
       value,
       previous: before && revisionOf(before),
       payloadBytes,
-      isApart: this.#values.takes(payloadBytes, this.#changes.length),
+      isApart: this.#values.takes(payloadBytes, revision, this.#changes.length),
     };
     const change = this.#record(draft, old, name);
     if (dead) this.tombstones.set(key, null, dead, name);
