@@ -20,6 +20,8 @@ const FEATURES = {
   revisionInfo: 1,
   /** The table `value`. Members do not send it, but earlier releases cannot open it. */
   largeValues: 1,
+  /** A large frame crosses a socket between members in pieces: see transport/peer_socket.ts. */
+  framePieces: 2,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

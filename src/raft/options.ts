@@ -1,5 +1,5 @@
 import type { Prng } from '../lib/prng.ts';
-import type { MemberId } from './message.ts';
+import type { Entry, MemberId } from './message.ts';
 
 /** Parameters of the core. Times are milliseconds of the clock that is passed to `step`. */
 export interface RaftOptions {
@@ -16,10 +16,17 @@ export interface RaftOptions {
   readonly inflightAppendsMax: number;
   /** Bytes of entries in flight to one peer after which no more are sent. Default: no limit. */
   readonly inflightBytesMax?: number;
+  /**
+   * Bytes that the slowest link carries in an election timeout. Heartbeats may overtake more than
+   * these. Default: no link is slow.
+   */
+  readonly backlogBytes?: number;
   /** Uncommitted entries, in bytes, beyond which the leader drops proposals. */
   readonly uncommittedBytesMax: number;
   /** Committed entries emitted per step, in bytes. */
   readonly applyBytesMax: number;
+  /** How long a member may be busy applying these entries; 0 unless it is long: long_apply.ts. */
+  readonly applyMs?: (entries: readonly Entry[]) => number;
   /** Recent entries kept in memory, in bytes. Older ones are read through `LogReader`. */
   readonly cacheBytesMax: number;
   /**

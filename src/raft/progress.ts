@@ -13,6 +13,8 @@ interface InflightAppend {
   readonly lastIndex: number;
   readonly sentMs: number;
   readonly bytes: number;
+  /** These bytes and those that were in flight before them. */
+  readonly queuedBytes: number;
 }
 
 /** A snapshot whose bytes the peer has received. The leader then asks the peer to install it. */
@@ -86,6 +88,13 @@ export class Progress {
   get oldestInflightMs(): number | null {
     return this.#inflight[0]?.sentMs ?? null;
   }
+  /** The bytes that the link had to carry from then on, until the oldest append arrives. */
+  get oldestQueuedBytes(): number {
+    return this.#inflight[0]?.queuedBytes ?? 0;
+  }
+  get inflightBytes(): number {
+    return this.#inflight.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
 
   /** Clients of the peer wait for the entries up to `index`. */
   clientsAwait(index: number): void {
@@ -125,7 +134,7 @@ export class Progress {
   isPaused(inflightMax: number, bytesMax = Number.POSITIVE_INFINITY): boolean {
     if (this.#state === 'probe') return this.probeSent;
     if (this.#state === 'snapshot' || this.#inflight.length >= inflightMax) return true;
-    return this.#inflight.reduce((sum, { bytes }) => sum + bytes, 0) >= bytesMax;
+    return this.inflightBytes >= bytesMax;
   }
 
   /** Records an append that ends at `lastIndex`, with this many bytes of entries. */
@@ -137,7 +146,12 @@ export class Progress {
       return;
     }
     this.#next = lastIndex + 1;
-    this.#inflight.push({ lastIndex, sentMs: nowMs, bytes });
+    this.#inflight.push({
+      lastIndex,
+      sentMs: nowMs,
+      bytes,
+      queuedBytes: this.inflightBytes + bytes,
+    });
   }
 
   /**

@@ -12,6 +12,7 @@ import type { Input } from './input.ts';
 import { checkInvariants, watermark } from './invariants.ts';
 import { transferLeadership } from './leader_transfer.ts';
 import type { InitialState, LogReader } from './log_reader.ts';
+import { allowForApply, allowForLeadersApply } from './long_apply.ts';
 import type { ConfState, MemberId } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
@@ -20,7 +21,7 @@ import { wake } from './quiescence.ts';
 import { isCommitUrgent, isDeferred } from './quorum_first.ts';
 import { readIndex } from './read_index.ts';
 import type { Ready, Role } from './ready.ts';
-import { confStateAt, needsPeers } from './replication.ts';
+import { confStateAt, needsPeers, slowestPeerIndex } from './replication.ts';
 import { handleSnapshotStatus } from './snapshots.ts';
 import { armElectionTimer, isLeader, type RaftState, rememberLeader, startState } from './state.ts';
 import { stepMessage } from './step.ts';
@@ -80,6 +81,7 @@ export class Raft {
     assert(nowMs >= state.nowMs, `time went back from ${state.nowMs} to ${nowMs}`);
     state.nowMs = nowMs;
     const before = watermark(state);
+    allowForLeadersApply(state);
     for (const input of inputs) stepInput(state, input);
     advance(state);
     checkInvariants(state, before);
@@ -132,6 +134,11 @@ export class Raft {
     return isLeader(this.#state) && log.commit < log.lastIndex && needsPeers(this.#state);
   }
 
+  /** See {@link slowestPeerIndex}. */
+  get slowestPeerIndex(): number {
+    return slowestPeerIndex(this.#state);
+  }
+
   /** The configuration at an index that is applied and not compacted. */
   confStateAt(index: number): ConfState {
     return confStateAt(this.#state, index);
@@ -181,6 +188,8 @@ function stepInput(state: RaftState, input: Input): void {
       return onPersisted(state, input.sequence);
     case 'applied':
       return state.log.appliedTo(input.index);
+    case 'longApply':
+      return allowForApply(state, input.ms);
     case 'compact':
       state.log.compactTo(input.index);
       return pruneConfigHistory(state);

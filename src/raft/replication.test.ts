@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { votersOnly } from './configuration.ts';
+import type { Message } from './message.ts';
+import type { Raft } from './raft.ts';
 import { ELECTION_MS, HEARTBEAT_MS, memberId, TestNetwork } from './testing.ts';
 import { accept, appendReply, B, C, D, logOfTerms, ME, ofType, Solo } from './testing_solo.ts';
 
@@ -279,4 +281,54 @@ test('the leader repairs a lagging member by term, not by entry', () => {
   net.advance(ELECTION_MS / 2);
   expect(net.member(2).raft.status.lastIndex).toBe(52);
   expect(refusals).toBeLessThanOrEqual(2);
+});
+
+describe('on a slow link', () => {
+  const LARGE = 'x'.repeat(300);
+  const toB = (messages: readonly Message[]) =>
+    ofType('append', messages).filter(({ to }) => to === B);
+
+  /** The appends for B during this time, in which only C responds. */
+  function wait(solo: Solo, ms: number) {
+    const sent: Message[] = [];
+    for (let left = ms; left > 0; left -= HEARTBEAT_MS) {
+      const appends = ofType('append', solo.wait(HEARTBEAT_MS));
+      sent.push(...appends, ...solo.receive(...appends.filter(({ to }) => to === C).map(accept)));
+    }
+    return toB(sent);
+  }
+
+  test('heartbeats look for a loss only when the slowest link has had its time', () => {
+    const solo = settledLeader({ backlogBytes: 100 });
+    solo.member.propose(LARGE);
+    const compared = (ms: number) => new Set(wait(solo, ms).map(({ prevIndex }) => prevIndex));
+    expect(compared(3 * ELECTION_MS + HEARTBEAT_MS)).toEqual(new Set([1]));
+    expect(compared(ELECTION_MS)).toEqual(new Set([2]));
+  });
+
+  test('an append behind a backlog does not replace the heartbeat', () => {
+    const solo = settledLeader({ backlogBytes: 100 });
+    solo.member.propose(LARGE);
+    solo.network.nowMs += HEARTBEAT_MS;
+    const sent = toB(solo.member.propose('a').messages);
+    expect(sent.map(({ entries }) => entries.length)).toEqual([1, 0]);
+  });
+
+  test('the leader knows how much of the log a peer needs, while that peer responds', () => {
+    const solo = settledLeader();
+    solo.member.propose(LARGE);
+    wait(solo, ELECTION_MS - HEARTBEAT_MS);
+    expect((solo.member.raft as Raft).slowestPeerIndex).toBe(1);
+    wait(solo, HEARTBEAT_MS);
+    expect((solo.member.raft as Raft).slowestPeerIndex).toBe(2);
+  });
+
+  test('a large entry waits until a probe has found its place', () => {
+    const solo = settledLeader({ backlogBytes: 100 });
+    solo.member.propose(LARGE);
+    const [probe] = toB(solo.member.step({ type: 'unreachable', peer: B }).messages);
+    expect(probe).toMatchObject({ prevIndex: 1, entries: [] });
+    const sent = toB(solo.receive(appendReply({ from: B, index: 1 })));
+    expect(sent).toMatchObject([{ entries: [{ index: 2 }] }]);
+  });
 });

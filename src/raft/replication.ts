@@ -24,6 +24,9 @@ import {
 import { isLeader, messageHeader, type RaftState } from './state.ts';
 import { proofIn, sendLossNotice } from './storage_loss.ts';
 
+/** Election timeouts that the leader keeps its log for a silent peer that gets a snapshot. */
+const INSTALL_TIMEOUTS = 10;
+
 /** Appends one entry of our term. It is sent at the end of the step. */
 export function appendEntry(state: RaftState, kind: EntryKind, data: Uint8Array): void {
   assert(isLeader(state), 'only a leader adds to the log');
@@ -116,6 +119,20 @@ export function isFullyReplicated(state: RaftState): boolean {
   return true;
 }
 
+/**
+ * The peers that respond need the log after this index to catch up. Infinity if there are none.
+ */
+export function slowestPeerIndex({ progress, log, nowMs, options }: RaftState): number {
+  let index = Number.POSITIVE_INFINITY;
+  for (const { state, match, lastContactMs } of progress.values()) {
+    // A peer is silent while it installs a large snapshot.
+    const timeouts = state === 'snapshot' ? INSTALL_TIMEOUTS : 1;
+    if (nowMs >= lastContactMs + timeouts * options.electionTimeoutMs) continue;
+    index = Math.min(index, Math.max(match, log.compactedIndex));
+  }
+  return index;
+}
+
 function releaseCommitted(state: RaftState): void {
   let done = 0;
   for (const { lastIndex, bytes } of state.uncommitted) {
@@ -137,10 +154,10 @@ function sendTo(state: RaftState, plan: ReplicationPlan, id: MemberId, progress:
   }
 }
 
-/** Sends as many appends as the window takes. Each one also serves as a heartbeat. */
+/** Sends as many appends as the window takes. */
 function sendEntries(state: RaftState, id: MemberId, progress: Progress): void {
   const { log } = state;
-  const { appendBytesMax, inflightAppendsMax, inflightBytesMax } = state.options;
+  const { inflightAppendsMax, inflightBytesMax } = state.options;
   while (
     progress.next <= log.lastIndex &&
     !progress.isPaused(inflightAppendsMax, inflightBytesMax)
@@ -150,12 +167,31 @@ function sendEntries(state: RaftState, id: MemberId, progress: Progress): void {
       requestSnapshot(state, id, progress);
       break;
     }
-    const entries = log.slice(progress.next, log.lastIndex + 1, appendBytesMax);
+    const entries = nextEntries(state, progress);
     sendAppend(state, id, prevIndex, entries);
-    const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
-    progress.sent(prevIndex + entries.length, state.nowMs, bytes);
+    progress.sent(prevIndex + entries.length, state.nowMs, bytesOf(entries));
   }
   if (progress.next > log.lastIndex) progress.entriesDeferredSinceMs = null;
+}
+
+/**
+ * The entries of the next append. A probe carries few bytes or none: the peer may reject it, and a
+ * heartbeat that overtakes it makes the leader send its entries again.
+ */
+function nextEntries({ log, options }: RaftState, { state, next }: Progress): readonly Entry[] {
+  const { appendBytesMax, backlogBytes = Infinity } = options;
+  if (state !== 'probe') return log.slice(next, log.lastIndex + 1, appendBytesMax);
+  const entries = log.slice(next, log.lastIndex + 1, Math.min(appendBytesMax, backlogBytes));
+  return bytesOf(entries) > backlogBytes ? [] : entries;
+}
+
+function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { data }) => sum + data.length, 0);
+}
+
+/** The election timeouts that the slowest link needs for these bytes, rounded down. */
+function timeoutsToCarry({ options }: RaftState, bytes: number): number {
+  return Math.floor(bytes / (options.backlogBytes ?? Infinity));
 }
 
 /**
@@ -218,13 +254,15 @@ function sendHeartbeat(state: RaftState, id: MemberId, progress: Progress): void
 /**
  * The index that a heartbeat compares. Normally the last known match, so that a heartbeat that
  * overtakes a large append is not mistaken for a loss. Once appends have gone unacknowledged for
- * two intervals, the last index sent: a rejection then shows the loss, and the leader probes. Index
- * 0 always matches.
+ * two intervals longer than the slowest link needs, the last index sent: a rejection then shows the
+ * loss, and the leader probes. Index 0 always matches.
  */
 function heartbeatPrevIndex(state: RaftState, id: MemberId, progress: Progress): number {
   if (progress.state === 'snapshot') return 0;
   const oldestMs = progress.oldestInflightMs;
-  const patienceMs = 2 * state.options.heartbeatIntervalMs;
+  const { heartbeatIntervalMs, electionTimeoutMs } = state.options;
+  const carryMs = timeoutsToCarry(state, progress.oldestQueuedBytes) * electionTimeoutMs;
+  const patienceMs = carryMs + 2 * heartbeatIntervalMs;
   const waits = oldestMs !== null && state.nowMs < oldestMs + patienceMs;
   const anchor = waits ? progress.match : progress.next - 1;
   if (anchor >= state.log.compactedIndex) return anchor;
@@ -250,7 +288,9 @@ function sendAppend(
   const lastIndex = prevIndex + entries.length;
   if (progress !== undefined) {
     progress.commitSent = Math.max(progress.commitSent, Math.min(log.commit, lastIndex));
-    progress.roundSent = state.round;
+    // An append also serves as a heartbeat, unless it may wait behind a backlog.
+    const mayWait = entries.length > 0 && timeoutsToCarry(state, progress.inflightBytes) > 0;
+    if (!mayWait) progress.roundSent = state.round;
   }
   const message: AppendRequest = {
     ...messageHeader(state, to),

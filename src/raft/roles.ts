@@ -20,7 +20,10 @@ export function becomeFollower(state: RaftState, term: number, leader: MemberId 
   state.leader = leader;
   state.votes.clear();
   state.quiescent = false;
-  if (leader !== null) state.leaderLastContactMs = state.nowMs;
+  if (leader !== null) {
+    state.leaderLastContactMs = state.nowMs;
+    state.hasAllowedForApply = false;
+  }
   // A higher term alone does not postpone our own election, only a message of a leader or a vote.
   if (wasLeader || leader !== null) armElectionTimer(state);
 }
@@ -93,6 +96,7 @@ function startPoll(state: RaftState): void {
 function leaveLeadership(state: RaftState): void {
   failPendingReads(state);
   state.progress.clear();
+  state.checkQuorumFromMs = Number.NEGATIVE_INFINITY;
   state.transfer = null;
   state.stalledCommit = null;
   state.roundDueMs = null;

@@ -92,12 +92,16 @@ export interface RaftState {
   matchedWithLeader: { readonly term: number; readonly index: number };
   /** The last commit index that came without entries, from the leader of `term`. */
   committedByLeader: { readonly term: number; readonly index: number };
-  /** When the current leader last sent something. */
+  /** When the current leader last sent something; later while it may be busy (long_apply.ts). */
   leaderLastContactMs: number;
+  /** This member has checked whether a long apply explains the leader's current silence. */
+  hasAllowedForApply: boolean;
 
   /** On the leader: one for each peer. */
   readonly progress: Map<MemberId, Progress>;
   heartbeatDueMs: number;
+  /** The silence of peers counts from this time on, because they may be busy before. */
+  checkQuorumFromMs: number;
   /**
    * Rises with every round and never decreases, so that late responses cannot confirm new reads.
    */
@@ -162,8 +166,10 @@ export function startState(
     matchedWithLeader: { term: 0, index: 0 },
     committedByLeader: { term: 0, index: 0 },
     leaderLastContactMs: nowMs,
+    hasAllowedForApply: false,
     progress: new Map(),
     heartbeatDueMs: nowMs,
+    checkQuorumFromMs: Number.NEGATIVE_INFINITY,
     round: 0,
     roundOpenedMs: nowMs,
     stalledCommit: null,

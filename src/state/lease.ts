@@ -79,6 +79,11 @@ export class Leases {
     for (const { key } of this.table.entries(prefixRange(prefix))) yield key.slice(prefix.length);
   }
 
+  /** The number of attached keys. */
+  keyCount(id: bigint): number {
+    return this.table.count(prefixRange(rowKey(ATTACHMENT_ROWS, id)));
+  }
+
   /** Adds a new lease. */
   add(id: bigint, ttlSeconds: bigint): void {
     const { count, generation } = this.#totals;

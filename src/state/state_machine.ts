@@ -20,6 +20,7 @@ import type { Authorizer } from './auth/authorizer.ts';
 import type { TokenReader } from './auth/tokens.ts';
 import type { VersionInfo } from './cluster_version.ts';
 import { execute } from './commands.ts';
+import { deletionCount } from './deletion_count.ts';
 import {
   type CommittedEntry,
   decodeEntry,
@@ -115,6 +116,10 @@ export class StateMachine {
     return this.#parts.mvcc.revision;
   }
 
+  get keyCount(): number {
+    return this.#parts.mvcc.keyCount;
+  }
+
   /** -1 before the first compaction. */
   get compactRevision(): number {
     return this.#parts.mvcc.compactRevision;
@@ -164,6 +169,12 @@ export class StateMachine {
     // After an upgrade, the checksums of all members must start again at the same entry.
     if (command?.request.case === 'clusterVersionSet' && !outcome.error) this.#chain.resetBase();
     return new Applied(index, origin, command ?? create(CommandSchema), this.revision, outcome);
+  }
+
+  /** The most keys that the command in an entry would delete if it were the next one. */
+  deletionCount(data: Uint8Array): number {
+    const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
+    return command === null ? 0 : deletionCount(this.#parts, command.request);
   }
 
   /** Whether to flush: the unflushed changes have reached this share of the limit. */

@@ -1,6 +1,7 @@
+import { peerLinkLimits, timeoutsForWhole } from '../config/peer_link.ts';
 import {
   type Fetcher,
-  type LinkLimits,
+  type LinkOptions,
   PEER_PATH,
   type PeerLink,
   PeerRefusal,
@@ -27,8 +28,8 @@ function errorOf(status: number, url: string): Error {
  * A peer in the same deployment, an object of the same namespace. Each request needs a new stub:
  * one that has seen a reset repeats that error forever.
  */
-export function durableObjectLink(stub: () => Fetcher, limits: LinkLimits): PeerLink {
-  return link(stub, `http://member${PEER_PATH}`, {}, limits);
+export function durableObjectLink(stub: () => Fetcher, options: LinkOptions): PeerLink {
+  return link(stub, `http://member${PEER_PATH}`, {}, options);
 }
 
 /** A peer in another deployment, by URL, with the secret that all members share. */
@@ -36,22 +37,22 @@ export function httpLink(
   fetcher: Fetcher,
   url: string,
   secret: string,
-  limits: LinkLimits,
+  options: LinkOptions,
 ): PeerLink {
   const headers = { authorization: `Bearer ${secret}` };
-  return link(() => fetcher, `${url.replace(/\/+$/, '')}${PEER_PATH}`, headers, limits);
+  return link(() => fetcher, `${url.replace(/\/+$/, '')}${PEER_PATH}`, headers, options);
 }
 
 function link(
   fetcher: () => Fetcher,
   url: string,
   headers: Record<string, string>,
-  limits: LinkLimits,
+  options: LinkOptions,
 ): PeerLink {
   const single: PeerLink = {
-    request: (body) => post(fetcher(), url, headers, body, limits.timeoutMs),
+    request: (body) => post(fetcher(), url, headers, body, options.timeoutMs),
   };
-  return new WebSocketLink(() => upgrade(fetcher(), url, headers), single, limits);
+  return new WebSocketLink(() => upgrade(fetcher(), url, headers, options), single, options);
 }
 
 async function post(
@@ -65,7 +66,7 @@ async function post(
     method: 'POST',
     headers: { 'content-type': 'application/cbor', ...headers },
     body,
-    signal: AbortSignal.timeout(timeoutMs),
+    signal: AbortSignal.timeout(timeoutMs * timeoutsForWhole(body.length)),
   });
   // Always read the body: an unread one occupies one of the platform's few connections.
   const answer = new Uint8Array(await response.arrayBuffer());
@@ -77,13 +78,16 @@ async function upgrade(
   fetcher: Fetcher,
   url: string,
   headers: Record<string, string>,
-): Promise<WebSocket> {
-  const response = await fetcher.fetch(url, { headers: { upgrade: 'websocket', ...headers } });
+  { timeoutMs, after }: LinkOptions,
+): Promise<WebSocket | null> {
+  // The signal would also end the open socket, so it must not fire after the response.
+  let late: AbortController | null = new AbortController();
+  after(() => late?.abort(), peerLinkLimits.upgradeTimeouts * timeoutMs);
+  const init = { headers: { upgrade: 'websocket', ...headers }, signal: late.signal };
+  const response = await fetcher.fetch(url, init);
+  late = null;
   const { webSocket } = response;
-  if (!webSocket) {
-    await response.body?.cancel();
-    throw new Error(`the peer answered HTTP ${response.status} instead of a WebSocket`);
-  }
-  webSocket.accept();
-  return webSocket;
+  if (webSocket) webSocket.accept();
+  else await response.body?.cancel();
+  return webSocket ?? null;
 }

@@ -3,7 +3,8 @@
  * certain response; whether the request arrived is then unknown, which the core tolerates.
  */
 export interface PeerLink {
-  request(body: Uint8Array): Promise<Uint8Array>;
+  /** @param mayOvertake the request should not wait behind earlier ones on a slow link */
+  request(body: Uint8Array, mayOvertake?: boolean): Promise<Uint8Array>;
 }
 
 /** The part of `fetch` that a link needs. Stubs of Durable Objects have it too. */
@@ -11,11 +12,13 @@ export interface Fetcher {
   fetch(url: string, init: RequestInit): Promise<Response>;
 }
 
-export interface LinkLimits {
-  /** The longest time for a request. */
+export interface LinkOptions {
+  /** The longest time for a request that makes no progress. */
   readonly timeoutMs: number;
   /** An unused connection is closed after this time. */
   readonly idleMs: number;
+  /** Whether all members accept a frame in pieces. */
+  readonly mayUsePieces: () => boolean;
   /** Sets a timer of the member. */
   readonly after: (callback: () => void, ms: number) => void;
 }

@@ -31,6 +31,8 @@ const timeoutNow: Message = { type: 'timeoutNow', from: 'a', to: 'b', term: 1, e
 /** The transport of member a with a link to b, which the test controls. Records all events. */
 class Rig {
   readonly frames: Frame[] = [];
+  /** For each frame, whether it may overtake others. */
+  readonly overtaking: boolean[] = [];
   readonly events: string[] = [];
   readonly received: Message[] = [];
   readonly links: PeerTransport;
@@ -40,7 +42,8 @@ class Rig {
   answer: (frame: Frame) => FrameReply | Error | Uint8Array | Promise<FrameReply> = () => OK;
 
   constructor() {
-    const request = async (body: Uint8Array): Promise<Uint8Array> => {
+    const request = async (body: Uint8Array, mayOvertake = false): Promise<Uint8Array> => {
+      this.overtaking.push(mayOvertake);
       const frame = decodeFrame(body);
       this.frames.push(frame);
       const answer = await this.answer(frame);
@@ -82,6 +85,22 @@ describe('sending', () => {
     expect(rig.frames).toEqual([{ sender: self, body: { kind: 'messages', messages: [read(1)] } }]);
     expect(rig.received).toEqual([timeoutNow]);
     expect(rig.events).toEqual(['exchanged b true true 0']);
+  });
+
+  it('does not report a lost heartbeat while entries are on their way', async () => {
+    const rig = new Rig();
+    const base = { from: 'a', to: 'b', term: 1, epoch: 1, prevIndex: 0, prevTerm: 0 } as const;
+    const heartbeat = { ...base, type: 'append', commit: 0, round: 1, quiesce: false } as const;
+    const entries = [{ index: 1, term: 1, kind: 0, data: Uint8Array.of(1) }] as const;
+    let lose = (_: Error): void => {};
+    const slow = new Promise<FrameReply>((_resolve, reject) => (lose = reject));
+    rig.answer = () => (rig.frames.length === 1 ? slow : new Error('late'));
+    await rig.send('b', { ...heartbeat, entries }, { ...heartbeat, entries: [] });
+    expect(rig.overtaking).toEqual([false, true]);
+    expect(rig.events).toEqual(['failed b: late']);
+    lose(new Error('lost'));
+    await settled();
+    expect(rig.events.at(-1)).toBe('unreachable b');
   });
 
   it('to an unknown member does nothing', async () => {

@@ -34,15 +34,24 @@ interface Peer {
   readonly lanes: Record<LaneName, SendQueue>;
 }
 
-type LaneName = 'raft' | 'propose' | 'read';
+type LaneName = 'raft' | 'entries' | 'propose' | 'read';
 
 /**
  * Proposals keep their order, so only one request with them is in flight. A read index request
- * stays open until the read is confirmed, and must not block other messages.
+ * stays open until the read is confirmed, and must not block other messages. Entries may be large,
+ * and must not hold up heartbeats and votes.
  */
 function laneOf(message: Message): LaneName {
   if (message.type === 'propose') return 'propose';
+  if (message.type === 'append' && message.entries.length > 0) return 'entries';
   return message.type === 'read' ? 'read' : 'raft';
+}
+
+/** Entries, proposals and chunks carry the data, and keep their order. */
+function mayOvertake(body: FrameBody): boolean {
+  if (body.kind !== 'messages') return body.kind !== 'chunk';
+  const lane = body.messages[0] && laneOf(body.messages[0]);
+  return lane !== 'entries' && lane !== 'propose';
 }
 
 /** The connections to all peers. Sending never fails; the core repairs what is lost. */
@@ -72,6 +81,7 @@ export class PeerTransport implements PeerSender {
       link,
       lanes: {
         raft: new SendQueue(post, peerRequestsInFlightMax, peerQueueMax),
+        entries: new SendQueue(post, peerRequestsInFlightMax, peerQueueMax),
         propose: new SendQueue(post, 1, peerQueueMax),
         read: new SendQueue(post, peerRequestsInFlightMax, peerQueueMax),
       },
@@ -111,7 +121,7 @@ export class PeerTransport implements PeerSender {
     const { link } = peer;
     const sentMs = this.#nowMs();
     const bytes = encodeFrame({ sender: this.#self, body });
-    const answer = await link.request(bytes);
+    const answer = await link.request(bytes, mayOvertake(body));
     this.#events.exchanged(to, bytes.length, answer.length, this.#nowMs() - sentMs);
     const reply = decodeReply(answer);
     const { memberId } = reply.sender;
@@ -130,13 +140,17 @@ export class PeerTransport implements PeerSender {
   }
 
   async #sendBatch(to: MemberId, messages: readonly Message[]): Promise<void> {
+    const body = { kind: 'messages', messages } as const;
     try {
-      const reply = await this.request(to, { kind: 'messages', messages });
+      const reply = await this.request(to, body);
       if (reply.status === 'refused') throw new PeerRefusal(reply.reason);
       if (reply.status !== 'ok') throw new Error(reply.reason);
       if (reply.messages.length > 0) this.#events.received(reply.messages);
     } catch (error) {
       this.#events.failed(to, messageOf(error), error instanceof PeerRefusal);
+      // The core would send all entries again that are still on their way. They report their own loss.
+      const areEntriesInFlight = this.#peers.get(to)?.lanes.entries.isBusy;
+      if (areEntriesInFlight && mayOvertake(body)) return;
       const isWrite = messages.some(({ type }) => type === 'propose');
       this.#events.unreachable(to, isWrite);
     }

@@ -23,6 +23,11 @@ export class SendQueue {
     this.#queueMax = queueMax;
   }
 
+  /** Whether a request is in flight. */
+  get isBusy(): boolean {
+    return this.#inFlight > 0;
+  }
+
   send(messages: readonly Message[]): void {
     this.#queue.push(...messages);
     // The newest appends and heartbeats matter most.

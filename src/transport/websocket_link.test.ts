@@ -1,12 +1,24 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { peerLinkLimits } from '../config/peer_link.ts';
+import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
 import { textOf, utf8 } from '../lib/bytes.ts';
+import { httpLink } from './connect_peer.ts';
 import { FakeSocket } from './fake_socket.ts';
-import type { PeerLink } from './peer_link.ts';
-import { serveSocket, WebSocketLink } from './websocket_link.ts';
+import type { LinkOptions, PeerLink } from './peer_link.ts';
+import { serveSocket } from './peer_socket.ts';
+import { WebSocketLink } from './websocket_link.ts';
 
 const TIMEOUT_MS = 1_000;
 const IDLE_MS = 10_000;
+const OPTIONS: LinkOptions = {
+  timeoutMs: TIMEOUT_MS,
+  idleMs: IDLE_MS,
+  mayUsePieces: () => true,
+  after: (callback, ms) => setTimeout(callback, ms),
+};
+const { pieceBytes, backlogTimeouts, upgradeTimeouts } = peerLinkLimits;
+const LARGE = 'x'.repeat(20 * pieceBytes + 1);
 
 /** A link with sockets that the test controls, and a fallback that echoes its requests. */
 class Rig {
@@ -16,7 +28,7 @@ class Rig {
   refuse = false;
   readonly link: WebSocketLink;
 
-  constructor() {
+  constructor(options = OPTIONS) {
     const fallback: PeerLink = {
       request: async (body) => {
         this.fallback.push(textOf(body));
@@ -30,11 +42,7 @@ class Rig {
       this.sockets.push(socket);
       return socket.socket;
     };
-    this.link = new WebSocketLink(open, fallback, {
-      timeoutMs: TIMEOUT_MS,
-      idleMs: IDLE_MS,
-      after: (callback, ms) => setTimeout(callback, ms),
-    });
+    this.link = new WebSocketLink(open, fallback, options);
   }
 
   /** Opens the socket. The first request uses the fallback. */
@@ -44,8 +52,8 @@ class Rig {
   }
 
   /** The response as text, or the error message. */
-  request(text: string): Promise<string> {
-    return this.link.request(utf8(text)).then(textOf, (error: Error) => error.message);
+  request(text: string, mayOvertake = false): Promise<string> {
+    return this.link.request(utf8(text), mayOvertake).then(textOf, (error: Error) => error.message);
   }
 }
 
@@ -74,14 +82,11 @@ afterEach(() => {
 describe('a WebSocket link', () => {
   it('uses the fallback until its socket is open, and opens only one', async () => {
     const rig = new Rig();
-    expect(await Promise.all([rig.request('a'), rig.request('b')])).toEqual([
-      'fallback a',
-      'fallback b',
-    ]);
+    const [first, pending] = [rig.request('a'), rig.request('c')];
+    expect(await first).toBe('fallback a');
     expect(rig.opens).toBe(1);
-    const pending = rig.request('c');
     const [socket] = rig.sockets;
-    expect(rig.fallback).toEqual(['a', 'b']);
+    expect(rig.fallback).toEqual(['a']);
     const { id, text } = read(socket?.sent[0]);
     expect(text).toBe('c');
     answer(must(socket, 'socket'), id, 'C');
@@ -187,7 +192,117 @@ describe('a WebSocket link', () => {
   });
 });
 
+describe('a slow link', () => {
+  it('may take any time for a frame, and for those behind it, while pieces arrive', async () => {
+    const rig = new Rig();
+    const socket = await rig.open();
+    const pending = Promise.all([rig.request(LARGE), rig.request('behind')]);
+    expect(socket.sent).toHaveLength(22);
+    for (const message of socket.sent) {
+      await vi.advanceTimersByTimeAsync(2 * TIMEOUT_MS);
+      answer(socket, read(message).id, 'done');
+    }
+    expect(await pending).toEqual(['done', 'done']);
+  });
+
+  it('closes when the pieces stop arriving', async () => {
+    const rig = new Rig();
+    const socket = await rig.open();
+    const pending = rig.request(LARGE);
+    answer(socket, 0, '');
+    await vi.advanceTimersByTimeAsync(backlogTimeouts * TIMEOUT_MS);
+    expect([await pending, socket.open]).toEqual(['the peer did not answer in time', false]);
+  });
+
+  it('sends whole frames, with more time, while a member knows no pieces', async () => {
+    const rig = new Rig({ ...OPTIONS, mayUsePieces: () => false });
+    const socket = await rig.open();
+    const pending = rig.request(LARGE);
+    expect(socket.sent.map((message) => read(message).text.length)).toEqual([LARGE.length]);
+    await vi.advanceTimersByTimeAsync(2 * backlogTimeouts * TIMEOUT_MS);
+    answer(socket, read(socket.sent[0]).id, 'done');
+    expect(await pending).toBe('done');
+  });
+
+  it('has a second socket for heartbeats, only while the first has a backlog', async () => {
+    const rig = new Rig();
+    const main = await rig.open();
+    void rig.request('before', true);
+    expect(rig.opens).toBe(1);
+    void rig.request(LARGE);
+    const { id } = read(main.sent.at(-1));
+    void rig.request('opens it', true);
+    await vi.advanceTimersByTimeAsync(0);
+    void rig.request('heartbeat', true);
+    void rig.request('entry');
+    answer(main, id, '');
+    void rig.request('after', true);
+    const texts = (socket?: FakeSocket) => socket?.sent.map((message) => read(message).text);
+    expect(texts(rig.sockets[1])).toEqual(['heartbeat']);
+    expect(texts(main)?.slice(-3)).toEqual(['opens it', 'entry', 'after']);
+  });
+
+  it('keeps a large frame for the socket, and the order of those behind it', async () => {
+    const rig = new Rig();
+    void rig.request(LARGE);
+    void rig.request('entry');
+    expect(await rig.request('heartbeat', true)).toBe('fallback heartbeat');
+    expect(rig.fallback).toEqual(['heartbeat']);
+    expect(read(rig.sockets[0]?.sent[21]).text).toBe('entry');
+  });
+});
+
+describe('a peer without a socket', () => {
+  it('occupies two connections while it is silent, and not for good', async () => {
+    const signals: AbortSignal[] = [];
+    const fetch = (_url: string, { signal }: RequestInit) =>
+      new Promise<Response>((_resolve, reject) => {
+        signals.push(must(signal, 'a time limit'));
+        signal?.addEventListener('abort', () => reject(new Error('late')));
+      });
+    const request = new AbortController();
+    vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(request.signal);
+    const link = httpLink({ fetch }, 'http://peer', 'secret', OPTIONS);
+    const bodies = [...Array<string>(12).fill('heartbeat'), LARGE];
+    const ends = Promise.allSettled(bodies.map((text) => link.request(utf8(text), true)));
+    expect(signals).toHaveLength(2);
+    request.abort();
+    expect(new Set((await ends).map(({ status }) => status))).toEqual(new Set(['rejected']));
+    await vi.advanceTimersByTimeAsync(upgradeTimeouts * TIMEOUT_MS);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
+  });
+
+  it('gets all requests by the fallback if it responds, but refuses the upgrade', async () => {
+    const posted: number[] = [];
+    const request = (body: Uint8Array) => new Promise<Uint8Array>(() => posted.push(body.length));
+    const link = new WebSocketLink(async () => null, { request }, OPTIONS);
+    for (const text of ['a', LARGE, 'bb']) void link.request(utf8(text));
+    await vi.advanceTimersByTimeAsync(0);
+    expect(posted).toEqual([1, LARGE.length, 2]);
+  });
+});
+
 describe('the server side', () => {
+  it('joins the pieces of each frame', async () => {
+    vi.stubGlobal('WebSocket', { OPEN: 1 });
+    const [near, far] = FakeSocket.pair();
+    serveSocket(far.socket, async (body) => body);
+    const link = new WebSocketLink(async () => near.socket, { request: vi.fn() }, OPTIONS);
+    const texts = [pieceBytes + 1, 3, 2 * pieceBytes, pieceBytes].map((length) =>
+      '0123456'.repeat(length).slice(0, length),
+    );
+    const echoes = texts.map((text) => link.request(utf8(text)).then(textOf));
+    expect(await Promise.all(echoes)).toEqual(texts);
+  });
+
+  it('closes a socket whose pieces never end', () => {
+    vi.stubGlobal('WebSocket', { OPEN: 1 });
+    const far = new FakeSocket();
+    serveSocket(far.socket, async (body) => body);
+    for (let i = 0; i < 3; i++) far.deliver(new ArrayBuffer(limits.peerBodyBytesMax));
+    expect(far.open).toBe(false);
+  });
+
   it('responds to each message with its id', async () => {
     vi.stubGlobal('WebSocket', { OPEN: 1 });
     const [near, far] = FakeSocket.pair();
@@ -200,11 +315,7 @@ describe('the server side', () => {
     const link = new WebSocketLink(
       async () => near.socket,
       { request: async () => utf8('fallback') },
-      {
-        timeoutMs: TIMEOUT_MS,
-        idleMs: IDLE_MS,
-        after: (callback, ms) => setTimeout(callback, ms),
-      },
+      OPTIONS,
     );
     await link.request(utf8('open'));
     const pending = ['a', 'b', 'c'].map((text) => link.request(utf8(text)).then(textOf));
@@ -218,7 +329,7 @@ describe('the server side', () => {
     const far = new FakeSocket();
     let finish = (_: Uint8Array): void => {};
     serveSocket(far.socket, () => new Promise((resolve) => (finish = resolve)));
-    far.deliver(new ArrayBuffer(8));
+    far.deliver(Uint8Array.of(0, 0, 0, 1, 9).buffer);
     far.close();
     finish(utf8('answer'));
     await vi.advanceTimersByTimeAsync(0);

@@ -1,183 +1,151 @@
-import type { LinkLimits, PeerLink } from './peer_link.ts';
+import { peerLinkLimits } from '../config/peer_link.ts';
+import type { LinkOptions, PeerLink } from './peer_link.ts';
+import { LOST, PeerSocket } from './peer_socket.ts';
+
+export { serveSocket } from './peer_socket.ts';
+
+/** Opens a WebSocket. Null: the peer has responded with something else. */
+export type Upgrade = () => Promise<WebSocket | null>;
+
+interface WaitingRequest {
+  readonly body: Uint8Array;
+  readonly mayOvertake: boolean;
+  readonly resolve: (response: Uint8Array | Promise<Uint8Array>) => void;
+  readonly reject: (error: unknown) => void;
+}
 
 /**
- * A long-lived WebSocket to a peer that carries any number of requests at once: each message is the
- * number of a request, then a frame. A request costs a third of a fetch, and the platform bills
- * twenty messages as one request.
+ * The link to a peer by a long-lived WebSocket. A request costs a third of a fetch, and the platform
+ * bills twenty messages as one request.
  *
- * The platform may replace the peer's object at any time. Without a socket, requests go by
- * `fallback` while the next socket opens. An idle socket is closed, because an open one keeps both
- * objects awake.
+ * While that socket has a backlog, requests that may overtake take a second one. Nothing can pass
+ * the bytes in a connection's buffers, but two connections share a slow link.
+ *
+ * The platform may replace the peer's object at any time. While the next socket opens, small
+ * requests go by `fallback`: one at a time until the peer responds, because an object may wait for
+ * six responses only, and a silent peer must leave some to the others. Large ones wait for the
+ * socket, which shows their progress.
  */
 export class WebSocketLink implements PeerLink {
-  readonly #open: () => Promise<WebSocket>;
+  readonly #main: Connector;
+  readonly #bypass: Connector;
   readonly #fallback: PeerLink;
-  readonly #timeoutMs: number;
-  readonly #idleMs: number;
-  readonly #after: LinkLimits['after'];
-  readonly #pending = new Map<number, PendingRequest>();
-  #socket: WebSocket | null = null;
-  #opening = false;
-  #lastId = 0;
-  #used = false;
-  #sweeping = false;
-  /** Counts incoming messages, to tell whether the connection is alive. */
-  #heard = 0;
+  #waiting: WaitingRequest[] = [];
+  /** Small requests in flight by the fallback. */
+  #fallbacks = 0;
+  /** The peer responds to HTTP, although there is no socket. */
+  #isResponsive = false;
 
-  constructor(open: () => Promise<WebSocket>, fallback: PeerLink, limits: LinkLimits) {
-    this.#open = open;
+  constructor(upgrade: Upgrade, fallback: PeerLink, options: LinkOptions) {
     this.#fallback = fallback;
-    this.#timeoutMs = limits.timeoutMs;
-    this.#idleMs = limits.idleMs;
-    this.#after = limits.after;
-  }
-
-  request(body: Uint8Array): Promise<Uint8Array> {
-    this.#used = true;
-    const socket = this.#socket;
-    if (socket === null) {
-      this.#connect();
-      return this.#fallback.request(body);
-    }
-    const id = (this.#lastId + 1) >>> 0;
-    this.#lastId = id;
-    return new Promise((resolve, reject) => {
-      this.#pending.set(id, { resolve, reject, heardBefore: this.#heard, sweeps: 0 });
-      this.#expireLater();
-      try {
-        socket.send(encodeMessage(id, body));
-      } catch {
-        this.#closed(socket);
-      }
+    this.#bypass = new Connector(upgrade, options, () => {});
+    this.#main = new Connector(upgrade, options, (outcome) => {
+      if (outcome !== 'failed') this.#isResponsive = outcome === 'refused';
+      this.#dispatchWaiting();
     });
   }
 
-  /**
-   * One timer finds all late requests: a request times out at the second sweep after it began, so
-   * it has waited for one to two periods. A timer for each would cost as much as the request.
-   */
-  #expireLater(): void {
-    if (this.#sweeping) return;
-    this.#sweeping = true;
-    this.#after(() => {
-      this.#sweeping = false;
-      let dead = false;
-      for (const [id, exchange] of this.#pending) {
-        if (++exchange.sweeps <= 1) continue;
-        this.#settle(id, LATE);
-        dead ||= exchange.heardBefore === this.#heard;
-      }
-      // Nothing has arrived in all that time. A connection whose other end vanished, by a power
-      // failure or a lost NAT entry, would otherwise stay open for many minutes.
-      if (dead && this.#socket) this.#closed(this.#socket);
-      if (this.#pending.size > 0) this.#expireLater();
-    }, this.#timeoutMs / 2);
+  request(body: Uint8Array, mayOvertake = false): Promise<Uint8Array> {
+    const socket = this.#socketFor(mayOvertake);
+    if (socket !== null) return socket.request(body);
+    this.#main.connect(isLarge(body));
+    return new Promise((resolve, reject) => this.#dispatch({ body, mayOvertake, resolve, reject }));
   }
 
-  #connect(): void {
-    if (this.#opening) return;
-    this.#opening = true;
-    this.#open().then(
-      (socket) => this.#opened(socket),
-      () => {
-        // Meanwhile the requests that go by `fallback` report the error.
-        this.#after(() => {
-          this.#opening = false;
-        }, this.#timeoutMs / 2);
-      },
-    );
+  #socketFor(mayOvertake: boolean): PeerSocket | null {
+    const { socket } = this.#main;
+    if (!mayOvertake || !socket?.hasBacklog) return socket;
+    if (this.#bypass.socket === null) this.#bypass.connect();
+    return this.#bypass.socket ?? socket;
   }
 
-  #opened(socket: WebSocket): void {
-    this.#opening = false;
-    this.#socket = socket;
-    socket.binaryType = 'arraybuffer';
-    socket.addEventListener('message', ({ data }) => {
-      const message = decodeMessage(data);
-      if (message === null) return this.#closed(socket);
-      this.#heard++;
-      this.#settle(message.id, message.body);
-    });
-    socket.addEventListener('close', () => this.#closed(socket));
-    socket.addEventListener('error', () => this.#closed(socket));
-    this.#watchIdle(socket);
+  #dispatch(request: WaitingRequest): void {
+    const { body, mayOvertake, resolve, reject } = request;
+    const socket = this.#socketFor(mayOvertake);
+    if (socket !== null) return resolve(socket.request(body));
+    const isBehind = !mayOvertake && this.#waiting.some((other) => !other.mayOvertake);
+    const isHeld = isLarge(body)
+      ? this.#main.isOpening
+      : this.#fallbacks > 0 && !this.#isResponsive;
+    if (isBehind || isHeld) this.#waiting.push(request);
+    else if (!isLarge(body)) resolve(this.#fallBack(body));
+    else if (this.#isResponsive) resolve(this.#fallback.request(body));
+    else reject(LOST);
   }
 
-  #watchIdle(socket: WebSocket): void {
-    this.#used = false;
-    this.#after(() => {
-      if (this.#socket !== socket) return;
-      if (this.#used || this.#pending.size > 0) return this.#watchIdle(socket);
-      this.#closed(socket);
-    }, this.#idleMs);
+  #dispatchWaiting(): void {
+    for (const request of this.#waiting.splice(0)) this.#dispatch(request);
   }
 
-  #closed(socket: WebSocket): void {
-    if (this.#socket !== socket) return;
-    this.#socket = null;
+  /** The waiting requests share the fate of this one, so they need no timer. */
+  async #fallBack(body: Uint8Array): Promise<Uint8Array> {
+    this.#fallbacks++;
     try {
-      socket.close();
-    } catch {
-      // The peer has closed it already.
+      const response = await this.#fallback.request(body);
+      this.#isResponsive = this.#main.socket === null;
+      return response;
+    } catch (error) {
+      this.#isResponsive = false;
+      for (const { reject } of this.#waiting.splice(0)) reject(error);
+      throw error;
+    } finally {
+      this.#fallbacks--;
+      this.#dispatchWaiting();
     }
-    for (const id of [...this.#pending.keys()]) this.#settle(id, LOST);
-  }
-
-  #settle(id: number, outcome: Uint8Array | Error): void {
-    const exchange = this.#pending.get(id);
-    if (!exchange) return; // The response is too late.
-    this.#pending.delete(id);
-    if (outcome instanceof Error) exchange.reject(outcome);
-    else exchange.resolve(outcome);
   }
 }
 
-interface PendingRequest {
-  readonly resolve: (body: Uint8Array) => void;
-  readonly reject: (error: Error) => void;
-  readonly heardBefore: number;
-  sweeps: number;
+function isLarge(body: Uint8Array): boolean {
+  return body.length > peerLinkLimits.backlogBytes;
 }
 
-const LATE = new Error('the peer did not answer in time');
-const LOST = new Error('the connection to the peer was lost');
-const ID_BYTES = 4;
+type Outcome = 'opened' | 'refused' | 'failed';
 
-/** Serves the other end: every message is a request, and its response carries the same number. */
-export function serveSocket(
-  socket: WebSocket,
-  answer: (body: Uint8Array) => Promise<Uint8Array>,
-): void {
-  socket.binaryType = 'arraybuffer';
-  socket.accept();
-  socket.addEventListener('message', ({ data }) => {
-    const message = decodeMessage(data);
-    if (message === null) return socket.close(1002, 'not a message of the peer protocol');
-    answer(message.body).then(
-      (body) => {
-        if (socket.readyState === WebSocket.OPEN) socket.send(encodeMessage(message.id, body));
+/** Opens one socket after another, and pauses after an attempt without success. */
+class Connector {
+  readonly #upgrade: Upgrade;
+  readonly #options: LinkOptions;
+  readonly #ended: (outcome: Outcome) => void;
+  #socket: PeerSocket | null = null;
+  #isOpening = false;
+  #isPausing = false;
+
+  /** @param ended called after each attempt */
+  constructor(upgrade: Upgrade, options: LinkOptions, ended: (outcome: Outcome) => void) {
+    this.#upgrade = upgrade;
+    this.#options = options;
+    this.#ended = ended;
+  }
+
+  get socket(): PeerSocket | null {
+    return this.#socket?.isOpen ? this.#socket : null;
+  }
+
+  get isOpening(): boolean {
+    return this.#isOpening;
+  }
+
+  connect(skipsPause = false): void {
+    if (this.#isOpening || (this.#isPausing && !skipsPause)) return;
+    this.#isOpening = true;
+    this.#upgrade().then(
+      (socket) => {
+        this.#socket = socket && new PeerSocket(socket, this.#options);
+        this.#end(socket ? 'opened' : 'refused');
       },
-      // The member cannot even read its database, so the peer must not wait for it.
-      () => socket.close(1011, 'the member failed'),
+      // The requests that go by the fallback report the error.
+      () => this.#end('failed'),
     );
-  });
-}
+  }
 
-/** The number comes first, in big-endian order. A DataView would cost more than the shifts. */
-function encodeMessage(id: number, body: Uint8Array): Uint8Array {
-  const message = new Uint8Array(ID_BYTES + body.length);
-  message[0] = id >>> 24;
-  message[1] = id >>> 16;
-  message[2] = id >>> 8;
-  message[3] = id;
-  message.set(body, ID_BYTES);
-  return message;
-}
-
-function decodeMessage(data: unknown): { id: number; body: Uint8Array } | null {
-  if (!(data instanceof ArrayBuffer) || data.byteLength < ID_BYTES) return null;
-  const bytes = new Uint8Array(data);
-  let id = 0;
-  for (let i = 0; i < ID_BYTES; i++) id = ((id << 8) | (bytes[i] as number)) >>> 0;
-  return { id, body: bytes.subarray(ID_BYTES) };
+  #end(outcome: Outcome): void {
+    this.#isOpening = false;
+    this.#isPausing = outcome !== 'opened';
+    if (this.#isPausing) {
+      this.#options.after(() => {
+        this.#isPausing = false;
+      }, this.#options.timeoutMs / 2);
+    }
+    this.#ended(outcome);
+  }
 }

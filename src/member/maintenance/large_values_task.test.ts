@@ -1,7 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ClusterVersionSetSchema, DowngradeInfoSetSchema } from '../../api/gen/command_pb.ts';
-import { FEATURE_LEVEL } from '../../config/features.ts';
 import { must } from '../../lib/assert.ts';
 import { BinaryReader } from '../../lib/binary.ts';
 import { META_KEY } from '../../state/meta.ts';
@@ -37,7 +36,8 @@ describe('large values', () => {
   const setLevel = () => {
     const value = create(ClusterVersionSetSchema, {
       version: '3.5.0',
-      featureLevel: FEATURE_LEVEL,
+      // The level that brought the table: only a downgrade from it moves the values back.
+      featureLevel: 1,
     });
     node.commit({ case: 'clusterVersionSet', value });
     task.run();

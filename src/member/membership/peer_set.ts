@@ -7,7 +7,7 @@ import type { MemberId } from '../../raft/message.ts';
 import type { Membership } from '../../state/member_table.ts';
 import { durableObjectLink, httpLink } from '../../transport/connect_peer.ts';
 import type { PeerIdentity } from '../../transport/frame.ts';
-import type { Fetcher, LinkLimits, PeerLink } from '../../transport/peer_link.ts';
+import type { Fetcher, LinkOptions, PeerLink } from '../../transport/peer_link.ts';
 import { PeerTransport } from '../../transport/peer_transport.ts';
 import type { MemberConfig, Peer } from '../config/member_config.ts';
 import type { ClusterIdentity } from '../identity.ts';
@@ -29,10 +29,11 @@ export function connectPeer(
   peer: Peer,
   settings: MemberConfig,
   namespace: PeerNamespace,
-  after: LinkLimits['after'],
+  after: LinkOptions['after'],
+  mayUsePieces = () => false,
 ): PeerLink {
   const timeoutMs = settings.electionTimeoutMs;
-  const linkLimits = { timeoutMs, idleMs: limits.peerSocketIdleMs, after };
+  const linkOptions = { timeoutMs, idleMs: limits.peerSocketIdleMs, after, mayUsePieces };
   const name = nameInUrl(peer.url);
   if (name !== '') {
     // The first request creates the object, and it may be this one rather than a client's.
@@ -43,7 +44,7 @@ export function connectPeer(
     const objects = objectsIn(namespace, settings.jurisdiction);
     return durableObjectLink(
       () => objects.getByName(`${settings.cluster}/${name}`, options),
-      linkLimits,
+      linkOptions,
     );
   }
   // The root of a named cluster may be a stranger, who must not direct requests of the deployment.
@@ -51,7 +52,7 @@ export function connectPeer(
     return { request: () => Promise.reject(EtcdError.of('memberElsewhere')) };
   }
   const fetcher: Fetcher = { fetch: (target, init) => fetch(target, init) };
-  return httpLink(fetcher, peer.url, settings.peerSecret, linkLimits);
+  return httpLink(fetcher, peer.url, settings.peerSecret, linkOptions);
 }
 
 /** The peers of this member: their addresses, the links to them, and their known databases. */

@@ -1,3 +1,4 @@
+import { longApplyLimits } from '../../config/long_apply.ts';
 import { assert } from '../../lib/assert.ts';
 import { contextOf } from '../../raft/conf_change_codec.ts';
 import type { Input } from '../../raft/input.ts';
@@ -11,6 +12,10 @@ import type { NodeOptions } from './node_options.ts';
 import { StagedSnapshot } from './snapshot_receiver.ts';
 
 type ApplierOptions = Pick<NodeOptions, 'isAttended' | 'onMembers' | 'stateMachine'>;
+
+function longApplyMs(keys: number): number {
+  return keys < longApplyLimits.keysMin ? 0 : Math.ceil(keys * longApplyLimits.keyMs);
+}
 
 /**
  * Moves this member's copy of the replicated state forward: applies committed entries in order, or
@@ -27,6 +32,8 @@ export class Applier {
   #reportedIndex = 0;
   /** Whether clients watch here, as last reported to the core. */
   #reportedWatchers = false;
+  /** The keys that entries have deleted since the last report. */
+  #deletedKeys = 0;
 
   constructor(store: TableStore, options: ApplierOptions, confState: () => ConfState) {
     this.#store = store;
@@ -47,13 +54,21 @@ export class Applier {
     for (const { index, term, kind, data } of entries) {
       const confChange = kind === EntryKind.confChange;
       const command = confChange ? contextOf(data) : data;
+      const { keyCount } = this.#machine;
       const result = this.#machine.apply({ index, term, data: command, confChange });
       if (result === null) continue;
       results.push(result);
+      this.#deletedKeys += Math.max(0, keyCount - this.#machine.keyCount);
       membersTouched ||= touchesMembers(result.command.request);
     }
     if (membersTouched) this.membersChanged();
     return results;
+  }
+
+  /** How long a member may be busy applying these entries; 0 unless it is long. */
+  applyMs(entries: readonly Entry[]): number {
+    const commands = entries.filter(({ kind }) => kind === EntryKind.normal);
+    return longApplyMs(commands.reduce((n, { data }) => n + this.#machine.deletionCount(data), 0));
   }
 
   /** The list of members, or the details of one, may have changed. */
@@ -65,7 +80,8 @@ export class Applier {
   }
 
   /**
-   * Adds inputs that tell the core what has changed: the applied index, and whether clients watch.
+   * Adds inputs that tell the core what has changed: the applied index, whether that took long, and
+   * whether clients watch.
    */
   reportProgress(inputs: Input[]): void {
     const { appliedIndex } = this.#machine;
@@ -73,6 +89,10 @@ export class Applier {
       this.#reportedIndex = appliedIndex;
       inputs.push({ type: 'applied', index: appliedIndex });
     }
+    const ms = longApplyMs(this.#deletedKeys);
+    this.#deletedKeys = 0;
+    // First, because the other inputs have waited for the apply.
+    if (ms > 0) inputs.unshift({ type: 'longApply', ms });
     const hasWatchers = this.#options.isAttended?.() ?? false;
     if (hasWatchers === this.#reportedWatchers) return;
     this.#reportedWatchers = hasWatchers;

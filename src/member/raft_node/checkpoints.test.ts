@@ -26,6 +26,7 @@ class Rig {
   readonly machine = new StateMachine(new MemoryTableStore());
   readonly checkpoints: Checkpoints;
   readonly #isAlone: boolean;
+  slowestPeerIndex = Infinity;
 
   constructor({ snapshotCount = 10, bytesMax = 1_000, isAlone = false } = {}) {
     this.#isAlone = isAlone;
@@ -49,7 +50,11 @@ class Rig {
   }
 
   get due(): number | null {
-    return this.checkpoints.compactionDue({ isAlone: this.#isAlone, isQuiescent: false });
+    return this.checkpoints.compactionDue(this.#group(false));
+  }
+
+  #group(isQuiescent: boolean) {
+    return { isAlone: this.#isAlone, isQuiescent, slowestPeerIndex: this.slowestPeerIndex };
   }
 
   apply(count: number, data: Uint8Array = new Uint8Array(0)): void {
@@ -61,7 +66,7 @@ class Rig {
   /** A turn, and the sync that it asks for. @returns whether it asked */
   turn(isQuiescent = false): boolean {
     const soft = { role: 'follower', leader: null, term: 7 } as const;
-    const group = { isAlone: this.#isAlone, isQuiescent };
+    const group = this.#group(isQuiescent);
     const needsSync = this.checkpoints.writeIfDue(this.machine, soft, group, 0);
     if (needsSync) this.checkpoints.durable(this.checkpoints.flushedIndex);
     return needsSync;
@@ -97,6 +102,19 @@ describe('the log', () => {
     expect(rig.due).toBeNull();
     close();
     expect(rig.due).toBe(10);
+  });
+
+  it('waits for a peer that is catching up, within the budget of a transfer', () => {
+    const rig = new Rig({ bytesMax: LOG_ENTRIES });
+    rig.slowestPeerIndex = 2;
+    rig.apply(3 * LOG_ENTRIES);
+    rig.settle();
+    expect(rig.due).toBeNull();
+    rig.apply(4);
+    rig.settle();
+    expect(rig.due).toBe(4);
+    rig.slowestPeerIndex = 23;
+    expect(rig.due).toBe(23);
   });
 
   it.each([

@@ -21,7 +21,7 @@ export interface CheckpointPolicy {
 }
 
 /** What the core knows of the cluster. */
-type Group = Pick<Raft, 'isAlone' | 'isQuiescent'>;
+type Group = Pick<Raft, 'isAlone' | 'isQuiescent' | 'slowestPeerIndex'>;
 
 /**
  * Flushes the state to rows in batches, and compacts the log behind them. The order matters: the
@@ -117,7 +117,11 @@ export class Checkpoints {
     if (this.#open.size > 0) return null;
     const byCount = this.#durableIndex - snapshotCatchUpEntries;
     const isLong = byCount - this.#compactedIndex >= snapshotCount && byCount >= this.#confIndex;
-    const index = Math.max(isLong ? byCount : 0, this.#overflow(group, this.#durableIndex));
+    let index = Math.max(isLong ? byCount : 0, this.#overflow(group, this.#durableIndex));
+    // A peer on a slow link would otherwise need one snapshot after another, and never catch up.
+    if (index > this.#compactedIndex && index > group.slowestPeerIndex) {
+      index = this.#disk.logOverflow(this.#log.transferBytesMax, this.#durableIndex);
+    }
     return index > this.#compactedIndex ? Math.max(index, this.#confIndex) : null;
   }
 

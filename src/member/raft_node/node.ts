@@ -75,7 +75,7 @@ export class Node {
       guard: (work) => this.guard(work),
     });
     this.#requests = new PendingRequests(options, loaded.epoch);
-    this.#raft = createRaft(options, environment, loaded, this.machine);
+    this.#raft = createRaft(options, environment, loaded, this.#applier);
     this.#isQuiescent = this.#raft.isQuiescent;
   }
 

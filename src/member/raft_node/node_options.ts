@@ -1,5 +1,6 @@
 import type { InitialAuth } from '../../api/cluster_definition.ts';
 import type { MemoryBudget } from '../../config/memory.ts';
+import { peerLinkLimits } from '../../config/peer_link.ts';
 import { limits } from '../../config.ts';
 import type { Prng } from '../../lib/prng.ts';
 import type { MemberId } from '../../raft/message.ts';
@@ -67,6 +68,7 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     appendBytesMax: limits.appendBytesMax,
     inflightAppendsMax: limits.inflightAppendsMax,
     inflightBytesMax: limits.inflightBytesMax,
+    backlogBytes: peerLinkLimits.backlogBytes,
     uncommittedBytesMax,
     applyBytesMax: limits.applyBytesMax,
     cacheBytesMax: logCacheBytesMax,

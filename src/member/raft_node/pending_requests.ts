@@ -111,6 +111,10 @@ export class PendingRequests {
   take(inputs: Input[], view: TurnView): number {
     const { nowMs, soft, machine, mayPropose } = view;
     let taken = 0;
+    for (const input of inputs) {
+      if (input.type !== 'message' || input.message.type !== 'commit') continue;
+      this.#proposals.noticed(input.message.commit);
+    }
     // Writes are proposed once there is a leader, which a sleeping cluster first has to elect.
     if (soft.leader === null && this.writesQueued) inputs.push({ type: 'wake' });
     if (mayPropose && soft.leader !== null && nowMs >= this.#holdUntilMs) {
@@ -172,6 +176,7 @@ export class PendingRequests {
     for (const { id, index } of ready.readStates) this.#reads.confirmed(id, index);
     for (const { id } of ready.readFailures) this.#reads.failed(id);
     this.#reads.applied(appliedIndex);
+    this.#proposals.reached(appliedIndex);
   }
 
   /** A snapshot has replaced the state, which contains some of our writes. */

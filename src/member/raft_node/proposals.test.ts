@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EtcdError } from '../../api/error.ts';
+import { peerLinkLimits } from '../../config/peer_link.ts';
 import { limits } from '../../config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { Proposals } from './proposals.ts';
@@ -108,6 +109,21 @@ describe('proposals', () => {
     expect(at(1_200)).toEqual([]);
     rig.applied(2, 3);
     expect(at(9_000)).toEqual([]);
+  });
+
+  it('get the time of a slow link if they are large, unless the leader has dropped them', () => {
+    const rig = new Rig();
+    const at = (nowMs: number) => {
+      rig.proposals.resendStalled(nowMs, 100);
+      return rig.take();
+    };
+    rig.add('a', 9_000, 5 * peerLinkLimits.backlogBytes);
+    expect([at(0), at(599), at(600)]).toEqual([['a#1'], [], ['a#1']]);
+    rig.proposals.noticed(7);
+    rig.proposals.reached(6);
+    expect(at(700)).toEqual([]);
+    rig.proposals.reached(7);
+    expect([at(701), at(900)]).toEqual([['a#1'], []]);
   });
 
   it('get one response even if they are applied twice', () => {

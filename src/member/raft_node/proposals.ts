@@ -1,6 +1,7 @@
 import type { Caller } from '../../api/caller.ts';
 import { type CommandRequest, encodeCommandOf } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
+import { timeoutsToCarry } from '../../config/peer_link.ts';
 import { limits } from '../../config.ts';
 import { assert } from '../../lib/assert.ts';
 import type { MemberId } from '../../raft/message.ts';
@@ -73,6 +74,10 @@ export class Proposals {
   /** Whether a command was applied or queued since {@link resendStalled} last checked. */
   #moved = false;
   #movedMs = 0;
+  /** The commit index in the leader's notice about the last batch; null if there is none. */
+  #noticedIndex: number | null = null;
+  /** This member has applied that index, and no command with it. */
+  #areDropped = false;
   #lastSequence = 0;
   #pendingBytes = 0;
   #inFlightBytes = 0;
@@ -153,6 +158,7 @@ export class Proposals {
       if (count > 0 && bytes > roomBytes) break;
     }
     const batch = this.#queue.splice(0, count);
+    if (count > 0) this.noticed(null);
     this.#taken = batch.filter(({ sequence }) => this.#pending.has(sequence));
     return this.#taken.map((pending) => {
       pending.isInFlight = true;
@@ -173,11 +179,14 @@ export class Proposals {
 
   /**
    * Proposes everything again when no command has been applied for this long. A leader that has no
-   * room, or has abandoned a transfer of its leadership, drops forwarded proposals silently. Large
-   * commands get more time, because their repetition would slow down a leader that is only busy.
+   * room, or has abandoned a transfer of its leadership, drops forwarded proposals silently.
+   *
+   * Large commands may still be crossing a slow link, or the leader may be busy with them, and their
+   * copies would delay all that follow. They get more time, unless they were certainly dropped.
    */
   resendStalled(nowMs: number, stallTimeoutMs: number): void {
-    const timeoutMs = stallTimeoutMs * (this.#isFlightFull ? 3 : 1);
+    const timeoutMs =
+      stallTimeoutMs * (1 + (this.#areDropped ? 0 : timeoutsToCarry(this.#inFlightBytes)));
     if (this.#moved || this.#pending.size === 0 || this.queuedCount > 0) {
       this.#moved = false;
       this.#movedMs = nowMs;
@@ -195,9 +204,21 @@ export class Proposals {
     for (const pending of this.#queue) this.#landed(pending);
   }
 
+  /** The leader has committed up to here what it has accepted of the forwarded commands. */
+  noticed(index: number | null): void {
+    this.#noticedIndex = index;
+    this.#areDropped = false;
+  }
+
+  /** This member has applied the entries up to here. */
+  reached(appliedIndex: number): void {
+    this.#areDropped = this.#noticedIndex !== null && appliedIndex >= this.#noticedIndex;
+  }
+
   /** A command of this instance has been applied. */
   applied(result: ApplyResult): void {
     this.#moved = true;
+    this.noticed(null);
     const { sequence } = result.origin;
     const skipped: Pending[] = [];
     for (const pending of this.#pending.values()) {

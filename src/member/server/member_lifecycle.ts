@@ -264,6 +264,7 @@ export class MemberLifecycle implements MemberObject {
     const log = logger(settings, (line) => this.meter.usage.logged(line));
     const conditions = new ConditionLog(log, this.#nowMs);
     const after = (callback: () => void, ms: number) => this.#timers.after(callback, ms);
+    const mayUsePieces = () => this.#server?.machine.supports('framePieces') ?? false;
     return {
       settings,
       meta,
@@ -271,7 +272,7 @@ export class MemberLifecycle implements MemberObject {
       log,
       resolver: boundResolver(this.#bindings.RESOLVER),
       fetch: (url, init) => fetch(url, init),
-      connect: (peer) => connectPeer(peer, settings, this.#bindings.MEMBER, after),
+      connect: (peer) => connectPeer(peer, settings, this.#bindings.MEMBER, after, mayUsePieces),
       nowMs: this.#nowMs,
       sleep: (ms) => this.#timers.sleep(ms),
       sync: this.#sync,

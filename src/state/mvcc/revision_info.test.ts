@@ -142,7 +142,8 @@ describe('while some members do not know the table', () => {
 
   it('snapshots do not contain it, although this member has rows', () => {
     const member = new Guarded();
-    member.enableFeatures();
+    // The level that brought the table: a downgrade goes back by one.
+    member.enableFeatures(1);
     member.give(putOf('a'), undefined, NOW);
     const before = member.machine.openSnapshot();
     member.give(downgrade(true));

@@ -81,12 +81,9 @@ export class Single {
     return error ? error.message : response;
   }
 
-  /** Lets the state machine use all features of this release. */
-  enableFeatures(): void {
-    const value = create(ClusterVersionSetSchema, {
-      version: '3.5.0',
-      featureLevel: FEATURE_LEVEL,
-    });
+  /** Lets the state machine use the features up to that level: by default all of this release. */
+  enableFeatures(featureLevel = FEATURE_LEVEL): void {
+    const value = create(ClusterVersionSetSchema, { version: '3.5.0', featureLevel });
     this.apply({ case: 'clusterVersionSet', value });
   }
 
