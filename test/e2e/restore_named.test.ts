@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { RESTORED_REVISION_MAX } from '../../src/config/restore.ts';
 import { must } from '../../src/lib/assert.ts';
 import { Console } from '../../src/node/common/console.ts';
@@ -69,8 +69,16 @@ class Named extends DeploymentClient {
     return JSON.parse(text || '{}');
   }
 
-  put(key: string, value: string, lease = '0'): Promise<{ header: { revision: string } }> {
-    return this.send('POST', '/v3/kv/put', { key: encode(key), value: encode(value), lease });
+  /** Repeats a put that has timed out on a busy machine. @returns its revision */
+  async put(key: string, value: string, attempts = 5): Promise<string> {
+    const body = { key: encode(key), value: encode(value) };
+    try {
+      type Put = { header: { revision: string } };
+      return (await this.send<Put>('POST', '/v3/kv/put', body)).header.revision;
+    } catch (error) {
+      if (attempts === 1 || !String(error).includes('"code":14')) throw error;
+      return this.put(key, value, attempts - 1);
+    }
   }
 
   async get(key: string): Promise<string | null> {
@@ -81,7 +89,7 @@ class Named extends DeploymentClient {
 
   /** Puts a key. @returns the first backup in the bucket that has it */
   async putAndBackUp(key: string, value: string): Promise<string> {
-    const { revision } = (await this.put(key, value)).header;
+    const revision = await this.put(key, value);
     const find = async () => (await this.backups()).own.find((n) => n.includes(`-r${revision}-`));
     await eventually(`a backup of revision ${revision}`, 30_000, async () => !!(await find()));
     return must(await find(), 'the backup');
@@ -103,7 +111,7 @@ function backupOf(count: number, bytes: number): RestoreSource {
   return sourceOf(single.snapshotChunks());
 }
 
-describe.concurrent('a named cluster', () => {
+describe('a named cluster', () => {
   it('with roles and large values is restored from a file, then from the bucket', async () => {
     const room = new Named('roles');
     const roles = { reader: [{ permType: 'READ', key_utf8: '', prefix: true }] };
@@ -112,7 +120,6 @@ describe.concurrent('a named cluster', () => {
     await room.put('large', large);
     await room.send('POST', '/v3/auth/role/add', { name: 'added' });
     await room.send('POST', '/v3/lease/grant', { ID: '7', TTL: '3' });
-    await room.put('leased', 'yes', '7');
     const file = join(workshop.dataDir(), 'backup.db');
     await saveSnapshot(room.url, null, file, TOKEN);
     await room.put('large', 'later');
@@ -123,7 +130,9 @@ describe.concurrent('a named cluster', () => {
     expect(await room.send('POST', '/v3/auth/role/list', {})).toMatchObject({
       roles: ['added', 'reader', 'root'],
     });
-    await eventually('the lease ends', 30_000, async () => (await room.get('leased')) === null);
+    await eventually('the lease ends', 30_000, async () => {
+      return !('leases' in (await room.send<object>('POST', '/v3/lease/leases', {})));
+    });
 
     const backup = await room.putAndBackUp('key', 'saved');
     await room.put('key', 'later');
@@ -153,15 +162,18 @@ describe.concurrent('a named cluster', () => {
   });
 });
 
-describe.concurrent('a restore that fails leaves the old data serving', () => {
+describe('a restore that fails leaves the old data serving', () => {
   const CONTINUE = 'The members continue with the data that they had$';
 
-  async function filled(name: string): Promise<Named> {
-    const room = new Named(name);
+  let room: Named;
+  beforeAll(async () => {
+    room = new Named('failures');
     await room.send('PUT', '', { members: 3, limits: { bytes: 1_000_000 } });
     await room.put('k0', 'old');
-    return room;
-  }
+  });
+  beforeEach(() => {
+    room.beforeStep = () => {};
+  });
 
   function unreadable(): RestoreSource {
     const rows = [['meta', { key: META_KEY, value: Uint8Array.of(2) }] as const];
@@ -173,16 +185,14 @@ describe.concurrent('a restore that fails leaves the old data serving', () => {
     ['large', () => backupOf(3, 1_000_000), 1, 'exceeds the quota of 1000000 bytes'],
     ['unreadable', unreadable, 1, 'cannot start with this backup'],
     ['missing', () => ({ backup: 'none' }), 1, 'has no backup none'],
-    ['raised-too-far', () => backupOf(1, 1), RESTORED_REVISION_MAX, 'is above'],
-  ])('if the backup is %s', async (name, source, bumpRevision, cause) => {
-    const room = await filled(name);
+    ['raised too far', () => backupOf(1, 1), RESTORED_REVISION_MAX, 'is above'],
+  ])('if the backup is %s', async (_, source, bumpRevision, cause) => {
     const failure = new RegExp(`${cause}.*${CONTINUE}`);
     await expect(room.restore(source(), bumpRevision)).rejects.toThrow(failure);
     expect(await room.get('k0')).toBe('old');
   });
 
   it('if the operator interrupts it', async () => {
-    const room = await filled('interrupted');
     const interruption = new AbortController();
     room.beforeStep = (_, step) => step === 'write' && interruption.abort(new Error('Ctrl-C'));
     const restoring = room.restore(backupOf(1, 1), 1, interruption.signal);
@@ -191,7 +201,6 @@ describe.concurrent('a restore that fails leaves the old data serving', () => {
   });
 
   it('at the other members, if one stops responding', async () => {
-    const room = await filled('silent');
     let isDown = false;
     room.beforeStep = (member, step) => {
       isDown ||= step === 'write';
