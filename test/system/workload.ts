@@ -79,12 +79,12 @@ export class Workload {
   }
 
   /** The sizes are spread evenly over the orders of magnitude, and both extremes are common. */
-  #put(key = this.#key()) {
-    const spread = Math.floor(this.#valueBytesMax ** this.#prng.next());
+  #put(key = this.#key(), bytesMax = this.#valueBytesMax) {
+    const spread = Math.floor(bytesMax ** this.#prng.next());
     const bytes = pickWeighted(this.#prng, [
       [0, 2],
       [spread, 37],
-      [this.#valueBytesMax, 1],
+      [bytesMax, 1],
     ]);
     return { ...uniquePut(key, bytes), prevKv: chance(this.#prng, 0.3) };
   }
@@ -106,7 +106,9 @@ export class Workload {
       const read: Operation = { request: { case: 'requestRange', value: this.#range() } };
       if (chance(prng, 0.2)) return [read];
       const [key, other] = [this.#key(), this.#key()];
-      const put: Operation = { request: { case: 'requestPut', value: this.#put(key) } };
+      // Both branches have to fit into one request.
+      const value = this.#put(key, this.#valueBytesMax / 2);
+      const put: Operation = { request: { case: 'requestPut', value } };
       if (key === other || chance(prng, 0.7)) return [put, read];
       return [put, { request: { case: 'requestDeleteRange', value: this.#deletion(other) } }];
     };
