@@ -67,7 +67,7 @@ export const diskLimits = {
    * to apply again, once to measure the log. A written row costs as much as a thousand that are
    * read, so the member does not flush before every sleep.
    */
-  wakeRowsMax: 40,
+  wakeRowsMax: 32,
   /**
    * The reserve of a database (storage/reserve.ts): room for a few flushes. It grows by a row with
    * each compaction of the log, and is complete well before the 1 GB of the Free plan.

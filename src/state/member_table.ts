@@ -55,6 +55,8 @@ const MEMBER_CODEC: RowCodec<MemberRow> = {
 export class MemberTable implements Membership {
   readonly table: BufferedTable<MemberRow>;
   confIndex: number;
+  /** As the rows have them; null if they are not read yet, or have changed. */
+  #all: readonly MemberInfo[] | null = null;
 
   constructor(store: TableStore, undoLog: UndoLog, confIndex: number) {
     this.confIndex = confIndex;
@@ -62,7 +64,10 @@ export class MemberTable implements Membership {
   }
 
   get all(): readonly MemberInfo[] {
-    return [...this.table.scan(ALL_KEYS)].filter(({ removed }) => !removed);
+    const all = this.#all ?? [...this.table.scan(ALL_KEYS)].filter(({ removed }) => !removed);
+    // A change that is not flushed may still be rolled back.
+    if (this.table.dirtyCount === 0) this.#all = all;
+    return all;
   }
 
   /** Whether the id belongs to a member, or ever did. */
@@ -137,6 +142,7 @@ export class MemberTable implements Membership {
   }
 
   #set(row: MemberRow): void {
+    this.#all = null;
     const key = keyOfMember(row.id);
     this.table.set(key, row, this.table.get(key));
   }

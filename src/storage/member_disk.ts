@@ -22,6 +22,7 @@ export type ValueName =
   | 'keyComparison'
   | 'lastBackup'
   | 'tokenSweep'
+  | 'shortestTtl'
   | 'idleSince';
 
 /** The leader that a member knew in a term. */
@@ -49,8 +50,8 @@ export interface MemberDisk extends LogReader {
   /** Writes entries and hard state. A snapshot must be staged in `state`, and is installed here. */
   write(batch: PersistBatch): void;
   /**
-   * Reads a row, so that a replaced instance ends here: the platform stops such an instance when it
-   * uses its storage.
+   * Looks for a row, so that a replaced instance ends here: the platform stops such an instance
+   * when it uses its storage.
    */
   checkCurrentInstance(): void;
   /** Compacts the log up to and including `meta.index`, at once or in larger steps. */

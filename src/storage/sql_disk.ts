@@ -108,8 +108,9 @@ export class SqlDisk implements MemberDisk {
     if (entries.length > 0) this.#log.append(entries, commit);
   }
 
+  /** A row that does not exist is not billed, and an awake member checks ten times a second. */
   checkCurrentInstance(): void {
-    this.meta.number('epoch');
+    this.meta.number('none');
   }
 
   compact(meta: SnapshotMeta): void {

@@ -48,9 +48,11 @@ describe.concurrent('a member', () => {
     expect(await databaseBytes()).toBeLessThan(2 * segmentBytes + value.length);
   });
 
-  it('reads at most 200 rows when it wakes', async () => {
+  it('reads at most 200 rows when it wakes, after many writes and with many leases', async () => {
     const { etcd, evict, rowsRead } = await loneCluster('old');
     for (let i = 0; i < 250; i++) await etcd.put(`key${i % 20}`, 'value');
+    const grant = () => etcd.call('/v3/lease/grant', { TTL: 3_600 });
+    await Promise.all(Array.from({ length: 250 }, grant));
     await evict();
     const before = await rowsRead();
     expect(await etcd.get('key1').string()).toBe('value');

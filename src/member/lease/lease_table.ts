@@ -82,6 +82,13 @@ export class LeaseTable {
     if (row !== last) this.#moveRow(last, row);
   }
 
+  /** Sets what was unknown when the lease was added. */
+  complete(id: bigint, generation: number, ttlMs: number): void {
+    const row = this.#rowOf(id);
+    this.#generations[row] = generation;
+    this.#ttlsMs[row] = ttlMs;
+  }
+
   /** A lease that exists has been renewed. */
   extend(id: bigint, deadlineMs: number): void {
     this.#deadlinesMs[this.#rowOf(id)] = deadlineMs;

@@ -9,6 +9,7 @@ import type { Node } from '../raft_node/node.ts';
 import { DeadlineRecord, NO_DEADLINES, type Remaining } from './deadline_record.ts';
 import { LeaseClock } from './lease_clock.ts';
 import { LeaseTable, type LeaseTiming } from './lease_table.ts';
+import { ShortestTtl } from './shortest_ttl.ts';
 
 /** How soon an expiry is proposed again if it had no effect (an alarm, no quorum), as in etcd. */
 const RETRY_MS = 3_000;
@@ -18,6 +19,9 @@ const RETRY_MS = 3_000;
  * sleep, keepalives that have arrived meanwhile are handled before the lease can end.
  */
 const EARLY_MS = limits.leaseClockStepMsMax + limits.taskTickMs;
+
+/** A lease of which the leader knows only the deadline, because it has not read its row yet. */
+const UNREAD = { generation: 0, ttlMs: -1, isExpiring: false } as const;
 
 /**
  * Expires leases. Only the leader runs their TTLs: when another one takes over, every lease gets
@@ -36,6 +40,7 @@ export class Lessor implements TimedTask {
   readonly #node: Node;
   readonly #clock: LeaseClock;
   readonly #record: DeadlineRecord;
+  readonly #shortestTtl: ShortestTtl;
   /** What was left of the leases when the cluster fell asleep. */
   #remaining: Remaining = NO_DEADLINES;
   /** The leases with a running TTL; null on a follower. */
@@ -55,6 +60,7 @@ export class Lessor implements TimedTask {
     this.#node = node;
     this.#clock = new LeaseClock(() => environment.databaseClockMs());
     this.#record = new DeadlineRecord(environment.disk);
+    this.#shortestTtl = new ShortestTtl(environment.disk, node.machine);
   }
 
   /** The number of leases with a running TTL. */
@@ -100,7 +106,10 @@ export class Lessor implements TimedTask {
 
   /** A command has been applied: grants, revocations and expiries change the tracked leases. */
   applied({ command: { request }, error }: ApplyResult): void {
-    if (this.#tracked === null || error) return;
+    if (error) return;
+    if (request.case === 'leaseGrant')
+      this.#shortestTtl.granted(request.value.ID, request.value.TTL);
+    if (this.#tracked === null) return;
     if (request.case === 'leaseGrant') {
       this.#find(request.value.ID);
     } else if (request.case === 'leaseRevoke') {
@@ -128,7 +137,9 @@ export class Lessor implements TimedTask {
     // While the alarm CORRUPT is active, no lease can end.
     if (!this.isPending || isCorrupt(this.#node.machine)) return null;
     const tracked = this.#tracked;
-    if (!tracked?.size) return this.#environment.wallClockMs() + this.#shortestTtlMs();
+    if (!tracked?.size) {
+      return this.#environment.wallClockMs() + 1000 * this.#shortestTtl.seconds(this.#node.machine);
+    }
     const nowMs = this.#clock.nowMs();
     const sleepMs = Math.max(0, tracked.nextDeadlineMs - nowMs - EARLY_MS);
     this.#clock.sleep(nowMs + sleepMs);
@@ -210,15 +221,18 @@ export class Lessor implements TimedTask {
 
   /** The tracked lease. Starts its TTL if needed; null if it does not exist or we do not lead. */
   #find(id: bigint): LeaseTiming | null {
-    const tracked = this.#tracked?.get(id);
-    if (tracked || this.#tracked === null) return tracked ?? null;
+    if (this.#tracked === null) return null;
+    const tracked = this.#tracked.get(id);
+    if (tracked && tracked.ttlMs !== UNREAD.ttlMs) return tracked;
     const lease = this.#node.machine.lease(id);
-    return lease && this.#track(lease);
+    if (lease === null || tracked === null) return lease && this.#track(lease);
+    this.#tracked.complete(id, lease.generation, ttlMsOf(lease));
+    return this.#tracked.get(id);
   }
 
-  #track({ id, generation, ttlSeconds }: Lease): LeaseTiming {
-    const seconds = Math.min(Number(ttlSeconds), limits.leaseTtlSecondsMax);
-    const ttlMs = seconds * 1000;
+  #track(row: Lease): LeaseTiming {
+    const { id, generation } = row;
+    const ttlMs = ttlMsOf(row);
     const { byLeaseMs, leastMs } = this.#remaining;
     const leftMs = Math.max(byLeaseMs.get(id) ?? ttlMs, Math.min(ttlMs, leastMs));
     const deadlineMs = this.#clock.nowMs() + leftMs;
@@ -232,19 +246,16 @@ export class Lessor implements TimedTask {
     this.#tracked = new LeaseTable();
     this.#loadedUpTo = { id: null };
     this.#remaining = this.#record.take(index, this.#environment.databaseClockMs());
-    this.#loadSome(this.#term);
-  }
-
-  /** Reads the leases in slices, so that they are never all in memory. */
-  #shortestTtlMs(): number {
-    const { machine } = this.#node;
-    let seconds: number = limits.leaseTtlSecondsMax;
-    for (let after: bigint | null = null; ; ) {
-      const slice: readonly Lease[] = machine.leases(after, limits.leasesPerSlice);
-      for (const { ttlSeconds } of slice) seconds = Math.min(seconds, Number(ttlSeconds));
-      after = slice[limits.leasesPerSlice - 1]?.id ?? null;
-      if (after === null) return seconds * 1000;
+    const { byLeaseMs, leastMs } = this.#remaining;
+    if (byLeaseMs.size !== this.#node.machine.leaseCount) return this.#loadSome(this.#term);
+    // The record has every lease, so a wake reads only the rows of those that it renews or ends.
+    const nowMs = this.#clock.nowMs();
+    for (const [id, leftMs] of byLeaseMs) {
+      if (leftMs < leastMs) this.#find(id);
+      else this.#tracked.add(id, { ...UNREAD, deadlineMs: nowMs + leftMs });
     }
+    this.#loadedUpTo = null;
+    this.#remaining = NO_DEADLINES;
   }
 
   /**
@@ -279,9 +290,13 @@ export class Lessor implements TimedTask {
 
   #proposeExpiry(id: bigint): void {
     this.#tracked?.setExpiring(id);
-    const generation = BigInt(this.#tracked?.get(id)?.generation ?? 0);
+    const generation = BigInt(this.#find(id)?.generation ?? 0);
     const value = create(LeaseExpireSchema, { leaseId: id, generation });
     const timeoutMs = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
     this.#node.propose({ case: 'leaseExpire', value }, timeoutMs, () => {}, this.#term);
   }
+}
+
+function ttlMsOf({ ttlSeconds }: Lease): number {
+  return 1000 * Math.min(Number(ttlSeconds), limits.leaseTtlSecondsMax);
 }

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { limits } from '../../config.ts';
+import { Lessor } from './lessor.ts';
 import { Rig } from './lessor_rig.test-util.ts';
 
 describe('in a sleeping cluster', () => {
@@ -76,6 +77,47 @@ describe('in a sleeping cluster', () => {
     rig.grant(BigInt(limits.leasesPerSlice + 1), 60n);
     rig.sleep(0);
     expect(rig.environment.wakeupMs).toBe(60_000);
+  });
+
+  it('a follower reads all leases again only when that with the shortest TTL has ended', () => {
+    const rig = new Rig();
+    const restart = () => {
+      rig.lessor = new Lessor(rig.environment, rig.node.node);
+    };
+    const alarmMs = () => {
+      rig.machine.flush();
+      const atMs = rig.lessor.sleep();
+      restart();
+      return atMs;
+    };
+    rig.grant(1n, 7_200n);
+    rig.grant(2n, 3_600n);
+    expect(alarmMs()).toBe(HOUR_MS);
+    const readsAll = vi.spyOn(rig.machine, 'leases');
+    rig.grant(3n, 60n);
+    rig.grant(4n, 9_000n);
+    expect([alarmMs(), alarmMs()]).toEqual([60_000, 60_000]);
+    rig.revoke(3n);
+    expect(alarmMs()).toBe(HOUR_MS);
+    expect(readsAll).not.toHaveBeenCalled();
+    rig.revoke(2n);
+    expect(alarmMs()).toBe(2 * HOUR_MS);
+    // This instance ends before it sleeps, and the next one does not apply the grant.
+    rig.grant(5n, 30n);
+    rig.machine.flush();
+    restart();
+    expect(alarmMs()).toBe(30_000);
+  });
+
+  it('the next instance of the leader reads only the leases that it renews or ends', () => {
+    const rig = asleep(HOUR_MS / 2);
+    const reads = [vi.spyOn(rig.machine, 'leases'), vi.spyOn(rig.machine, 'lease')];
+    rig.restart();
+    for (const read of reads) expect(read).not.toHaveBeenCalled();
+    expect(rig.lessor.renew(2n)).toBe(7_200n);
+    rig.pass(HOUR_MS / 2 + 500);
+    rig.expire();
+    expect(rig.leases).toEqual([2n]);
   });
 
   it('every lease gets its full TTL again if another member has led since', () => {

@@ -20,6 +20,6 @@ export function recordedName(sql: Sql): string {
 
 /** Whether the object has rows. It writes none, because the platform keeps an object with rows. */
 export function hasDatabase(sql: Sql): boolean {
-  const query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name = 'meta'";
+  const query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name = 'meta' LIMIT 1";
   return sql.row(query) !== null;
 }
