@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { BinaryWriter } from '../lib/binary.ts';
 import { bytesOfMapKey, textOf, utf8 } from '../lib/bytes.ts';
 import { BufferedTable } from './buffered_table.ts';
@@ -87,6 +87,29 @@ describe('a buffered table', () => {
     table.flush();
     expect(store.rowsWritten).toBe(2);
     expect([table.dirtyBytes, table.dirtyCount]).toEqual([0, 0]);
+  });
+
+  it('reads the rows of many keys with few statements, and sees its own changes', () => {
+    const { table, store, undoLog } = newTable();
+    const names = Array.from({ length: 1_500 }, (_, i) => String(10_000 + i));
+    const keys = names.map(utf8);
+    store.put(
+      'kv',
+      keys.slice(1).map((each) => ({ key: each, value: each })),
+    );
+    table.set(utf8('10007'), 'changed', '10007');
+    expect(table.count(ALL_KEYS)).toBe(1_499);
+    const getAll = vi.spyOn(store, 'getAll');
+    const found: (string | null)[] = [];
+    for (const each of table.readingAhead(keys)) {
+      found.push(table.get(each));
+      table.set(each, null, found.at(-1) ?? null);
+    }
+    expect(found).toEqual([null, ...names.with(7, 'changed').slice(1)]);
+    expect(getAll.mock.calls.length).toBeLessThan(keys.length / 32);
+    expect([...table.scan(ALL_KEYS)]).toEqual([]);
+    undoLog.rollback();
+    expect(table.count(ALL_KEYS)).toBe(1_499);
   });
 
   it('cannot be flushed during a command', () => {

@@ -12,6 +12,7 @@ import {
   UNCACHED,
 } from './generational_cache.ts';
 import { isEmptyRange, keyAfter } from './mvcc/key_range.ts';
+import { ReadAhead } from './read_ahead.ts';
 import type { RowCodec } from './row_codec.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
 import type { UndoLog } from './undo_log.ts';
@@ -23,6 +24,9 @@ export interface TableEntry<T> {
 
 /** A scan starts with few rows, because they may be large, and reads more once they prove small. */
 const FIRST_PAGE_ROWS = 16;
+
+/** After so many changes without a scan, it is cheaper to sort all names than to insert each. */
+const INSERTIONS_MAX = 1_024;
 
 /** Rows whose values are read together from another table. Their size is known only afterwards. */
 const COMPLETED_ROWS = 32;
@@ -43,6 +47,9 @@ export class BufferedTable<T> {
   #dirty: CacheEntry<T>[] = [];
   /** The names of dirty entries, sorted; null until a scan needs them. */
   #order: string[] | null = null;
+  /** Names that were inserted into it since the last scan. */
+  #inserted = 0;
+  #readAhead: ReadAhead | null = null;
   #bytes = 0;
 
   /** @param remembered the limits of the cache; null for none */
@@ -145,6 +152,20 @@ export class BufferedTable<T> {
     for (const page of pages) for (const { key } of page) yield key;
   }
 
+  /** Yields the keys. If the caller reads their rows, the table reads several at a time. */
+  *readingAhead(keys: readonly Uint8Array[]): Generator<Uint8Array> {
+    const ahead = new ReadAhead(this.#store, this.#table, keys);
+    this.#readAhead = ahead;
+    try {
+      for (const key of keys) {
+        yield key;
+        ahead.at++;
+      }
+    } finally {
+      this.#readAhead = null;
+    }
+  }
+
   /** The rows of the range as a flush would write them. */
   *rows(range: KeyRange): Generator<Row> {
     for (const { key, value } of this.entries(range)) {
@@ -206,7 +227,7 @@ export class BufferedTable<T> {
   }
 
   #readRow(key: Uint8Array): T | null {
-    const row = this.#store.get(this.#table, key);
+    const row = this.#readAhead ? this.#readAhead.get(key) : this.#store.get(this.#table, key);
     if (row === null) return null;
     const [whole = null] = this.#complete([this.#decode(ownBytes(key), row)]);
     return whole;
@@ -302,6 +323,7 @@ export class BufferedTable<T> {
 
   #dirtyNames({ start, end }: KeyRange, reverse: boolean): string[] {
     if (this.#dirty.length === 0) return [];
+    this.#inserted = 0;
     this.#order ??= this.#dirty.map(({ name }) => name).sort((a, b) => (a < b ? -1 : 1));
     const from = lowerBound(this.#order, mapKey(start));
     const to = end === null ? this.#order.length : lowerBound(this.#order, mapKey(end));
@@ -313,6 +335,7 @@ export class BufferedTable<T> {
     slot.dirty = true;
     this.#slots.touch(slot);
     this.#dirty.push(slot);
+    if (++this.#inserted > INSERTIONS_MAX) this.#order = null;
     this.#order?.splice(lowerBound(this.#order, slot.name), 0, slot.name);
   }
 

@@ -50,8 +50,17 @@ describe('generational cache', () => {
     for (const name of 'abcdefgh') slots.cache(slot(name, 10));
     expect(slots.find('dirty')).toBe(dirty);
     dirty.dirty = false;
+    slots.flushed();
     for (const name of 'abcdefgh') slots.cache(slot(name, 10));
     expect(slots.find('dirty')).toBeUndefined();
+  });
+
+  it('handles each dirty entry once, however many generations pass', () => {
+    const slots = new GenerationalCache(BYTES_CODEC, { entriesMax: 4, bytesMax: 10_000 });
+    const all = Array.from({ length: 100 }, (_, i) => slot(String(i), 1, true));
+    for (const each of all) slots.cache(each);
+    expect(all[0]?.generation).toBe(0);
+    expect(all.every((each) => slots.find(each.name) === each)).toBe(true);
   });
 
   it('does not store an entry that would evict too many others', () => {

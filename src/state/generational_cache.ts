@@ -25,7 +25,7 @@ export interface CacheLimits {
 /**
  * A cache in two generations. Entries that were written or read recently are in the young one. When
  * that has accounted for half of the limit, it becomes the old one, and the previous old one is
- * dropped. Dirty entries always move on to the young generation.
+ * dropped. Its dirty entries are held until the next flush.
  *
  * Accounting never subtracts: values may be views of shared buffers, and a buffer stays in memory
  * as long as any of its values does. So the memory of both generations is bounded by `bytesMax` and
@@ -37,9 +37,9 @@ export class GenerationalCache<T> {
   readonly #limits: CacheLimits | null;
   #young = new Map<string, CacheEntry<T>>();
   #old = new Map<string, CacheEntry<T>>();
+  /** Dirty entries of dropped generations. One command may change far more keys than both hold. */
+  readonly #held = new Map<string, CacheEntry<T>>();
   #generation = 0;
-  /** The young generation is full with this many entries. */
-  #entriesMax: number;
   /** The bytes accounted for in the young generation. */
   #bytes = 0;
 
@@ -47,18 +47,17 @@ export class GenerationalCache<T> {
   constructor(codec: RowCodec<T>, limits: CacheLimits | null) {
     this.#codec = codec;
     this.#limits = limits;
-    this.#entriesMax = limits === null ? Number.POSITIVE_INFINITY : limits.entriesMax / 2;
   }
 
   find(name: string): CacheEntry<T> | undefined {
-    return this.#young.get(name) ?? this.#old.get(name);
+    return this.#young.get(name) ?? this.#old.get(name) ?? this.#held.get(name);
   }
 
   /** Finds an entry that the caller will probably need again. */
   use(name: string): CacheEntry<T> | undefined {
     const young = this.#young.get(name);
     if (young !== undefined) return young;
-    const slot = this.#old.get(name);
+    const slot = this.#old.get(name) ?? this.#held.get(name);
     if (slot === undefined) return undefined;
     if (slot.value !== null) slot.value = this.#codec.detach?.(slot.value) ?? slot.value;
     this.touch(slot);
@@ -85,17 +84,19 @@ export class GenerationalCache<T> {
   account(bytes: number): void {
     if (this.#limits === null) return;
     this.#bytes += bytes;
-    const isFull = this.#bytes > this.#limits.bytesMax / 2 || this.#young.size > this.#entriesMax;
-    if (isFull) this.#age(this.#limits);
+    const { bytesMax, entriesMax } = this.#limits;
+    if (this.#bytes > bytesMax / 2 || this.#young.size > entriesMax / 2) this.#age();
   }
 
   forget({ name }: CacheEntry<T>): void {
     this.#young.delete(name);
     this.#old.delete(name);
+    this.#held.delete(name);
   }
 
   /** No entry is dirty any more. */
   flushed(): void {
+    this.#held.clear();
     if (this.#limits === null) this.#young.clear();
   }
 
@@ -104,12 +105,11 @@ export class GenerationalCache<T> {
     return 32 + name.length + (value === null ? 0 : this.#codec.sizeOf(value));
   }
 
-  #age({ entriesMax }: CacheLimits): void {
+  #age(): void {
+    for (const slot of this.#old.values()) if (slot.dirty) this.#held.set(slot.name, slot);
     this.#old = this.#young;
     this.#young = new Map();
     this.#generation++;
-    for (const slot of this.#old.values()) if (slot.dirty) this.touch(slot);
-    this.#entriesMax = this.#young.size + entriesMax / 2;
     this.#bytes = 0;
   }
 }

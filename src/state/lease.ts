@@ -137,7 +137,8 @@ export function revokeLease(
   { ID }: LeaseRevokeRequest,
 ): LeaseRevokeResponse {
   if (leases.get(ID) === null) throw EtcdError.of('leaseNotFound');
-  for (const key of [...leases.keysOf(ID)]) deleteKey(leases, mvcc, key);
+  const keys = mvcc.kv.readingAhead([...leases.keysOf(ID)]);
+  for (const key of keys) deleteKey(leases, mvcc, key);
   leases.remove(ID);
   return create(LeaseRevokeResponseSchema);
 }
@@ -193,7 +194,12 @@ export function leaseOfRow({ key, value }: Row): Lease | null {
 function rowKey(kind: number, id: bigint, key: Uint8Array = EMPTY_BYTES): Uint8Array {
   const row = new Uint8Array(9 + key.length);
   row[0] = kind;
-  new DataView(row.buffer).setBigInt64(1, id);
+  // A DataView would move the row out of the heap, which costs more than all the rest.
+  const [high, low] = [Number(id >> 32n), Number(id & 0xffff_ffffn)];
+  for (let i = 0; i < 4; i++) {
+    row[4 - i] = high >> (8 * i);
+    row[8 - i] = low >> (8 * i);
+  }
   row.set(key, 9);
   return row;
 }

@@ -94,8 +94,13 @@ export class SqlTableStore implements TableStore {
 
   delete(table: TableName, keys: readonly Uint8Array[]): void {
     const queries = this.#live.get(table);
-    if (queries !== undefined)
-      for (const key of keys) this.#sql.run(queries.remove, queries.form.toSql(key));
+    if (queries === undefined) return;
+    const values = keys.map(queries.form.toSql);
+    let at = 0;
+    for (; at + PLACES <= values.length; at += PLACES) {
+      this.#sql.run(queries.removeAll, ...values.slice(at, at + PLACES));
+    }
+    for (const value of values.slice(at)) this.#sql.run(queries.remove, value);
   }
 
   clear(table: TableName): void {
@@ -146,7 +151,7 @@ export class SqlTableStore implements TableStore {
 
   /**
    * One statement for each row: for an INSERT of several rows SQLite first copies every page that
-   * it changes to a statement journal.
+   * it changes to a statement journal. That pays only for tombstones, of which hundreds share a page.
    */
   #insert(
     tables: Map<TableName, Queries>,
@@ -161,8 +166,14 @@ export class SqlTableStore implements TableStore {
       this.#sql.run(`CREATE TABLE IF NOT EXISTS ${queries.name} ${queries.form.columns}`);
       tables.set(table, queries);
     }
-    const { form, insert } = queries;
-    for (const { key, value } of rows) this.#sql.run(insert, form.toSql(key), value);
+    const { form, insert, insertAll } = queries;
+    let at = 0;
+    for (; table === 'dead' && at + PLACES / 2 <= rows.length; at += PLACES / 2) {
+      const part = rows.slice(at, at + PLACES / 2);
+      this.#sql.run(insertAll, ...part.flatMap(({ key, value }) => [form.toSql(key), value]));
+    }
+    for (const { key, value } of at === 0 ? rows : rows.slice(at))
+      this.#sql.run(insert, form.toSql(key), value);
   }
 
   #label(label: string | null): void {
@@ -201,11 +212,12 @@ function nameOf(table: TableName, generation: number): string {
 function queriesOf(table: TableName, generation: number) {
   const name = nameOf(table, generation);
   const from = `FROM ${name} WHERE k >= ?`;
+  const places = Array(PLACES).fill('?').join(', ');
   const between = `${from} AND k < ?`;
   return {
     name,
     form: keyFormOf(table),
-    getAll: `SELECT k, v FROM ${name} WHERE k IN (${Array(PLACES).fill('?').join(', ')})`,
+    getAll: `SELECT k, v FROM ${name} WHERE k IN (${places})`,
     get: `SELECT v FROM ${name} WHERE k = ?`,
     scan: `SELECT k, v ${between} ORDER BY k LIMIT ?`,
     scanDown: `SELECT k, v ${between} ORDER BY k DESC LIMIT ?`,
@@ -214,6 +226,10 @@ function queriesOf(table: TableName, generation: number) {
     count: `SELECT count(*) ${between}`,
     countFrom: `SELECT count(*) ${from}`,
     insert: `INSERT OR REPLACE INTO ${name} VALUES (?, ?)`,
+    insertAll: `INSERT OR REPLACE INTO ${name} VALUES ${Array(PLACES / 2)
+      .fill('(?, ?)')
+      .join(', ')}`,
     remove: `DELETE FROM ${name} WHERE k = ?`,
+    removeAll: `DELETE FROM ${name} WHERE k IN (${places})`,
   };
 }

@@ -122,9 +122,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/state/lease.ts',
-        find: 'for (const key of [...leases.keysOf(ID)]) deleteKey(leases, mvcc, key);',
+        find: 'for (const key of keys) deleteKey(leases, mvcc, key);',
         replace:
-          'for (const key of [...leases.keysOf(ID)]) {\n    deleteKey(leases, mvcc, key);\n' +
+          'for (const key of keys) {\n    deleteKey(leases, mvcc, key);\n' +
           '    if (MUTATED) mvcc.commit();\n  }',
       },
     ],

@@ -186,6 +186,18 @@ describe('the number of rows written', () => {
       expect(scratch.rowsWritten(() => store.delete('kv', keys))).toBe(2);
     }));
 
+  it('is the same for the many rows of a large deletion, which share statements', () =>
+    inScratch('store-cost-many', (scratch) => {
+      const store = scratch.store();
+      const rows = many(150);
+      store.put('dead', rows.slice(0, 1));
+      expect(scratch.rowsWritten(() => store.put('dead', rows.slice(1)))).toBe(149);
+      const keys = rows.map(({ key }) => key);
+      expect(store.getAll('dead', keys)).toEqual(rows.map(({ value }) => value));
+      expect(scratch.rowsWritten(() => store.delete('dead', keys.slice(1)))).toBe(149);
+      expect(store.scan('dead', { start: EMPTY_BYTES, end: null }, 9)).toEqual(rows.slice(0, 1));
+    }));
+
   it('is small and constant for clearing a table or installing a snapshot', () =>
     inScratch('store-cost-drop', (scratch) => {
       const store = scratch.store();

@@ -41,7 +41,7 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
     createTable,
   ],
   [/^DROP TABLE (IF EXISTS )?"?(\w+)"?$/, dropTable],
-  [/^INSERT (OR REPLACE )?INTO (\w+) VALUES \(\?, \?\)$/, insert],
+  [/^INSERT (OR REPLACE )?INTO (\w+) VALUES \(\?, \?\)(?:, \(\?, \?\))*$/, insert],
   [/^UPDATE (\w+) SET (\w+) = \? WHERE (\w+) = \?$/, update],
   [/^DELETE FROM (\w+)( WHERE .+)$/, remove],
   // The other conditions exclude tables of the platform, of which there are none here.
@@ -66,14 +66,16 @@ function dropTable([ifExists, name = '']: readonly string[]): Statement {
 }
 
 function insert([orReplace, name = '']: readonly string[]): Statement {
-  return (database, [keyValue, value = null]) => {
+  return (database, bindings) => {
     const table = database.table(name);
-    const key = table.keyOf(keyValue);
-    if (!orReplace && table.get(key) !== undefined) {
-      throw new Error(`UNIQUE constraint failed: ${name}.${table.keyColumn}: SQLITE_CONSTRAINT`);
+    for (let at = 0; at < bindings.length; at += 2) {
+      const key = table.keyOf(bindings[at]);
+      if (!orReplace && table.get(key) !== undefined) {
+        throw new Error(`UNIQUE constraint failed: ${name}.${table.keyColumn}: SQLITE_CONSTRAINT`);
+      }
+      database.write(table, key, copyOf(bindings[at + 1] ?? null));
     }
-    database.write(table, key, copyOf(value));
-    return written(1);
+    return written(bindings.length / 2);
   };
 }
 
