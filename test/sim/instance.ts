@@ -290,7 +290,9 @@ export class Instance implements MemberEnvironment {
 
   /** By this instance's clock. */
   setTimer(callback: () => void, ms: number): void {
-    this.#startTimer(this.nowMs() + ms, 'is called', callback);
+    if (this.#world.plan.timersHoldClock)
+      this.#startTimer(this.nowMs() + ms, 'is called', callback);
+    else this.#world.after(ms / this.owner.clockRate, () => this.step('is called', null, callback));
   }
 
   #startTimer(atMs: number, verb: string, callback: () => void): Timer {

@@ -12,6 +12,8 @@ import type { Goal, Workload } from './workload.ts';
 
 const SESSIONS = 3;
 const TTL_SECONDS_MAX = 3;
+/** Several ticks of a member. */
+const STALL_US = 1_500_000;
 /** The leader checks leases periodically, and repeats proposals that fail. */
 const EXPIRY_SLACK_MS = 4_000;
 
@@ -96,7 +98,11 @@ export class LeaseWorkload implements Workload {
     this.#scene.later(wait, () => {
       const instance = this.#scene.choose();
       if (instance === null) return this.#keep(id, ttlSeconds, times - 1);
-      const again = () => this.#keep(id, ttlSeconds, times - 1);
+      // The last keepalive may wait for a member that stalls, whose clock is then behind.
+      const { world } = this.#scene;
+      const stalls = world.plan.timersHoldClock && chance(prng, 0.1);
+      if (stalls) instance.pauseUntil(world.nowUs + STALL_US);
+      const again = () => this.#keep(id, ttlSeconds, stalls ? 0 : times - 1);
       this.#scene.unlessLost((answered) => this.#renew(instance, id, answered, again), again);
     });
   }
