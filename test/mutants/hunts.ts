@@ -52,7 +52,6 @@ export const SERVICE_HUNTS: Hunts = {
   leases: [
     'keepalive-unconfirmed',
     'renew-while-ending',
-    'lease-clock-behind-timers',
     'term-binding-ignored',
     'lease-expiry-ignores-generation',
     'lease-revoked-in-pieces',
@@ -70,3 +69,6 @@ export const SERVICE_HUNTS: Hunts = {
   auth: ['auth-nested-unchecked', 'auth-previous-leaks', 'auth-revision-ignored'],
   v2: ['v2-picture-torn', 'v2-watch-lost-at-snapshot'],
 };
+
+/** Only a lone leader still leads after a long stall. */
+export const LEASE_HUNTS_OF_ONE = ['lease-clock-behind-timers'] as const;

@@ -1,6 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { CORE_HUNTS, CORE_HUNTS_OF_FIVE, CORE_HUNTS_OF_THREE, SERVICE_HUNTS } from './hunts.ts';
+import {
+  CORE_HUNTS,
+  CORE_HUNTS_OF_FIVE,
+  CORE_HUNTS_OF_THREE,
+  LEASE_HUNTS_OF_ONE,
+  SERVICE_HUNTS,
+} from './hunts.ts';
 import { MUTANTS, withActive, withMutants } from './index.ts';
 
 const root = new URL('../../', import.meta.url);
@@ -13,7 +19,8 @@ test.each([...files])('every mutant matches the source of %s', (file) => {
 test('the simulator has a hunt for every mutant', () => {
   const hunted = [CORE_HUNTS, SERVICE_HUNTS].flatMap((hunts) => Object.values(hunts).flat());
   const names = MUTANTS.map(({ name }) => name);
-  expect([...hunted, ...CORE_HUNTS_OF_THREE, ...CORE_HUNTS_OF_FIVE].sort()).toEqual(names.sort());
+  const ofOneSize = [...LEASE_HUNTS_OF_ONE, ...CORE_HUNTS_OF_THREE, ...CORE_HUNTS_OF_FIVE];
+  expect([...hunted, ...ofOneSize].sort()).toEqual(names.sort());
 });
 
 test('a mutant is active only while the callback runs', async () => {
