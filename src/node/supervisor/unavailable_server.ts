@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
+import { NOTHING_DONE } from '../../api/stream_call.ts';
 import { healthReply, isProbePath } from '../../metrics/health.ts';
 import type { Listener } from '../common/listen_url.ts';
 
@@ -55,7 +56,7 @@ function refusing(reason: string, state: MemberState): Server {
   const server = createServer((request, response) => {
     const { contentType, body } = refusalOf(request, reason);
     request.resume();
-    response.setHeader(MEMBER_STATE_HEADER, state);
+    response.setHeader(MEMBER_STATE_HEADER, state).setHeader(...NOTHING_DONE);
     // The next request needs a new connection, because the member may have started by then.
     response.writeHead(503, { 'content-type': contentType, connection: 'close' }).end(body);
   });
