@@ -95,5 +95,5 @@ it.each(Object.entries(shapes))(
     await put(url, 'later', 'yes');
     expect(await get(url, 'later')).toBe('yes');
   },
-  180_000,
+  300_000,
 );

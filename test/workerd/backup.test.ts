@@ -140,6 +140,7 @@ describe('scheduled backups', () => {
     environment.defer = (callback) => {
       // The leader has become a follower, and got a snapshot.
       fakeNode.single = new Single();
+      fakeNode.single.put('a');
       setTimeout(callback, 0);
     };
     for (let i = 0; i < 9; i++) single.put(`k${i}`, 'x'.repeat(1_000_000));
