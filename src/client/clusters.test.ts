@@ -183,6 +183,28 @@ it('a session replaces an expired token, although its WebSocket gives no reason'
   ]);
 });
 
+it('a session of a user that is not root connects again after a failed attempt', async () => {
+  const aborting = new AbortController();
+  let attempts = 0;
+  const webSocket = (): SocketLike => {
+    if (++attempts === 2) aborting.abort('connects again');
+    return {
+      send: () => {},
+      close: () => {},
+      addEventListener: (type, listener) => {
+        if (type === 'error') setTimeout(() => listener({}));
+      },
+    };
+  };
+  const denied = { code: Code.permissionDenied, message: 'etcdserver: permission denied' };
+  const serve: Serve = (path) =>
+    path.includes('/v3/auth/') ? Response.json(denied, { status: 403 }) : { header };
+  const options = { auth: { token: 't' }, transport: 'session', webSocket, cluster: 'x' };
+  const etcd = new Servers({ a: serve }).open(options);
+  const { signal } = aborting;
+  expect(await failure(etcd.call('/v3/kv/range', {}, { signal }))).toBe('connects again');
+});
+
 describe('etcd.clusters', () => {
   const view = {
     name: 'room-42',

@@ -129,7 +129,8 @@ export class SessionChannel implements Channel {
    * EtcdError if the next attempt would fail as well
    */
   async #checkAccess(context: CallContext): Promise<void> {
-    await this.#http?.unary('/v3/auth/status', '{}', context).catch((error: unknown) => {
+    // Every user may call this method.
+    await this.#http?.unary('/v3/maintenance/status', '{}', context).catch((error: unknown) => {
       if (!isResumable(error)) throw error;
     });
   }
