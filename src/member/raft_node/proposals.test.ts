@@ -39,6 +39,40 @@ class Rig {
   }
 }
 
+describe('large proposals', () => {
+  function filled(): Rig {
+    const rig = new Rig();
+    for (const name of 'abcd') rig.add(name, 1_000, limits.inflightProposalBytesMax / 2);
+    expect(rig.take(99, Infinity)).toEqual(['a#1', 'b#2']);
+    return rig;
+  }
+
+  it('wait until earlier ones are applied', () => {
+    const rig = filled();
+    expect([rig.proposals.queuedCount, rig.take(99, Infinity)]).toEqual([0, []]);
+    rig.applied(1);
+    expect(rig.take(99, Infinity)).toEqual(['c#3']);
+  });
+
+  it('are refused after a long wait, unless a leader may have them', () => {
+    const rig = filled();
+    rig.applied(1);
+    rig.take(99, Infinity);
+    rig.proposals.resend();
+    expect(rig.take(1, Infinity)).toEqual(['b#2']);
+    rig.proposals.putBack(1);
+    expect(rig.take(99, Infinity)).toEqual(['b#2', 'c#3']);
+    for (const nowMs of [100, 399]) rig.proposals.expire(nowMs, late);
+    expect(rig.outcomes).toEqual(['a:1']);
+    for (const nowMs of [400, 1_000]) rig.proposals.expire(nowMs, late);
+    expect(rig.outcomes.slice(1)).toEqual([
+      'd:etcdserver: too many requests',
+      'b:etcdserver: request timed out',
+      'c:etcdserver: request timed out',
+    ]);
+  });
+});
+
 describe('proposals', () => {
   it('are sent once, in order, in batches of limited length', () => {
     const rig = new Rig();
