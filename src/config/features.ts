@@ -22,6 +22,8 @@ const FEATURES = {
   largeValues: 1,
   /** A large frame crosses a socket between members in pieces: see transport/peer_socket.ts. */
   framePieces: 2,
+  /** A transaction whose puts keep too many values by `ignore_value` fails: see memory.ts. */
+  keptValuesLimit: 2,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -114,14 +114,14 @@ export class BufferedTable<T> {
 
   /** Sets the value of an entry that was obtained just before, with no other call in between. */
   replace(slot: CacheEntry<T>, value: T | null): void {
-    const { value: old, dirty: wasDirty } = slot;
-    const isNew = slot.generation === UNCACHED;
+    const { dirty: wasDirty } = slot;
+    // The store has any other value. A command that replaces many must not keep them all in memory.
+    const old = wasDirty ? slot.value : null;
     this.#undoLog.record(() => {
       this.#bytes -= this.#rowBytes(slot);
       slot.value = old;
       if (wasDirty) this.#bytes += this.#rowBytes(slot);
-      else this.#undirty(slot);
-      if (isNew) this.#slots.forget(slot);
+      else this.#forgetChange(slot);
     });
     if (wasDirty) this.#bytes -= this.#rowBytes(slot);
     else this.#makeDirty(slot);
@@ -340,9 +340,9 @@ export class BufferedTable<T> {
   }
 
   /** Removes the last dirty entry: changes are undone in reverse order. */
-  #undirty(slot: CacheEntry<T>): void {
+  #forgetChange(slot: CacheEntry<T>): void {
     assert(this.#dirty.pop() === slot, 'a change is taken back out of order');
-    slot.dirty = false;
+    this.#slots.forget(slot);
     this.#order = null;
   }
 }

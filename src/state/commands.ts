@@ -7,6 +7,7 @@ import {
   type CompactionResponse,
   CompactionResponseSchema,
 } from '../api/gen/rpc_pb.ts';
+import { KEPT_BYTES_MAX } from '../config/memory.ts';
 import { InvariantError } from '../lib/assert.ts';
 import { evaluateAlarm, refuseWhenCorrupt, refuseWhenFull } from './alarm.ts';
 import type { Response } from './apply_result.ts';
@@ -74,12 +75,13 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     validateDeleteRange(request);
     return evaluateDeleteRange(mvcc, leases, request);
   },
-  txn: ({ mvcc, leases, alarms }, request) => {
+  txn: ({ mvcc, leases, alarms, version }, request) => {
     if (!isReadOnlyTxn(request)) refuseWhenCorrupt(alarms);
     if (hasPut(request)) refuseWhenFull(alarms);
     // The limit on operations is the proposer's. Members may have different ones.
     validateTxn(request, Number.POSITIVE_INFINITY);
-    return evaluateTxn(mvcc, leases, request);
+    const keptBytesMax = version.supports('keptValuesLimit') ? KEPT_BYTES_MAX : undefined;
+    return evaluateTxn(mvcc, leases, request, keptBytesMax);
   },
   compaction: ({ mvcc, alarms }, request) => {
     refuseWhenCorrupt(alarms);

@@ -10,7 +10,7 @@ export interface StateMachineOptions {
     | 'versionIndexBytesMax'
     | 'historyCacheBytesMax'
     | 'overlayBytesMax'
-    | 'replyCharsMax'
+    | 'responseBytesMax'
   >;
   /** Whether a watcher needs the previous version of this key (see mapKey) when it changes. */
   readonly needsPrevKv: (name: string) => boolean;

@@ -1,4 +1,5 @@
 import { EtcdError } from '../../api/error.ts';
+import { limits } from '../../config.ts';
 import { assert, must } from '../../lib/assert.ts';
 import { compareBytes, mapKey } from '../../lib/bytes.ts';
 import { BufferedTable } from '../buffered_table.ts';
@@ -16,6 +17,7 @@ import {
   compareRevisions,
   detached,
   type KeyVersion,
+  type Revision,
   revisionOf,
   tombstone,
 } from './key_version.ts';
@@ -131,7 +133,7 @@ export class Mvcc {
 
   /** For one request. A transaction has one for all its operations. */
   responseRoom(): ResponseRoom {
-    return new ResponseRoom(this.#options.memory.replyCharsMax);
+    return new ResponseRoom(this.#options.memory.responseBytesMax);
   }
 
   /** The number of live keys. Maintained, because counting them would be slow and billed. */
@@ -279,7 +281,7 @@ export class Mvcc {
   /** The version of the key at the given revision, or null. */
   versionAt(newest: KeyVersion, revision: number): KeyVersion | null {
     let version: KeyVersion | null = newest;
-    while (version !== null && version.modRevision > revision) version = this.#before(version);
+    while (version !== null && version.modRevision > revision) version = this.#at(version.previous);
     return version;
   }
 
@@ -341,25 +343,42 @@ export class Mvcc {
 
   /**
    * {@link versionAt} for many keys. All keys go back one version at a time, in the order of
-   * history, so that versions in the same row are read together.
+   * history, so that versions in the same row are read together. The earlier versions may be far
+   * larger than the batch: beyond the size of some pages, they are read again when it is their turn.
    */
-  versionsAt(batch: readonly KeyVersion[], revision: number): (KeyVersion | null)[] {
+  *versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
     const found: (KeyVersion | null)[] = [...batch];
-    let open = batch.flatMap(({ modRevision }, at) => (modRevision > revision ? [at] : []));
-    const previous = (at: number) => found[at]?.previous ?? { revision: 0, sub: 0 };
-    while (open.length > 0) {
-      open.sort((a, b) => compareRevisions(previous(b), previous(a)));
-      for (const at of open) found[at] = this.#before(must(found[at], 'still walking'));
-      open = open.filter((at) => (found[at]?.modRevision ?? 0) > revision);
-    }
-    // A value is a view of a whole row of history, which the response must not keep in memory.
-    return found.map((version, at) =>
-      version === null || version === batch[at] ? version : detached(version),
+    // Where each key is in history, if its version is not in `found`.
+    const places = batch.map((version) =>
+      version.modRevision > revision ? version.previous : null,
     );
+    let open = batch.flatMap(({ modRevision }, at) => (modRevision > revision ? [at] : []));
+    const placeOf = (at: number) => places[at] ?? { revision: 0, sub: 0 };
+    let bytes = 0;
+    while (open.length > 0) {
+      open.sort((a, b) => compareRevisions(placeOf(b), placeOf(a)));
+      open = open.filter((at) => {
+        const version = this.#at(places[at] ?? null);
+        found[at] = null;
+        if (version !== null && version.modRevision > revision) {
+          places[at] = version.previous;
+          return true;
+        }
+        bytes += version?.payloadBytes ?? 0;
+        if (version !== null && bytes > 4 * limits.scanPageBytes) return false;
+        // A value is a view of a whole row of history, which the response must not keep in memory.
+        found[at] = version && detached(version);
+        places[at] = null;
+        return false;
+      });
+    }
+    for (const [at, place] of places.entries()) {
+      yield place === null ? (found[at] ?? null) : detached(must(this.#at(place), 'it was there'));
+    }
   }
 
-  /** The version before this one; null if there is none in history. */
-  #before({ previous }: KeyVersion): KeyVersion | null {
+  /** The version that another one names as its previous; null if there is none in history. */
+  #at(previous: Revision | null): KeyVersion | null {
     if (previous === null) return null;
     const version = this.history.at(previous);
     // Only versions up to the compact revision may be missing.

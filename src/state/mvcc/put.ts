@@ -12,41 +12,55 @@ import { blankPutResponse } from '../../api/zero_messages.ts';
 import { deleteKey, type Leases } from '../lease.ts';
 import { fullVersion } from './key_index.ts';
 import { keyRangeOf } from './key_range.ts';
-import { toKeyValue } from './key_version.ts';
+import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { ResponseRoom } from './response_room.ts';
 
 /**
  * Checks a put of a transaction against the state. All puts are checked before the first one runs.
  * If key and lease are both missing, etcd reports the key here, and the lease for a put on its own.
+ * @returns the size of the value that the put takes over from the current version
  */
-export function checkPut(mvcc: Mvcc, leases: Leases, request: PutRequest): void {
-  checkKey(mvcc, request);
+export function checkPut(mvcc: Mvcc, leases: Leases, request: PutRequest): number {
+  const kept = keptVersion(mvcc, request);
   checkLease(leases, request);
+  return request.ignoreValue && kept ? kept.value.length : 0;
 }
 
-function checkKey(mvcc: Mvcc, { key, ignoreValue, ignoreLease }: PutRequest): void {
-  if ((ignoreValue || ignoreLease) && mvcc.newest(key) === null) {
-    throw EtcdError.of('keyNotFound');
-  }
+/** The version whose value or lease the put keeps; null if it keeps neither. @throws EtcdError */
+function keptVersion(mvcc: Mvcc, { key, ignoreValue, ignoreLease }: PutRequest): KeyVersion | null {
+  if (!ignoreValue && !ignoreLease) return null;
+  const kept = mvcc.newest(key);
+  if (kept === null) throw EtcdError.of('keyNotFound');
+  return kept;
 }
 
 function checkLease(leases: Leases, { lease }: PutRequest): void {
   if (lease !== 0n && leases.get(lease) === null) throw EtcdError.of('leaseNotFound');
 }
 
-/** A put without a lease detaches the key from its previous one. */
-export function evaluatePut(mvcc: Mvcc, leases: Leases, request: PutRequest): PutResponse {
+/**
+ * A put without a lease detaches the key from its previous one.
+ * @param room of its transaction: beyond it, the response lacks the previous version
+ */
+export function evaluatePut(
+  mvcc: Mvcc,
+  leases: Leases,
+  request: PutRequest,
+  room?: ResponseRoom,
+): PutResponse {
   checkLease(leases, request);
-  checkKey(mvcc, request);
-  const kept = request.ignoreValue || request.ignoreLease ? mvcc.newest(request.key) : null;
+  const kept = keptVersion(mvcc, request);
+  const isWanted = request.prevKv && !room?.isExceeded;
   const value = request.ignoreValue && kept ? kept.value : request.value;
   const lease = request.ignoreLease && kept ? kept.lease : request.lease;
-  const { version, previous: replaced } = mvcc.put(request.key, { value, lease }, request.prevKv);
+  const { version, previous: replaced } = mvcc.put(request.key, { value, lease }, isWanted);
   leases.move(version.key, replaced?.lease ?? 0n, lease);
   const response = blankPutResponse();
-  const previous = request.prevKv ? fullVersion(replaced) : null;
-  if (previous) response.prevKv = toKeyValue(previous);
+  const previous = isWanted ? fullVersion(replaced) : null;
+  if (previous === null) return response;
+  response.prevKv = toKeyValue(previous);
+  room?.add(previous.payloadBytes);
   return response;
 }
 

@@ -5,11 +5,12 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../api/gen/rpc_pb.ts';
-import { compareBytes } from '../../lib/bytes.ts';
+import { must } from '../../lib/assert.ts';
 import type { KeyRange } from '../table_store.ts';
-import { keyRangeOf } from './key_range.ts';
+import { keyAfter, keyRangeOf } from './key_range.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
+import { payloadBytes, Ranking } from './ranking.ts';
 import type { ResponseRoom } from './response_room.ts';
 
 /**
@@ -63,10 +64,6 @@ function pointRange(
   return response([kv], false, 1);
 }
 
-function payloadBytes({ key, value }: KeyValue): number {
-  return key.length + value.length;
-}
-
 /** As in etcd, NONE sorts by key if the target is the key, and ascending for other targets. */
 function isKeyOrder({ sortTarget }: RangeRequest): boolean {
   return sortTarget === SortTarget.KEY;
@@ -99,19 +96,7 @@ function readInKeyOrder(
   return { kvs, more: false, count: seen };
 }
 
-/** A key and what it is sorted by. */
-interface Sortable {
-  readonly kv: KeyValue;
-  readonly by: number | Uint8Array;
-}
-
-/** So many more than the limit are kept before they are sorted and the last ones dropped. */
-const SPARE = 64;
-
-/**
- * Any other order needs the whole range, but only the first ones up to the limit stay in memory.
- * Ties stay in key order.
- */
+/** Any other order needs the whole range. Ties stay in key order. */
 function readSorted(
   mvcc: Mvcc,
   range: KeyRange,
@@ -120,46 +105,22 @@ function readSorted(
   limit: number,
   room: ResponseRoom,
 ): Found {
-  const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-  const isLimited = limit < Number.POSITIVE_INFINITY;
-  const inOrder = (a: Sortable, b: Sortable): number => sign * compareSortable(a.by, b.by);
-  let first: Sortable[] = [];
+  const ranking = new Ranking(request, limit, room.bytesMax, (key) => {
+    const [version] = mvcc.range({ start: key, end: keyAfter(key) }, revision, false, 1);
+    return must(version, 'a key of the range has a version').value;
+  });
   let passed = 0;
   let count = 0;
   for (const version of mvcc.range(range, revision)) {
     count++;
     if (!passes(version, request)) continue;
     passed++;
-    const kv = toKeyValue(version, request.keysOnly);
-    first.push({ kv, by: sortValue(version, request.sortTarget) });
-    if (first.length >= 2 * limit + SPARE) first = first.sort(inOrder).slice(0, limit);
-    if (!isLimited) room.add(payloadBytes(kv));
-    if (room.isExceeded) break;
+    ranking.add(version);
+    if (ranking.isHopeless) break;
   }
-  const kvs = first.sort(inOrder).map(({ kv }) => kv);
-  if (kvs.length > limit) kvs.length = limit;
-  if (isLimited) for (const kv of kvs) room.add(payloadBytes(kv));
+  const kvs = ranking.result();
+  for (const kv of kvs) room.add(payloadBytes(kv));
   return { kvs, more: passed > limit, count };
-}
-
-function compareSortable(a: number | Uint8Array, b: number | Uint8Array): number {
-  if (typeof a === 'number' || typeof b === 'number') return Number(a) - Number(b);
-  return compareBytes(a, b);
-}
-
-function sortValue(version: KeyVersion, target: SortTarget): number | Uint8Array {
-  switch (target) {
-    case SortTarget.VERSION:
-      return version.version;
-    case SortTarget.CREATE:
-      return version.createRevision;
-    case SortTarget.MOD:
-      return version.modRevision;
-    case SortTarget.VALUE:
-      return version.value;
-    case SortTarget.KEY:
-      return version.key;
-  }
 }
 
 function passes({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {

@@ -6,7 +6,9 @@ import {
   RangeRequest_SortTarget as Target,
   type TxnResponse,
 } from '../../api/gen/rpc_pb.ts';
+import { KEPT_BYTES_MAX } from '../../config/memory.ts';
 import { limits } from '../../config.ts';
+import { textOf } from '../../lib/bytes.ts';
 import { MemoryTableStore } from '../memory_store.ts';
 import { StateMachine } from '../state_machine.ts';
 import { brief, deleteRange, ops, range, Single } from '../testing/single.ts';
@@ -14,7 +16,7 @@ import { brief, deleteRange, ops, range, Single } from '../testing/single.ts';
 const KEYS = 300;
 const VALUE_BYTES = 20_000;
 /** The limit of a response: ten values. */
-const replyCharsMax = 10 * VALUE_BYTES;
+const responseBytesMax = 10 * VALUE_BYTES;
 const ALL = ['k', 'l'] as const;
 
 /** Counts the rows of large values that were read. */
@@ -38,7 +40,7 @@ const keyOf = (i: number): string => `k${String(i).padStart(3, '0')}`;
 function memberWith(store: CountingStore, keys: number, needsPrevKv: boolean): Single {
   const member = new Single();
   member.store = store;
-  const memory = { ...limits, replyCharsMax };
+  const memory = { ...limits, responseBytesMax };
   member.machine = new StateMachine(store, { memory, needsPrevKv: () => needsPrevKv });
   member.enableFeatures();
   for (let i = 0; i < keys; i++) member.put(keyOf(i), 'v'.repeat(VALUE_BYTES));
@@ -58,8 +60,8 @@ describe('a response that is too large', () => {
 
   /** The member rejects the response, and the rest of the values stays where it is. */
   function expectCutOff(bytes: number): void {
-    expect(bytes).toBeGreaterThan(replyCharsMax);
-    expect(bytes).toBeLessThan(2 * replyCharsMax);
+    expect(bytes).toBeGreaterThan(responseBytesMax);
+    expect(bytes).toBeLessThan(2 * responseBytesMax);
     expect(store.valuesRead).toBeLessThan(KEYS / 2);
   }
 
@@ -83,6 +85,32 @@ describe('a response that is too large', () => {
     expectCutOff(sizes.reduce((sum, size) => sum + size));
   });
 
+  it('keeps only the first ones of a range in another order with a high limit', () => {
+    const fields = { sortTarget: Target.MOD, sortOrder: Order.DESCEND, limit: 500n };
+    const { kvs } = member.machine.range(range(...ALL, fields));
+    expect(bytesOf(kvs)).toBeGreaterThan(responseBytesMax);
+    expect(bytesOf(kvs)).toBeLessThan(2 * responseBytesMax);
+  });
+
+  it('puts all keys of a transaction, without all previous values', () => {
+    const success = Array.from({ length: 100 }, (_, i) => ops.put(keyOf(i), 'x', { prevKv: true }));
+    const { responses } = member.txn({ success }) as TxnResponse;
+    const previous = responses.flatMap(({ response }) =>
+      response.case === 'responsePut' ? (response.value.prevKv ?? []) : [],
+    );
+    expectCutOff(bytesOf(previous));
+    expect(member.found(keyOf(99))).toEqual([expect.stringContaining('k099=x')]);
+  });
+
+  it('is not one with only the keys, in the order of their values', () => {
+    const start = 'v'.repeat(VALUE_BYTES);
+    for (let i = 0; i < 30; i++) member.put(keyOf(i), start + String(99 - i));
+    const fields = { sortTarget: Target.VALUE, keysOnly: true };
+    const { kvs } = member.machine.range(range('k000', 'k030', fields));
+    const keys = Array.from({ length: 30 }, (_, i) => keyOf(29 - i));
+    expect(kvs.map(({ key }) => textOf(key))).toEqual(keys);
+  });
+
   it('deletes the whole range, without all previous values', () => {
     const response = member.delete(...ALL, true) as DeleteRangeResponse;
     expect(response.deleted).toBe(BigInt(KEYS));
@@ -103,7 +131,7 @@ describe('a response that is too large', () => {
 });
 
 describe('the events of a large deletion', () => {
-  const budget = { revisionsMax: 1_000, bytesMax: replyCharsMax };
+  const budget = { revisionsMax: 1_000, bytesMax: responseBytesMax };
   let store: CountingStore;
   let member: Single;
 
@@ -122,8 +150,8 @@ describe('the events of a large deletion', () => {
     const [replayed] = member.machine.eventsFrom(revision, true, budget);
     for (const all of [events, replayed?.events ?? []]) {
       expect(all).toHaveLength(KEYS);
-      expect(previousBytes(all)).toBeGreaterThanOrEqual(replyCharsMax);
-      expect(previousBytes(all)).toBeLessThan(2 * replyCharsMax);
+      expect(previousBytes(all)).toBeGreaterThanOrEqual(responseBytesMax);
+      expect(previousBytes(all)).toBeLessThan(2 * responseBytesMax);
     }
     expect(store.valuesRead).toBeLessThan(KEYS / 2);
     member.put('k');
@@ -136,7 +164,9 @@ describe('the events of a large deletion', () => {
     member.machine.flush();
     const first = member.machine.revision - KEYS + 1;
     const batches = member.machine.eventsFrom(first, true, budget);
-    expect(previousBytes(batches.flatMap(({ events }) => events))).toBeLessThan(2 * replyCharsMax);
+    expect(previousBytes(batches.flatMap(({ events }) => events))).toBeLessThan(
+      2 * responseBytesMax,
+    );
   });
 });
 
@@ -145,4 +175,41 @@ it('a deletion of a range reads no values', () => {
   const member = memberWith(store, 50, false);
   member.delete(...ALL);
   expect(store.valuesRead).toBe(0);
+});
+
+it('large values behind small ones are read as the reader gets to them', () => {
+  const store = new CountingStore();
+  const member = memberWith(store, KEYS, false);
+  for (let i = 0; i < 90; i++) member.put(`a${i}`);
+  member.machine.flush();
+  member.machine.range(range('a', 'l'));
+  expect(store.valuesRead).toBeLessThan(50);
+});
+
+describe('keys with 24 MB of values', () => {
+  const keys = Array.from({ length: 24 }, (_, i) => keyOf(i));
+  let member: Single;
+
+  beforeEach(() => {
+    member = new Single();
+    member.enableFeatures();
+    for (const key of keys) member.put(key, key.repeat(250_000));
+  });
+
+  it('have them at an old revision', () => {
+    const revision = BigInt(member.machine.revision);
+    for (const key of [...keys, ...keys]) member.put(key, 'small');
+    member.machine.flush();
+    const { kvs } = member.machine.range(range(...ALL, { revision }));
+    const ends = kvs.map(({ value }) => textOf(value.subarray(999_996)));
+    expect(ends).toEqual(keys);
+  });
+
+  it('cannot all be written again by one transaction', () => {
+    const success = keys.map((key) => ops.put(key, '', { ignoreValue: true }));
+    const { revision } = member.machine;
+    expect(member.txn({ success })).toMatch(`more than ${KEPT_BYTES_MAX / 2 ** 20} MiB`);
+    expect(member.machine.revision).toBe(revision);
+    expect(member.txn({ success: success.slice(0, 16) })).toMatchObject({ succeeded: true });
+  });
 });

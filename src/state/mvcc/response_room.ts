@@ -4,16 +4,16 @@
  * with such a range that of every member, each time it applies the entry.
  */
 export class ResponseRoom {
-  readonly #bytesMax: number;
+  readonly bytesMax: number;
   #bytes = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   /** Whether the response has become too large. */
   get isExceeded(): boolean {
-    return this.#bytes > this.#bytesMax;
+    return this.#bytes > this.bytesMax;
   }
 
   /** Begins with another response. */

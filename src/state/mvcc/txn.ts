@@ -27,16 +27,26 @@ interface Path {
  * Evaluates all comparisons first, including nested ones, so that they do not see the transaction's
  * own writes. Then it checks the chosen branches, and only then runs the operations, in one
  * revision.
+ * @param keptBytesMax of the values that its puts with `ignore_value` write again
  */
-export function evaluateTxn(mvcc: Mvcc, leases: Leases, request: TxnRequest): TxnResponse {
+export function evaluateTxn(
+  mvcc: Mvcc,
+  leases: Leases,
+  request: TxnRequest,
+  keptBytesMax = Number.POSITIVE_INFINITY,
+): TxnResponse {
   const path = choosePath(mvcc, request);
-  checkPath(mvcc, leases, path);
+  checkPath(mvcc, leases, path, keptBytesMax);
   return execute(mvcc, leases, path, mvcc.responseRoom());
 }
 
 /** In etcd's order, all puts and then all ranges, which decides the error that the client gets. */
-function checkPath(mvcc: Mvcc, leases: Leases, path: Path): void {
-  for (const put of putsOf(path)) checkPut(mvcc, leases, put);
+function checkPath(mvcc: Mvcc, leases: Leases, path: Path, keptBytesMax: number): void {
+  let keptBytes = 0;
+  for (const put of putsOf(path)) {
+    keptBytes += checkPut(mvcc, leases, put);
+    if (keptBytes > keptBytesMax) throw EtcdError.of('tooManyKeptBytes');
+  }
   for (const range of rangesOf(path)) checkRange(mvcc, range);
 }
 
@@ -111,7 +121,7 @@ function executeOp(
       return responseOp({ case: 'responseRange', value });
     }
     case 'requestPut': {
-      const value = evaluatePut(mvcc, leases, request.value);
+      const value = evaluatePut(mvcc, leases, request.value, room);
       value.header = revisionHeader(mvcc.currentRevision);
       return responseOp({ case: 'responsePut', value });
     }
