@@ -1,5 +1,5 @@
 import { methodNumber } from '../../api/session_methods.ts';
-import { ClientFrameWriter, type Operation } from '../../api/session_request.ts';
+import { ClientFrameWriter, type Hello, type Operation } from '../../api/session_request.ts';
 import { decodeServerFrame } from '../../api/session_response.ts';
 import { ClientSockets } from './client_sockets.ts';
 import { type ANYBODY, StreamingMember } from './fake_service.ts';
@@ -100,7 +100,7 @@ export function frame(...operations: readonly Operation[]): ArrayBuffer {
 }
 
 export function frameWith(
-  { hello, received }: { hello?: { version?: number; token?: string }; received?: number },
+  { hello, received }: { hello?: Partial<Hello>; received?: number },
   ...operations: readonly Operation[]
 ): ArrayBuffer {
   const writer = new ClientFrameWriter();

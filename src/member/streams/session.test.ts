@@ -3,10 +3,12 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Code, EtcdError } from '../../api/error.ts';
 import { WatchRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { methodNumber, SESSION_FRAME_BYTES_MAX, SESSION_PATH } from '../../api/session_methods.ts';
-import { ClientFrameWriter } from '../../api/session_request.ts';
+import { Action, ClientFrameWriter } from '../../api/session_request.ts';
+import { responseLimits } from '../../config/memory.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { Pieces } from '../rpc/pieces.ts';
 import {
   type Call,
   type FakeSocket,
@@ -60,6 +62,54 @@ describe('a session', () => {
   }
 
   const call = (i: number): Call => must(member.calls[i], `call ${i} was made`);
+
+  describe('with a response of three large pieces', () => {
+    const PIECE_BYTES = responseLimits.unreadBytesMax;
+    let isReleased: boolean;
+
+    async function respond(takesPieces: boolean): Promise<void> {
+      member.start();
+      send(frameWith({ hello: { takesPieces } }, operation({ id: 1, method: PUT })));
+      await settled();
+      const source = Array(3).fill(new Uint8Array(PIECE_BYTES)).values();
+      isReleased = false;
+      const release = () => {
+        isReleased = true;
+      };
+      call(0).done(new Pieces(source, 0, release, member.member.environment), null);
+    }
+
+    it('sends the next one when the client has read the last', async () => {
+      await respond(true);
+      let received = 0;
+      const rounds: string[][] = [];
+      while (socket.frames.length > 0) {
+        for (const { length } of socket.frames) received += length;
+        rounds.push(socket.answered().flat());
+        send(frameWith({ received }));
+        await settled();
+      }
+      const piece = `1 ${PIECE_BYTES}`;
+      expect(rounds).toEqual([['welcome 1', piece], [piece], [piece], ['1 0']]);
+      expect(isReleased).toBe(true);
+    });
+
+    it('sends all in one to a client that takes no pieces', async () => {
+      await respond(false);
+      expect(socket.answered().flat()).toEqual(['welcome 1', `1 ${3 * PIECE_BYTES}`]);
+      expect(isReleased).toBe(true);
+    });
+
+    it.each([
+      ['cancels', () => send(frame(operation({ id: 1, action: Action.cancel })))],
+      ['disconnects', () => member.sockets.closed(socket.webSocket, 1000)],
+    ])('drops the rest if the client %s', async (_, leave) => {
+      await respond(true);
+      expect(isReleased).toBe(false);
+      leave();
+      expect(isReleased).toBe(true);
+    });
+  });
 
   it('starts all operations of a frame, and sends completed responses together', async () => {
     await greeted();

@@ -16,10 +16,12 @@ import {
 } from '../../api/session_request.ts';
 import { ServerFrameWriter } from '../../api/session_response.ts';
 import { MalformedFrame } from '../../api/session_wire.ts';
+import { responseLimits } from '../../config/memory.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
-import { ownBytes } from '../../lib/bytes.ts';
+import { concatBytes, EMPTY_BYTES, ownBytes } from '../../lib/bytes.ts';
 import { microtask } from '../../lib/microtask.ts';
+import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
 import type { ServerStream } from './server_stream.ts';
 import type { Bufferer, SessionRegistry } from './session_registry.ts';
@@ -45,6 +47,7 @@ interface SavedStream {
 interface SavedSession {
   /** The identity of the last hello. Earlier releases did not save it. */
   readonly context?: CallContext;
+  readonly takesPieces?: boolean;
   readonly sentBytes: number;
   readonly takenBytes: number;
   readonly streams: readonly SavedStream[];
@@ -66,8 +69,11 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   /** Frames that arrived before the member started. */
   #early: (string | ArrayBuffer)[] = [];
   #greeted = false;
+  #takesPieces = false;
   #over = false;
   readonly #operations = new Map<number, OpenOperation>();
+  /** The large responses that are being sent, oldest first. Their operations are still open. */
+  readonly #unsent = new Map<number, Pieces>();
   readonly #writer = new ServerFrameWriter();
   #flushing = false;
   #sentBytes = 0;
@@ -129,6 +135,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       return this.#close(CloseCode.protocolError, error.message);
     }
     this.#perform(frame, this.#sessions);
+    if (this.#unsent.size > 0) this.#sendPieces();
     this.#changed();
   }
 
@@ -144,6 +151,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     this.#sessions?.delete(this);
     const operations = [...this.#operations.values()];
     this.#operations.clear();
+    for (const id of this.#unsent.keys()) this.#dropPieces(id);
     for (const { stream, hungUp } of operations) {
       stream?.gone();
       hungUp?.abort();
@@ -195,8 +203,10 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
   }
 
-  #greet({ version, token, requireLeader }: Hello, sessions: SessionRegistry): void {
+  #greet(hello: Hello, sessions: SessionRegistry): void {
+    const { version, token, requireLeader, takesPieces = false } = hello;
     this.#greeted = true;
+    this.#takesPieces = takesPieces;
     this.#context = { ...this.#opener, token: token ?? this.#opener.token, requireLeader };
     this.#writer.welcome({ version, ...sessions.identity() });
     this.#flushSoon();
@@ -236,13 +246,45 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     const open: OpenOperation = { hungUp, stream: null, path: method.path };
     this.#operations.set(id, open);
     calls.begin(method, request, context, hungUp?.signal ?? null, (response, error) => {
-      // The client has cancelled the call or disconnected.
-      if (this.#operations.get(id) !== open) return;
-      this.#operations.delete(id);
-      if (error !== null) this.#writer.fail(id, error);
-      else this.#writer.answer(id, must(response, 'neither response nor error'), false);
-      this.#flushSoon();
+      if (this.#operations.get(id) !== open) {
+        // The client has cancelled the call or disconnected.
+        if (response instanceof Pieces) response.close();
+      } else if (response instanceof Pieces && this.#takesPieces) {
+        this.#unsent.set(id, response);
+        this.#sendPieces();
+      } else {
+        this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
+      }
     });
+  }
+
+  #endCall(id: number, result: Uint8Array | EtcdError): void {
+    this.#operations.delete(id);
+    if (result instanceof EtcdError) this.#writer.fail(id, result);
+    else this.#writer.answer(id, result, false);
+    this.#flushSoon();
+  }
+
+  /** Sends pieces as long as the client keeps up. Its next acknowledgement continues. */
+  #sendPieces(): void {
+    for (const [id, pieces] of this.#unsent) {
+      while (this.#unsent.has(id)) {
+        if (this.unreadBytes >= responseLimits.unreadBytesMax) return;
+        const piece = nextOf(pieces);
+        if (piece instanceof Uint8Array) {
+          this.#writer.piece(id, piece);
+          this.#flushSoon();
+        } else {
+          this.#dropPieces(id);
+          this.#endCall(id, piece ?? EMPTY_BYTES);
+        }
+      }
+    }
+  }
+
+  #dropPieces(id: number): void {
+    this.#unsent.get(id)?.close();
+    this.#unsent.delete(id);
   }
 
   #open(
@@ -271,6 +313,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
     if (action === Action.cancel) {
       this.#operations.delete(id);
+      this.#dropPieces(id);
       open.stream?.gone();
       open.hungUp?.abort();
     } else if (action === Action.finish) {
@@ -350,16 +393,17 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       if (stream === null || saved === null) return null;
       streams.push({ id, path, context: stream.context, saved });
     }
-    const context = this.#context;
-    return { context, sentBytes: this.#sentBytes, takenBytes: this.#takenBytes, streams };
+    const hello = { context: this.#context, takesPieces: this.#takesPieces };
+    return { ...hello, sentBytes: this.#sentBytes, takenBytes: this.#takenBytes, streams };
   }
 
   #resume(
     sessions: SessionRegistry,
-    { context, sentBytes, takenBytes, streams }: SavedSession,
+    { context, takesPieces = false, sentBytes, takenBytes, streams }: SavedSession,
   ): void {
     this.#greeted = true;
     this.#context = context ?? this.#opener;
+    this.#takesPieces = takesPieces;
     this.#sentBytes = sentBytes;
     this.#takenBytes = takenBytes;
     sessions.unread(this, sentBytes - takenBytes);
@@ -371,6 +415,24 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       open.stream = sessions.streams.resume(method, own, sink, saved, this.#changed);
     }
   }
+}
+
+/** The next piece, null after the last, or the error that ends the response. */
+function nextOf(pieces: Pieces): Uint8Array | EtcdError | null {
+  try {
+    return pieces.next();
+  } catch (error) {
+    if (error instanceof EtcdError) return error;
+    throw error;
+  }
+}
+
+/** The response for a client that takes no pieces. */
+function whole(response: Uint8Array | Pieces): Uint8Array {
+  if (!(response instanceof Pieces)) return response;
+  const all: Uint8Array[] = [];
+  for (let piece = response.next(); piece !== null; piece = response.next()) all.push(piece);
+  return concatBytes(all);
 }
 
 function isSpoken({ version }: Hello): boolean {

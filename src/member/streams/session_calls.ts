@@ -1,3 +1,4 @@
+import type { Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { CommandRequest } from '../../api/command.ts';
 import { Code, EtcdError } from '../../api/error.ts';
@@ -7,21 +8,22 @@ import {
   type PutResponse,
   type RangeRequest,
   RangeRequestSchema,
-  RangeResponseSchema,
+  type RangeResponse,
   type TxnResponse,
 } from '../../api/gen/rpc_pb.ts';
 import type { Method } from '../../api/methods.ts';
-import { decodeBinary, encodeBinary } from '../../api/protobuf.ts';
+import { decodeBinary } from '../../api/protobuf.ts';
 import { limits } from '../../config.ts';
 import { validateRange } from '../../state/validate.ts';
 import { commandOf } from '../rpc/kv_commands.ts';
 import { checkLearnerMayServe, needsAwakeCluster } from '../rpc/method_routes.ts';
-import { checkReplySize } from '../rpc/size_limits.ts';
+import { Pieces } from '../rpc/pieces.ts';
+import { changesNothing, type Encoded, type ServedCall } from '../rpc/response_encoder.ts';
 import type { EtcdServer } from '../server/etcd_server.ts';
 import type { MemberObject } from './member_object.ts';
 
 /** Called once, with the response in protobuf or with the error. */
-export type OnResponse = (response: Uint8Array | null, error: EtcdError | null) => void;
+export type OnResponse = (response: Uint8Array | Pieces | null, error: EtcdError | null) => void;
 
 /**
  * Unary calls of sessions. Writes of keys and ranges arrive by the hundred in a frame and complete
@@ -51,7 +53,7 @@ export class UnaryCalls {
     meter.received(request.length);
     const finish: OnResponse = (response, error) => {
       meter.handled(path, error?.code ?? Code.ok, startMs);
-      meter.sent(response?.length ?? 0);
+      meter.sent(response instanceof Pieces ? response.bytes : (response?.length ?? 0));
       done(response, error);
     };
     try {
@@ -89,66 +91,65 @@ export class UnaryCalls {
     const route = server.routes.get(`${method.service}/${method.name}`);
     if (!route) throw new EtcdError(Code.unimplemented, `${method.path} is not served yet`);
     const awake = needsAwakeCluster(server, method.path) ? server.wake() : Promise.resolve();
+    const serve = () => route.serve(message as never, context, signal ?? undefined);
+    const call = { method, again: changesNothing(method, message) ? serve : null };
     awake
-      .then(() => route.serve(message as never, context, signal ?? undefined))
-      .then((response) => bounded(server, encodeBinary(method.output, response)))
-      .then((response) => finish(response, null))
+      .then(serve)
+      .then((response) => this.#respond(call, response, finish))
       .catch((error: unknown) => finish(null, this.#known(method.path, error)));
   }
 
-  #write(
-    { path, output }: Method,
-    command: CommandRequest,
-    context: CallContext,
-    finish: OnResponse,
-  ): void {
+  #write(method: Method, command: CommandRequest, context: CallContext, finish: OnResponse): void {
     const server = this.#server;
     server.requests.propose(command, context, ({ result, error }) => {
       if (error) return finish(null, error);
       const response = result.response as PutResponse | DeleteRangeResponse | TxnResponse;
       response.header = server.header(result.revision);
-      let encoded: Uint8Array;
-      try {
-        encoded = bounded(server, encodeBinary(output, response));
-      } catch (tooLarge) {
-        return finish(null, this.#known(path, tooLarge));
-      }
-      finish(encoded, null);
+      this.#respond({ method, again: null }, response, finish);
     });
   }
 
-  #range({ path }: Method, bytes: Uint8Array, context: CallContext, finish: OnResponse): void {
+  #range(method: Method, bytes: Uint8Array, context: CallContext, finish: OnResponse): void {
     const request = decodeBinary(RangeRequestSchema, bytes);
-    checkLearnerMayServe(this.#server, path, request);
+    checkLearnerMayServe(this.#server, method.path, request);
     validateRange(request);
-    if (request.serializable) return finish(this.#read(request, context), null);
+    const call = { method, again: () => this.#read(request, context) };
+    if (request.serializable) return this.#respond(call, call.again(), finish);
     this.#server.requests.readBarrier(context, (late) => {
       if (late !== null) return finish(null, late);
-      let response: Uint8Array;
+      let response: RangeResponse;
       try {
-        response = this.#read(request, context);
+        response = call.again();
       } catch (error) {
-        return finish(null, this.#known(path, error));
+        return finish(null, this.#known(method.path, error));
       }
-      finish(response, null);
+      this.#respond(call, response, finish);
     });
   }
 
   /** @throws EtcdError */
-  #read(request: RangeRequest, context: CallContext): Uint8Array {
+  #read(request: RangeRequest, context: CallContext): RangeResponse {
     const server = this.#server;
     const response = server.machine.range(request, server.caller(context));
     response.header = server.header(server.machine.revision);
-    return bounded(server, encodeBinary(RangeResponseSchema, response));
+    return response;
+  }
+
+  #respond(call: ServedCall, response: Message, finish: OnResponse): void {
+    let encoded: Encoded<Uint8Array>;
+    try {
+      encoded = this.#server.responses.binary(call, response);
+    } catch (error) {
+      return finish(null, this.#known(call.method.path, error));
+    }
+    if (!(encoded instanceof Promise)) return finish(encoded, null);
+    encoded.then(
+      (pieces) => finish(pieces, null),
+      (error: unknown) => finish(null, this.#known(call.method.path, error)),
+    );
   }
 
   #known(path: string, error: unknown): EtcdError {
     return error instanceof EtcdError ? error : this.#object.unexpected(path, error);
   }
-}
-
-/** @throws EtcdError when the response is too large */
-function bounded({ environment }: EtcdServer, response: Uint8Array): Uint8Array {
-  checkReplySize(response, environment.config.memory);
-  return response;
 }

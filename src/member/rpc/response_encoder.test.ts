@@ -1,0 +1,79 @@
+import { create, fromBinary } from '@bufbuild/protobuf';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { EtcdError } from '../../api/error.ts';
+import { RangeResponseSchema } from '../../api/gen/rpc_pb.ts';
+import { methodOf } from '../../api/methods.ts';
+import { outcomeOfError } from '../../api/outcome.ts';
+import { memoryBudget } from '../../config/memory.ts';
+import { limits } from '../../config.ts';
+import { must } from '../../lib/assert.ts';
+import { FakeEnvironment, settled } from '../testing/fake_environment.ts';
+import { Pieces } from './pieces.ts';
+import { ResponseEncoder } from './response_encoder.ts';
+
+const VALUE = new Uint8Array(100_000);
+/** Five values fit in one piece, and twenty in a response. */
+const memory = { ...memoryBudget(3), replyCharsMax: 700_000, responseBytesMax: 2_050_000 };
+const method = must(methodOf('/v3/kv/range'), 'ranges are served');
+const OLD_GATEWAY = { token: null, timeoutMs: null, requireLeader: false };
+const GATEWAY = { ...OLD_GATEWAY, pieces: 'json' } as const;
+
+const responseOf = (values: number) =>
+  create(RangeResponseSchema, { kvs: Array.from({ length: values }, () => ({ value: VALUE })) });
+
+describe('the response to a unary call', () => {
+  let environment: FakeEnvironment;
+  let encoder: ResponseEncoder;
+
+  beforeEach(() => {
+    environment = new FakeEnvironment({ memory });
+    encoder = new ResponseEncoder(environment);
+  });
+
+  const read = (values: number, context = OLD_GATEWAY) =>
+    encoder.encode({ method, again: () => responseOf(values) }, responseOf(values), context);
+  const write = (values: number) => encoder.binary({ method, again: null }, responseOf(values));
+
+  function outcomeOf(encode: () => unknown): string {
+    try {
+      encode();
+      return 'done';
+    } catch (error) {
+      expect((error as EtcdError).message).toMatch('the answer is too large');
+      return outcomeOfError(error as EtcdError);
+    }
+  }
+
+  it('is one piece if it fits, and a stream of them otherwise', async () => {
+    expect(read(5, GATEWAY)).toBeTypeOf('string');
+    const json = await new Response((read(20, GATEWAY) as Pieces).stream()).json();
+    expect(json).toMatchObject({ kvs: { length: 20 } });
+    const bytes = await new Response((write(20) as Pieces).stream()).bytes();
+    expect(fromBinary(RangeResponseSchema, bytes).kvs).toHaveLength(20);
+  });
+
+  it('that is too large rejects a read, but does not deny a write', () => {
+    expect(outcomeOf(() => read(21, GATEWAY))).toBe('none');
+    expect(outcomeOf(() => read(6))).toBe('none');
+    expect(outcomeOf(() => write(21))).toBe('unknown');
+    expect([outcomeOf(() => write(15)), outcomeOf(() => write(15))]).toEqual(['done', 'unknown']);
+  });
+
+  it.each([
+    ['has read it', (first: Pieces) => new Response(first.stream()).text()],
+    ['has gone', (first: Pieces) => first.stream().cancel()],
+    ['has stalled', () => environment.pass(limits.streamStallMs + limits.streamSweepMs)],
+  ])('waits for the room of another one, until its client %s', async (_, end) => {
+    const first = read(15, GATEWAY) as Pieces;
+    let second: unknown = null;
+    void (read(15, GATEWAY) as Promise<Pieces>).then((pieces) => {
+      second = pieces;
+    });
+    await settled();
+    expect(second).toBeNull();
+    await end(first);
+    await settled();
+    expect(second).toBeInstanceOf(Pieces);
+    expect(() => first.next()).toThrow('does not read');
+  });
+});
