@@ -41,7 +41,7 @@ const layers: Readonly<Record<string, Layer>> = {
     packages: [node],
   },
   'node/ctl': {
-    values: ['api', 'browse', 'client', 'config', 'node/common', 'node/proxy', 'node/snapshot'],
+    values: ['api', 'browse', 'client', 'config', 'node'],
     packages: [node],
   },
   'node/conditions': { values: [], types: ['api', 'gateway', 'worker'] },
@@ -62,7 +62,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'node/supervisor': {
     values: [
-      ...['api', 'config', 'metrics', 'transport'],
+      ...['api', 'client', 'config', 'metrics', 'transport'],
       ...['node/common', 'node/console', 'node/fast_http', 'node/grpc'],
       ...['node/tools', 'node/worker_bundle'],
     ],

@@ -11,8 +11,11 @@ import { build } from 'esbuild';
  * @returns the files of the bundle, for their licences
  */
 export async function buildProgram(root, outdir, tools) {
-  const shared = {
+  const { metafile } = await build({
+    entryPoints: [join(root, 'src', 'node', 'cli', 'edgetcd.ts')],
     outdir,
+    splitting: true,
+    plugins: [withBuiltWorker(root), withBundledRequires],
     bundle: true,
     metafile: true,
     format: 'esm',
@@ -28,46 +31,9 @@ export async function buildProgram(root, outdir, tools) {
     banner: {
       js: "import { createRequire as $require } from 'node:module'; const require = $require(import.meta.url);",
     },
-  };
-  const entry = (...path) => join(root, 'src', 'node', ...path);
-  const results = [
-    await build({
-      ...shared,
-      entryPoints: [entry('cli', 'edgetcd.ts')],
-      splitting: true,
-      plugins: [withBuiltWorker(root), withBundledRequires, withClient],
-    }),
-    // One file: Node takes half a millisecond and more to find and load each of many.
-    await build({
-      ...shared,
-      entryPoints: { client: entry('ctl', 'program.ts') },
-      plugins: [withBundledRequires, withConsole],
-    }),
-    await build({
-      ...shared,
-      entryPoints: { console: entry('proxy', 'console_server.ts') },
-      plugins: [withBundledRequires],
-    }),
-  ];
-  return results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  });
+  return Object.keys(metafile.inputs);
 }
-
-/** The commands that speak to a cluster are in a file of their own. */
-const withClient = {
-  name: 'client',
-  setup({ onResolve }) {
-    onResolve({ filter: /\/ctl\/program\.ts$/ }, () => ({ path: './client.js', external: true }));
-  },
-};
-
-/** What only `edgetcd console` needs is in a file of its own: Node loads its imports at once. */
-const withConsole = {
-  name: 'console',
-  setup({ onResolve }) {
-    const path = './console.js';
-    onResolve({ filter: /\/proxy\/console_server\.ts$/ }, () => ({ path, external: true }));
-  },
-};
 
 /** The package contains the built Worker, so it needs no bundler. */
 const withBuiltWorker = (root) => ({

@@ -4,13 +4,13 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../src/lib/assert.ts';
 import { Console } from '../../src/node/common/console.ts';
 import { DeploymentClient } from '../../src/node/snapshot/deployment_client.ts';
-import { openSnapshot } from '../../src/node/snapshot/restore_cluster.ts';
+import { openSnapshot } from '../../src/node/snapshot/open_snapshot.ts';
 import { cancelRestore, restoreDeployment } from '../../src/node/snapshot/restore_deployment.ts';
-import { saveSnapshot } from '../../src/node/snapshot/save_snapshot.ts';
 import { snapshotBytes } from '../../src/node/snapshot/snapshot_bytes.ts';
 import { bundledDeployment } from '../deployment.ts';
 import { call, currentRevision, encode, get, put } from './client.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
+import { runEdgetcd } from './edgetcd.ts';
 
 const TOKEN = 'of the operator';
 const BUMP = 1_000_000;
@@ -32,7 +32,7 @@ describe('a restore in place', () => {
     const url = must(endpoints[0], 'an endpoint');
     await put(url, 'key', 'old');
     const file = join(workshop.dataDir(), 'backup.db');
-    await saveSnapshot(url, null, file);
+    expect(await runEdgetcd(url, ['snapshot', file])).toMatchObject({ code: 0 });
     const lastRevision = await put(url, 'key', 'new');
     const idBefore = await clusterId(url);
     const client = new DeploymentClient(endpoints, TOKEN);

@@ -6,19 +6,19 @@ import { must } from '../../src/lib/assert.ts';
 import { Console } from '../../src/node/common/console.ts';
 import { StartError } from '../../src/node/common/start_error.ts';
 import { DeploymentClient } from '../../src/node/snapshot/deployment_client.ts';
-import { openSnapshot } from '../../src/node/snapshot/restore_cluster.ts';
+import { openSnapshot } from '../../src/node/snapshot/open_snapshot.ts';
 import {
   cancelRestore,
   type RestoreSource,
   restoreDeployment,
 } from '../../src/node/snapshot/restore_deployment.ts';
-import { saveSnapshot } from '../../src/node/snapshot/save_snapshot.ts';
 import { META_KEY } from '../../src/state/meta.ts';
 import { SnapshotWriter } from '../../src/state/snapshot.ts';
 import { Single } from '../../src/state/testing/single.ts';
 import { bundledDeployment } from '../deployment.ts';
 import { encode } from './client.ts';
 import { eventually, Workshop } from './cluster.ts';
+import { runEdgetcd } from './edgetcd.ts';
 
 const TOKEN = 'the-token-of-the-operator-of-this-deployment';
 const silent = new Console('error', { write: () => {} }, { write: () => {} });
@@ -121,7 +121,8 @@ describe('a named cluster', () => {
     await room.send('POST', '/v3/auth/role/add', { name: 'added' });
     await room.send('POST', '/v3/lease/grant', { ID: '7', TTL: '3' });
     const file = join(workshop.dataDir(), 'backup.db');
-    await saveSnapshot(room.url, null, file, TOKEN);
+    const saved = await runEdgetcd(room.url, ['snapshot', file, '--token', TOKEN]);
+    expect(saved).toMatchObject({ code: 0 });
     await room.put('large', 'later');
 
     const snapshot = openSnapshot(file, false);

@@ -17,7 +17,7 @@ const scripts = (JSON.parse(read('package.json')) as { scripts: Record<string, s
 
 /** The options that a member reads from its environment, and its warnings about them. */
 function memberOf(environment: Record<string, string>) {
-  const options = must(readMemberCommandLine([], environment), 'not help');
+  const options = readMemberCommandLine([], environment);
   return { options, settings: memberConfig(`edgetcd/${options.name}`, options.variables) };
 }
 
@@ -75,7 +75,7 @@ describe('docker-compose.yml', () => {
   test('has a proxy for the members', () => {
     const { environment } = must(file.services['proxy'], 'there is a proxy');
     const clients = members.map(([, member]) => member.environment['ETCD_ADVERTISE_CLIENT_URLS']);
-    expect(readProxyOptions([], environment)?.start).toEqual({ kind: 'clients', urls: clients });
+    expect(readProxyOptions([], environment).start).toEqual({ kind: 'clients', urls: clients });
   });
 });
 

@@ -43,8 +43,8 @@ peer-transport-security: null
     logLevel: 'debug',
     notes: [],
   });
-  expect(options?.clientListeners.map(({ port }) => port)).toEqual([4001, 4001]);
-  expect(options?.variables).toMatchObject({
+  expect(options.clientListeners.map(({ port }) => port)).toEqual([4001, 4001]);
+  expect(options.variables).toMatchObject({
     ETCD_SNAPSHOT_COUNT: '10000',
     ETCD_HEARTBEAT_INTERVAL: '200',
     ETCD_INITIAL_CLUSTER_TOKEN: '007',
@@ -52,17 +52,17 @@ peer-transport-security: null
     ETCD_CORRUPT_CHECK_TIME: '60000000000ns',
     ETCD_LOG_OUTPUTS: 'stderr,stdout',
   });
-  expect(options?.variables).not.toHaveProperty('ETCD_WAL_DIR');
-  expect(options?.variables).not.toHaveProperty('ETCD_DISCOVERY');
+  expect(options.variables).not.toHaveProperty('ETCD_WAL_DIR');
+  expect(options.variables).not.toHaveProperty('ETCD_DISCOVERY');
 });
 
 test("the file replaces etcd's variables, and a note names each ignored one", () => {
   const environment = { ETCD_SNAPSHOT_COUNT: '5', ETCD_ROOT_PASSWORD: 'p', EDGETCD_CLUSTER: 'c' };
   const options = read('name: m1', ['--name', 'm2', '--no-restart'], environment);
   expect(options).toMatchObject({ name: 'm1', restart: false });
-  expect(options?.variables).toMatchObject({ ETCD_ROOT_PASSWORD: 'p', EDGETCD_CLUSTER: 'c' });
-  expect(options?.variables).not.toHaveProperty('ETCD_SNAPSHOT_COUNT');
-  expect(options?.notes).toEqual([
+  expect(options.variables).toMatchObject({ ETCD_ROOT_PASSWORD: 'p', EDGETCD_CLUSTER: 'c' });
+  expect(options.variables).not.toHaveProperty('ETCD_SNAPSHOT_COUNT');
+  expect(options.notes).toEqual([
     `--name is ignored: ${path} decides`,
     `ETCD_SNAPSHOT_COUNT is ignored: ${path} decides`,
   ]);
@@ -71,10 +71,10 @@ test("the file replaces etcd's variables, and a note names each ignored one", ()
 test('the variable names a file like the flag, also for npm start', () => {
   writeFileSync(path, 'name: m1\nmax-txn-ops: 7\nheartbeat-intervall: 5\n');
   const environment = { ETCD_CONFIG_FILE: path };
-  expect(readMemberCommandLine([], environment)?.name).toBe('m1');
+  expect(readMemberCommandLine([], environment).name).toBe('m1');
   const options = readCommandLine([], environment);
-  expect(options?.variables).toEqual({ ETCD_MAX_TXN_OPS: '7' });
-  expect(options?.notes).toEqual([
+  expect(options.variables).toEqual({ ETCD_MAX_TXN_OPS: '7' });
+  expect(options.notes).toEqual([
     `${path}: unknown key "heartbeat-intervall"; did you mean "heartbeat-interval"?`,
     `ETCD_NAME has no effect on npm start; npm run member obeys it`,
   ]);

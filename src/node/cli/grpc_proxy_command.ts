@@ -2,18 +2,19 @@ import { once } from 'node:events';
 import { deploymentUrl, isClusterUrl } from '../../api/cluster_url.ts';
 import { countBuffersAsObjects } from '../common/external_memory.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
+import type { Commands, LocalCommand } from '../ctl/command.ts';
 import { Endpoints } from '../grpc/endpoints.ts';
 import { GrpcProxy, type GrpcProxyOptions } from '../grpc/grpc_proxy.ts';
 import { HttpEndpoints } from '../grpc/http_endpoints.ts';
 import { NamedUpstream, namedUpstreams } from '../grpc/named_upstream.ts';
 import { SessionUpstream } from '../grpc/session_upstream.ts';
-import { readProxyCommandLine } from './grpc_proxy_options.ts';
-import { run } from './run.ts';
+import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
+
+export const commands: Commands<LocalCommand> = { 'grpc-proxy': { ...GRPC_PROXY, run } };
 
 /** Runs a gRPC proxy for a cluster until a signal. */
-async function main(argv: readonly string[]): Promise<number> {
+async function run(argv: readonly string[]): Promise<void> {
   const options = readProxyCommandLine(argv);
-  if (options === null) return 0;
   const { host, port, tls } = options;
   countBuffersAsObjects();
   const endpoints = new Endpoints(options.endpoints);
@@ -34,7 +35,6 @@ async function main(argv: readonly string[]): Promise<number> {
   await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
   await proxy.drain();
   proxy.close();
-  return 0;
 }
 
 /**
@@ -49,5 +49,3 @@ function upstreamsOf(
   const deployment = new SessionUpstream(new Endpoints(urls.map(deploymentUrl)));
   return { upstream: new NamedUpstream(upstream, deployment) };
 }
-
-await run(main);

@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { afterEach, expect, it, vi } from 'vitest';
-import { readProxyCommandLine } from './grpc_proxy_options.ts';
-
-afterEach(() => vi.restoreAllMocks());
+import { expect, it } from 'vitest';
+import { helpText } from '../../lib/command.ts';
+import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
 
 const read = (line: string) => readProxyCommandLine(line.split(' '));
 
@@ -35,8 +34,8 @@ it('reads certificates', () => {
   const file = new URL('grpc_proxy_options.ts', import.meta.url).pathname;
   const text = readFileSync(file, 'utf8');
   const served = `--endpoints a:1 --cert-file ${file} --key-file ${file}`;
-  expect(read(served)?.tls).toEqual({ cert: text, key: text, minVersion: 'TLSv1.2' });
-  const mutual = read(`${served} --trusted-ca-file ${file}`)?.tls;
+  expect(read(served).tls).toEqual({ cert: text, key: text, minVersion: 'TLSv1.2' });
+  const mutual = read(`${served} --trusted-ca-file ${file}`).tls;
   expect(mutual).toMatchObject({ ca: text, requestCert: true });
 });
 
@@ -61,14 +60,7 @@ it.each([
 });
 
 it('explains every flag, as does the document', () => {
-  let output = '';
-  vi.spyOn(console, 'info').mockImplementation((text: string) => {
-    output += text;
-  });
-  vi.spyOn(console, 'log').mockImplementation((text: string) => {
-    output += text;
-  });
-  expect(read('--help')).toBeNull();
+  const output = helpText(GRPC_PROXY);
   const document = readFileSync(new URL('../../../docs/GRPC.md', import.meta.url), 'utf8');
   const flags = ['--endpoints', '--listen', '--cert-file', '--key-file', '--trusted-ca-file'];
   const known = [...output.matchAll(/^ +(--[a-z-]+)/gm)].map(([, flag]) => flag);

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
-import { type Command, CommandLine, helpText, Wanted } from '../../lib/command.ts';
+import { type Command, CommandLine, Wanted } from '../../lib/command.ts';
 import { messageOf } from '../../lib/error.ts';
-import { CLUSTER_FLAG, endpointOf, readCluster } from '../common/endpoint_flags.ts';
+import { CLUSTER_FLAG, endpointUrls, readCluster } from '../common/endpoint_flags.ts';
 
 /** The options of `npm run grpc-proxy`. */
 export interface ProxyOptions {
@@ -12,7 +12,7 @@ export interface ProxyOptions {
   readonly tls: TlsOptions | null;
 }
 
-const COMMAND: Command = {
+export const GRPC_PROXY: Command = {
   name: 'npm run grpc-proxy --',
   about: 'Serves gRPC in front of a cluster that serves only HTTP.',
   usage: '[start] --endpoints <urls> [flags]',
@@ -56,31 +56,18 @@ const COMMAND: Command = {
 
 /**
  * Reads the flags of `etcd grpc-proxy start`.
- * @returns null after it has printed the help text
  * @throws CommandError
  */
-export function readProxyCommandLine(argv: readonly string[]): ProxyOptions | null {
-  const line = new CommandLine(COMMAND, argv);
-  if (line.help) {
-    console.log(helpText(COMMAND));
-    return null;
-  }
+export function readProxyCommandLine(argv: readonly string[]): ProxyOptions {
+  const line = new CommandLine(GRPC_PROXY, argv);
   const [extra] = line.args.slice(line.args[0] === 'start' ? 1 : 0);
   if (extra !== undefined) line.refuse(`unexpected argument "${extra}"`);
   if (!line.has('endpoints')) line.refuse('--endpoints is missing');
-  const endpoints = (line.optional('endpoints', endpointsOf) ?? []).map(readCluster(line));
+  const endpoints = (line.optional('endpoints', endpointUrls) ?? []).map(readCluster(line));
   const address = line.optional('listen-addr', addressOf) ?? line.value('listen', addressOf);
   const tls = tlsOf(line);
   line.check(line.args.length);
   return { endpoints, ...address, tls };
-}
-
-function endpointsOf(text: string): string[] {
-  return text.split(',').map((item) => {
-    const url = endpointOf(item);
-    if (url !== null) return url;
-    throw new Wanted('URLs like http://127.0.0.1:2379, separated by commas');
-  });
 }
 
 function addressOf(text: string): { host: string; port: number } {

@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import { relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { type Command, CommandLine, helpText } from '../../lib/command.ts';
+import { type Command, CommandLine } from '../../lib/command.ts';
 import { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
 import { version } from '../common/version.ts';
+import type { Commands, LocalCommand } from '../ctl/command.ts';
 import { writeChange } from '../init/change.ts';
 import { packageSpec } from '../init/package_spec.ts';
 import { type Plan, planProject } from '../init/plan.ts';
 import { packageDirectory, templateDirectory } from '../tools.ts';
-import { run } from './run.ts';
 
 const COMMAND: Command = {
   name: 'npx edgetcd init',
@@ -28,26 +28,23 @@ const COMMAND: Command = {
   examples: ['npx edgetcd init', 'npx edgetcd init my-worker'],
 };
 
+export const commands: Commands<LocalCommand> = { init: { ...COMMAND, run } };
+
 const console = new Console('info');
 
-async function main(argv: readonly string[]): Promise<number> {
+async function run(argv: readonly string[]): Promise<void> {
   const line = new CommandLine(COMMAND, argv);
-  if (line.help) {
-    console.line(helpText(COMMAND));
-    return 0;
-  }
   line.check(1);
   const directory = resolve(line.args[0] ?? '.');
   const spec = packageSpec(packageDirectory, version, directory);
   const plan = planProject(directory, templateDirectory, spec);
   show(plan);
-  if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return 0;
+  if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return;
   for (const change of plan.changes) writeChange(directory, change);
   const place = relative(process.cwd(), directory);
   console.line(
     `\nNext:${place === '' ? '' : ` cd ${place},`} npm install, npx vitest run, npm run dev`,
   );
-  return 0;
 }
 
 function show({ changes, manual }: Plan): void {
@@ -73,5 +70,3 @@ async function isAgreed({ changes }: Plan, isForced: boolean): Promise<boolean> 
   terminal.close();
   return /^y(es)?$/i.test(answer.trim());
 }
-
-await run(main);

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { type Command, type Environment, helpText } from '../../lib/command.ts';
+import type { Command, Environment } from '../../lib/command.ts';
 import type { LogLevel } from '../../lib/log_level.ts';
 import {
   clusterName,
@@ -42,7 +42,7 @@ export interface JoinOptions {
   readonly notes: readonly string[];
 }
 
-const COMMAND: Command = {
+export const JOIN: Command = {
   name: 'npm start -- member',
   about: 'Starts a new member of a running cluster, and adds it to the cluster if necessary.',
   usage: '--join <url> --name <member> [flags]',
@@ -66,16 +66,12 @@ const COMMAND: Command = {
   ],
 };
 
-/** @returns null after it has printed the help text @throws CommandError */
+/** @throws CommandError */
 export function readJoinCommandLine(
   argv: readonly string[],
   environment: Environment = {},
-): JoinOptions | null {
-  const { line, variables } = readSharedSettings(COMMAND, argv, environment);
-  if (line.help) {
-    console.log(helpText(COMMAND));
-    return null;
-  }
+): JoinOptions {
+  const { line, variables } = readSharedSettings(JOIN, argv, environment);
   const name = line.optional('name', clusterName);
   if (!line.has('join') && !line.has('data-dir')) {
     line.refuse('--join and --name are missing, or the --data-dir of an earlier start');

@@ -14,7 +14,7 @@ function tokensWith(content: string | Uint8Array | null, method = 'HS256') {
   const path = join(directory, content === null ? 'missing' : 'key');
   if (content !== null) writeFileSync(path, content);
   const argv = ['--auth-token', `jwt,sign-method=${method},priv-key=${path}`];
-  const { variables = {} } = readMemberCommandLine(argv, {}) ?? {};
+  const { variables } = readMemberCommandLine(argv, {});
   return memberConfig('edgetcd/default', variables).auth.tokens;
 }
 

@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
 import { expect, test } from 'vitest';
+import { helpText } from '../../lib/command.ts';
 import { variableOf } from '../../lib/flags.ts';
 import { OBEYED, VARIABLES_ONLY } from '../../member/config/unsupported_vars.ts';
-import { memberHelp, readMemberCommandLine } from './member_options.ts';
+import { MEMBER, readMemberCommandLine } from './member_options.ts';
 
 const read = (argv: string, environment: Record<string, string> = {}) =>
   readMemberCommandLine(argv.split(' ').filter(Boolean), environment);
@@ -31,7 +32,7 @@ test('the defaults are those of etcd', () => {
 
 test('a member sleeps only if the operator says so', () => {
   const sleeping = { EDGETCD_QUIESCE_AFTER: '5000' };
-  expect(read('', sleeping)?.variables).toMatchObject(sleeping);
+  expect(read('', sleeping).variables).toMatchObject(sleeping);
 });
 
 test('flags and variables are equivalent', () => {
@@ -78,7 +79,7 @@ test('flags and variables are equivalent', () => {
 
 test('a member beyond loopback is closed by default', () => {
   const open = (argv: string, environment = {}) =>
-    read(argv, environment)?.variables['ALLOW_NONE_AUTHENTICATION'];
+    read(argv, environment).variables['ALLOW_NONE_AUTHENTICATION'];
   const wide = '--listen-peer-urls http://0.0.0.0:2380';
   expect(open(wide)).toBeUndefined();
   expect(open(wide, { ALLOW_NONE_AUTHENTICATION: 'yes' })).toBe('yes');
@@ -92,24 +93,24 @@ test("secrets and edgetcd's variables reach the member, others do not", () => {
     EDGETCD_CLUSTER: 'c',
     HOME: '/',
   };
-  expect(read('', environment)?.variables).toMatchObject({
+  expect(read('', environment).variables).toMatchObject({
     PEER_SECRET: 's',
     ETCD_SNAPSHOT_COUNT: '5',
     EDGETCD_CLUSTER: 'c',
   });
-  expect(Object.keys(read('', environment)?.variables ?? {})).not.toContain('HOME');
+  expect(Object.keys(read('', environment).variables ?? {})).not.toContain('HOME');
 });
 
 test("flags follow Go's rules", () => {
   const argv = ['-name', 'm1', '--enable-v2', '-max-txn-ops=5', '--quota-backend-bytes', '-1'];
   const options = readMemberCommandLine([...argv, '-name=m2', '--discovery='], {});
-  expect(options?.variables).toMatchObject({
+  expect(options.variables).toMatchObject({
     ETCD_NAME: 'm2',
     ETCD_ENABLE_V2: 'true',
     ETCD_MAX_TXN_OPS: '5',
     ETCD_QUOTA_BACKEND_BYTES: '-1',
   });
-  expect(options?.notes).toEqual(['--name is given more than once; the last counts: m2']);
+  expect(options.notes).toEqual(['--name is given more than once; the last counts: m2']);
 });
 
 test.each([
@@ -157,9 +158,7 @@ test("a flag together with its variable is an error, with etcd's message", () =>
 });
 
 test('the help text lists every supported flag', () => {
-  expect(read('--help')).toBeNull();
-  expect(read('-h --nonsense')).toBeNull();
-  const listed = [...memberHelp().matchAll(/^ {2}--([\w-]+)/gm)].map(([, flag = '']) => flag);
+  const listed = [...helpText(MEMBER).matchAll(/^ {2}--([\w-]+)/gm)].map(([, flag = '']) => flag);
   const variables = listed.map(variableOf);
   const obeyed = [...OBEYED].filter((name) => !VARIABLES_ONLY.includes(name));
   expect(variables).toEqual(expect.arrayContaining(obeyed));

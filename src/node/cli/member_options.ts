@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { defaults } from '../../config.ts';
-import { allFlags, type Command, type Environment, helpText } from '../../lib/command.ts';
+import { allFlags, type Command, type Environment } from '../../lib/command.ts';
 import type { LogLevel } from '../../lib/log_level.ts';
 import { MEMBERSHIP_FLAGS, PROCESS_FLAGS, SHARED_FLAGS } from '../../member/config/flag_table.ts';
 import { clusterName, directory, logLevel } from '../common/flag_values.ts';
@@ -44,7 +44,7 @@ const LISTED: Pick<Command, 'flags'> = {
   ],
 };
 
-const COMMAND: Command = {
+export const MEMBER: Command = {
   ...LISTED,
   name: 'npm run member --',
   about: 'Starts a single member, like etcd. Start the other members of the cluster separately.',
@@ -78,13 +78,12 @@ const PROCESS_VARIABLES = [
   'ETCD_LISTEN_PEER_URLS',
 ];
 
-/** @returns null for --help: {@link memberHelp} returns the text @throws CommandError */
+/** @throws CommandError */
 export function readMemberCommandLine(
   argv: readonly string[],
   environment: Environment,
-): MemberOptions | null {
-  const { line, variables } = readEtcdCommandLine(COMMAND, argv, environment);
-  if (line.help) return null;
+): MemberOptions {
+  const { line, variables } = readEtcdCommandLine(MEMBER, argv, environment);
   const name = line.value('name', clusterName);
   const clientListeners = line.value('listen-client-urls', readListenUrls);
   const peerListeners = line.value('listen-peer-urls', readListenUrls);
@@ -122,9 +121,4 @@ export function readMemberCommandLine(
     grpc: !line.isOn('no-grpc'),
     notes: line.notes,
   };
-}
-
-/** The help text of `npm run member`. */
-export function memberHelp(): string {
-  return helpText(COMMAND);
 }

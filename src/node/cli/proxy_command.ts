@@ -1,18 +1,16 @@
 import { once } from 'node:events';
 import { Console } from '../common/console.ts';
 import { countBuffersAsObjects } from '../common/external_memory.ts';
+import type { Commands, LocalCommand } from '../ctl/command.ts';
 import { ProxyServer } from '../proxy/proxy_server.ts';
-import { proxyHelp, readProxyOptions } from './proxy_options.ts';
-import { run } from './run.ts';
+import { PROXY, readProxyOptions } from './proxy_options.ts';
 
-/** Runs a proxy until a signal. @returns the exit code */
-async function main(argv: readonly string[]): Promise<number> {
+export const commands: Commands<LocalCommand> = { proxy: { ...PROXY, run } };
+
+/** Runs a proxy until a signal. */
+async function run(argv: readonly string[]): Promise<void> {
   const options = readProxyOptions(argv, process.env);
   const console = new Console('info');
-  if (options === null) {
-    console.line(proxyHelp());
-    return 0;
-  }
   for (const note of options.notes) console.warning(note);
   countBuffersAsObjects();
   const stop = new AbortController();
@@ -26,7 +24,4 @@ async function main(argv: readonly string[]): Promise<number> {
   if (!stop.signal.aborted) await stopped;
   console.line('stopping …');
   await server.close();
-  return 0;
 }
-
-await run(main);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { proxyHelp, readProxyOptions } from './proxy_options.ts';
+import { helpText } from '../../lib/command.ts';
+import { PROXY, readProxyOptions } from './proxy_options.ts';
 
 const read = (argv: string, environment = {}) =>
   readProxyOptions(argv.split(' ').filter(Boolean), environment);
@@ -72,14 +73,13 @@ test.each([
 
 test('reads the name of a cluster, and endpoints with a path', () => {
   const urls = ['http://a:1/clusters/x', 'https://b/etcd/clusters/x'];
-  expect(read('--endpoints a:1,https://b/etcd/ --cluster x')?.start).toEqual({
+  expect(read('--endpoints a:1,https://b/etcd/ --cluster x').start).toEqual({
     kind: 'clients',
     urls,
   });
-  expect(read(`--endpoints ${urls}`)?.start).toEqual({ kind: 'clients', urls });
+  expect(read(`--endpoints ${urls}`).start).toEqual({ kind: 'clients', urls });
 });
 
 test('the help text lists every flag', () => {
-  expect(read('--help')).toBeNull();
-  expect(proxyHelp()).toMatch(/--proxy-dial-timeout <ms> .*\(default: 1000\)/);
+  expect(helpText(PROXY)).toMatch(/--proxy-dial-timeout <ms> .*\(default: 1000\)/);
 });

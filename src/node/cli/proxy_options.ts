@@ -3,14 +3,13 @@ import {
   type Command,
   type CommandLine,
   type Environment,
-  helpText,
   Wanted,
 } from '../../lib/command.ts';
 import { type FlagSection, variableOf } from '../../lib/flags.ts';
 import { readPairs } from '../../lib/pairs.ts';
 import { MEMBERSHIP_FLAGS, PROCESS_FLAGS, SHARED_FLAGS } from '../../member/config/flag_table.ts';
 import { checkVariables } from '../../member/config/unsupported_vars.ts';
-import { CLUSTER_FLAG, endpointOf, readCluster, withScheme } from '../common/endpoint_flags.ts';
+import { CLUSTER_FLAG, endpointUrls, readCluster, withScheme } from '../common/endpoint_flags.ts';
 import { oneOf, textValue } from '../common/flag_values.ts';
 import { type Listener, readListenUrls } from '../common/listen_url.ts';
 import type { Start } from '../proxy/member_discovery.ts';
@@ -120,7 +119,7 @@ const OTHERS = allFlags({
   flags: [PROCESS_FLAGS, ...MEMBERSHIP_FLAGS, ...SHARED_FLAGS],
 }).filter(({ flag }) => allFlags({ flags: FLAGS }).every((each) => each.flag !== flag));
 
-const COMMAND: Command = {
+export const PROXY: Command = {
   name: 'npm run proxy --',
   about: 'Forwards requests to the members of a cluster, which it finds itself.',
   usage: '[flags]',
@@ -139,13 +138,9 @@ const COMMAND: Command = {
   ],
 };
 
-/** @returns null for --help: {@link proxyHelp} returns the text @throws CommandError */
-export function readProxyOptions(
-  argv: readonly string[],
-  environment: Environment,
-): ProxyOptions | null {
-  const { line } = readEtcdCommandLine(COMMAND, argv, environment);
-  if (line.help) return null;
+/** @throws CommandError */
+export function readProxyOptions(argv: readonly string[], environment: Environment): ProxyOptions {
+  const { line } = readEtcdCommandLine(PROXY, argv, environment);
   const time = (flag: string, leastMs: number): number =>
     line.value(flag, (text) => {
       const ms = Number(text);
@@ -195,7 +190,7 @@ function startOf(line: CommandLine): Start {
     return { kind: 'srv', name: { domain, suffix } };
   }
   if (source === 'endpoints') {
-    const urls = line.optional(source, endpointsOf) ?? [];
+    const urls = line.optional(source, endpointUrls) ?? [];
     return { kind: 'clients', urls: urls.map(readCluster(line)) };
   }
   return { kind: 'peers', urls: line.optional('initial-cluster', peerUrls) ?? [] };
@@ -207,15 +202,6 @@ function peerUrls(text: string): string[] {
   return pairs.map(([, url]) => originOf(withScheme(url)) ?? notUrls());
 }
 
-function endpointsOf(text: string): string[] {
-  return text.split(',').map((item) => endpointOf(item) ?? notUrls());
-}
-
 function notUrls(): never {
   throw new Wanted('URLs like http://127.0.0.1:2379');
-}
-
-/** The help text of `npm run proxy`. */
-export function proxyHelp(): string {
-  return helpText(COMMAND);
 }

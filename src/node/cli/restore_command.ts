@@ -1,80 +1,123 @@
-import { isHelp } from '../../lib/flags.ts';
+import { resolve } from 'node:path';
+import { RESTORED_REVISION_MAX } from '../../config/restore.ts';
+import { defaults } from '../../config.ts';
+import { type Command, CommandLine } from '../../lib/command.ts';
 import { Console } from '../common/console.ts';
-import { StartError } from '../common/start_error.ts';
-import type { DeploymentClient } from '../snapshot/deployment_client.ts';
 import {
-  type DeploymentRestoreOptions,
-  readDeploymentRestore,
-} from '../snapshot/deployment_options.ts';
-import type { RestoreSource } from '../snapshot/restore_deployment.ts';
-import { readRestoreCommandLine } from '../snapshot/restore_options.ts';
-import { run } from './run.ts';
+  clusterName,
+  clusterSize,
+  intIn,
+  portNumber,
+  SIZES,
+  textValue,
+} from '../common/flag_values.ts';
+import type { Commands, LocalCommand } from '../ctl/command.ts';
+import { SNAPSHOT_FLAGS } from '../ctl/global_flags.ts';
+import { shellWord } from '../ctl/shell_word.ts';
+import { openSnapshot } from '../snapshot/open_snapshot.ts';
+import type { RestoreOptions } from '../snapshot/restore_cluster.ts';
 
-async function main(argv: readonly string[]): Promise<number> {
-  if (argv.some((arg) => /^--?endpoint(=|$)/.test(arg))) {
-    const options = readDeploymentRestore(argv.some(isHelp) ? ['--help'] : argv, process.env);
-    return options === null ? 0 : restoreInPlace(options);
-  }
+const COMMAND: Command = {
+  name: 'npm run restore --',
+  about: 'Creates a new cluster from a snapshot.',
+  usage: '--snapshot <file> --data-dir <dir> [flags]',
+  flags: [
+    [
+      'Flags',
+      [
+        ...SNAPSHOT_FLAGS,
+        {
+          flag: 'data-dir',
+          value: '<dir>',
+          meaning: 'Directory of the new cluster; it must be empty or not exist',
+        },
+        {
+          flag: 'name',
+          value: '<cluster>',
+          meaning: 'Name of the cluster',
+          fallback: defaults.clusterName,
+        },
+        { flag: 'size', value: '<members>', meaning: `${SIZES.join(', ')} members`, fallback: '3' },
+        {
+          flag: 'port',
+          value: '<port>',
+          meaning: 'First client port',
+          fallback: String(defaults.clientPort),
+        },
+        {
+          flag: 'bump-revision',
+          value: '<count>',
+          meaning: 'Raise the revision past what clients have seen; with --mark-compacted',
+          fallback: '0',
+        },
+        {
+          flag: 'mark-compacted',
+          meaning: 'Fail watches and reads at revisions from before the restore',
+        },
+      ],
+    ],
+  ],
+  notes: [
+    'With --in-place or --endpoints it restores a running cluster instead: see --in-place --help.',
+    'With a key and --rev it returns keys of a running cluster to a revision: --rev --help.',
+  ],
+  examples: [
+    'npm run restore -- --snapshot backup.db --data-dir .restored',
+    'npm run restore -- --snapshot /var/lib/etcd/member/snap/db --skip-hash-check --data-dir .mine',
+    'npm start -- --data-dir .restored',
+  ],
+};
+
+export const commands: Commands<LocalCommand> = { restore: { ...COMMAND, run } };
+
+async function run(argv: readonly string[]): Promise<void> {
   const options = readRestoreCommandLine(argv);
-  if (options === null) return 0;
   const console = new Console('info');
-  // Loaded on demand, as in start_command.ts.
-  const { openSnapshot, restoreCluster } = await import('../snapshot/restore_cluster.ts');
+  // Loaded on demand, as in start_commands.ts.
+  const { restoreCluster } = await import('../snapshot/restore_cluster.ts');
   const snapshot = openSnapshot(options.snapshot, options.skipHashCheck);
   try {
     console.line(`${options.snapshot}: ${snapshot.title}`);
-    await restoreCluster(snapshot, options, console);
+    await restoreCluster(snapshot, options, restoreCommand(options), console);
   } finally {
     snapshot.close();
   }
   console.line(`${options.size} members begin with it; start them with`);
-  console.line(`npm start -- --data-dir ${options.dataDir}`);
-  return 0;
+  console.line(`npm start -- --data-dir ${shellWord(options.dataDir)}`);
 }
 
-async function restoreInPlace(options: DeploymentRestoreOptions): Promise<number> {
-  const { endpoints, token, source, skipHashCheck, bumpRevision } = options;
-  const { DeploymentClient } = await import('../snapshot/deployment_client.ts');
-  const { cancelRestore, restoreDeployment } = await import('../snapshot/restore_deployment.ts');
-  const console = new Console('info');
-  const client = new DeploymentClient(endpoints, token);
-  if (source === null) {
-    console.line(await cancelRestore(client));
-    return 0;
+/** @throws CommandError */
+export function readRestoreCommandLine(argv: readonly string[]): RestoreOptions {
+  const line = new CommandLine(COMMAND, argv);
+  if (!line.has('snapshot')) line.refuse('--snapshot is missing');
+  if (!line.has('data-dir'))
+    line.refuse('--data-dir is missing; --in-place restores a running cluster');
+  const path = (flag: string): string => resolve(line.value(flag, textValue));
+  const options = {
+    snapshot: path('snapshot'),
+    dataDir: path('data-dir'),
+    name: line.value('name', clusterName),
+    size: line.value('size', clusterSize),
+    port: line.value('port', portNumber),
+    skipHashCheck: line.isOn('skip-hash-check'),
+    bumpRevision: line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX)),
+  };
+  // Without the mark, a watch from a higher revision would wait for events that are lost.
+  if (options.bumpRevision > 0 !== line.isOn('mark-compacted')) {
+    line.refuse('--mark-compacted is required with a --bump-revision above 0, and only then');
   }
-  // The members must not stay stopped after Ctrl-C.
-  const interruption = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.on(name, () => interruption.abort(new StartError(`the command has received ${name}`)));
-  }
-  const restore = (from: RestoreSource) =>
-    restoreDeployment(client, from, bumpRevision, console, interruption.signal);
-  if ('backup' in source) {
-    const backup = await findBackup(client, source.backup);
-    console.line(`restoring ${backup}`);
-    await restore({ backup });
-  } else {
-    const { openSnapshot } = await import('../snapshot/restore_cluster.ts');
-    const snapshot = openSnapshot(source.file, skipHashCheck);
-    console.line(`${source.file}: ${snapshot.title}`);
-    await restore(snapshot).finally(() => snapshot.close());
-  }
-  console.line('the cluster serves the restored data');
-  return 0;
+  line.check();
+  return options;
 }
 
-/** A backup of a deleted cluster of the same name is found only by its own name. */
-async function findBackup(client: DeploymentClient, wanted: string): Promise<string> {
-  const { own, ofDeleted } = await client.backups();
-  const found = wanted === 'latest' ? own.at(-1) : [...own, ...ofDeleted].find((n) => n === wanted);
-  if (found !== undefined) return found;
-  const newest = own.slice(-5).join(', ');
-  if (newest !== '') {
-    throw new StartError(`the bucket has no backup ${wanted}; the newest are ${newest}`);
-  }
-  const last = ofDeleted.at(-1);
-  const hint = last ? `; the last one of a deleted cluster of this name is ${last}` : '';
-  throw new StartError(`the bucket has no backup yet${hint}`);
+/** The shell command that repeats the restore. */
+export function restoreCommand(options: RestoreOptions): string {
+  const { snapshot, dataDir, name, size, port, skipHashCheck, bumpRevision } = options;
+  const values = { snapshot, 'data-dir': dataDir, name, size, port };
+  return [
+    'npm run restore --',
+    ...Object.entries(values).map(([flag, value]) => `--${flag} ${shellWord(String(value))}`),
+    ...(skipHashCheck ? ['--skip-hash-check'] : []),
+    ...(bumpRevision > 0 ? [`--bump-revision ${bumpRevision} --mark-compacted`] : []),
+  ].join(' ');
 }
-
-await run(main);

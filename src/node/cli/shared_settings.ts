@@ -76,6 +76,6 @@ export function readSharedSettings(
     const name = line.named(variable);
     line.notes.push(`${name} has no effect on npm start; npm run member obeys it`);
   }
-  if (!line.help) checkSettings({ line, variables }, 'edgetcd/m1');
+  checkSettings({ line, variables }, 'edgetcd/m1');
   return { line, variables };
 }

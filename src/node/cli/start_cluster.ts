@@ -1,4 +1,4 @@
-import type { Console } from '../common/console.ts';
+import { Console } from '../common/console.ts';
 import { countBuffersAsObjects } from '../common/external_memory.ts';
 import { StartError } from '../common/start_error.ts';
 import { provideToBase64 } from '../common/to_base64.ts';
@@ -14,8 +14,8 @@ import type { StartOptions } from './start_options.ts';
 /** Runs the members of one data directory until a signal. @throws StartError */
 export async function startCluster(
   options: StartOptions | JoinOptions | MemberOptions,
-  console: Console,
 ): Promise<void> {
+  const console = new Console(options.logLevel);
   if (process.platform === 'win32') {
     throw new StartError('members run on Linux and macOS: on Windows, use WSL');
   }

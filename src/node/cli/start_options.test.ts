@@ -40,19 +40,19 @@ test('shared settings reach all members, and a note names those of a single memb
     ['-auto-compaction-retention=1h', '--discovery', 'u'],
     environment,
   );
-  expect(options?.variables).toEqual({
+  expect(options.variables).toEqual({
     ETCD_AUTO_COMPACTION_RETENTION: '1h',
     ETCD_LOG_LEVEL: 'warn',
     ETCD_SNAPSHOT_COUNT: '5',
   });
   expect(options).toMatchObject({ name: null, logLevel: 'warn' });
   const noEffect = 'has no effect on npm start; npm run member obeys it';
-  expect(options?.notes).toEqual([`ETCD_NAME ${noEffect}`, `--discovery ${noEffect}`]);
+  expect(options.notes).toEqual([`ETCD_NAME ${noEffect}`, `--discovery ${noEffect}`]);
 });
 
 test('ignores an empty variable, except to keep a cluster closed', () => {
   const environment = { ETCD_SNAPSHOT_COUNT: '', ALLOW_NONE_AUTHENTICATION: '' };
-  expect(readCommandLine([], environment)?.variables).toEqual({ ALLOW_NONE_AUTHENTICATION: '' });
+  expect(readCommandLine([], environment).variables).toEqual({ ALLOW_NONE_AUTHENTICATION: '' });
 });
 
 test.each([

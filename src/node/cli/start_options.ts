@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { defaults as productDefaults } from '../../config.ts';
-import { type Command, type Environment, helpText } from '../../lib/command.ts';
+import type { Command, Environment } from '../../lib/command.ts';
 import type { LogLevel } from '../../lib/log_level.ts';
 import {
   clusterName,
@@ -41,7 +41,7 @@ const defaults = {
   name: productDefaults.clusterName,
 } as const;
 
-const COMMAND: Command = {
+export const START: Command = {
   name: 'npm start --',
   about: 'Starts a local cluster: one process for each member, until Ctrl-C.',
   usage: '[flags]',
@@ -67,16 +67,12 @@ const COMMAND: Command = {
   ],
 };
 
-/** @returns null after it has printed the help text @throws CommandError */
+/** @throws CommandError */
 export function readCommandLine(
   argv: readonly string[],
   environment: Environment = {},
-): StartOptions | null {
-  const { line, variables } = readSharedSettings(COMMAND, argv, environment);
-  if (line.help) {
-    console.log(helpText(COMMAND));
-    return null;
-  }
+): StartOptions {
+  const { line, variables } = readSharedSettings(START, argv, environment);
   const options = {
     port: line.optional('port', portNumber),
     size: line.optional('size', clusterSize),

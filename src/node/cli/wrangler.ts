@@ -1,6 +1,5 @@
 import { join } from 'node:path';
-import { type Command, helpText } from '../../lib/command.ts';
-import { type Flag, isHelp } from '../../lib/flags.ts';
+import type { Flag } from '../../lib/flags.ts';
 import { isInProject } from '../common/wrangler_files.ts';
 import { runProgram } from '../run_program.mjs';
 import { rootDirectory, toolDirectory } from '../tools.ts';
@@ -25,13 +24,8 @@ export const WRANGLER_NOTES = ["All other flags are wrangler's own."];
  */
 export async function runWrangler(
   name: 'dev' | 'deploy',
-  command: Command,
   args: readonly string[],
 ): Promise<number> {
-  if (args.some(isHelp)) {
-    console.log(helpText(command));
-    return 0;
-  }
   const directory = await toolDirectory('wrangler');
   const program = join(directory, 'node_modules', 'wrangler', 'bin', 'wrangler.js');
   return runProgram(process.execPath, [program, name, ...placeOf(name, args), ...args], {

@@ -1,9 +1,9 @@
 import { nameProblem } from '../../api/cluster_definition.ts';
 import { clusterUrl } from '../../api/cluster_url.ts';
-import type { CommandLine, Environment } from '../../lib/command.ts';
+import { type CommandLine, Wanted } from '../../lib/command.ts';
 import type { Flag } from '../../lib/flags.ts';
 
-/** The flag of every command that reaches a cluster by the URL of its deployment. */
+/** The flag of the proxies, which reach a cluster by the URL of its deployment. */
 export const CLUSTER_FLAG: Flag = {
   flag: 'cluster',
   value: '<name>',
@@ -11,36 +11,31 @@ export const CLUSTER_FLAG: Flag = {
   isOwn: true,
 };
 
-/** The flag of the commands that need the operator's token. */
-export const OPERATOR_TOKEN_FLAG: Flag = {
-  flag: 'token',
-  value: '<secret>',
-  meaning: 'The secret EDGETCD_OPERATOR_TOKEN of the deployment',
-  fallback: '$EDGETCD_OPERATOR_TOKEN',
-};
-
-/** The value of `--token`, or else of the variable; empty without both. */
-export function readOperatorToken(line: CommandLine, environment: Environment): string {
-  const given = line.optional(OPERATOR_TOKEN_FLAG.flag, (text) => text);
-  return given ?? environment['EDGETCD_OPERATOR_TOKEN'] ?? '';
-}
-
 /** Like etcdctl, accepts a host and a port without a scheme. */
-export function withScheme(text: string): string {
+export function withScheme(text: string, scheme = 'http'): string {
   const trimmed = text.trim();
-  return trimmed.includes('://') ? trimmed : `http://${trimmed}`;
+  return trimmed.includes('://') ? trimmed : `${scheme}://${trimmed}`;
 }
 
 /**
- * The URL of a server or of a path below it, without a trailing slash. @returns null if the text is
- * no such URL
+ * The URL of a server or of a path below it, without a trailing slash. As in Go, `:2379` is on this
+ * machine, and any host may stand in brackets. @returns null if the text is no such URL
  */
-export function endpointOf(text: string): string | null {
-  const whole = withScheme(text);
+export function endpointOf(text: string, scheme = 'http'): string | null {
+  const whole = withScheme(text, scheme)
+    .replace(/^(\w+:\/\/)(?=:\d)/, (start) => `${start}127.0.0.1`)
+    .replace(/^(\w+:\/\/)\[([^:\]]+)\]/, '$1$2');
   if (/["'\s]/.test(whole) || !URL.canParse(whole)) return null;
   const { protocol, origin, pathname, search, hash } = new URL(whole);
   if (!/^https?:$/.test(protocol) || search !== '' || hash !== '') return null;
   return `${origin}${pathname}`.replace(/\/+$/, '');
+}
+
+/** Reads the value of `--endpoints`. @throws Wanted */
+export function endpointUrls(text: string): string[] {
+  const urls = text.split(',').map((item) => endpointOf(item));
+  if (urls.every((url) => url !== null)) return urls;
+  throw new Wanted('URLs like http://127.0.0.1:2379, separated by commas');
 }
 
 /** Reads `--cluster`. @returns a function that converts the URL of a deployment to the cluster's */

@@ -1,7 +1,6 @@
 import { Wanted } from '../../lib/command.ts';
 import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../../lib/log_level.ts';
 import { isQuoted } from '../../lib/values.ts';
-import { endpointOf } from './endpoint_flags.ts';
 
 /** Parsers for the values of flags. Each one throws {@link Wanted} if the text is invalid. */
 
@@ -56,13 +55,6 @@ export function clusterName(text: string): string {
 export function serverUrl(text: string): string {
   const url = text.replace(/\/+$/, '');
   if (/^https?:\/\/[^/\s"'?#]+$/.test(url) && URL.canParse(url)) return url;
-  throw new Wanted('like http://127.0.0.1:2379');
-}
-
-/** The URL of a cluster, which may have a path. */
-export function endpointUrl(text: string): string {
-  const url = endpointOf(text);
-  if (url !== null) return url;
   throw new Wanted('like http://127.0.0.1:2379');
 }
 

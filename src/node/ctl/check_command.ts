@@ -85,7 +85,7 @@ async function checkEmpty(task: Task, etcd: Etcd, prefix: string): Promise<void>
   const request = { key, rangeEnd: endOfPrefix(key), limit: 1, keysOnly: true };
   const { kvs } = await etcd.call('/v3/kv/range', request);
   if (kvs.length === 0) return;
-  const command = commandFor(task, ['del', '--prefix', prefix]);
+  const command = commandFor(task, ['del', '--prefix'], [prefix]);
   throw new Failure(`prefix "${prefix}" has keys. Delete with '${command}' first`, Exit.input);
 }
 
@@ -105,9 +105,9 @@ async function cleanUp(task: Task, etcd: Etcd, key: Uint8Array): Promise<void> {
     if (!(error instanceof EtcdError)) throw error;
     out.line(`FAIL: Cleanup failed during key deletion: ERROR(${reasonOf(error)})`);
   }
-  for (const endpoint of line.isOn('auto-defrag') ? task.endpoints : []) {
+  for (const endpoint of line.isOn('auto-defrag') ? task.target.endpoints : []) {
     out.line(`Defragmenting "${endpoint}"`);
-    await (await task.clientOf([endpoint])).maintenance.defragment(limits);
+    await (await task.target.clientOf([endpoint])).maintenance.defragment(limits);
     out.line(`Defragmented "${endpoint}"`);
   }
 }

@@ -1,5 +1,5 @@
-import { type Command, CommandLine, helpText } from '../../lib/command.ts';
-import { type Format, GLOBAL_FLAGS, IGNORED_FLAGS } from './global_flags.ts';
+import { allFlags, type Command, CommandLine, type Environment } from '../../lib/command.ts';
+import { type Format, GLOBAL_FLAGS, IGNORED_FLAGS, variablesOf } from './global_flags.ts';
 import type { Parsed } from './parsed.ts';
 import { type ClientFlag, spelled } from './spelling.ts';
 import type { Task } from './task.ts';
@@ -19,11 +19,22 @@ export interface ClientCommand {
   readonly run: (task: Task) => Promise<number | void>;
 }
 
+/** A command that runs something on this machine. It reads its flags by the rules of etcd. */
+export interface LocalCommand extends Command {
+  /** @returns the exit code, 0 if none. */
+  readonly run: (argv: readonly string[]) => Promise<number | void>;
+}
+
 /** The commands of a module, by their names. */
-export type Commands = Readonly<Record<string, ClientCommand>>;
+export type Commands<C = ClientCommand> = Readonly<Record<string, C>>;
+
+export function isLocal(command: ClientCommand | LocalCommand): command is LocalCommand {
+  return 'name' in command;
+}
 
 /** The description for the help text and for errors. */
-export function describedAs(name: string, command: ClientCommand): Command {
+export function describedAs(name: string, command: ClientCommand | LocalCommand): Command {
+  if (isLocal(command)) return command;
   const { about, usage, flags = [], notes, examples } = command;
   // A flag of the command replaces a global one.
   const others = GLOBAL_FLAGS.filter((each) => !flags.some(({ flag }) => flag === each.flag));
@@ -44,16 +55,18 @@ export function describedAs(name: string, command: ClientCommand): Command {
   };
 }
 
-export function helpOf(name: string, command: ClientCommand): string {
-  return helpText(describedAs(name, command));
-}
-
-/** @throws CommandError */
-export function parse(name: string, command: ClientCommand, argv: readonly string[]): Parsed {
+/** Reads a command line by the rules of etcdctl. @throws CommandError */
+export function parse(
+  name: string,
+  command: ClientCommand,
+  argv: readonly string[],
+  environment: Environment = {},
+): Parsed {
   const described = describedAs(name, command);
-  const flags = [...described.flags.flatMap(([, each]) => each), ...IGNORED_FLAGS];
-  const { argv: plain, rest } = spelled(argv, flags);
-  const line = new CommandLine(described, plain);
+  const { values, args, rest } = spelled(argv, allFlags(described));
+  const all = new Map([...variablesOf(environment), ...values]);
+  const flags = [...all].map(([flag, value]) => `--${flag}=${value}`);
+  const line = new CommandLine(described, [...flags, ...args]);
   if (!line.help) line.check(Number.POSITIVE_INFINITY);
-  return { line, args: [...line.args, ...(rest ?? [])], rest };
+  return { line, args: [...line.args, ...(rest ?? [])], rest, typed: new Set(values.keys()) };
 }

@@ -1,18 +1,48 @@
-import type { Commands } from './command.ts';
+import { must } from '../../lib/assert.ts';
+import type { ClientCommand, LocalCommand } from './command.ts';
 
-/** A command in the overview, and the module that has it. */
+/**
+ * The kinds of commands, with their headings in the help text. The kind decides the exit codes:
+ * etcd's for the first two, etcdctl's for the others.
+ */
+export const KINDS = {
+  local: 'To run clusters',
+  operator: 'To operate a deployment, on this machine or at --endpoints',
+  etcdctl: 'To use a cluster as with etcdctl',
+  extra: 'To use a cluster beyond etcdctl',
+} as const;
+
+export type Kind = keyof typeof KINDS;
+
+type Load = () => Promise<{
+  readonly commands: Readonly<Record<string, ClientCommand | LocalCommand>>;
+}>;
+
+/** A command in the help text, and the module that has it. */
 export interface Listed {
+  readonly kind: Kind;
   readonly summary: string;
-  readonly load: () => Promise<{ readonly commands: Commands }>;
+  readonly load: Load;
+  /** The command runs workerd or wrangler, which need a current Node. */
+  readonly needsCurrentNode?: true;
+  /** Of a command with several forms: any of these flags on the command line selects this one. */
+  readonly selectedBy?: readonly string[];
 }
 
+type Row = readonly [
+  summary: string,
+  load: Load,
+  more?: Pick<Listed, 'needsCurrentNode' | 'selectedBy'>,
+];
+
+const starts = () => import('../cli/start_commands.ts');
+const wrangler = () => import('../cli/wrangler_commands.ts');
+const clusters = () => import('./cluster_commands.ts');
 const keys = () => import('./key_commands.ts');
-const deletes = () => import('./delete_command.ts');
 const history = () => import('./history_commands.ts');
 const transfer = () => import('./transfer_commands.ts');
 const logins = () => import('./login_commands.ts');
 const leases = () => import('./lease_commands.ts');
-const watches = () => import('./watch_command.ts');
 const locks = () => import('./lock_commands.ts');
 const members = () => import('./member_commands.ts');
 const endpoints = () => import('./endpoint_commands.ts');
@@ -21,82 +51,129 @@ const roles = () => import('./role_commands.ts');
 const maintenance = () => import('./maintenance_commands.ts');
 const snapshots = () => import('./snapshot_commands.ts');
 
-/** The commands that speak to a cluster. A module is loaded when its command runs. */
-export const LISTED: Readonly<Record<string, Listed>> = {
-  get: { summary: 'read keys', load: keys },
-  put: { summary: 'write a key', load: keys },
-  del: { summary: 'delete keys', load: deletes },
-  ls: { summary: 'list keys by folders', load: () => import('./folder_command.ts') },
-  edit: { summary: 'change a value in an editor', load: () => import('./edit_command.ts') },
-  log: { summary: 'list past changes', load: history },
-  diff: { summary: 'compare two revisions', load: history },
-  restore: { summary: 'return keys to a revision, with --rev', load: history },
-  export: { summary: 'print keys as lines of JSON', load: transfer },
-  import: { summary: 'write keys from lines of JSON', load: transfer },
-  txn: { summary: 'run a transaction', load: keys },
-  watch: { summary: 'show changes as they happen', load: watches },
-  compaction: { summary: 'discard history', load: keys },
-  'lease grant': { summary: 'create a lease', load: leases },
-  'lease revoke': { summary: 'end a lease', load: leases },
-  'lease timetolive': { summary: 'show how long a lease lasts', load: leases },
-  'lease list': { summary: 'list leases', load: leases },
-  'lease keep-alive': { summary: 'renew a lease', load: leases },
-  lock: { summary: 'hold a lock, alone or for a command', load: locks },
-  elect: { summary: 'take part in an election, or observe it', load: locks },
-  'member list': { summary: 'list members', load: members },
-  'member add': { summary: 'add a member', load: members },
-  'member remove': { summary: 'remove a member', load: members },
-  'member update': { summary: 'change the URL of a member', load: members },
-  'member promote': { summary: 'make a learner a voter', load: members },
-  'endpoint health': { summary: 'check whether members can write', load: endpoints },
-  'endpoint status': { summary: 'show the state of members', load: endpoints },
-  'endpoint hashkv': { summary: 'compare the data of members', load: endpoints },
-  'alarm list': { summary: 'list alarms', load: maintenance },
-  'alarm disarm': { summary: 'end alarms', load: maintenance },
-  'move-leader': { summary: 'choose another leader', load: maintenance },
-  defrag: { summary: 'return unused space', load: endpoints },
-  'user add': { summary: 'create a user', load: users },
-  'user delete': { summary: 'delete a user', load: users },
-  'user get': { summary: 'show the roles of a user', load: users },
-  'user list': { summary: 'list users', load: users },
-  'user passwd': { summary: 'change a password', load: users },
-  'user grant-role': { summary: 'give a role to a user', load: users },
-  'user revoke-role': { summary: 'take a role from a user', load: users },
-  'role add': { summary: 'create a role', load: roles },
-  'role delete': { summary: 'delete a role', load: roles },
-  'role get': { summary: 'show what a role allows', load: roles },
-  'role list': { summary: 'list roles', load: roles },
-  'role grant-permission': { summary: 'allow keys to a role', load: roles },
-  'role revoke-permission': { summary: 'forbid keys to a role', load: roles },
-  'auth enable': { summary: 'require users to log in', load: users },
-  'auth disable': { summary: 'let everybody do everything', load: users },
-  'auth status': { summary: 'show whether users must log in', load: users },
-  login: { summary: 'save a profile, or switch to one', load: logins },
-  logout: { summary: 'delete a profile', load: logins },
-  profiles: { summary: 'list profiles', load: logins },
-  doctor: { summary: 'check a cluster', load: () => import('./doctor_command.ts') },
-  console: { summary: 'open a cluster in a browser', load: () => import('./console_command.ts') },
-  cost: { summary: 'show what a deployment costs', load: () => import('./cost_command.ts') },
-  completion: { summary: 'help your shell', load: () => import('./completion_command.ts') },
-  'snapshot save': { summary: 'save a snapshot, as etcdctl does', load: snapshots },
-  'snapshot status': { summary: 'describe a snapshot', load: snapshots },
-  'snapshot restore': { summary: 'say how to restore a snapshot', load: snapshots },
-  'check perf': { summary: 'measure a cluster', load: () => import('./check_command.ts') },
-  'make-mirror': {
-    summary: 'copy keys to another cluster',
-    load: () => import('./mirror_command.ts'),
+const CURRENT_NODE = { needsCurrentNode: true } as const;
+
+const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
+  local: {
+    start: ['run a cluster on this machine', starts, CURRENT_NODE],
+    'start member': ['run a new member of a running cluster', starts, CURRENT_NODE],
+    member: ['run one member of a cluster', starts, CURRENT_NODE],
+    init: ['add edgetcd to a project', () => import('../cli/init_command.ts')],
+    dev: ['run a deployment on this machine', wrangler, CURRENT_NODE],
+    deploy: ['deploy to Cloudflare', wrangler, CURRENT_NODE],
+    proxy: ['forward requests to a cluster', () => import('../cli/proxy_command.ts')],
+    'grpc-proxy': ['serve gRPC for a deployment', () => import('../cli/grpc_proxy_command.ts')],
+    restore: [
+      'create a cluster from a snapshot',
+      () => import('../cli/restore_command.ts'),
+      CURRENT_NODE,
+    ],
   },
-  version: { summary: 'print the version', load: maintenance },
+  operator: {
+    snapshot: ['save the state of a cluster', snapshots],
+    'restore --in-place': [
+      'replace the data of a running cluster',
+      () => import('./in_place_command.ts'),
+      { selectedBy: ['in-place', 'endpoints', 'endpoint', 'backup', 'cancel'] },
+    ],
+    'cluster list': ['list named clusters', clusters],
+    'cluster describe': ['describe a named cluster', clusters],
+    'cluster create': ['create a named cluster', clusters],
+    'cluster copy': ['copy a named cluster', clusters],
+    'cluster delete': ['delete a named cluster', clusters],
+    'cluster limits': ['change the limits of a named cluster', clusters],
+  },
+  etcdctl: {
+    get: ['read keys', keys],
+    put: ['write a key', keys],
+    del: ['delete keys', () => import('./delete_command.ts')],
+    txn: ['run a transaction', keys],
+    watch: ['show changes as they happen', () => import('./watch_command.ts')],
+    compaction: ['discard history', keys],
+    'lease grant': ['create a lease', leases],
+    'lease revoke': ['end a lease', leases],
+    'lease timetolive': ['show how long a lease lasts', leases],
+    'lease list': ['list leases', leases],
+    'lease keep-alive': ['renew a lease', leases],
+    lock: ['hold a lock, alone or for a command', locks],
+    elect: ['take part in an election, or observe it', locks],
+    'member list': ['list members', members],
+    'member add': ['add a member', members],
+    'member remove': ['remove a member', members],
+    'member update': ['change the URL of a member', members],
+    'member promote': ['make a learner a voter', members],
+    'endpoint health': ['check whether members can write', endpoints],
+    'endpoint status': ['show the state of members', endpoints],
+    'endpoint hashkv': ['compare the data of members', endpoints],
+    'alarm list': ['list alarms', maintenance],
+    'alarm disarm': ['end alarms', maintenance],
+    'move-leader': ['choose another leader', maintenance],
+    defrag: ['return unused space', endpoints],
+    'user add': ['create a user', users],
+    'user delete': ['delete a user', users],
+    'user get': ['show the roles of a user', users],
+    'user list': ['list users', users],
+    'user passwd': ['change a password', users],
+    'user grant-role': ['give a role to a user', users],
+    'user revoke-role': ['take a role from a user', users],
+    'role add': ['create a role', roles],
+    'role delete': ['delete a role', roles],
+    'role get': ['show what a role allows', roles],
+    'role list': ['list roles', roles],
+    'role grant-permission': ['allow keys to a role', roles],
+    'role revoke-permission': ['forbid keys to a role', roles],
+    'auth enable': ['require users to log in', users],
+    'auth disable': ['let everybody do everything', users],
+    'auth status': ['show whether users must log in', users],
+    'snapshot save': ['save a snapshot, as etcdctl does', snapshots],
+    'snapshot status': ['describe a snapshot', snapshots],
+    'snapshot restore': ['say how to restore a snapshot', snapshots],
+    'check perf': ['measure a cluster', () => import('./check_command.ts')],
+    'make-mirror': ['copy keys to another cluster', () => import('./mirror_command.ts')],
+    version: ['print the version', maintenance],
+  },
+  extra: {
+    ls: ['list keys by folders', () => import('./folder_command.ts')],
+    edit: ['change a value in an editor', () => import('./edit_command.ts')],
+    log: ['list past changes', history],
+    diff: ['compare two revisions', history],
+    'restore --rev': ['return keys to a revision', history, { selectedBy: ['rev'] }],
+    export: ['print keys as lines of JSON', transfer],
+    import: ['write keys from lines of JSON', transfer],
+    login: ['save a profile, or switch to one', logins],
+    logout: ['delete a profile', logins],
+    profiles: ['list profiles', logins],
+    doctor: ['check a cluster', () => import('./doctor_command.ts')],
+    console: ['open a cluster in a browser', () => import('./console_command.ts')],
+    cost: ['show what a deployment costs', () => import('./cost_command.ts')],
+    completion: ['help your shell', () => import('./completion_command.ts')],
+  },
 };
 
-/** The name of the command at the start of the arguments; null if there is none. */
-export function commandAt([first = '', second = '']: readonly string[]): string | null {
-  const both = `${first} ${second}`;
-  if (Object.hasOwn(LISTED, both)) return both;
-  return Object.hasOwn(LISTED, first) ? first : null;
+/** All commands of the program, by their names. A module is loaded when its command runs. */
+export const COMMANDS: ReadonlyMap<string, Listed> = new Map(
+  (Object.keys(TABLE) as Kind[]).flatMap((kind) =>
+    Object.entries(TABLE[kind]).map(([name, [summary, load, more]]): [string, Listed] => [
+      name,
+      { kind, summary, load, ...more },
+    ]),
+  ),
+);
+
+/** The words of a name, without the flag that selects a form. */
+export function wordsOf(name: string): string[] {
+  return name.split(' ').filter((word) => /^\w/.test(word));
 }
 
-/** Commands that begin with this word: those of `lease`. */
-export function commandsBelow(word: string): string[] {
-  return Object.keys(LISTED).filter((name) => name.startsWith(`${word} `));
+/** The commands of a group such as `lease`; all commands for ''. */
+export function commandsBelow(group: string): [name: string, listed: Listed][] {
+  return [...COMMANDS].filter(([name]) => {
+    const [first, second] = wordsOf(name);
+    return group === '' || (first === group && second !== undefined);
+  });
+}
+
+export async function loadCommand(name: string): Promise<ClientCommand | LocalCommand> {
+  const module = await COMMANDS.get(name)?.load();
+  return must(module?.commands[name], `the module of ${name} has this command`);
 }

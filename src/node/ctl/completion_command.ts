@@ -1,6 +1,6 @@
 import type { Commands } from './command.ts';
 import { describedAs } from './command.ts';
-import { LISTED } from './commands.ts';
+import { COMMANDS, loadCommand, wordsOf } from './commands.ts';
 import { badArguments } from './failure.ts';
 import type { Task } from './task.ts';
 
@@ -20,33 +20,27 @@ export const commands: Commands = {
 /** What may follow the words so far: `lease` has its commands, `lease grant` its flags. */
 type Words = ReadonlyMap<string, readonly string[]>;
 
-async function wordsOf(): Promise<Words> {
+async function allWords(): Promise<Words> {
   const words = new Map<string, string[]>();
   const add = (before: string, word: string): void => {
     const known = words.get(before) ?? [];
     if (!known.includes(word)) words.set(before, [...known, word]);
   };
-  for (const [name, { load }] of Object.entries(LISTED)) {
-    const [first = '', second] = name.split(' ');
+  for (const name of COMMANDS.keys()) {
+    const [first = '', second] = wordsOf(name);
     add('', first);
     if (second !== undefined) add(first, second);
-    const command = (await load()).commands[name];
-    if (command === undefined) continue;
-    const flags = describedAs(name, command).flags.flatMap(([, each]) => each);
-    for (const { flag } of [...flags, { flag: 'help' }]) add(name, `--${flag}`);
+    const flags = describedAs(name, await loadCommand(name)).flags.flatMap(([, each]) => each);
+    for (const { flag } of [...flags, { flag: 'help' }]) add(wordsOf(name).join(' '), `--${flag}`);
   }
-  for (const name of RUNNING) add('', name);
   return words;
 }
-
-/** The commands that run clusters. They print their own flags by --help. */
-const RUNNING = ['start', 'member', 'init', 'dev', 'deploy', 'proxy', 'grpc-proxy', 'cluster'];
 
 async function completion({ args, out }: Task): Promise<void> {
   const [shell, ...more] = args;
   const script = shell === undefined || more.length > 0 ? undefined : SCRIPTS[shell];
   if (script === undefined) throw badArguments('completion needs the shell: bash, zsh or fish');
-  out.line(script(await wordsOf()));
+  out.line(script(await allWords()));
 }
 
 /** The branches of a `case` over the words before the cursor. */

@@ -1,6 +1,10 @@
+import { isAuthOff } from '../../client/error.ts';
+import { Etcd, EtcdError } from '../../client/index.ts';
 import { messageOf } from '../../lib/error.ts';
+import { ConsoleServer } from '../proxy/console_server.ts';
 import type { Commands } from './command.ts';
 import { badArguments, Failure } from './failure.ts';
+import { tlsOptions } from './http_fetch.ts';
 import type { Task } from './task.ts';
 
 /** A token that is not used ends after 150 seconds or more. */
@@ -29,8 +33,9 @@ async function runConsole(task: Task): Promise<void> {
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw badArguments(`--port must be a number up to 65535, not "${given}"`);
   }
-  const { logIn, user, ...target } = await task.target();
-  const token = renewed(logIn);
+  const { target } = task;
+  const user = (await target.auth())?.username ?? null;
+  const token = renewed(() => logIn(task));
   // A wrong password is reported here, and not to the page.
   await token();
   const console = {
@@ -42,9 +47,8 @@ async function runConsole(task: Task): Promise<void> {
   const ended = new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, resolve);
   });
-  // Loaded on demand, because the other commands need no server, and start in a third of the time.
-  const { ConsoleServer } = await import('../proxy/console_server.ts');
-  const options = { ...target, port, token, console };
+  const [tls, isReadonly] = [tlsOptions(target.access), target.access.read_only === true];
+  const options = { endpoints: target.urls, tls, isReadonly, port, token, console };
   const server = await ConsoleServer.open(options).catch((error: unknown) => {
     throw new Failure(messageOf(error));
   });
@@ -55,6 +59,19 @@ async function runConsole(task: Task): Promise<void> {
   if (task.line.isOn('open')) await openBrowser(url, console.warning);
   await ended;
   server.close();
+}
+
+/** A new token of the user, or the given token, or null. @throws EtcdError */
+async function logIn({ target, timeoutMs }: Task): Promise<string | null> {
+  const { username: name, password = '', token = null } = (await target.auth()) ?? {};
+  if (name === undefined) return token;
+  using etcd = new Etcd({ endpoints: target.urls, fetch: target.fetch, timeoutMs });
+  try {
+    return (await etcd.call('/v3/auth/authenticate', { name, password })).token;
+  } catch (error) {
+    if (error instanceof EtcdError && isAuthOff(error)) return null;
+    throw error;
+  }
 }
 
 /** Logs in again when the last token may have ended. */

@@ -29,10 +29,10 @@ export const commands: Commands = {
 async function cost(task: Task): Promise<void> {
   const { environment, out, format } = task;
   const secret = task.text('metrics-token') ?? environment['EDGETCD_METRICS_TOKEN'] ?? null;
-  const found = readCost(await task.metrics(secret));
+  const found = readCost(await metricsOf(task, secret));
   if (found.monthSoFar === null) {
     throw new Failure(
-      `${task.endpoints} has no figures of cost: it is no edgetcd, or a member does not respond`,
+      `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member does not respond`,
     );
   }
   const { leases, watches } = found;
@@ -72,4 +72,18 @@ function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
   // It gets messages of a member that has a reason, or the cluster has just become idle.
   if (reasons.length === 0) return 'is awake, with no reason of its own';
   return `is awake: ${reasons.map(describeReason).join(', ')}`;
+}
+
+/** @param token the secret of the deployment for its metrics, which counts instead of the login */
+async function metricsOf({ target, timeoutMs }: Task, token: string | null): Promise<string> {
+  const isLoggedIn = (await target.auth()) !== null && token === null;
+  // Without a login the client would repeat a refusal until its timeout.
+  if (isLoggedIn || target.access.cluster) return (await target.etcd()).maintenance.metrics();
+  const url = `${target.urls[0]}/metrics`;
+  const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+  const response = await target.fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
+  if (response.ok) return response.text();
+  const isClosed = response.status === 401 || response.status === 503;
+  const advice = isClosed ? ': log in as root, or set EDGETCD_METRICS_TOKEN' : '';
+  throw new Failure(`${url} responds with ${response.status}${advice}`);
 }

@@ -4,7 +4,7 @@ import { badArguments, Failure } from './failure.ts';
 import { counted } from './go_text.ts';
 import { DEL_FLAGS, delRequest } from './key_requests.ts';
 import { isMessage, printDelete, printMessage } from './print.ts';
-import { shellWord, undoOf } from './shell_word.ts';
+import { commandFor, shellWord } from './shell_word.ts';
 import type { Task } from './task.ts';
 import { hasTerminal, isConfirmed } from './terminal.ts';
 
@@ -43,7 +43,9 @@ async function del(task: Task): Promise<number | void> {
   else printDelete(task, response);
   const revision = response.header?.revision ?? 0;
   if (response.deleted === 0 || !err.isTerminal || revision <= 1) return;
-  err.line(undoOf(task, revision - 1));
+  const flags = ['prefix', 'from-key'].filter((flag) => line.isOn(flag)).map((flag) => `--${flag}`);
+  const words = ['restore', '--rev', String(revision - 1), ...flags];
+  err.line(`undo: ${commandFor(task, words, args)}`);
 }
 
 /** Asks for several keys. One key, or none, needs no question. */
@@ -53,5 +55,5 @@ async function mayDelete(
 ): Promise<boolean> {
   const etcd = await task.etcd();
   const { count } = await etcd.call('/v3/kv/range', { key, rangeEnd, countOnly: true });
-  return count < 2 || isConfirmed(task, `Delete ${counted(count, 'key')}?`);
+  return count < 2 || isConfirmed(task, `${task.target.title}: Delete ${counted(count, 'key')}?`);
 }

@@ -3,6 +3,7 @@ import type { Commands } from './command.ts';
 import { asFailure, Exit, reasonOf } from './failure.ts';
 import { counted, durationText, sizeText } from './go_text.ts';
 import { visible } from './output.ts';
+import { commandFor } from './shell_word.ts';
 import type { Task } from './task.ts';
 
 export const commands: Commands = {
@@ -42,8 +43,8 @@ async function doctor(task: Task): Promise<number> {
 
 async function reach(task: Task, report: Report): Promise<messages.StatusResponse[]> {
   const found: messages.StatusResponse[] = [];
-  for (const endpoint of task.endpoints) {
-    const etcd = await task.clientOf([endpoint]);
+  for (const endpoint of task.target.endpoints) {
+    const etcd = await task.target.clientOf([endpoint]);
     const startMs = performance.now();
     try {
       const status = await etcd.maintenance.status();
@@ -104,7 +105,10 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
   });
   await check('access', async () => {
     if (await etcd.auth.enabled()) report('ok', 'users must log in');
-    else report('note', 'everybody who reaches the cluster may write: see edgetcd auth enable');
+    else {
+      const command = commandFor(task, ['auth', 'enable'], []);
+      report('note', `everybody who reaches the cluster may write: see ${command}`);
+    }
   });
   await check('leases', async () => {
     const { leases } = await etcd.call('/v3/lease/leases', {});
@@ -119,8 +123,8 @@ async function compareData(task: Task, report: Report): Promise<void> {
   const etcd = await task.etcd();
   const { header } = await etcd.call('/v3/kv/range', { key: Uint8Array.of(0), countOnly: true });
   const hashes = new Set<number>();
-  for (const endpoint of task.endpoints) {
-    const member = await task.clientOf([endpoint]);
+  for (const endpoint of task.target.endpoints) {
+    const member = await task.target.clientOf([endpoint]);
     try {
       hashes.add((await member.maintenance.hashKV(header?.revision ?? 0)).hash);
     } catch (error) {

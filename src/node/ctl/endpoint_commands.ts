@@ -59,7 +59,7 @@ async function endpointsOf(task: Task): Promise<readonly string[]> {
     const way = '--cluster=<name>, with an equals sign, chooses a named cluster';
     throw badArguments(`unexpected argument "${extra}": ${way}`);
   }
-  if (task.text('cluster') !== ALL_MEMBERS) return task.endpoints;
+  if (task.text('cluster') !== ALL_MEMBERS) return task.target.endpoints;
   const etcd = await task.etcd();
   return (await etcd.cluster.memberList()).flatMap(({ clientURLs }) => clientURLs);
 }
@@ -70,7 +70,7 @@ async function askAll<T>(task: Task, ask: (etcd: Etcd) => Promise<T>): Promise<A
   return Promise.all(
     endpoints.map(async (endpoint) => {
       const startMs = performance.now();
-      const etcd = await task.clientOf([endpoint]);
+      const etcd = await task.target.clientOf([endpoint]);
       const result = await ask(etcd).then(
         (answer) => ({ answer, error: '' }),
         (error) => {

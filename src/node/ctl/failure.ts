@@ -1,12 +1,15 @@
 import { KeysChangedError } from '../../browse/changes.ts';
 import { KeyLineError } from '../../browse/key_lines.ts';
 import { Code, EtcdError } from '../../client/index.ts';
+import { CommandError } from '../../lib/command.ts';
 import { StartError } from '../common/start_error.ts';
 
 /** The exit codes: etcdctl's, and from 10 on ours. */
 export const Exit = {
   error: 1,
   connection: 2,
+  /** etcd's code for an invalid command line. */
+  usage: 2,
   input: 3,
   format: 4,
   interrupted: 5,
@@ -75,7 +78,8 @@ export function asFailure(error: unknown, hasWritten = false): Failure | null {
   if (error instanceof EtcdError) return failureOf(error, hasWritten);
   if (error instanceof KeyLineError) return new Failure(error.message, Exit.input);
   if (error instanceof KeysChangedError) return new Failure(error.message, Exit.changed);
-  if (error instanceof StartError) return new Failure(error.message);
+  if (error instanceof StartError || error instanceof CommandError)
+    return new Failure(error.message);
   // The client reports invalid options by this type, and Node errors of files by their code.
   const isOption = error instanceof TypeError && /option|cluster|name/.test(error.message);
   const isFile = error instanceof Error && 'syscall' in error;

@@ -15,12 +15,35 @@ export const MEMBERS_FLAG: ClientFlag = {
   meaning: 'All members of the cluster; with =<name>: a named cluster',
 };
 
+/** `--token` of the commands that accept the operator's token. */
+export const OPERATOR_TOKEN_FLAG: ClientFlag = {
+  flag: 'token',
+  value: '<secret>',
+  meaning: 'The secret EDGETCD_OPERATOR_TOKEN of the deployment',
+  fallback: '$EDGETCD_OPERATOR_TOKEN',
+};
+
+/** The flags of the commands that restore a file. */
+export const SNAPSHOT_FLAGS: readonly ClientFlag[] = [
+  {
+    flag: 'snapshot',
+    value: '<file>',
+    meaning: 'From `npm run snapshot` or `etcdctl snapshot save`, or etcd’s member/snap/db',
+  },
+  {
+    flag: 'skip-hash-check',
+    meaning: "Accept a copy of etcd's database (member/snap/db), which has no hash",
+  },
+];
+
 /** The flags of every command that speaks to a cluster. */
 export const GLOBAL_FLAGS: readonly ClientFlag[] = [
   {
     flag: 'endpoints',
     value: '<url,…>',
-    meaning: 'Members or a deployment',
+    alias: 'endpoint',
+    isList: true,
+    meaning: 'Members or a deployment; also --endpoint',
     fallback: 'http://127.0.0.1:2379',
   },
   { flag: 'cluster', value: '<name>', meaning: 'A named cluster of the deployment' },
@@ -65,11 +88,11 @@ const OWN_VARIABLES: Readonly<Record<string, string>> = {
   token: 'EDGETCD_TOKEN',
 };
 
-/** The arguments for the variables that are set: `ETCDCTL_ENDPOINTS` for `--endpoints`. */
-export function argumentsOf(environment: Environment): string[] {
-  return GLOBAL_FLAGS.flatMap(({ flag }) => {
+/** The flags whose variables are set, with their values: `ETCDCTL_ENDPOINTS` for `--endpoints`. */
+export function variablesOf(environment: Environment): [flag: string, value: string][] {
+  return GLOBAL_FLAGS.flatMap(({ flag }): [string, string][] => {
     const ofEtcdctl = `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`;
     const value = environment[OWN_VARIABLES[flag] ?? ofEtcdctl];
-    return value ? [`--${flag}=${value}`] : [];
+    return value ? [[flag, value]] : [];
   });
 }

@@ -35,9 +35,9 @@ export const commands: Commands = {
     examples: ['diff --prefix config/ --rev 41..44'],
     run: diff,
   },
-  restore: {
+  'restore --rev': {
     about: 'Gives keys the values that they had at a revision.',
-    usage: '<key> [range end] --rev <revision> [flags]',
+    usage: '<revision> <key> [range end] [flags]',
     flags: [
       ...KEYS,
       { flag: 'rev', value: '<revision>', meaning: 'The revision to return to' },
@@ -148,7 +148,8 @@ export async function writeAsked(
   }
   if (isDry) return;
   const mustAsk = changes.length > 0 && hasTerminal(task) && !line.isOn('yes');
-  if (mustAsk && !(await isConfirmed(task, `${verb} ${counted(changes.length, 'key')}?`))) {
+  const question = `${task.target.title}: ${verb} ${counted(changes.length, 'key')}?`;
+  if (mustAsk && !(await isConfirmed(task, question))) {
     throw new Failure('nothing was written');
   }
   const last = await write(await task.etcd(), changes);

@@ -1,24 +1,16 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import type { EtcdOptions } from '../../client/index.ts';
+import type { Profile } from './profiles.ts';
 
-type Fetch = NonNullable<EtcdOptions['fetch']>;
-
-/** Files of certificates, by the flags of etcdctl. */
-export interface Certificates {
-  readonly cacert: string | null;
-  readonly cert: string | null;
-  readonly key: string | null;
-  /** Accepts any certificate of the server. */
-  readonly isUnverified: boolean;
-}
+export type Fetch = NonNullable<EtcdOptions['fetch']>;
 
 /**
  * A fetch for the client. The platform's takes no certificates, and as long to load as the rest of
  * a command.
  */
-export function fetchWith(certificates: Certificates): Fetch {
-  const tls = tlsOptions(certificates);
+export function fetchWith(profile: Profile): Fetch {
+  const tls = tlsOptions(profile);
   return async (url, { method = 'GET', headers, body, signal } = {}) => {
     const isTls = url.startsWith('https:');
     // An import would also load the platform's fetch, for an export of this module.
@@ -39,11 +31,11 @@ export function fetchWith(certificates: Certificates): Fetch {
 }
 
 /** The options of Node's TLS connections. */
-export function tlsOptions({ cacert, cert, key, isUnverified }: Certificates) {
+export function tlsOptions({ cacert, cert, key, insecure_skip_tls_verify: isUnverified }: Profile) {
   return {
-    ...(cacert !== null && { ca: readFileSync(cacert) }),
-    ...(cert !== null && { cert: readFileSync(cert) }),
-    ...(key !== null && { key: readFileSync(key) }),
+    ...(cacert !== undefined && { ca: readFileSync(cacert) }),
+    ...(cert !== undefined && { cert: readFileSync(cert) }),
+    ...(key !== undefined && { key: readFileSync(key) }),
     rejectUnauthorized: !isUnverified,
   };
 }

@@ -1,8 +1,10 @@
+import { resolve } from 'node:path';
 import type { Commands } from './command.ts';
-import { badArguments } from './failure.ts';
+import { asFailure, badArguments, Exit } from './failure.ts';
 import { type Profile, profilesPath, readProfiles, writeProfiles } from './profiles.ts';
-import { Task } from './task.ts';
-import { readSecret } from './terminal.ts';
+import { accessOf, Target } from './target.ts';
+import type { Task } from './task.ts';
+import { loginOf } from './terminal.ts';
 
 export const commands: Commands = {
   login: {
@@ -14,8 +16,8 @@ export const commands: Commands = {
       { flag: 'read-only', meaning: 'The profile cannot write' },
     ],
     notes: [
-      'It tries the connection first. Without a URL it switches to a profile that exists. A password',
-      'without a command is saved in a file that only you can read.',
+      'It tries the connection first. Without a URL it switches to a profile that exists. A token,',
+      'or a password without a command, is saved in a file that only you can read.',
     ],
     examples: [
       'login https://etcd.example.com --as prod --user ann --password-command "pass etcd/prod"',
@@ -73,22 +75,41 @@ async function login(task: Task): Promise<void> {
     return;
   }
   const profile = await profileOf(task, urls.split(','));
-  await new Task(task, task, { ...profile, name }).tryConnection();
+  await tryConnection(new Target({ ...profile, name }, task, task.timeoutMs));
   writeProfiles(environment, { current: name, profiles: { ...profiles, [name]: profile } });
   err.line(`${name} is the current profile, saved in ${profilesPath(environment)}`);
 }
 
 async function profileOf(task: Task, endpoints: readonly string[]): Promise<Profile> {
-  const cluster = task.text('cluster');
-  const [user, ...rest] = task.text('user')?.split(':') ?? [];
-  const command = task.text('password-command');
-  const base = {
+  const { user, password = null, token, ...given } = accessOf(task.line);
+  // Later commands run in other directories.
+  const files = (['cacert', 'cert', 'key'] as const).flatMap((flag) =>
+    given[flag] === undefined ? [] : [[flag, resolve(given[flag])]],
+  );
+  const base: Profile = {
     endpoints,
-    ...(cluster !== null && { cluster }),
+    ...given,
+    ...Object.fromEntries(files),
     ...(task.line.isOn('read-only') && { read_only: true }),
   };
-  if (user === undefined) return base;
-  if (command !== null) return { ...base, user, password_command: command };
-  const given = rest.length > 0 ? rest.join(':') : task.text('password');
-  return { ...base, user, password: given ?? (await readSecret(task, `Password of ${user}: `)) };
+  if (user === undefined || (task.typed.has('token') && !task.typed.has('user'))) {
+    return { ...base, token };
+  }
+  const command = task.text('password-command');
+  if (command !== null) return { ...base, user: user.split(':')[0], password_command: command };
+  const login = await loginOf(task, user, password, `Password of ${user}: `);
+  return { ...base, user: login.username, password: login.password };
+}
+
+/** Checks that the cluster responds and accepts the login. @throws EtcdError */
+async function tryConnection(target: Target): Promise<void> {
+  const etcd = await target.etcd();
+  await etcd.maintenance.status().catch(async (error: unknown) => {
+    // The operator's token opens the list of named clusters, but not the deployment's own cluster.
+    if (target.access.token === undefined || asFailure(error)?.exit !== Exit.denied) throw error;
+    await etcd.clusters
+      .list()
+      .next()
+      .catch(() => Promise.reject(error));
+  });
 }

@@ -79,8 +79,8 @@ async function moveLeader(task: Task): Promise<void> {
   }
   const target = hexId(text, 'bad member ID');
   // Only the leader can do it, and it knows its own id.
-  for (const endpoint of task.endpoints) {
-    const etcd = await task.clientOf([endpoint]);
+  for (const endpoint of task.target.endpoints) {
+    const etcd = await task.target.clientOf([endpoint]);
     const { header, leader } = await etcd.maintenance.status();
     if (header?.memberId !== leader) continue;
     await etcd.maintenance.moveLeader(target);
@@ -89,7 +89,7 @@ async function moveLeader(task: Task): Promise<void> {
     return;
   }
   throw new Failure(
-    `no leader endpoint given at [${task.endpoints.join(' ')}]: --endpoints must include the leader`,
+    `no leader endpoint given at [${task.target.endpoints.join(' ')}]: --endpoints must include the leader`,
     128,
   );
 }

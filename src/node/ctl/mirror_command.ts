@@ -1,16 +1,14 @@
 import { Mirror } from '../../browse/mirror.ts';
-import { Etcd } from '../../client/index.ts';
+import type { Etcd } from '../../client/index.ts';
 import { equalBytes } from '../../lib/bytes.ts';
-import { endpointOf } from '../common/endpoint_flags.ts';
 import { firstSignal } from './child.ts';
 import type { Commands } from './command.ts';
 import { badArguments, reasonOf } from './failure.ts';
 import { FORMATS } from './global_flags.ts';
 import { argumentBytes } from './go_text.ts';
-import { fetchWith } from './http_fetch.ts';
 import { wholeNumber } from './parsed.ts';
+import { accessOf, Target } from './target.ts';
 import type { Task } from './task.ts';
-import { loginOf } from './terminal.ts';
 
 /** How often the number of copied keys is printed, as by etcdctl. */
 const REPORT_MS = 30_000;
@@ -91,27 +89,9 @@ function prefixesOf(task: Task): readonly [Uint8Array, Uint8Array] {
   return [argumentBytes(prefix ?? ''), argumentBytes(wanted)];
 }
 
-async function targetOf(task: Task, destination: string): Promise<Etcd> {
-  const [cacert = null, cert = null, key = null] = ['dest-cacert', 'dest-cert', 'dest-key'].map(
-    (flag) => task.text(flag),
-  );
-  const isTls = cacert !== null || cert !== null;
-  const isPlain = !destination.includes('://');
-  const url = endpointOf(isTls && isPlain ? `https://${destination}` : destination);
-  if (url === null) {
-    throw badArguments(`the destination must be like http://127.0.0.1:2379, not "${destination}"`);
-  }
-  const cluster = task.text('dest-cluster');
-  const user = task.text('dest-user');
-  const password = task.text('dest-password');
-  const auth = user === null ? null : await loginOf(task, user, password, 'Destination Password: ');
-  return new Etcd({
-    endpoints: url,
-    timeoutMs: task.timeoutMs,
-    fetch: fetchWith({ cacert, cert, key, isUnverified: false }),
-    ...(cluster !== null && { cluster }),
-    ...(auth !== null && { auth }),
-  });
+function targetOf(task: Task, destination: string): Promise<Etcd> {
+  const access = { ...accessOf(task.line, 'dest-'), endpoints: [destination] };
+  return new Target(access, task, task.timeoutMs, 'Destination Password: ').etcd();
 }
 
 /** The mirror would copy its own copies, without an end. @throws Failure */

@@ -8,6 +8,8 @@ export interface Parsed {
   readonly args: readonly string[];
   /** The arguments after `--`; null without one. */
   readonly rest: readonly string[] | null;
+  /** The flags on the command line, without those that a variable has set. */
+  readonly typed: ReadonlySet<string>;
 }
 
 /** The value of a flag; 0 if it is not set. @throws Failure */

@@ -7,11 +7,19 @@ import { badArguments, Failure } from './failure.ts';
 /** How to reach a cluster, by a name. */
 export interface Profile {
   readonly endpoints: readonly string[];
-  readonly cluster?: string;
-  readonly user?: string;
-  readonly password?: string;
+  readonly cluster?: string | undefined;
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
   /** A command of the shell that prints the password. */
-  readonly password_command?: string;
+  readonly password_command?: string | undefined;
+  /** Counts without a user. */
+  readonly token?: string | undefined;
+  /** Files of certificates, by the flags of etcdctl. */
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  /** Accepts any certificate of the server. */
+  readonly insecure_skip_tls_verify?: boolean;
   readonly read_only?: boolean;
 }
 

@@ -1,7 +1,6 @@
 import { isRead } from '../../api/read_methods.ts';
-import { Code, EtcdError, type EtcdOptions } from '../../client/index.ts';
-
-type Fetch = NonNullable<EtcdOptions['fetch']>;
+import { Code, EtcdError } from '../../client/index.ts';
+import type { Fetch } from './http_fetch.ts';
 
 /** Streams that change nothing. */
 const STREAMS = ['/v3/watch', '/v3/election/observe', '/v3/maintenance/snapshot'];
@@ -9,7 +8,8 @@ const STREAMS = ['/v3/watch', '/v3/election/observe', '/v3/maintenance/snapshot'
 /**
  * Whether the request at this URL changes nothing. Keys are base64, so none looks like a write.
  */
-function isReading(url: string, body: unknown): boolean {
+function isReading(url: string, { method = 'GET', body }: RequestInit = {}): boolean {
+  if (method === 'GET') return true;
   const path = /\/v3\/.*$/.exec(url)?.[0] ?? '';
   if (path === '/v3/kv/txn') return !/"request_(put|delete_range|txn)"/.test(String(body));
   // The request for the list of alarms is empty.
@@ -21,7 +21,7 @@ function isReading(url: string, body: unknown): boolean {
 export function beforeWrites(fetch: Fetch, onWrite: () => void): Fetch {
   let isKnown = false;
   return async (url, init) => {
-    if (!isKnown && !isReading(url, init?.body)) {
+    if (!isKnown && !isReading(url, init)) {
       onWrite();
       isKnown = true;
     }

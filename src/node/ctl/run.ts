@@ -1,79 +1,122 @@
-import { CommandError } from '../../lib/command.ts';
-import { isHelp } from '../../lib/flags.ts';
-import { helpOf, parse } from './command.ts';
-import { commandAt, commandsBelow, LISTED } from './commands.ts';
-import { asFailure, Exit, Failure } from './failure.ts';
-import { argumentsOf } from './global_flags.ts';
+import { EtcdError } from '../../client/index.ts';
+import { ETCD_VERSION } from '../../config/etcd_version.ts';
+import { allFlags, CommandError, helpText } from '../../lib/command.ts';
+import { isHelp, nearest, parseFlags } from '../../lib/flags.ts';
+import { asTyped } from '../../lib/typed_command.ts';
+import { version } from '../common/version.ts';
+import { describedAs, isLocal, parse } from './command.ts';
+import { COMMANDS, commandsBelow, KINDS, type Kind, loadCommand } from './commands.ts';
+import { asFailure, badArguments, Exit, Failure, reasonOf } from './failure.ts';
+import { type Found, findCommand, wordsBelow } from './find_command.ts';
 import { Task } from './task.ts';
 import { type Streams, streamsOf } from './terminal.ts';
 
 /**
- * Runs a command that speaks to a cluster.
- * @param argv the name of the command, its arguments and flags
+ * Runs the program. An error that the user can fix is printed without its stack.
  * @returns the exit code
  */
-export async function runClientCommand(
-  argv: readonly string[],
-  streams: Streams = streamsOf(),
-): Promise<number> {
-  let running: Task | null = null;
+export async function run(argv: readonly string[], streams = streamsOf()): Promise<number> {
+  const found = findCommand(argv);
+  const isLikeEtcd = ['local', 'operator'].includes(kindOf(found));
+  const started: { task?: Task } = {};
   try {
-    return await runCommand(argv, streams, (task) => {
-      running = task;
-    });
+    if ((isLikeEtcd || 'group' in found) && argv.some((arg) => /^--?version$/.test(arg))) {
+      streams.out.line(`edgetcd ${version}, compatible with etcd ${ETCD_VERSION}`);
+      return 0;
+    }
+    if ('name' in found) return (await runCommand(found, streams, started)) ?? 0;
+    streams.out.line(overviewOf(found));
+    return 0;
   } catch (error) {
-    const known = error instanceof CommandError ? new Failure(error.message) : null;
-    const failure = known ?? asFailure(error, hasWritten(running));
+    const failure = isLikeEtcd
+      ? await failureLikeEtcd(error, started.task)
+      : asFailure(error, started.task?.hasWritten);
     if (failure === null) throw error;
+    const { message, exit } = failure;
     streams.out.flush();
-    streams.err.line(`Error: ${failure.message}`);
-    return failure.exit;
+    streams.err.line(isLikeEtcd ? asTyped(`edgetcd: ${message}`) : `Error: ${message}`);
+    return exit;
   } finally {
     streams.out.flush();
     streams.err.flush();
   }
 }
 
-function hasWritten(task: Task | null): boolean {
-  return task?.hasWritten === true;
+/** Only an unknown word below a group of etcdctl is an error of etcdctl's. */
+function kindOf(found: Found): Kind {
+  if ('name' in found) return COMMANDS.get(found.name)?.kind ?? 'local';
+  const [[, first] = []] = commandsBelow(found.group);
+  return found.unknown === undefined || first === undefined ? 'local' : first.kind;
 }
 
 async function runCommand(
-  argv: readonly string[],
+  { name, args }: Extract<Found, { name: string }>,
   streams: Streams,
-  started: (task: Task) => void,
-): Promise<number> {
-  const name = commandAt(argv);
-  if (name === null) return overviewOf(argv, streams);
-  const listed = LISTED[name];
-  const command = (await listed?.load())?.commands[name];
-  if (command === undefined) throw new Error(`${name} is listed, but its module does not have it`);
-  const given = argv.slice(name.split(' ').length);
-  const parsed = parse(name, command, [...argumentsOf(streams.environment), ...given]);
-  if (parsed.line.help) {
-    streams.out.line(helpOf(name, command));
-    return 0;
+  started: { task?: Task },
+): Promise<number | void> {
+  if (COMMANDS.get(name)?.needsCurrentNode && !args.some(isHelp)) {
+    const node = await (await import('../toolchain.mjs')).currentNode();
+    const { runWithNode } = await import('../run_program.mjs');
+    if (node !== process.execPath) return runWithNode(node, process.argv.slice(1));
   }
+  const command = await loadCommand(name);
+  const help = () => streams.out.line(helpText(describedAs(name, command)));
+  if (isLocal(command)) {
+    return parseFlags(args, allFlags(command)).help ? help() : command.run(args);
+  }
+  const parsed = parse(name, command, args, streams.environment);
+  if (parsed.line.help) return help();
   const task = new Task(parsed, streams);
-  started(task);
+  started.task = task;
   const { formats = ['simple'] } = command;
   // Before the request, so that nothing is written without a result.
   if (!formats.includes(task.format)) {
     throw new Failure(`${task.format} not supported as output format`, Exit.format);
   }
-  return (await command.run(task)) ?? 0;
+  return command.run(task);
 }
 
-/** Lists the commands of a group such as `lease`. */
-function overviewOf([group = '', word = '']: readonly string[], { out }: Streams): number {
-  const names = commandsBelow(group);
-  if (word !== '' && !isHelp(word)) {
-    const known = names.map((name) => name.slice(group.length + 1)).join(', ');
-    throw new Failure(`unknown command "${group} ${word}": ${group} has ${known}`, Exit.arguments);
+/** etcd exits with 2 after an invalid command line, and with 1 after any other failure. */
+async function failureLikeEtcd(error: unknown, task?: Task): Promise<Failure | null> {
+  const { InstallError } = await import('../toolchain.mjs');
+  if (error instanceof InstallError) return new Failure(error.message);
+  if (error instanceof EtcdError && task !== undefined) {
+    const reason = reasonOf(error).replace(/^edgetcd: /, '');
+    return new Failure(/^https?:/.test(reason) ? reason : `${task.target.endpoints}: ${reason}`);
   }
-  const width = Math.max(...names.map((name) => name.length));
-  out.line(`Usage:\n  edgetcd ${group} <command> [flags]\n\nCommands:`);
-  for (const name of names) out.line(`  ${name.padEnd(width)}  ${LISTED[name]?.summary}`);
-  out.line('\nedgetcd <command> --help lists the flags of a command.');
-  return 0;
+  const failure = asFailure(error);
+  const isUsage = error instanceof CommandError || failure?.exit === Exit.arguments;
+  return failure !== null && isUsage ? new Failure(failure.message, Exit.usage) : failure;
 }
+
+/** Lists the commands of the program, or of a group such as `lease`. @throws Failure */
+function overviewOf({ group, args, unknown }: Extract<Found, { group: string }>): string {
+  const program = `edgetcd ${group}`.trim();
+  const hint = `${program} --help lists the commands`;
+  if (unknown !== undefined) {
+    const near = nearest(unknown, wordsBelow(group));
+    // A switch in front of its command has taken the name of the command as its value.
+    const flag = args.find((arg, i) => /^-[^=]+$/.test(arg) && COMMANDS.has(args[i + 1] ?? ''));
+    const guess = flag === undefined ? near : `${flag}=true`;
+    const name = `${group} ${unknown}`.trim();
+    const text = `unknown command "${name}"${guess === null ? '' : `; did you mean ${guess}?`}`;
+    throw badArguments(`${text}\n${hint}`);
+  }
+  if (args.length > 0 && !args.some(isHelp)) throw badArguments(`the command is missing\n${hint}`);
+  const commands = commandsBelow(group);
+  const width = Math.max(...commands.map(([name]) => name.length));
+  const sections = Object.entries(KINDS).flatMap(([kind, heading]) => {
+    const rows = commands
+      .filter(([, listed]) => listed.kind === kind)
+      .map(([name, { summary }]) => `  ${name.padEnd(width)}  ${summary}`);
+    return rows.length === 0 ? [] : [`${heading}:`, ...rows, ''];
+  });
+  return [
+    ...(group === '' ? [ABOUT, ''] : []),
+    `Usage:\n  ${program} <command> [flags]\n`,
+    ...sections,
+    'edgetcd <command> --help lists the flags of a command.',
+  ].join('\n');
+}
+
+const ABOUT = 'etcd for the edge: a replicated, strongly consistent key-value store.';

@@ -1,31 +1,24 @@
-import type { Parsed } from './parsed.ts';
+import type { Task } from './task.ts';
 
 /** The text as one word of a shell's command line. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
-/** The flags with a value that choose a cluster and the way to it. Secrets are not among them. */
-const TARGET_FLAGS = ['endpoints', 'cluster', 'profile', 'cacert', 'cert', 'key'];
-
 /**
- * A command for the user to run next. It names the same cluster as the current one, also where a
- * variable has chosen that.
+ * A command for the user to run next. It names the cluster of the current one, because variables
+ * and the current profile may change until then. It contains no secret.
+ * @param words the command and its flags
  */
-export function commandFor({ line }: Pick<Parsed, 'line'>, words: readonly string[]): string {
-  const given = (flag: string) => (line.has(flag) ? line.optional(flag, (text) => text) : null);
-  const values = [
-    ...TARGET_FLAGS.map((flag) => [flag, given(flag)]),
-    ['user', given('user')?.split(':')[0]],
-  ];
-  const target = values.flatMap(([flag, value]) => (value ? [`--${flag}=${value}`] : []));
-  if (line.isOn('insecure-skip-tls-verify')) target.push('--insecure-skip-tls-verify');
-  return ['edgetcd', ...words, ...target].map(shellWord).join(' ');
-}
-
-/** The command that returns to the state before a deletion. */
-export function undoOf(parsed: Pick<Parsed, 'line' | 'args'>, revision: number): string {
-  const { line, args } = parsed;
-  const flags = ['prefix', 'from-key'].filter((flag) => line.isOn(flag)).map((flag) => `--${flag}`);
-  return `undo: ${commandFor(parsed, ['restore', ...flags, ...args, '--rev', `${revision}`])}`;
+export function commandFor(task: Task, words: readonly string[], args: readonly string[]): string {
+  const { access } = task.target;
+  const { endpoints, cluster, name: profile, cacert, cert, key } = access;
+  // The flag would hide the password in a variable or a profile.
+  const user = task.typed.has('user') ? access.user?.split(':')[0] : undefined;
+  const values = { endpoints: endpoints.join(), cluster, profile, cacert, cert, key, user };
+  const flags = Object.entries(values).flatMap(([flag, text]) => (text ? `--${flag}=${text}` : []));
+  if (access.insecure_skip_tls_verify) flags.push('--insecure-skip-tls-verify');
+  const hasDash = args.some((arg) => arg.startsWith('-'));
+  const all = hasDash ? [...flags, '--', ...args] : [...args, ...flags];
+  return ['edgetcd', ...words, ...all].map(shellWord).join(' ');
 }

@@ -1,13 +1,28 @@
-import { closeSync, createWriteStream, fstatSync, openSync, renameSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  createWriteStream,
+  fstatSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { isClusterUrl } from '../../api/cluster_url.ts';
 import { SNAPSHOT_HASH_BYTES } from '../../api/snapshot_file.ts';
+import { isEtcdFile } from '../snapshot/etcd_file.ts';
+import { hasHash } from '../snapshot/snapshot_source.ts';
+import { snapshotStatus } from '../snapshot/snapshot_status.ts';
+import { StoredSnapshot } from '../snapshot/stored_snapshot.ts';
 import type { Commands } from './command.ts';
 import { badArguments, Failure } from './failure.ts';
-import { FORMATS } from './global_flags.ts';
+import { FORMATS, OPERATOR_TOKEN_FLAG } from './global_flags.ts';
 import { sizeText } from './go_text.ts';
 import { printRows } from './print.ts';
 import { shellWord } from './shell_word.ts';
 import type { ClientFlag } from './spelling.ts';
+import type { Target } from './target.ts';
 import type { Task } from './task.ts';
 
 const MEANING = 'As in etcdctl';
@@ -25,12 +40,32 @@ const RESTORE_FLAGS: readonly ClientFlag[] = [
 ];
 
 export const commands: Commands = {
+  snapshot: {
+    about: 'Saves a snapshot of the state of one member.',
+    usage: '<file> [flags]',
+    flags: [OPERATOR_TOKEN_FLAG],
+    formats: FORMATS,
+    notes: [
+      "The operator's token opens named clusters. Any other needs a user with the role root.",
+    ],
+    examples: [
+      'snapshot --endpoints 10.0.0.1:2379 backup.db',
+      'snapshot --cluster room-42 room.db',
+    ],
+    run: snapshot,
+  },
   'snapshot save': {
     about: 'Saves a snapshot of the state of a member.',
     usage: '<file> [flags]',
     formats: FORMATS,
     examples: ['snapshot save backup.db'],
-    run: saveSnapshotFile,
+    run: async ({ args: [path, ...more], target, out }) => {
+      if (path === undefined || more.length > 0) {
+        throw badArguments('snapshot save expects one argument');
+      }
+      await save(target, path);
+      out.line(`Snapshot saved at ${path}`);
+    },
   },
   'snapshot status': {
     about: 'Checks a snapshot, and prints its hash, revision, number of entries and size.',
@@ -52,13 +87,22 @@ export const commands: Commands = {
   },
 };
 
-async function saveSnapshotFile(task: Task): Promise<void> {
-  const [path, ...more] = task.args;
-  if (path === undefined || more.length > 0) {
-    throw badArguments('snapshot save expects one argument');
-  }
-  const { hasHash } = await import('../snapshot/snapshot_source.ts');
-  const etcd = await task.etcd();
+async function snapshot(task: Task): Promise<void> {
+  task.check('<file>');
+  const path = resolve(task.args[0] ?? '');
+  await save(task.target.urls.every(isClusterUrl) ? task.asOperator() : task.target, path);
+  const { revision } = isEtcdFile(path) ? snapshotStatus(path) : infoOf(path);
+  task.out.line(`Snapshot saved at ${path}: ${statSync(path).size} bytes, revision ${revision}`);
+}
+
+function infoOf(path: string): StoredSnapshot['info'] {
+  const stored = StoredSnapshot.open(path);
+  stored.close();
+  return stored.info;
+}
+
+async function save(target: Target, path: string): Promise<void> {
+  const etcd = await target.etcd();
   // The file appears only when it is complete.
   const part = `${path}.part`;
   try {
@@ -74,7 +118,6 @@ async function saveSnapshotFile(task: Task): Promise<void> {
     rmSync(part, { force: true });
     throw error;
   }
-  task.out.line(`Snapshot saved at ${path}`);
 }
 
 const TITLES = ['hash', 'revision', 'total keys', 'total size'];
@@ -84,7 +127,6 @@ async function status(task: Task): Promise<void> {
   if (path === undefined || more.length > 0) {
     throw badArguments('snapshot status requires exactly one argument');
   }
-  const { snapshotStatus } = await import('../snapshot/snapshot_status.ts');
   const found = snapshotStatus(path);
   const { hash, revision, totalKey, totalSize } = found;
   const { out, format } = task;

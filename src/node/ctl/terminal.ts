@@ -16,16 +16,21 @@ export interface Streams {
   readonly environment: Environment;
 }
 
-export function streamsOf({
-  stdout,
-  stderr,
-  stdin,
-  env,
-}: Pick<NodeJS.Process, 'stdin' | 'env'> & {
-  readonly stdout: Sink;
-  readonly stderr: Sink;
-} = process): Streams {
-  return { out: new Output(stdout), err: new Output(stderr, 0), input: stdin, environment: env };
+export function streamsOf(
+  source: Pick<NodeJS.Process, 'stdin' | 'env'> & {
+    readonly stdout: Sink;
+    readonly stderr: Sink;
+  } = process,
+): Streams {
+  return {
+    out: new Output(source.stdout),
+    err: new Output(source.stderr, 0),
+    // Node opens it at the first use. A command that runs wrangler leaves it to wrangler.
+    get input() {
+      return source.stdin;
+    },
+    environment: source.env,
+  };
 }
 
 /** All bytes of the standard input. */

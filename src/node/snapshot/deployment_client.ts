@@ -4,6 +4,7 @@ import type { RestoredMember, RestoreStatus } from '../../api/restore_step.ts';
 import { responseError } from '../common/response_error.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 
+type Send = (url: string, init: RequestInit) => Promise<Response>;
 type Query = Readonly<Record<string, string>>;
 type Body = string | Uint8Array<ArrayBuffer>;
 type Init = RequestInit & { readonly body?: Body };
@@ -24,10 +25,12 @@ class UnreachableError extends StartError {}
 export class DeploymentClient {
   readonly #endpoints: readonly string[];
   readonly #token: string;
+  readonly #send: Send;
   /** Where each member is reached. */
   readonly #addresses = new Map<string, string>();
 
-  constructor(endpoints: readonly string[], token: string) {
+  constructor(endpoints: readonly string[], token: string, send: Send = fetch) {
+    this.#send = send;
     this.#endpoints = endpoints;
     this.#token = token;
   }
@@ -123,8 +126,8 @@ export class DeploymentClient {
     const uploadMs = Math.ceil((init.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
     const signal = AbortSignal.timeout(RESPONSE_MS + uploadMs);
     try {
-      const response = await fetch(endpoint + path, { ...init, headers, signal });
-      if (response.ok) return (await response.json()) as T;
+      const response = await this.#send(endpoint + path, { ...init, headers, signal });
+      if (response.ok) return JSON.parse(await response.text()) as T;
       const error = await responseError(endpoint, response);
       throw DOWN.has(response.status) ? new UnreachableError(error.message) : error;
     } catch (error) {

@@ -15,11 +15,7 @@ import {
   memberUrl,
 } from '../supervisor/worker_bindings.ts';
 import { startWorkerd, type WorkerdSpec } from '../supervisor/workerd.ts';
-import { BackendSnapshot } from './backend_snapshot.ts';
-import { isEtcdFile } from './etcd_file.ts';
-import { type RestoreOptions, restoreCommand } from './restore_options.ts';
 import type { SnapshotSource } from './snapshot_source.ts';
-import { StoredSnapshot } from './stored_snapshot.ts';
 
 /**
  * Passes chunks of a snapshot on to the member, which has no route for them. The secret excludes
@@ -38,13 +34,17 @@ export default {
   },
 };`;
 
-/**
- * Opens a snapshot of edgetcd or of etcd.
- * @param skipHashCheck also accepts an etcd file without a hash, such as a copy of its database
- * @throws StartError if the file has neither format, or is incomplete
- */
-export function openSnapshot(path: string, skipHashCheck: boolean): SnapshotSource {
-  return isEtcdFile(path) ? BackendSnapshot.open(path, skipHashCheck) : StoredSnapshot.open(path);
+/** The cluster that a restore creates. */
+export interface RestoreOptions {
+  readonly snapshot: string;
+  readonly dataDir: string;
+  readonly name: string;
+  readonly size: number;
+  readonly port: number;
+  /** Accepts a file from etcd without a hash, or with a wrong one. */
+  readonly skipHashCheck: boolean;
+  /** How much to add to the revision. Above 0, the new revision is marked as compacted. */
+  readonly bumpRevision: number;
 }
 
 /**
@@ -59,12 +59,12 @@ export function openSnapshot(path: string, skipHashCheck: boolean): SnapshotSour
 export async function restoreCluster(
   snapshot: SnapshotSource,
   options: RestoreOptions,
+  command: string,
   console: Console,
 ): Promise<void> {
   const directory = new DataDirectory(options.dataDir);
   checkFree(directory);
   const isNew = directory.create();
-  const command = restoreCommand(options);
   const lock = announce(directory, command);
   try {
     await killOrphans(lock, console);

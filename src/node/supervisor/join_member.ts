@@ -1,15 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isPeerUrl } from '../../api/peer_url.ts';
+import { Etcd, EtcdError, type messages } from '../../client/index.ts';
 import { defaults } from '../../config.ts';
 import type { JoinOptions } from '../cli/join_options.ts';
 import type { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
-import { ClusterApi, type ListedMember } from './cluster_api.ts';
 import type { DataDirectory, MemberRecord } from './data_directory.ts';
 import type { ClusterPlan } from './local_cluster.ts';
 import { freePort, planPeerPorts, portIsFree } from './ports.ts';
 import { joiningMemberBindings, listenersOf, memberUrl } from './worker_bindings.ts';
+
+const TIMEOUT_MS = 15_000;
 
 /** Plans a member that joins a running cluster. The first start adds the member to the cluster. */
 export async function planJoiningMember(
@@ -52,11 +54,13 @@ async function registerMember(
   if (!isPeerUrl(peerUrl)) {
     throw new StartError(`--peer-url must name a host and a port, as http://10.0.0.4:${port}`);
   }
-  const members = await addMember(new ClusterApi(url, options.user), options, peerUrl, console);
+  const members = await addMember(url, options, peerUrl, console).catch((error: unknown) => {
+    throw error instanceof EtcdError ? new StartError(`${url}: ${error.message}`) : error;
+  });
   const peers = members
-    .filter(({ peerUrls }) => !peerUrls.includes(peerUrl))
-    .flatMap(({ id, name: peer, peerUrls }) =>
-      peerUrls.map((at): [string, string] => [peer || `unnamed-${id}`, at]),
+    .filter(({ peerURLs }) => !peerURLs.includes(peerUrl))
+    .flatMap(({ ID, name: peer, peerURLs }) =>
+      peerURLs.map((at): [string, string] => [peer || `unnamed-${ID}`, at]),
     );
   const object = peers.find(([, at]) => !/^https?:/.test(at));
   if (object) {
@@ -79,28 +83,33 @@ async function choosePeerPort(port: number): Promise<number> {
 
 /** Adds the member unless the cluster has it. @returns all members */
 async function addMember(
-  api: ClusterApi,
-  { learner, name }: JoinOptions,
+  url: string,
+  { learner, name, user }: JoinOptions,
   peerUrl: string,
   console: Console,
-): Promise<ListedMember[]> {
-  const members = await api.members();
-  const known = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
+): Promise<readonly messages.Member[]> {
+  const [, username, password = ''] = /^([^:]+):(.*)$/s.exec(user ?? '') ?? [];
+  const login = username === undefined ? {} : { auth: { username, password } };
+  using etcd = new Etcd({ endpoints: url, timeoutMs: TIMEOUT_MS, ...login });
+  // The members as of this moment, not as one member has applied them.
+  const { members } = await etcd.call('/v3/cluster/member/list', { linearizable: true });
+  const known = members.find(({ peerURLs }) => peerURLs.includes(peerUrl));
   if (known && known.name !== '') {
     throw new StartError(
-      `${known.name} (${known.id}) already has ${peerUrl}, and its data is not in this directory; ` +
+      `${known.name} (${known.ID}) already has ${peerUrl}, and its data is not in this directory; ` +
         'if the data is lost, remove the member from the cluster first',
     );
   }
   const taken = members.find((member) => member.name === name);
   if (taken)
-    throw new StartError(`the name ${name} is taken by the member at ${taken.peerUrls.join()}`);
+    throw new StartError(`the name ${name} is taken by the member at ${taken.peerURLs.join()}`);
   if (known) {
-    console.line(`${name} was added before, as ${known.id} at ${peerUrl}`);
+    console.line(`${name} was added before, as ${known.ID} at ${peerUrl}`);
     return members;
   }
-  const all = await api.add(peerUrl, learner);
-  const id = all.find(({ peerUrls }) => peerUrls.includes(peerUrl))?.id ?? '';
+  const request = { peerURLs: [peerUrl], isLearner: learner };
+  const { members: all } = await etcd.call('/v3/cluster/member/add', request);
+  const id = all.find(({ peerURLs }) => peerURLs.includes(peerUrl))?.ID ?? '';
   console.line(
     `${name} is added to the cluster${learner ? ' as a learner' : ''}: ${id}, ${peerUrl}`,
   );

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
-import { readRestoreCommandLine, restoreCommand } from './restore_options.ts';
+import { readRestoreCommandLine, restoreCommand } from './restore_command.ts';
 
 const GIVEN = ['--snapshot', "/a/it's mine.db", '--data-dir', '/b'];
 
 test('returns the command that repeats a restore', () => {
   const options = readRestoreCommandLine([...GIVEN, '--bump-revision', '9', '--mark-compacted']);
-  if (options === null) throw new Error('there is no --help');
   expect(options).toMatchObject({ bumpRevision: 9, size: 3 });
   expect(restoreCommand(options)).toBe(
     "npm run restore -- --snapshot '/a/it'\\''s mine.db' --data-dir /b --name edgetcd --size 3 " +
