@@ -40,9 +40,9 @@ export interface CallContext {
    * Set only by the member that received the request, if authentication is on and there is a token.
    */
   readonly credential?: Credential;
-  /** The gateway has accepted a credential of the deployment for this named cluster. */
+  /** The gateway has accepted a credential of the deployment, or the embedding Worker's word. */
   readonly admission?: Admission;
-  /** The call is the gateway's own, so the limit on the requests of clients does not apply. */
+  /** The call is the deployment's own, so the limit on the requests of clients does not apply. */
   readonly isInternal?: boolean;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
@@ -55,6 +55,17 @@ export interface Admission {
   /** When the credential was issued and when it ends. Null: it was valid at this moment. */
   readonly issuedMs: number | null;
   readonly expiresMs: number | null;
+  readonly sponsor?: Sponsor;
+}
+
+/** The user of the deployment's own cluster on whose permission an admission rests. */
+export interface Sponsor {
+  readonly token: string;
+  /** Null if a member of an earlier release has checked the token. */
+  readonly user: string | null;
+  /** The members of that cluster, which know whether the permission still holds. */
+  readonly members: readonly string[];
+  readonly checkedMs: number;
 }
 
 /** A response as bytes, or as a stream of them. */
@@ -77,6 +88,8 @@ export interface CallReply {
   readonly members?: readonly MemberHint[];
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */
   readonly featureLevel?: number;
+  /** Of an internal call that succeeded: its user; empty while authentication is disabled. */
+  readonly user?: string;
   /** The object belongs to no cluster: see {@link ClusterRequest}. `retry` is true as well. */
   readonly isAbsent?: boolean;
 }
@@ -98,7 +111,7 @@ export interface MemberRpc {
   /** Calls one unary gateway method, with a path such as "/v3/kv/put" and the body as text. */
   call(path: string, body: string, context: CallContext): Promise<CallReply>;
   /** Calls the v2 API, except for requests that wait, which are streams. */
-  v2(call: V2Call, credentials: BasicCredentials): Promise<V2Reply>;
+  v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply>;
   /**
    * Serves "/version", "/metrics", "/health", "/livez", "/readyz" and "/readyz/<check>", with the
    * query without "?". The gateway itself uses "/members", a list of {@link MemberHint} in JSON,

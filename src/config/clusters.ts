@@ -8,7 +8,7 @@ export const clusterLimits = {
   clusterRequestsPerSecondMax: 1_000_000,
   /** Clusters whose members a gateway remembers: each takes 1 to 2 KB of its isolate. */
   namedClustersKnownMax: 2_000,
-  /** How long a gateway relies on the permissions of a user of the deployment's own cluster. */
+  /** How long gateways and members rely on a permission in the deployment's own cluster. */
   clusterAccessMs: 30_000,
   clusterAccessMax: 2_000,
   /**

@@ -304,3 +304,11 @@ describe('an invalid configuration', () => {
     expect(((await response.json()) as { message: string }).message).toMatch(message);
   });
 });
+
+it.each(['/health', '/metrics', '/version', '/members', '/v2/keys/a', '/clusters/a', '/nothing'])(
+  'no cache may keep the response to GET %s',
+  async (path) => {
+    const { headers } = await new FakeMembers({ EDGETCD_CLUSTERS: 'open' }).fetch(path);
+    expect(headers.get('cache-control')).toBe('no-store');
+  },
+);

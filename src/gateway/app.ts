@@ -8,7 +8,7 @@ import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { isLogged, logged } from './access_log.ts';
 import { billOf } from './bill.ts';
 import { type BodyBounds, readText } from './body.ts';
-import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
+import { ANONYMOUS, admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { ConfigError } from './config_error.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
@@ -106,6 +106,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const serve: Gateway['fetch'] = async (request, env, context) => {
     const startMs = Date.now();
     const response = await route(request, env, context);
+    if (request.method === 'GET' || request.method === 'HEAD') forbidCaching(response);
     if (env.ETCD_CORS) restrictOrigins(response, request.headers.get('origin'), env.ETCD_CORS);
     const requestId = givenRequestId(request.headers);
     if (isLogged(env, request, response.status)) {
@@ -117,13 +118,19 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   return {
     fetch: serve,
     binding: (env, target) => ({
-      fetch: (input, init) => serve(new Request(input, init), env, target),
+      fetch: (input, init) =>
+        serve(new Request(input, init), env, isTarget(target) ? target : undefined),
     }),
   };
 }
 
+/** A Worker with Workers Cache would keep the response to a GET for hours, for all clients. */
+function forbidCaching({ status, headers }: Response): void {
+  if (status !== 101 && !headers.has('cache-control')) headers.set('Cache-Control', 'no-store');
+}
+
 function isTarget(context?: ExecutionContext | ClusterTarget): context is ClusterTarget {
-  return context !== undefined && 'cluster' in context;
+  return context !== undefined && ('cluster' in context || 'role' in context);
 }
 
 /** The error for a request whose host or page may not use the deployment; null if it may. */
@@ -257,7 +264,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
   if (path === '/metrics') await requireMetricsAccess(request, site);
   const query = requestQuery(request);
   const ask = async (member: MemberRpc) => ({
-    ...(await member.inspect(path, query)),
+    ...(await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site))),
     leader: null,
     retry: false,
   });
@@ -265,7 +272,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     // Totals of changing members would look like resets of the counters.
     const destination = { ...destinationOf(request, true), isScrape: path === '/metrics' };
     const reply = await callWithFailover(site.cluster, destination, ask);
-    if (path !== '/metrics') return plainAnswer(path, reply);
+    if (path !== '/metrics' || reply.status !== 200) return plainAnswer(path, reply);
     const bill = await billOf(site.cluster, destination.endpoint);
     return plainAnswer(path, { ...reply, body: reply.body + bill });
   } catch (error) {

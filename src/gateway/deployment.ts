@@ -6,10 +6,16 @@ import { type GatewayEnv, type Settings, settingsOf } from './gateway_config.ts'
 export interface Deployment {
   readonly settings: Settings;
   readonly cluster: Cluster;
-  /** The rights of the request in a named cluster. */
-  readonly admission?: Admission | null;
+  /** The rights that the deployment has given the request, instead of those of its token. */
+  readonly admission?: Admission;
   /** The path in front of those of the root, if the URL of the request names the cluster. */
   readonly path?: string;
+}
+
+/** The deployment for one request with these rights. The role root also opens its metrics. */
+export function withAdmission(site: Deployment, admission: Admission | null): Deployment {
+  if (admission === null) return site;
+  return { ...site, admission, settings: { ...site.settings, open: admission.role === 'root' } };
 }
 
 /**

@@ -46,7 +46,6 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly ETCD_ENABLE_V2?: string;
   readonly ETCD_HOST_WHITELIST?: string;
   readonly EDGETCD_ACCESS_LOG?: string;
-  readonly EDGETCD_LOOPBACK_ONLY?: string;
   readonly ALLOW_NONE_AUTHENTICATION?: string;
   readonly PEER_SECRET?: string;
   readonly EDGETCD_METRICS_TOKEN?: string;

@@ -19,7 +19,7 @@ export async function showMembers(request: Request, site: Deployment): Promise<R
     if (access === 'denied') return textError(403, 'the peer secret is another one here');
   }
   const origin = new URL(request.url).origin + (site.path ?? '');
-  const ask = (member: MemberRpc) => member.v2({ kind: 'peers', origin }, null);
+  const ask = (member: MemberRpc) => member.v2({ kind: 'peers', origin }, null, site.admission);
   const { status, headers, body } = await callWithFailover(
     site.cluster,
     destinationOf(request, true),

@@ -1,7 +1,7 @@
-import type { CallContext, MemberRpc } from '../api/call.ts';
+import type { MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { utf8 } from '../lib/bytes.ts';
-import { tokenOf } from './call_context.ts';
+import { ANONYMOUS, admitted, tokenOf } from './call_context.ts';
 import type { Deployment } from './deployment.ts';
 import { ANYWHERE, callWithFailover } from './member_call.ts';
 
@@ -33,14 +33,8 @@ const USER_TOKEN = /^[\w-]+(\.[\w-]+){1,2}$/;
  */
 async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> {
   const token = tokenOf(headers);
-  const { admission } = site;
-  if (!admission && (token === null || !USER_TOKEN.test(token))) return false;
-  const caller: CallContext = {
-    token,
-    timeoutMs: null,
-    requireLeader: false,
-    ...(admission && { admission }),
-  };
+  if (!site.admission && (token === null || !USER_TOKEN.test(token))) return false;
+  const caller = admitted({ ...ANONYMOUS, token }, site);
   const ask = async (member: MemberRpc) => {
     const { status } = await member.inspect('/root', '', caller);
     return { status, leader: null, retry: status === 503 };

@@ -1,4 +1,5 @@
 import type { BackupBucket } from '../api/backup.ts';
+import type { Sponsor } from '../api/call.ts';
 import type { FoundingMember } from '../api/cluster_definition.ts';
 import type { Prng } from '../lib/prng.ts';
 import type { PeerTransport } from '../transport/peer_transport.ts';
@@ -36,11 +37,19 @@ export interface MemberEnvironment extends NodeEnvironment {
   setWakeup(atMs: number | null): void;
   /** The member has applied its own removal, and stops serving clients. */
   left(): void;
+  /** Absent in the deployment's own cluster. */
+  readonly named?: NamedEnvironment;
+}
+
+/** What a member of a named cluster needs of the deployment around it. */
+export interface NamedEnvironment {
+  /** Prepares the object of a member that is to be added. */
+  addMember(added: FoundingMember): Promise<void>;
   /**
-   * Prepares the object of a member that is to be added to a named cluster. Members of the
-   * deployment's own cluster need no preparation.
+   * Whether a user of the deployment's own cluster may still use this one.
+   * @param token null: the user counts, whatever has become of the token
    */
-  readonly prepareMember?: (added: FoundingMember) => Promise<void>;
+  isPermitted(sponsor: Sponsor, token: string | null): Promise<boolean>;
 }
 
 /** Work of a member that has a time. A sleeping cluster has no timer for it. */

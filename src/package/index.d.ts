@@ -29,22 +29,25 @@ export interface GatewayOptions {
   readonly bodyTimeoutMs?: number;
 }
 
-/** A named cluster of the deployment, and the rights of a request in it: see docs/CLUSTERS.md. */
-export interface ClusterTarget {
-  /** The name of the cluster. Its first use creates it. */
-  readonly cluster: string;
-  /** The user of the cluster as which the request acts, instead of the one of its own token. */
-  readonly role?: string;
-}
+/** A cluster of the deployment, and the rights of a request in it: see docs/CLUSTERS.md. */
+export type ClusterTarget =
+  | {
+      /** The name of the cluster. Its first use creates it. */
+      readonly cluster: string;
+      /** The user of the cluster as which the request acts, instead of the one of its own token. */
+      readonly role?: string;
+    }
+  /** The deployment's own cluster, even if it is closed to other clients. */
+  | { readonly role: string };
 
 /** Serves the cluster to clients. Its methods can be passed on without their object. */
 export interface Gateway {
   /**
    * Serves a request, whose path begins with `/v3/`, `/v2/`, `/health` or the like.
-   * @param context the platform's context, or a named cluster instead of the deployment's own one
+   * @param context the platform's context, or the cluster and the rights of the request
    */
   fetch(request: Request, env: Env, context?: ClusterTarget | object): Promise<Response>;
-  /** Connects a client in the same Worker: `new Etcd({ binding: gateway.binding(env) })`. */
+  /** Connects a client in the same Worker, as its option `binding`. */
   binding(env: Env, target?: ClusterTarget): Fetcher;
 }
 

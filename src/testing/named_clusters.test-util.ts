@@ -20,9 +20,9 @@ export interface ObjectCall {
 /** Carries calls to objects, and may lose or delay them. */
 export type Network = <T>(call: ObjectCall, deliver: () => Promise<T>) => Promise<T>;
 
-/** Which named cluster a request of an embedding Worker is for. */
+/** Which cluster a request of an embedding Worker is for. */
 export interface Target {
-  readonly cluster: string;
+  readonly cluster?: string;
   readonly role?: string;
 }
 

@@ -1,6 +1,6 @@
 import { errors, importSPKI, type JWTPayload, jwtVerify } from 'jose';
-import type { Admission } from '../../api/call.ts';
-import { CLOSED } from '../../api/client_errors.ts';
+import { admitAs, permittedUser } from '../../api/admission.ts';
+import type { Admission, Sponsor } from '../../api/call.ts';
 import { nameProblem } from '../../api/cluster_definition.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
@@ -13,13 +13,14 @@ import { ANYWHERE, callWithFailover } from '../member_call.ts';
 import { equalSecrets } from '../metrics_auth.ts';
 
 /** The user with all permissions. */
-const ROOT: Admission = { role: 'root', issuedMs: null, expiresMs: null };
+const ROOT = admitAs('root');
 
 /** Algorithms of public keys. A secret has HS256, which must never verify with a public key. */
 const PUBLIC_KEY_ALGORITHMS = /^(RS|PS|ES)(256|384|512)$|^EdDSA$/;
 
 interface Known {
-  readonly isPermitted: boolean;
+  /** Null: the token does not open the cluster. */
+  readonly sponsor: Sponsor | null;
   readonly untilMs: number;
 }
 
@@ -52,8 +53,9 @@ export class ClusterAccess {
       problem = verified;
     }
     if (named.access === 'open') return null;
-    if (token !== null && (await this.#isUserPermitted(token, name, site))) return ROOT;
-    throw refused(problem);
+    const sponsor = token === null ? null : await this.#sponsorOf(token, name, site);
+    if (sponsor !== null) return { ...ROOT, sponsor };
+    throw refused(site, problem);
   }
 
   /**
@@ -64,23 +66,23 @@ export class ClusterAccess {
     const { operatorToken, named } = site.settings;
     if (named.access === 'open') return;
     if (token !== null && operatorToken !== null && equalSecrets(token, operatorToken)) return;
-    if (token !== null && (await mayWrite(site, token, prefix, true))) return;
-    throw refused('a list needs a credential for all clusters that begin with its prefix');
+    if (token !== null && (await sponsorOf(site, token, { name: prefix, isPrefix: true }))) return;
+    throw refused(site, 'a list needs a credential for all clusters that begin with its prefix');
   }
 
-  async #isUserPermitted(token: string, name: string, site: Deployment): Promise<boolean> {
+  async #sponsorOf(token: string, name: string, site: Deployment): Promise<Sponsor | null> {
     // No member accepts it, and two thousand of them would fill the isolate.
-    if (token.length > limits.authTokenCharsMax) return false;
+    if (token.length > limits.authTokenCharsMax) return null;
     const nowMs = Date.now();
     const key = `${name} ${token}`;
     const known = this.#users.get(key);
-    if (known !== undefined && known.untilMs > nowMs) return known.isPermitted;
-    const isPermitted = await mayWrite(site, token, name, false);
+    if (known !== undefined && known.untilMs > nowMs) return known.sponsor;
+    const sponsor = await sponsorOf(site, token, { name, isPrefix: false });
     this.#users.delete(key);
-    this.#users.set(key, { isPermitted, untilMs: nowMs + limits.clusterAccessMs });
+    this.#users.set(key, { sponsor, untilMs: nowMs + limits.clusterAccessMs });
     const [oldest] = this.#users.keys();
     if (this.#users.size > limits.clusterAccessMax && oldest) this.#users.delete(oldest);
-    return isPermitted;
+    return sponsor;
   }
 }
 
@@ -88,8 +90,11 @@ export class ClusterAccess {
  * The same for every name, whether the cluster exists or not.
  * @param problem of a token that the app has signed
  */
-function refused(problem: string | null = null): EtcdError {
-  const reason = problem ?? 'a named cluster needs a credential of the deployment';
+function refused({ settings }: Deployment, problem: string | null): EtcdError {
+  const users = settings.named.admitsUsers
+    ? ''
+    : ', and its users have none while ALLOW_NONE_AUTHENTICATION lets any client become root';
+  const reason = problem ?? `a named cluster needs a credential of the deployment${users}`;
   return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/CLUSTERS.md`);
 }
 
@@ -128,32 +133,20 @@ function publicKey(pem: string, algorithm: string): ReturnType<typeof importSPKI
   return importSPKI(pem.replaceAll('\\n', '\n'), algorithm);
 }
 
-/**
- * Whether the token's user may write the key `clusters/<name>` in the deployment's own cluster, or
- * all keys that begin with it. While authentication is disabled there, every request succeeds, and
- * no token proves anything.
- */
-async function mayWrite(
-  { cluster }: Deployment,
+/** @returns the user of the token, if that user has the permission; otherwise null */
+async function sponsorOf(
+  { cluster, settings }: Deployment,
   token: string,
-  name: string,
-  isPrefix: boolean,
-): Promise<boolean> {
-  const key = `clusters/${name}`;
-  // Members check the permissions for both branches. Without a comparison, this one is never taken.
-  const body = JSON.stringify({
-    failure: [{ request_delete_range: { key_utf8: key, prefix: isPrefix } }],
-  });
-  const succeeds = async (shown: string | null): Promise<boolean> => {
-    const context = { token: shown, timeoutMs: null, requireLeader: false };
-    const reply = await callWithFailover(cluster, ANYWHERE, (member) =>
-      member.call('/v3/kv/txn', body, context),
-    );
-    if (reply.status >= 500 && !reply.body.includes(CLOSED)) throw EtcdError.of('noLeader');
-    return reply.status === 200;
-  };
-  const [own, anonymous] = await Promise.all([succeeds(token), succeeds(null)]);
-  return own && !anonymous;
+  clusters: Parameters<typeof permittedUser>[2],
+): Promise<Sponsor | null> {
+  if (!settings.named.admitsUsers) return null;
+  const checkedMs = Date.now();
+  const user = await permittedUser(
+    (...call) => callWithFailover(cluster, ANYWHERE, (member) => member.call(...call)),
+    { token },
+    clusters,
+  );
+  return user && { token, user: user.name, members: cluster.names, checkedMs };
 }
 
 /** @throws EtcdError that names the rule */

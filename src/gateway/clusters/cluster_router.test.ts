@@ -6,7 +6,12 @@ import { FakeMembers, OK, REFUSED } from '../fake_members.ts';
 
 const OPERATOR = 'the token of the operator';
 const KEY = 'a secret of more than thirty-two bytes';
-const ON = { EDGETCD_CLUSTERS: 'on', EDGETCD_OPERATOR_TOKEN: OPERATOR, EDGETCD_CLUSTER_KEY: KEY };
+const ON = {
+  ALLOW_NONE_AUTHENTICATION: '',
+  EDGETCD_CLUSTERS: 'on',
+  EDGETCD_OPERATOR_TOKEN: OPERATOR,
+  EDGETCD_CLUSTER_KEY: KEY,
+};
 const OPEN = { EDGETCD_CLUSTERS: 'open' };
 const PUT = '/clusters/room-1/v3/kv/put';
 
@@ -143,6 +148,7 @@ describe('a credential', () => {
     const members = new FakeMembers(ON);
     members.behave('m1', () => {
       const { context, body } = members.seen.at(-1) ?? {};
+      if (context?.token === null) return { ...OK, status: 400, body: '{"code":3}' };
       const isPermitted = context?.token === 'ann' && body?.includes('"clusters/room-1"');
       return isPermitted ? OK : { ...OK, status: 403, body: '{"code":7}' };
     });
@@ -159,6 +165,15 @@ describe('a credential', () => {
 
   it('proves nothing while authentication is disabled', async () => {
     expect(await result(new FakeMembers(ON), 'anything')).toEqual(REJECTED);
+  });
+
+  it('proves nothing if the cluster is too busy for the same request without it', async () => {
+    const members = new FakeMembers(ON);
+    members.behave('m1', () => {
+      const isAnonymous = members.seen.at(-1)?.context?.token === null;
+      return isAnonymous ? { ...OK, status: 429, body: '{"code":8}' } : OK;
+    });
+    expect(await result(members, 'anything')).toEqual({ status: 503, objects: [] });
   });
 
   it('for one cluster neither describes nor deletes it', async () => {

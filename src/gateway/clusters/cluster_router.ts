@@ -1,9 +1,11 @@
+import { admitAs } from '../../api/admission.ts';
 import type { Admission } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { type BodyBounds, readText } from '../body.ts';
+import type { Cluster } from '../cluster_members.ts';
 import { CORS_HEADERS } from '../cors.ts';
-import type { Deployments } from '../deployment.ts';
+import { type Deployment, type Deployments, withAdmission } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 import { unrouted } from '../not_found.ts';
 import { Parameters } from '../parameters.ts';
@@ -15,12 +17,15 @@ import { copyKeys } from './copy_cluster.ts';
 import { NamedClusters } from './named_clusters.ts';
 
 /** Which cluster a request of the embedding Worker is for, and with which rights. */
-export interface ClusterTarget {
-  /** The name of the cluster. Its first use creates it. */
-  readonly cluster: string;
-  /** The user of the cluster as which the request acts, instead of the one of its own token. */
-  readonly role?: string;
-}
+export type ClusterTarget =
+  | {
+      /** The name of the cluster. Its first use creates it. */
+      readonly cluster: string;
+      /** The user of the cluster as which the request acts, instead of the one of its own token. */
+      readonly role?: string;
+    }
+  /** The deployment's own cluster, even if it is closed to other clients. */
+  | { readonly role: string };
 
 /** Serves a request to the deployment that the env describes. */
 type Serve = (request: Request, env: GatewayEnv) => Response | Promise<Response>;
@@ -38,7 +43,8 @@ export class ClusterRouter {
   readonly #serve: Serve;
   readonly #bounds: BodyBounds;
   readonly #access = new ClusterAccess();
-  readonly #clusters = new WeakMap<GatewayEnv, NamedClusters>();
+  /** By the own cluster of their deployment. */
+  readonly #clusters = new WeakMap<Cluster, NamedClusters>();
 
   constructor(deployments: Deployments, serve: Serve, bounds: BodyBounds) {
     this.#deployments = deployments;
@@ -62,8 +68,9 @@ export class ClusterRouter {
     if (operation === undefined) return this.#administer(request, env, name);
     if (operation === 'copy') return this.#copy(request, env, name);
     const admission = await this.#access.check(request, name, site, env);
+    const named = { ...this.#clustersOf(env).siteOf(name), path: PREFIX + name };
     const response = await inside(request, name, () =>
-      this.#serveTo(request, env, name, { admission, path: PREFIX + name }),
+      this.#serveTo(request, env, named, admission),
     );
     const location = response.headers.get('location');
     if (location?.startsWith('/')) response.headers.set('location', PREFIX + name + location);
@@ -71,29 +78,24 @@ export class ClusterRouter {
   }
 
   /** Serves a request that the embedding Worker has authorized. @throws EtcdError */
-  async serveFor(
-    request: Request,
-    env: GatewayEnv,
-    { cluster, role }: ClusterTarget,
-  ): Promise<Response> {
-    const admission = role === undefined ? null : { role, issuedMs: null, expiresMs: null };
-    return this.#serveTo(request, env, checkName(cluster), { admission });
+  async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
+    const admission = target.role === undefined ? null : admitAs(target.role);
+    // A name that is undefined by mistake must not lead to the deployment's own cluster.
+    const site =
+      'cluster' in target
+        ? this.#clustersOf(env).siteOf(checkName(target.cluster ?? ''))
+        : this.#deployments.of(env);
+    return this.#serveTo(request, env, site, admission);
   }
 
-  /** @throws EtcdError */
-  #serveTo(
-    request: Request,
-    env: GatewayEnv,
-    name: string,
-    { admission, path = '' }: { readonly admission: Admission | null; readonly path?: string },
-  ) {
+  /** Every route of a cluster gets the rights of its request here. @throws EtcdError */
+  #serveTo(request: Request, env: GatewayEnv, site: Deployment, admission: Admission | null) {
     // The v2 API has users of its own, so it cannot act as one of v3.
     const isV2 = /^\/v2(\/|$)/.test(requestPath(request));
     if (isV2 && admission !== null && admission.role !== 'root') {
       throw new EtcdError(Code.permissionDenied, 'edgetcd: the v2 API needs the role root');
     }
-    const site = { ...this.#clustersOf(env).siteOf(name, admission), path };
-    return this.#serve(request, this.#deployments.scope(env, site));
+    return this.#serve(request, this.#deployments.scope(env, withAdmission(site, admission)));
   }
 
   async #list(request: Request, env: GatewayEnv): Promise<Response> {
@@ -160,10 +162,11 @@ export class ClusterRouter {
   }
 
   #clustersOf(env: GatewayEnv): NamedClusters {
-    let clusters = this.#clusters.get(env);
+    const site = this.#deployments.of(env);
+    let clusters = this.#clusters.get(site.cluster);
     if (clusters === undefined) {
-      clusters = new NamedClusters(this.#deployments.of(env), env);
-      this.#clusters.set(env, clusters);
+      clusters = new NamedClusters(site, env);
+      this.#clusters.set(site.cluster, clusters);
     }
     return clusters;
   }
@@ -175,7 +178,9 @@ export class ClusterRouter {
  */
 async function forward(request: Request, url: string): Promise<Response> {
   try {
-    return await fetch(url + request.url.slice(startOfPath(request)), request);
+    const response = await fetch(url + request.url.slice(startOfPath(request)), request);
+    // The gateway adds headers, which a fetched response does not allow.
+    return response.status === 101 ? response : new Response(response.body, response);
   } catch {
     throw EtcdError.of('timeoutDueToConnectionLost');
   }

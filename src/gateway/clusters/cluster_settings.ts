@@ -12,11 +12,18 @@ export interface NamedClusterEnv {
   readonly EDGETCD_CLUSTERS_URL?: string;
   readonly EDGETCD_CLUSTER_KEY?: string;
   readonly EDGETCD_CLUSTER_TEMPLATE?: string;
+  readonly EDGETCD_LOOPBACK_ONLY?: string;
+  readonly ETCD_ROOT_PASSWORD?: string;
 }
 
 export interface NamedClusterSettings {
   /** on: clients need a credential of the deployment. open: they need none. */
   readonly access: 'off' | 'on' | 'open';
+  /**
+   * Whether users of the deployment's own cluster may open named ones. Not so where any visitor can
+   * enable authentication and become its root.
+   */
+  readonly admitsUsers: boolean;
   /** The deployment of the federation that has the named clusters; null: this one. */
   readonly url: string | null;
   /** The key of the tokens for one cluster; null: there are none. */
@@ -44,6 +51,7 @@ export function namedClusterSettings(env: NamedClusterEnv, isOpen: boolean): Nam
   }
   return {
     access: access || 'off',
+    admitsUsers: !isOpen || env.EDGETCD_LOOPBACK_ONLY === 'yes' || Boolean(env.ETCD_ROOT_PASSWORD),
     url: url || null,
     key: keyOf(env.EDGETCD_CLUSTER_KEY),
     template: templateOf(env.EDGETCD_CLUSTER_TEMPLATE ?? ''),

@@ -46,6 +46,7 @@ export class IsolationSite {
 
   constructor() {
     const variables = {
+      ALLOW_NONE_AUTHENTICATION: '',
       EDGETCD_CLUSTERS: 'on',
       EDGETCD_OPERATOR_TOKEN: OPERATOR,
       EDGETCD_CLUSTER_KEY: KEY,
@@ -104,8 +105,8 @@ export class IsolationSite {
     ];
   }
 
-  async #ask(path: string, init: RequestInit): Promise<string> {
-    const response = await this.gateway.fetch(path, init);
+  async #ask(path: string, init: RequestInit, target?: Target): Promise<string> {
+    const response = await this.gateway.fetch(path, init, target);
     const text = await response.text();
     if (!response.ok) throw new Error(`${path}: ${response.status} ${text}`);
     return text;
@@ -119,7 +120,8 @@ export class IsolationSite {
 
   /** Users of the deployment's own cluster. */
   async #addUsers(): Promise<readonly Credential[]> {
-    const call = (path: string, body: object) => this.#ask(`/v3/auth/${path}`, post(body));
+    const call = (path: string, body: object) =>
+      this.#ask(`/v3/auth/${path}`, post(body), { role: 'root' });
     const permissions = {
       root: null,
       one: { permType: 'READWRITE', key_utf8: 'clusters/plain' },

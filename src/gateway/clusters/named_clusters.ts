@@ -1,4 +1,4 @@
-import type { Admission, MemberRpc } from '../../api/call.ts';
+import type { MemberRpc } from '../../api/call.ts';
 import {
   callDirectory,
   type DirectoryRecord,
@@ -37,11 +37,9 @@ export class NamedClusters {
     this.#plan = this.planOf({});
   }
 
-  /** The cluster as a deployment of its own, for one request. */
-  siteOf(name: string, admission: Admission | null): Deployment {
-    const { settings, cluster } = this.#find(name);
-    const isRoot = admission === null || admission.role === 'root';
-    return { settings: isRoot ? settings : { ...settings, open: false }, cluster, admission };
+  /** The cluster as a deployment of its own. */
+  siteOf(name: string): Deployment {
+    return this.#find(name);
   }
 
   of(name: string): Cluster {

@@ -1,4 +1,4 @@
-import type { Admission, CallContext, Credential } from '../../api/call.ts';
+import type { CallContext, Credential } from '../../api/call.ts';
 import { type Caller, NOBODY } from '../../api/caller.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
@@ -7,6 +7,7 @@ import { Cache } from '../../state/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
+import { Admissions } from './admissions.ts';
 import { type MethodRule, methodRule } from './method_permissions.ts';
 import { SimpleTokens } from './simple_tokens.ts';
 
@@ -19,6 +20,7 @@ const NEVER_MS = Number.POSITIVE_INFINITY;
  */
 export class Authenticator {
   readonly simple = new SimpleTokens();
+  readonly admissions: Admissions;
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   /** Tokens whose signatures have been verified. */
@@ -28,22 +30,26 @@ export class Authenticator {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
+    this.admissions = new Admissions(environment, node);
   }
 
   /**
    * Admits a request and adds the credential of its token to the context. Returns a promise only if
    * the token must be verified: with authentication disabled, the cost is one comparison.
+   * @param isOpen the request is a stream that an earlier instance has admitted
    * @throws EtcdError, synchronously or as a rejection
    */
   authenticate(
     service: string,
     name: string,
     context: CallContext,
+    isOpen = false,
   ): CallContext | Promise<CallContext> {
     const { admission } = context;
-    if (admission !== undefined) this.checkAdmission(admission);
+    const confirming = admission && this.admissions.confirm(context, isOpen);
+    if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
     if (!this.#machine.auth.enabled) {
-      if (!this.#environment.config.auth.open) throw closed();
+      if (!this.#environment.config.auth.open && admission === undefined) throw this.#closed();
       return context;
     }
     const rule = methodRule(service, name);
@@ -91,7 +97,7 @@ export class Authenticator {
         return { username, authRevision: BigInt(auth.revision), internal: false };
       }
       case 'admitted': {
-        this.checkAdmission(credential);
+        this.admissions.check(credential);
         const { role: username } = credential;
         return { username, authRevision: BigInt(auth.revision), internal: false };
       }
@@ -104,17 +110,6 @@ export class Authenticator {
     return credential?.kind === 'kept' || credential?.kind === 'admitted';
   }
 
-  /** @throws EtcdError if the credential has ended, or needs a user that does not exist */
-  checkAdmission({ role, issuedMs, expiresMs }: Admission): void {
-    const { replacedMs = null } = this.#environment.config.definition ?? {};
-    const isOver = expiresMs !== null && expiresMs <= this.#environment.wallClockMs();
-    // The credential was for the cluster of this name that was deleted.
-    const isOld = issuedMs !== null && replacedMs !== null && issuedMs < replacedMs;
-    if (isOver || isOld) throw EtcdError.of('invalidAuthToken');
-    const isDefined = role === 'root' || this.#machine.auth.enabled;
-    if (!isDefined) throw EtcdError.of('roleWithoutUsers');
-  }
-
   /** The context of a request whose caller another member has authenticated. */
   assertedByPeer(context: CallContext, username: string, authRevision: number): CallContext {
     const caller = { username, authRevision: BigInt(authRevision), internal: false };
@@ -123,6 +118,15 @@ export class Authenticator {
 
   get #machine(): StateMachine {
     return this.#node.machine;
+  }
+
+  /** A deployment on the public internet is closed until its operator enables authentication. */
+  #closed(): EtcdError {
+    const { rootPassword } = this.#environment.config.auth;
+    // The leader applies a new root password, and a cluster that sleeps has none.
+    const isDue = rootPassword !== null && !this.#machine.auth.everEnabled;
+    if (isDue && this.#node.isQuiescent) this.#node.barrier(this.#timeoutMs, () => {});
+    return EtcdError.of('closed');
   }
 
   #checked(rule: MethodRule, context: CallContext): CallContext {
@@ -216,9 +220,4 @@ function checkMaintenance(check: () => void): void {
     if (error.code === Code.permissionDenied) throw EtcdError.of('maintenancePermissionDenied');
     throw error;
   }
-}
-
-/** A deployment on the public internet is closed until its operator enables authentication. */
-function closed(): EtcdError {
-  return EtcdError.of('closed');
 }

@@ -117,15 +117,15 @@ async function addMember(
 }
 
 async function prepareMembers(
-  { prepareMember }: MemberEnvironment,
+  { named }: MemberEnvironment,
   urls: readonly string[],
 ): Promise<void> {
-  for (const url of prepareMember === undefined ? [] : urls) {
+  for (const url of named === undefined ? [] : urls) {
     const name = nameInUrl(url);
     const location = locationInUrl(url);
     const place = location !== null && isLocation(location) ? location : null;
     try {
-      await prepareMember?.({ name, location: place });
+      await named?.addMember({ name, location: place });
     } catch (error) {
       throw new EtcdError(
         Code.unavailable,

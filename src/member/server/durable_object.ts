@@ -1,6 +1,8 @@
 import { DurableObject } from 'cloudflare:workers';
+import { hasEnded } from '../../api/admission.ts';
 import { ownBackupsAfterMs } from '../../api/backup.ts';
-import type { CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
+import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
+import type { ClusterDefinition } from '../../api/cluster_definition.ts';
 import { roleOf } from '../../api/cluster_objects.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
@@ -19,6 +21,7 @@ import {
   type V2Call,
   type V2Reply,
 } from '../../v2/api/v2_call.ts';
+import { ABSENT, type ClusterObject, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { directoryVariables } from '../config/cluster_variables.ts';
 import { tryDecodeFrame } from '../membership/peer_handler.ts';
@@ -31,7 +34,6 @@ import { activityOf } from './activity.ts';
 import { MemberLifecycle, RESPONSE_MS } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
-import { ABSENT, type ClusterObject, NamedCluster } from './named_cluster.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
 
 /**
@@ -66,7 +68,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       const name = this.ctx.id.name ?? recordedName(this.#lifecycle.sql);
       this.#cluster ??= NamedCluster.of(name, this.#clusterObject);
       const cluster = this.#cluster;
-      if (cluster) this.#lifecycle.prepareMember = (added) => cluster.addMember(added);
+      this.#lifecycle.named = cluster;
       await this.#lifecycle.open(name, variablesOf(name, this.env, cluster));
       this.#isOpen = true;
     });
@@ -106,11 +108,22 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return cluster !== null && !cluster.isFounded;
   }
 
+  /** The definition of the object's named cluster, also before the member has started. */
+  get #definition(): ClusterDefinition | null {
+    const cluster = this.#cluster ?? NamedCluster.of(this.ctx.id.name ?? '', this.#clusterObject);
+    return cluster?.definition ?? null;
+  }
+
+  /** Checks an admission where no method of v3 does. @returns the error for one that has ended */
+  #refusal(admission: Admission | undefined): PlainReply | null {
+    if (admission === undefined || !hasEnded(admission, this.#definition, Date.now())) return null;
+    return { contentType: 'application/json', ...encodeError(EtcdError.of('invalidAuthToken')) };
+  }
+
   /** Reads the rows of a member without starting it. */
   #describe(): ClusterReply {
     const { sql } = this.#lifecycle;
-    const name = this.ctx.id.name ?? '';
-    const { definition = null } = this.#cluster ?? NamedCluster.of(name, this.#clusterObject) ?? {};
+    const definition = this.#definition;
     if (definition === null) return { outcome: 'absent' };
     const { usage } = this.#meter;
     if (!this.#isOpen) usage.load();
@@ -157,6 +170,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       const admitted = access.authenticate(method.service, method.name, context);
       // A promise only for a token that is not cached: an await costs a turn of the event loop.
       const own = admitted instanceof Promise ? await admitted : admitted;
+      const user = context.isInternal ? server.caller(own).username : null;
       const response = await route.serve(request as never, own, signal);
       const json = encodeJson(method.output, response, context.utf8);
       checkReplySize(json, server.environment.config.memory);
@@ -167,6 +181,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       const { leaderName: leader, machine } = server;
       const { featureLevel } = machine.version;
       const reply = { status: 200, body: json, leader, retry: false, featureLevel };
+      if (user !== null) return { ...reply, user };
       return hints === null ? reply : { ...reply, members: hints };
     } catch (error) {
       const known = error instanceof EtcdError ? error : this.#lifecycle.unexpected(path, error);
@@ -179,7 +194,12 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   }
 
   /** Serves a request of the v2 API that does not wait for events. It never throws, like `call`. */
-  async v2(call: V2Call, credentials: BasicCredentials): Promise<V2Reply> {
+  async v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply> {
+    const refusal = this.#refusal(admission);
+    if (refusal !== null) {
+      const { status, contentType, body } = refusal;
+      return { status, headers: { 'Content-Type': contentType }, body, leader: null, retry: false };
+    }
     if (!this.#isOpen) await this.#open();
     this.#meter.metrics.edge.calls.inc();
     let { status } = this.#lifecycle;
@@ -207,6 +227,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (this.#isAbsent) {
       return { status: 404, contentType: 'text/plain; charset=utf-8', body: `${ABSENT}\n` };
     }
+    const refusal = this.#refusal(caller?.admission);
+    if (refusal !== null) return refusal;
     if (path === '/usage') return usageReply(this.#meter, await this.#activity());
     if (!this.#isOpen) {
       if (isScrape) return serveSleeping(this.#meter);
@@ -246,6 +268,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (new URL(request.url).pathname === PEER_PATH) return this.#exchange(request);
     const call = decodeStreamCall(request);
     if (call === null) return new Response('Not Found\n', { status: 404 });
+    const refusal = call.delivery === 'keys' ? this.#refusal(call.context.admission) : null;
+    if (refusal !== null) return new Response(refusal.body, { status: refusal.status });
     let { status } = this.#lifecycle;
     if (status.kind === 'catchingUp') status = await this.#lifecycle.caughtUp(status);
     if (status.kind !== 'running') return unavailableStream(status);

@@ -9,6 +9,7 @@ import type { SqlDisk } from '../../storage/sql_disk.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { openSignedTokens, type SignedTokens } from '../auth/signed_tokens.ts';
 import { boundResolver } from '../bootstrap/resolver.ts';
+import { ABSENT } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { type MemberConfig, memberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -41,7 +42,6 @@ import { instrumented } from './instrumented_disk.ts';
 import { MemberAlarm } from './member_alarm.ts';
 import type { CatchingUp, MemberStatus, SettledStatus } from './member_status.ts';
 import { MetricsRecorder } from './metrics_recorder.ts';
-import { ABSENT } from './named_cluster.ts';
 
 /** How long an instance that ends on request waits, so that its response can leave. */
 export const RESPONSE_MS = 50;
@@ -69,7 +69,7 @@ export class MemberLifecycle implements MemberObject {
   /** Null if the database cannot be opened. */
   #inPlaceRestore: InPlaceRestore | null = null;
   /** See {@link MemberEnvironment}. */
-  prepareMember: MemberEnvironment['prepareMember'] | null = null;
+  named: MemberEnvironment['named'] | null = null;
   /** The alarm fired while the member was starting. */
   #isWakeDue = false;
 
@@ -311,7 +311,7 @@ export class MemberLifecycle implements MemberObject {
       links: peers.links,
       peers,
       left: () => this.#stopServing(),
-      ...(this.prepareMember && { prepareMember: this.prepareMember }),
+      ...(this.named && { named: this.named }),
       nowMs: this.#nowMs,
       wallClockMs: () => Date.now(),
       databaseClockMs: databaseClock(this.sql),

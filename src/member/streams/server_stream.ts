@@ -1,4 +1,4 @@
-import type { Admission, CallContext } from '../../api/call.ts';
+import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError, UnclearRequest } from '../../api/error.ts';
 import { decodeJson, decodeJsonNext } from '../../api/json.ts';
 import type { Method } from '../../api/methods.ts';
@@ -23,8 +23,8 @@ export interface StreamOwner {
   buffered(stream: ServerStream): void;
   /** Counts a request. @throws EtcdError if there were too many */
   requested(): void;
-  /** Checks a credential that the gateway has accepted. @throws EtcdError after its end */
-  checkAdmission(admission: Admission): void;
+  /** See `confirm` in auth/admissions.ts. */
+  confirmAdmission(context: CallContext): Promise<void> | null;
   /** Counts what was received from the client, and below, what was sent to it. */
   received(chars: number): void;
   sent(chars: number): void;
@@ -51,6 +51,8 @@ export class ServerStream implements ResponseSink {
   #requests = 0;
   /** Deferred calls of a client that is not authenticated yet; null after that. */
   #early: (() => void)[] | null = null;
+  /** Deferred calls of the session while the member confirms the admission; otherwise null. */
+  #held: (() => void)[] | null = null;
   #over = false;
 
   constructor(method: Method, context: CallContext, sink: StreamSink, owner: StreamOwner) {
@@ -129,13 +131,33 @@ export class ServerStream implements ResponseSink {
 
   /** The state from which another instance can resume the session, or null. */
   save(): unknown {
-    return this.#over ? null : (this.#session?.save?.() ?? null);
+    return this.#over || this.#held !== null ? null : (this.#session?.save?.() ?? null);
+  }
+
+  /** Ends the stream if its admission has ended. Nothing is sent while that is not known. */
+  confirmAdmission(): void {
+    if (this.context.admission === undefined || this.#held !== null || this.#over) return;
+    this.#guarded(() => {
+      const confirming = this.#owner.confirmAdmission(this.context);
+      if (confirming === null) return;
+      const held: (() => void)[] = [];
+      this.#held = held;
+      const release = () => {
+        this.#held = null;
+        for (const act of held) act();
+        if (held.length > 0) this.changed();
+      };
+      confirming.then(release).catch((error: unknown) => this.#failed(error));
+    });
   }
 
   send(message: never): void {
-    const { admission } = this.context;
-    if (admission !== undefined) this.#guarded(() => this.#owner.checkAdmission(admission));
+    this.confirmAdmission();
     if (this.#over) return;
+    if (this.#held !== null) {
+      this.#held.push(() => this.send(message));
+      return this.#owner.changed(this);
+    }
     this.#owner.sent(this.sink.send(this.method.output, message, this.context.utf8));
     this.#owner.changed(this);
     this.#owner.buffered(this);
@@ -143,15 +165,18 @@ export class ServerStream implements ResponseSink {
 
   end(error?: EtcdError): void {
     if (this.#over) return;
+    if (this.#held !== null && error === undefined) return void this.#held.push(() => this.end());
     this.sink.end(error ?? null);
     this.#finish(error?.code ?? Code.ok);
   }
 
+  /** A stream that holds messages back counts as full, so that its session pauses. */
   get bufferedBytes(): number {
-    return this.sink.bufferedBytes;
+    return this.#held?.length ? limits.watchBurstBytes + 1 : this.sink.bufferedBytes;
   }
 
   drained(callback: () => void): void {
+    if (this.#held !== null) return void this.#held.push(() => this.drained(callback));
     this.sink.drained(() => {
       if (!this.#over) this.#guarded(callback);
     });
@@ -191,6 +216,8 @@ export class ServerStream implements ResponseSink {
   }
 
   #receive(request: unknown): void {
+    this.confirmAdmission();
+    if (this.#over) return;
     this.#requests++;
     this.#owner.changed(this);
     this.#guarded(() => {

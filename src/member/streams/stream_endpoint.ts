@@ -20,6 +20,7 @@ import { StreamRegistry } from './stream_registry.ts';
 import { StreamingResponse } from './streaming_response.ts';
 
 const STOPPED = 'the member is stopping';
+const NOT_ADMITTED = 'the credential has ended';
 
 /** The streams of a member that serves clients. */
 interface RunningStreams {
@@ -110,7 +111,7 @@ export class StreamEndpoint {
     }
     // Not `request.text()`, which drops a byte-order mark: the decoder must reject it.
     const body = textOf(new Uint8Array(await request.arrayBuffer()));
-    if (call.delivery === 'keys') return this.#waitForKeys(running, body, request.signal);
+    if (call.delivery === 'keys') return this.#waitForKeys(running, call, body, request.signal);
     if (call.delivery === 'wait') return this.#wait(running, call, body, request);
     const format = call.delivery === 'events' ? serverSentEvents(body) : jsonLines;
     const { stream, response } = this.#open(running, call, request.signal, format);
@@ -129,6 +130,7 @@ export class StreamEndpoint {
   /** These requests do not count as streams of v3. They have a limit of their own. */
   async #waitForKeys(
     { server, streams }: RunningStreams,
+    { context }: StreamCall,
     body: string,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -137,10 +139,17 @@ export class StreamEndpoint {
     const streamingResponse = v2.wait(JSON.parse(body) as KeysWait, hints);
     whenAborted(signal, () => streamingResponse.hungUp());
     this.#waits.add(streamingResponse);
-    streams.addHeartbeat(streamingResponse);
+    const confirm = async () => streams.confirmAdmission(context);
+    const beating = {
+      sendHeartbeat: (nowMs: number) => {
+        streamingResponse.sendHeartbeat(nowMs);
+        if (context.admission) confirm().catch(() => streamingResponse.abort(NOT_ADMITTED));
+      },
+    };
+    streams.addHeartbeat(beating);
     streamingResponse.whenOver(() => {
       this.#waits.delete(streamingResponse);
-      streams.forget(streamingResponse);
+      streams.forget(beating);
     });
     return streamingResponse.takeResponse();
   }

@@ -1,4 +1,4 @@
-import type { Admission, CallContext } from '../../api/call.ts';
+import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
@@ -65,7 +65,7 @@ export class StreamRegistry implements StreamOwner {
     sink: StreamSink,
     onChange?: () => void,
   ): ServerStream {
-    return this.#start(method, context, sink, onChange, (stream, route) => {
+    return this.#start(method, context, sink, onChange, false, (stream, route) => {
       if (context.requireLeader) {
         if (!this.#hasLeader) return stream.end(EtcdError.of('noLeader'));
         this.#server.quorumCheck.checkNow();
@@ -82,7 +82,7 @@ export class StreamRegistry implements StreamOwner {
     saved: unknown,
     onChange?: () => void,
   ): ServerStream {
-    return this.#start(method, context, sink, onChange, (stream, route) =>
+    return this.#start(method, context, sink, onChange, true, (stream, route) =>
       stream.resume(route, saved),
     );
   }
@@ -147,7 +147,7 @@ export class StreamRegistry implements StreamOwner {
 
   /** Disconnects this stream if it buffers too much, or the largest one if all together do. */
   buffered(stream: ServerStream): void {
-    const { bufferedBytes } = stream;
+    const { bufferedBytes } = stream.sink;
     const { streamBufferBytesMax, streamsBufferBytesMax } = this.#server.environment.config.memory;
     if (bufferedBytes > streamBufferBytesMax) return stream.sink.cutOff();
     this.#count(stream, bufferedBytes);
@@ -160,8 +160,8 @@ export class StreamRegistry implements StreamOwner {
     this.#server.requestLimit?.count();
   }
 
-  checkAdmission(admission: Admission): void {
-    this.#server.authentication.access.checkAdmission(admission);
+  confirmAdmission(context: CallContext): Promise<void> | null {
+    return this.#server.authentication.access.admissions.confirm(context, true);
   }
 
   received(chars: number): void {
@@ -187,6 +187,7 @@ export class StreamRegistry implements StreamOwner {
     context: CallContext,
     sink: StreamSink,
     onChange: (() => void) | undefined,
+    isResumed: boolean,
     begin: (stream: ServerStream, route: StreamRoute) => void,
   ): ServerStream {
     const stream = new ServerStream(method, context, sink, this);
@@ -198,16 +199,16 @@ export class StreamRegistry implements StreamOwner {
     } else if (this.#open.size >= this.#server.environment.config.streamsMax) {
       stream.end(EtcdError.of('tooManyRequests'));
     } else {
-      this.#admit(stream, () => begin(stream, route));
+      this.#admit(stream, isResumed, () => begin(stream, route));
     }
     return stream;
   }
 
-  #admit(stream: ServerStream, begin: () => void): void {
+  #admit(stream: ServerStream, isResumed: boolean, begin: () => void): void {
     try {
       const { access } = this.#server.authentication;
       const { service, name } = stream.method;
-      const admitted = access.authenticate(service, name, stream.context);
+      const admitted = access.authenticate(service, name, stream.context, isResumed);
       if (admitted instanceof Promise) return stream.admitLater(admitted, begin);
       stream.context = admitted;
     } catch (error) {
@@ -226,7 +227,7 @@ export class StreamRegistry implements StreamOwner {
   #recount(first: ServerStream): ServerStream {
     let largest = first;
     for (const stream of this.#open) {
-      this.#count(stream, stream.bufferedBytes);
+      this.#count(stream, stream.sink.bufferedBytes);
       if (stream.countedBytes > largest.countedBytes) largest = stream;
     }
     return largest;
@@ -239,6 +240,7 @@ export class StreamRegistry implements StreamOwner {
       this.#sweeping = null;
       const nowMs = this.#server.environment.nowMs();
       for (const each of [...this.#beating]) each.sendHeartbeat(nowMs);
+      for (const stream of this.#open) stream.confirmAdmission();
       if (this.#beating.size > 0) this.#sweepLater();
       this.#object.active.end();
     }, limits.streamSweepMs);

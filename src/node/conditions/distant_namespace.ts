@@ -53,7 +53,7 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
   };
   return {
     call: far((path, body, context) => member.call(path, body, context)),
-    v2: far((call, credentials) => member.v2(call, credentials)),
+    v2: far((call, credentials, admission) => member.v2(call, credentials, admission)),
     inspect: far((...args) => member.inspect(...args)),
     raft: far((body) => member.raft(body)),
     cluster: far((request) => member.cluster(request)),

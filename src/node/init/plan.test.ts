@@ -37,10 +37,7 @@ const read = (path: string): string => readFileSync(join(directory, path), 'utf8
 const members = {
   durable_objects: { bindings: [{ name: 'MEMBER', class_name: 'EtcdMember' }] },
   migrations: [{ tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] }],
-  vars: {
-    ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-    ALLOW_NONE_AUTHENTICATION: 'yes',
-  },
+  vars: { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' },
 };
 
 describe('edgetcd init', () => {
@@ -52,6 +49,7 @@ describe('edgetcd init', () => {
     ]);
     expect(changed).toEqual([]);
     expect(parseToml(read('wrangler.toml'))).toMatchObject(members);
+    expect(read('wrangler.toml')).not.toContain('ALLOW_NONE_AUTHENTICATION');
     const manifest = JSON.parse(read('package.json'));
     expect(manifest.dependencies).toEqual({ edgetcd: '^1.2.3' });
     expect(manifest.name).toMatch(/^edgetcd-init-/);

@@ -34,8 +34,6 @@ const BINDING: Binding = { name: 'MEMBER', class_name: 'EtcdMember' };
 const MIGRATION = { tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] };
 const VARIABLES: Readonly<Record<string, string>> = {
   ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-  // The members need no login, because only this Worker can reach them.
-  ALLOW_NONE_AUTHENTICATION: 'yes',
 };
 
 /** From this date on, a Worker learns that a client has hung up. */

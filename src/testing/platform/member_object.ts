@@ -72,8 +72,7 @@ export class MemberObject {
     return {
       call: (path, body, context) =>
         call((object) => object.call(path, body, structuredClone(context))),
-      v2: (request, credentials) =>
-        call((object) => object.v2(structuredClone(request), structuredClone(credentials))),
+      v2: (...values) => call((object) => object.v2(...structuredClone(values))),
       inspect: (path, query, caller) =>
         call((object) => object.inspect(path, query, structuredClone(caller))),
       raft: (body) => call((object) => object.raft(body.slice(0))),

@@ -2,6 +2,7 @@ import type { MemberRpc } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeStreamCall } from '../../api/stream_call.ts';
 import { type BodyBounds, readBuffer } from '../../gateway/body.ts';
+import { ANONYMOUS, admitted } from '../../gateway/call_context.ts';
 import { CORS_HEADERS } from '../../gateway/cors.ts';
 import type { Deployment } from '../../gateway/deployment.ts';
 import { callWithFailover, destinationOf, type RoutingHints } from '../../gateway/member_call.ts';
@@ -44,7 +45,7 @@ export async function deliverCall(
   isRead: boolean,
 ): Promise<Response> {
   const credentials = basicCredentials(request.headers);
-  const ask = (member: MemberRpc) => member.v2(call, credentials);
+  const ask = (member: MemberRpc) => member.v2(call, credentials, site.admission);
   const destination = placeOf(request, isRead);
   return guarded(async () => {
     const { status, headers, body } = await callWithFailover(site.cluster, destination, ask);
@@ -60,7 +61,7 @@ export async function openLongPoll(
   wait: KeysWait,
 ): Promise<Response> {
   const init = { method: 'POST', body: JSON.stringify(wait), signal: request.signal };
-  const context = { token: null, timeoutMs: null, requireLeader: false };
+  const context = admitted(ANONYMOUS, site);
   const ask = (member: MemberRpc) =>
     askForStream(member, encodeStreamCall({ delivery: 'keys', path: '/v2/keys', context }, init));
   return guarded(async () => {

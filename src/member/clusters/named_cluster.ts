@@ -1,4 +1,4 @@
-import type { MemberRpc } from '../../api/call.ts';
+import type { MemberRpc, Sponsor } from '../../api/call.ts';
 import type { ClusterDefinition, FoundingMember } from '../../api/cluster_definition.ts';
 import {
   callDirectory,
@@ -21,7 +21,7 @@ import {
 } from '../../api/cluster_objects.ts';
 import { changeLimits } from '../../api/cluster_options.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
-import { type Jurisdiction, objectsIn } from '../../api/jurisdiction.ts';
+import { objectsIn } from '../../api/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
@@ -29,7 +29,9 @@ import type { Sql } from '../../storage/sql.ts';
 import { hashUsers } from '../auth/hash_users.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { clusterVariables } from '../config/cluster_variables.ts';
+import type { NamedEnvironment } from '../environment.ts';
 import { DEFINITION_ROW, hasDatabase, recordName } from '../platform/object_name.ts';
+import { isPermitted, jurisdictionOf } from './other_cluster.ts';
 
 /** The row of a member that is being deleted: for the first one, the names of the others. */
 const DELETION_ROW = 'deletion';
@@ -61,7 +63,7 @@ type CreateRequest = Extract<ClusterRequest, { kind: 'use' | 'create' }>;
  * records the deletion there before any member deletes rows. Another member writes its first row
  * only while the cluster is registered. So a late request cannot create a cluster that was deleted.
  */
-export class NamedCluster {
+export class NamedCluster implements NamedEnvironment {
   readonly #name: string;
   readonly #role: NamedRole;
   readonly #object: ClusterObject;
@@ -244,6 +246,10 @@ export class NamedCluster {
     await this.#share(definition, [added.name]);
   }
 
+  isPermitted(sponsor: Sponsor, token: string | null): Promise<boolean> {
+    return isPermitted(this.#object.bindings, this.#role, sponsor, token);
+  }
+
   async #share(definition: ClusterDefinition, members: readonly string[]): Promise<void> {
     const others = members.filter((member) => member !== this.#role.member);
     await Promise.all(
@@ -352,10 +358,9 @@ export class NamedCluster {
 
   /** @throws Error if the directory does not respond */
   async #askDirectory(request: DirectoryRequest): Promise<string> {
-    const { MEMBER, EDGETCD_JURISDICTION } = this.#object.bindings;
-    const jurisdiction = (EDGETCD_JURISDICTION || null) as Jurisdiction | null;
+    const { bindings } = this.#object;
     const name = directoryObject(this.#role.deployment);
-    const open = () => objectsIn(MEMBER, jurisdiction).getByName(name);
+    const open = () => objectsIn(bindings.MEMBER, jurisdictionOf(bindings)).getByName(name);
     try {
       return await callDirectory(open, request, pause);
     } catch (error) {

@@ -1,0 +1,62 @@
+import type { Admission, CallContext, CallReply } from './call.ts';
+import { CLOSED } from './client_errors.ts';
+import type { ClusterDefinition } from './cluster_definition.ts';
+import { Code, EtcdError } from './error.ts';
+import { httpStatusOf } from './error_body.ts';
+
+/**
+ * The rules for credentials of the deployment. The gateway applies them to admit a request, and a
+ * member applies them again for as long as the request or its connection lasts.
+ */
+
+/** The rights of a role, by the word of the deployment itself. */
+export function admitAs(role: string): Admission {
+  return { role, issuedMs: null, expiresMs: null };
+}
+
+/** Whether the credential has expired, or was for a deleted cluster of the same name. */
+export function hasEnded(
+  { issuedMs, expiresMs }: Admission,
+  definition: ClusterDefinition | null,
+  nowMs: number,
+): boolean {
+  if (expiresMs !== null && expiresMs <= nowMs) return true;
+  const replacedMs = definition?.replacedMs ?? null;
+  return issuedMs !== null && replacedMs !== null && issuedMs < replacedMs;
+}
+
+/** Calls the deployment's own cluster. */
+type OwnCall = (path: string, body: string, context: CallContext) => Promise<CallReply>;
+
+/**
+ * Asks whether a user of the deployment's own cluster may write the key `clusters/<name>` there, or
+ * all keys that begin with it.
+ * @returns the user, whose name an earlier release does not report; null if the user may not
+ * @throws EtcdError if the cluster cannot tell
+ */
+export async function permittedUser(
+  call: OwnCall,
+  caller: Pick<CallContext, 'token' | 'admission'>,
+  { name, isPrefix }: { readonly name: string; readonly isPrefix: boolean },
+): Promise<{ readonly name: string | null } | null> {
+  // Members check the permissions for both branches. Without a comparison, this one is never taken.
+  const body = JSON.stringify({
+    failure: [{ request_delete_range: { key_utf8: `clusters/${name}`, prefix: isPrefix } }],
+  });
+  const ask = async (shown: typeof caller): Promise<CallReply> => {
+    const context = { ...shown, timeoutMs: null, requireLeader: false, isInternal: true };
+    const reply = await call('/v3/kv/txn', body, context);
+    const isBusy = reply.status === httpStatusOf(Code.resourceExhausted) || reply.status >= 500;
+    if (isBusy && !reply.body.includes(CLOSED)) throw undecided();
+    return reply;
+  };
+  const [own, anonymous] = await Promise.all([ask(caller), ask({ token: null })]);
+  // While authentication is disabled, every request succeeds, and no token proves anything.
+  const needsUser = anonymous.status === httpStatusOf(Code.invalidArgument) && own.user !== '';
+  return own.status === 200 && needsUser ? { name: own.user ?? null } : null;
+}
+
+function undecided(): EtcdError {
+  const reason = "the deployment's own cluster cannot check the user's permission now";
+  return new EtcdError(Code.unavailable, `edgetcd: ${reason}: repeat the request`);
+}
