@@ -14,6 +14,15 @@ export function admitAs(role: string): Admission {
   return { role, issuedMs: null, expiresMs: null };
 }
 
+/** The context in which the deployment itself works in a named cluster. */
+export const AS_ROOT: CallContext = {
+  token: null,
+  timeoutMs: null,
+  requireLeader: false,
+  admission: admitAs('root'),
+  isInternal: true,
+};
+
 /** Whether the credential has expired, or was for a deleted cluster of the same name. */
 export function hasEnded(
   { issuedMs, expiresMs }: Admission,
@@ -25,8 +34,8 @@ export function hasEnded(
   return issuedMs !== null && replacedMs !== null && issuedMs < replacedMs;
 }
 
-/** Calls the deployment's own cluster. */
-type OwnCall = (path: string, body: string, context: CallContext) => Promise<CallReply>;
+/** Calls a method of a cluster. */
+export type Call = (path: string, body: string, context: CallContext) => Promise<CallReply>;
 
 /**
  * Asks whether a user of the deployment's own cluster may write the key `clusters/<name>` there, or
@@ -35,7 +44,7 @@ type OwnCall = (path: string, body: string, context: CallContext) => Promise<Cal
  * @throws EtcdError if the cluster cannot tell
  */
 export async function permittedUser(
-  call: OwnCall,
+  call: Call,
   caller: Pick<CallContext, 'token' | 'admission'>,
   { name, isPrefix }: { readonly name: string; readonly isPrefix: boolean },
 ): Promise<{ readonly name: string | null } | null> {

@@ -19,6 +19,17 @@ export interface ClusterDefinition {
   readonly limits: ClusterLimits;
   /** Null: authentication is disabled at first. */
   readonly auth: InitialAuth | null;
+  /** Present until a copy has all keys of its source. It serves no client until then. */
+  readonly source?: CopySource;
+}
+
+/** The cluster that another one copies, in the same jurisdiction. */
+export interface CopySource {
+  readonly name: string;
+  /** In decimal, like the revision. A new cluster of the same name has another id. */
+  readonly clusterId: string;
+  readonly revision: string;
+  readonly members: readonly string[];
 }
 
 export interface FoundingMember {

@@ -1,4 +1,9 @@
-import type { ClusterDefinition, ClusterLimits } from './cluster_definition.ts';
+import type {
+  ClusterDefinition,
+  ClusterLimits,
+  CopySource,
+  InitialAuth,
+} from './cluster_definition.ts';
 import type { ClusterPlan, LimitChanges } from './cluster_options.ts';
 import type { Jurisdiction } from './jurisdiction.ts';
 import type { MemberHint } from './member_hint.ts';
@@ -13,13 +18,24 @@ export type ClusterRequest =
       readonly kind: 'use' | 'create';
       /** Its jurisdiction is where the gateway has looked for the object. */
       readonly plan: ClusterPlan;
+      readonly copy?: CopyPlan;
     }
   /** A member of the cluster has added this one, or has changed the definition. */
   | { readonly kind: 'join'; readonly definition: ClusterDefinition }
   /** They name the time of the creation, because they may arrive when another one has the name. */
   | { readonly kind: 'changeLimits'; readonly createdMs: number; readonly limits: LimitChanges }
   | { readonly kind: 'delete'; readonly createdMs: number }
+  /** The first member of a copy takes the next step. Its definition shows whether more follow. */
+  | { readonly kind: 'copy'; readonly createdMs: number }
+  /** Any member that serves reports the current users and roles. */
+  | { readonly kind: 'users' }
   | { readonly kind: 'describe' };
+
+export interface CopyPlan {
+  readonly source: CopySource;
+  /** The users and roles of the source, instead of those in the plan; null: it needs no login. */
+  readonly auth: InitialAuth | null;
+}
 
 export type ClusterReply =
   | { readonly outcome: 'created' | 'exists'; readonly definition: ClusterDefinition }
@@ -29,6 +45,7 @@ export type ClusterReply =
       /** See `ownBackupsAfterMs`. Members of earlier releases leave it out. */
       readonly ownBackupsAfterMs?: number;
     }
+  | { readonly outcome: 'users'; readonly auth: InitialAuth | null }
   /** Also the outcome of a deletion. */
   | { readonly outcome: 'absent' }
   /** The deletion has begun. The sender repeats the request until the cluster is absent. */
@@ -50,4 +67,6 @@ export interface MemberDescription {
   readonly members: readonly MemberHint[] | null;
   /** The cost of this month so far, at list prices. */
   readonly monthDollars: number;
+  /** The cluster is a copy that does not have all keys yet. */
+  readonly isIncomplete?: boolean;
 }

@@ -127,6 +127,15 @@ export const ERRORS = {
       'ALLOW_NONE_AUTHENTICATION=yes to serve everyone who can reach it; the Worker that contains ' +
       "it can use gateway.binding(env, { role: 'root' })",
   ],
+  incompleteCopy: [
+    Code.failedPrecondition,
+    'edgetcd: the cluster is a copy that is not complete: wait for the request that copies it, ' +
+      'repeat that request, or delete the cluster',
+  ],
+  firstMemberStays: [
+    Code.failedPrecondition,
+    'edgetcd: gateways find a named cluster by its member m1, which must stay as do://m1',
+  ],
   roleWithoutUsers: [
     Code.permissionDenied,
     'edgetcd: the cluster has no users, so a credential needs the role root: ' +

@@ -20,3 +20,16 @@ export function objectsIn<N extends Restrictable>(
   if (restricted === undefined) throw new Error('the namespace has no jurisdictions');
   return restricted;
 }
+
+/**
+ * The bucket for the backups of a named cluster. One in another jurisdiction than its deployment
+ * has a binding of its own, such as BACKUPS_EU, and without that no backups.
+ */
+export function bucketIn<Bucket>(
+  bindings: { readonly BACKUPS?: Bucket },
+  cluster: Jurisdiction | null,
+  deployment: Jurisdiction | null,
+): Bucket | undefined {
+  if (cluster === null || cluster === deployment) return bindings.BACKUPS;
+  return Reflect.get(bindings, `BACKUPS_${cluster.toUpperCase().replace('-', '_')}`);
+}

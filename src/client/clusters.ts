@@ -33,6 +33,10 @@ export interface NamedCluster {
   readonly limits: ClusterLimits;
   /** Its cost in this month so far, in dollars, at list prices. */
   readonly monthDollars: number;
+  /** Members that did not respond, whose size and cost the figures lack. */
+  readonly unreachable?: readonly string[];
+  /** It is a copy that does not have all keys yet, and serves no client. */
+  readonly incomplete?: true;
 }
 
 /** The options of a new cluster. Each replaces that of EDGETCD_CLUSTER_TEMPLATE. */

@@ -16,6 +16,16 @@ export const clusterLimits = {
    * allows 1,000 in one invocation on its Free plan.
    */
   clusterListMax: 300,
+  /** A page ends early if its clusters have more members than this. */
+  clusterListMembersMax: 900,
+  /** The keys that a copy reads at once. Each may have a lease, which takes another call. */
+  copyPageKeysMax: 256,
+  /** A step of a copy ends after so many calls, well below the 1,000 of the Free plan. */
+  copyStepCalls: 200,
+  /** Or after so much data, which takes a few seconds: a deletion waits for the step. */
+  copyStepChars: 32 * 1024 * 1024,
+  /** The users and roles that a copy takes along are part of its definition, one row of 2 MB. */
+  copyAuthBytesMax: 1024 * 1024,
   /** How long a deletion may take. Members that are far away take the longest. */
   clusterDeletionMs: 20_000,
 } as const;

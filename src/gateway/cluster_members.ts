@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../api/call.ts';
+import type { ClusterPlan } from '../api/cluster_options.ts';
 import { type Jurisdiction, objectsIn } from '../api/jurisdiction.ts';
 import { isLocation, type Location } from '../api/location.ts';
 import type { MemberHint } from '../api/member_hint.ts';
@@ -176,10 +177,8 @@ export class Cluster {
   }
 
   /** The first member, which decides about the cluster as a whole. */
-  first(location: Location | null = null): MemberRpc {
-    const first = must(this.#settings.members[0], 'a cluster has a member');
-    if (location !== null) this.#locations = new Map([[first, location]]);
-    return this.object(first);
+  first(): MemberRpc {
+    return this.object(must(this.#settings.members[0], 'a cluster has a member'));
   }
 
   /** Where the platform keeps the members; null: anywhere. */
@@ -192,9 +191,10 @@ export class Cluster {
     return { location: this.#locations.get(member) ?? null, jurisdiction: this.#jurisdiction };
   }
 
-  /** The members turned out to be in another jurisdiction. */
-  moveTo(jurisdiction: Jurisdiction | null): void {
-    this.#jurisdiction = jurisdiction;
+  /** Sets where the members of a named cluster are, or where the platform should create them. */
+  moveTo(place: Pick<ClusterPlan, 'jurisdiction'> & Partial<Pick<ClusterPlan, 'members'>>): void {
+    this.#jurisdiction = place.jurisdiction;
+    if (place.members !== undefined) this.#locations = locationsOf(place.members, new Map());
   }
 
   /** A member has reported that its cluster does not exist: creates it. @throws EtcdError */
@@ -252,7 +252,7 @@ function isSame(a: readonly MemberHint[], b: readonly MemberHint[]): boolean {
 
 /** The locations of those members: as given when they were added, otherwise from the variables. */
 function locationsOf(
-  members: readonly MemberHint[],
+  members: readonly Pick<MemberHint, 'name' | 'location'>[],
   configured: ReadonlyMap<string, Location>,
 ): ReadonlyMap<string, Location> {
   const locations = new Map<string, Location>();

@@ -34,6 +34,11 @@ const RUNNING: RestoreStatus = {
   problem: null,
 };
 
+const DESCRIBED: ClusterReply = {
+  outcome: 'described',
+  description: { limits: {}, bytes: 0, usedMs: null, members: null, monthDollars: 0 },
+};
+
 type Behaviour = () => CallReply | Error;
 
 /** A gateway for tests, with members that respond as configured and record their calls. */
@@ -44,7 +49,7 @@ export class FakeMembers {
   /** How often the platform may repeat each call; undefined for its own default. */
   readonly retries: (number | undefined)[] = [];
   readonly env: GatewayEnv;
-  /** The reply of every object to a request about its named cluster. */
+  /** The reply of every object to a request that changes its named cluster. */
   clusterReply: ClusterReply = { outcome: 'absent' };
   readonly #gateway;
   readonly #behaviours = new Map<string, Behaviour>();
@@ -117,7 +122,7 @@ export class FakeMembers {
       },
       cluster: async (request) => {
         answer({ path: '/cluster', body: request.kind, context: null });
-        return this.clusterReply;
+        return request.kind === 'describe' ? DESCRIBED : this.clusterReply;
       },
       restoreInPlace: async (step) => {
         answer({ path: '/restore', body: step.kind, context: null });

@@ -85,6 +85,10 @@ export async function callWithFailover<T extends Reply>(
 ): Promise<T> {
   try {
     const reply = await callMembers(cluster, destination, ask);
+    // The first member may not serve, or an earlier release may have removed it.
+    const isAlone = reply.retry && !reply.isAbsent && cluster.names.length === 1;
+    if (isAlone && (await cluster.findOthers()))
+      return await callMembers(cluster, destination, ask);
     if (!reply.isAbsent) return reply;
   } catch (error) {
     // Also after a lost write, so that the next one goes to another member.

@@ -43,6 +43,8 @@ export interface MemberEnvironment extends NodeEnvironment {
 
 /** What a member of a named cluster needs of the deployment around it. */
 export interface NamedEnvironment {
+  /** The cluster is a copy that does not have all keys yet. */
+  readonly isIncomplete: boolean;
   /** Prepares the object of a member that is to be added. */
   addMember(added: FoundingMember): Promise<void>;
   /**

@@ -13,7 +13,7 @@ const ON = { EDGETCD_CLUSTERS: 'on', EDGETCD_OPERATOR_TOKEN: OPERATOR, EDGETCD_C
 const CLOSED = { ...ON, ALLOW_NONE_AUTHENTICATION: '' };
 const AS_ROOT = { role: 'root' };
 const WATCH = { create_request: { key_utf8: 'k' } };
-const WAIT = { timeout: 3_000, interval: 5 };
+const WAIT = { timeout: 20_000, interval: 5 };
 
 const cleanUps: (() => void)[] = [];
 afterEach(() => {

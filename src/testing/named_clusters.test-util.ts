@@ -38,6 +38,8 @@ export interface Gateway {
  */
 export class NamedClusterSite {
   readonly clock = new ClusterClock();
+  /** The location of the first stub of each object, the only one that the platform follows. */
+  readonly hints = new Map<string, string | undefined>();
   readonly #variables: Readonly<Record<string, string>>;
   readonly #network: Network;
   readonly #objects = new Map<string, MemberObject>();
@@ -90,7 +92,10 @@ export class NamedClusterSite {
 
   #bindings(from: Isolate): object {
     const objectsOf = (jurisdiction = '') => ({
-      getByName: (name: string) => this.#stub(from, this.#object(name, jurisdiction)),
+      getByName: (name: string, { locationHint }: { readonly locationHint?: string } = {}) => {
+        if (!this.hints.has(name)) this.hints.set(name, locationHint);
+        return this.#stub(from, this.#object(name, jurisdiction));
+      },
       jurisdiction: objectsOf,
     });
     return { ...this.#variables, MEMBER: objectsOf() };

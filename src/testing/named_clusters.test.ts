@@ -2,7 +2,7 @@ import { SignJWT } from 'jose';
 import { afterEach, expect, it } from 'vitest';
 import { limits } from '../config.ts';
 import { utf8 } from '../lib/bytes.ts';
-import { NamedClusterSite, reliable } from './named_clusters.test-util.ts';
+import { NamedClusterSite, type ObjectCall, reliable } from './named_clusters.test-util.ts';
 
 const sites: NamedClusterSite[] = [];
 afterEach(() => {
@@ -186,4 +186,120 @@ it('a member of a cluster cannot move to an address outside of the deployment', 
   const path = `/clusters/new/v2/members/${BigInt(ID).toString(16)}`;
   expect((await gateway.fetch(path, byV2)).ok).toBe(false);
   expect(await (await call('list', {})).text()).not.toContain('peer.invalid');
+});
+
+async function json<T>(response: Promise<Response>): Promise<T> {
+  await expectStatus((await response).clone(), 200);
+  return (await response).json() as T;
+}
+
+const COUNT = post({ key: 'AA==', range_end: 'AA==', count_only: true });
+
+it('a copy has the users of its source, also those that were added later', async () => {
+  const gateway = open().openGateway();
+  const roles = { reader: [{ permType: 'READ', key_utf8: 'a' }] };
+  await gateway.fetch('/clusters/old', { ...post({ roles }), method: 'PUT' });
+  const ann = { name: 'ann', password: 'secret' };
+  for (const [path, body] of [
+    ['auth/user/add', ann],
+    ['auth/user/grant', { user: 'ann', role: 'reader' }],
+    ['kv/put', { key_utf8: 'a' }],
+  ] as const) {
+    await json(gateway.fetch(`/v3/${path}`, post(body), { cluster: 'old', role: 'root' }));
+  }
+  await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
+  const read = (key_utf8: string, headers = {}) =>
+    gateway.fetch('/clusters/new/v3/kv/range', { ...post({ key_utf8 }), headers });
+  await expectStatus(await read('a'), 400, /user name is empty/);
+  const login = gateway.fetch('/clusters/new/v3/auth/authenticate', post(ann));
+  const { token: authorization } = await json<{ token: string }>(login);
+  await expectStatus(await read('a', { authorization }), 200, /"kvs"/);
+  await expectStatus(await read('b', { authorization }), 403);
+});
+
+it('keys in a copy end with their leases, and those of ended leases stay behind', async () => {
+  const site = open();
+  const gateway = site.openGateway();
+  const call = (path: string, body: object) =>
+    json(gateway.fetch(`/clusters/old/${path}`, post(body)));
+  for (const ID of ['1', '2']) await call('v3/lease/grant', { ID, TTL: '5' });
+  for (const lease of ['0', '1', '2']) await call('v3/kv/put', { key_utf8: lease, lease });
+  await call('v3/lease/revoke', { ID: '2' });
+  const copy = post({ to: 'new', revision: '4' });
+  await expectStatus(await gateway.fetch('/clusters/old/copy', copy), 201);
+  const count = () => json(gateway.fetch('/clusters/new/v3/kv/range', COUNT));
+  expect(await count()).toMatchObject({ count: '2' });
+  await site.clock.advance(10_000);
+  expect(await count()).toMatchObject({ count: '1' });
+});
+
+it('a copy takes the largest value that a put accepts', async () => {
+  const gateway = open({ ETCD_MAX_REQUEST_BYTES: '1000' }).openGateway();
+  const put = (bytes: number) =>
+    gateway.fetch('/clusters/old/v3/kv/put', post({ key: 'AQ==', value_utf8: 'v'.repeat(bytes) }));
+  expect([(await put(995)).status, (await put(994)).status]).toEqual([400, 200]);
+  await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
+});
+
+it('a copy that was interrupted serves no client, until the same request completes it', async () => {
+  let isCreated = false;
+  const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, async ({ from, to }, deliver) => {
+    if (from !== gateway.isolate) return deliver();
+    if (isCreated) throw new Error('too many subrequests');
+    isCreated = to.name.includes('/new/');
+    return deliver();
+  });
+  sites.push(site);
+  const gateway = site.openGateway();
+  await json(gateway.fetch('/clusters/old/v3/kv/put', post({ key_utf8: 'a' })));
+  await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 503, /subreq/);
+  const other = site.openGateway();
+  await expectStatus(await other.fetch('/clusters/new/v3/kv/range', COUNT), 400, /not complete/);
+  await expectStatus(await other.fetch('/clusters/new'), 200, /"incomplete":true/);
+  await expectStatus(await other.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
+  const read = other.fetch('/clusters/new/v3/kv/range', COUNT);
+  expect(await json(read)).toMatchObject({ count: '1' });
+  await expectStatus(await other.fetch('/clusters/old/copy', post({ to: 'new' })), 409);
+});
+
+it('a new gateway sends a request only into the jurisdiction of its cluster', async () => {
+  const calls: ObjectCall[] = [];
+  const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, (call, deliver) => {
+    calls.push(call);
+    return deliver();
+  });
+  sites.push(site);
+  const create = { method: 'PUT', body: '{"jurisdiction":"eu"}' };
+  await expectStatus(await site.openGateway().fetch('/clusters/new', create), 201);
+  const [inside] = site.objectsOf('new');
+  for (const [path, init] of [
+    ['health', {}],
+    ['metrics', {}],
+    ['v3/maintenance/snapshot', post({})],
+    ['v3/kv/put', post({ key_utf8: 'a' })],
+  ] as const) {
+    await expectStatus(await site.openGateway().fetch(`/clusters/new/${path}`, init), 200);
+  }
+  const outside = calls.filter(({ to }) => to !== inside && to.name === inside?.name);
+  expect(new Set(outside.map(({ method }) => method))).toEqual(new Set(['cluster']));
+});
+
+it('members are created where the template says, and m1 stays one of them', async () => {
+  const site = open({ EDGETCD_CLUSTER_TEMPLATE: '{"locations":["weur","enam","wnam"]}' });
+  const gateway = site.openGateway();
+  const call = (method: string, body: object) =>
+    gateway.fetch(`/clusters/new/v3/cluster/member/${method}`, post(body));
+  const { members } = await json<{ members: { ID: string; peerURLs: string[] }[] }>(
+    call('list', {}),
+  );
+  const hints = ['m1', 'm2', 'm3'].map((name) => site.hints.get(`edgetcd/clusters/new/${name}`));
+  expect(hints).toEqual(['weur', 'enam', 'wnam']);
+  const { ID } = members.find(({ peerURLs }) => peerURLs[0] === 'do://m1') ?? {};
+  await expectStatus(await call('remove', { ID }), 400, /must stay/);
+  await expectStatus(await call('update', { ID, peerURLs: ['do://m9'] }), 400, /must stay/);
+  await expectStatus(await gateway.fetch('/clusters/new/copy', post({ to: 'copy' })), 201);
+  for (const name of ['m1', 'm2', 'm3']) {
+    const init = { ...COUNT, headers: { 'x-etcd-endpoint': name } };
+    await expectStatus(await gateway.fetch('/clusters/copy/v3/kv/range', init), 200);
+  }
 });

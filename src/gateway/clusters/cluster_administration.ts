@@ -1,9 +1,15 @@
 import type { MemberRpc } from '../../api/call.ts';
-import type { ClusterLimits } from '../../api/cluster_definition.ts';
+import type { ClusterDefinition, ClusterLimits } from '../../api/cluster_definition.ts';
 import { type DirectoryRecord, listRequest, readRecords } from '../../api/cluster_directory.ts';
-import { parseClusterOptions, parseLimits } from '../../api/cluster_options.ts';
+import {
+  type ClusterOptions,
+  parseClusterOptions,
+  parseLimits,
+} from '../../api/cluster_options.ts';
+import type { CopyPlan } from '../../api/cluster_request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
+import { planCopy } from './copy_cluster.ts';
 import { ask, failed, type NamedClusters } from './named_clusters.ts';
 
 interface Place {
@@ -21,6 +27,10 @@ export interface ClusterView {
   readonly jurisdiction: string | null;
   readonly limits: object;
   readonly month_dollars: number;
+  /** Members that did not respond, whose size and cost the figures lack. */
+  readonly unreachable?: readonly string[];
+  /** The cluster is a copy that does not have all keys yet. */
+  readonly incomplete?: true;
 }
 
 export interface ClusterPage {
@@ -42,10 +52,15 @@ export class ClusterAdministration {
 
   async list(prefix: string, after: string, limit: number): Promise<ClusterPage> {
     const request = listRequest(prefix, after, limit);
-    const records = readRecords(await this.#clusters.askDirectory(request));
+    const all = readRecords(await this.#clusters.askDirectory(request));
+    let calls = 0;
+    const records = all.filter(({ members }) => {
+      calls += members.length;
+      return calls <= limits.clusterListMembersMax;
+    });
     const views = await Promise.all(records.map((record) => this.#viewOf(record.name, record)));
     const clusters = views.filter((view) => view !== null);
-    const last = records.length === limit ? records.at(-1) : undefined;
+    const last = all.length === limit || records.length < all.length ? records.at(-1) : undefined;
     return { clusters, ...(last && { next: last.name }) };
   }
 
@@ -56,18 +71,51 @@ export class ClusterAdministration {
 
   /** @param options as JSON @throws EtcdError if the cluster exists */
   async create(name: string, options: string): Promise<ClusterView> {
-    const plan = this.#clusters.planOf(parseClusterOptions(options));
-    const cluster = this.#clusters.of(name);
-    cluster.moveTo(plan.jurisdiction);
-    const location = plan.members[0]?.location ?? null;
-    const reply = await ask(cluster.first(location), { kind: 'create', plan });
-    if (reply.outcome === 'elsewhere') cluster.moveTo(reply.jurisdiction);
+    const definition = await this.#create(name, parseClusterOptions(options));
+    return this.#existing(name, definition);
+  }
+
+  /**
+   * Copies a cluster to a new one, whose first member pulls the keys in steps. If this request ends
+   * before the last step, the new cluster serves no client, and the same request continues it.
+   * @param revision null: the current one
+   */
+  async copy(name: string, to: string, revision: string | null): Promise<ClusterView> {
+    const { limits: own, jurisdiction } = await this.describe(name);
+    const options = parseClusterOptions(JSON.stringify({ limits: own, jurisdiction }));
+    const copy = await planCopy(name, this.#clusters.of(name), revision);
+    const isSame = ({ source }: ClusterDefinition) =>
+      source?.clusterId === copy.source.clusterId &&
+      (revision ?? source.revision) === source.revision;
+    let definition = await this.#create(to, options, { copy, isSame });
+    do {
+      const { createdMs } = definition;
+      const reply = await ask(this.#firstOf(to, definition), { kind: 'copy', createdMs });
+      if (reply.outcome !== 'exists') {
+        if (reply.outcome === 'failed') await this.delete(to).catch(() => undefined);
+        throw failed(to, reply);
+      }
+      definition = reply.definition;
+    } while (definition.source !== undefined);
+    return this.#existing(to, definition);
+  }
+
+  /** @param copying `isSame` recognizes an incomplete copy, which counts as just created */
+  async #create(
+    name: string,
+    options: ClusterOptions,
+    copying?: { readonly copy: CopyPlan; isSame(existing: ClusterDefinition): boolean },
+  ): Promise<ClusterDefinition> {
+    const plan = this.#clusters.planOf(options);
+    const request = { kind: 'create', plan, ...(copying && { copy: copying.copy }) } as const;
+    const reply = await ask(this.#clusters.firstAt(name, plan), request);
+    if (reply.outcome === 'exists' && copying?.isSame(reply.definition)) return reply.definition;
     if (reply.outcome === 'exists' || reply.outcome === 'elsewhere') {
       throw new EtcdError(Code.alreadyExists, `edgetcd: the cluster ${name} exists`);
     }
     if (reply.outcome !== 'created') throw failed(name, reply);
     if (plan.members.length > 1) await this.#serving(name, reply.definition);
-    return this.#existing(name, reply.definition);
+    return reply.definition;
   }
 
   /** Waits until the members of a new cluster know each other, unless they take too long. */
@@ -118,9 +166,9 @@ export class ClusterAdministration {
   }
 
   /** The first member, where the cluster is: other requests may look for it elsewhere meanwhile. */
-  #firstOf(name: string, { jurisdiction }: DirectoryRecord): MemberRpc {
+  #firstOf(name: string, record: DirectoryRecord): MemberRpc {
     const cluster = this.#clusters.of(name);
-    cluster.moveTo(jurisdiction);
+    cluster.moveTo(record);
     return cluster.first();
   }
 
@@ -137,7 +185,7 @@ export class ClusterAdministration {
     { createdMs, members, jurisdiction }: DirectoryRecord,
   ): Promise<ClusterView | null> {
     const cluster = this.#clusters.of(name);
-    cluster.moveTo(jurisdiction);
+    cluster.moveTo({ jurisdiction, members });
     const replies = await Promise.all(
       members.map((member) => ask(cluster.object(member.name), { kind: 'describe' })),
     );
@@ -145,6 +193,7 @@ export class ClusterAdministration {
     const known = replies.flatMap((reply) =>
       reply.outcome === 'described' ? [reply.description] : [],
     );
+    const lost = members.filter((_, i) => replies[i]?.outcome === 'failed');
     const usedMs = Math.max(0, ...known.map((each) => each.usedMs ?? 0));
     return {
       name,
@@ -155,6 +204,8 @@ export class ClusterAdministration {
       jurisdiction,
       limits: limitsToJson(known[0]?.limits ?? {}),
       month_dollars: known.reduce((sum, { monthDollars }) => sum + monthDollars, 0),
+      ...(lost.length > 0 && { unreachable: lost.map((member) => member.name) }),
+      ...(known.some(({ isIncomplete }) => isIncomplete) && { incomplete: true }),
     };
   }
 }

@@ -35,7 +35,7 @@ async function result(members: FakeMembers, token: string | null, path = PUT) {
   members.seen.length = 0;
   const { status } = await members.post(path, '{}', token === null ? {} : { authorization: token });
   const objects = members.seen.map(({ object }) => object).filter((name) => name.includes('room'));
-  return { status, objects };
+  return { status, objects: [...new Set(objects)] };
 }
 
 const GRANTED = { status: 200, objects: ['edgetcd/clusters/room-1/m1'] };
@@ -55,6 +55,7 @@ describe('the paths of named clusters', () => {
     await members.post(`${PUT}?utf8=true`, '{"key":"YQ=="}');
     await members.fetch('/clusters/room-1/version');
     expect(members.seen).toMatchObject([
+      { object: 'edgetcd/clusters/room-1/m1', path: '/cluster', body: 'describe' },
       { object: 'edgetcd/clusters/room-1/m1', path: '/v3/kv/put', body: '{"key":"YQ=="}' },
       { object: 'edgetcd/clusters/room-1/m1', path: '/version' },
     ]);
@@ -110,7 +111,7 @@ describe('a credential', () => {
   it('is a token that the app has signed for this cluster', async () => {
     const members = withUsers(ON);
     expect(await result(members, await claims().sign(utf8(KEY)))).toEqual(GRANTED);
-    expect(members.seen[0]?.context?.admission).toMatchObject({ role: 'writer' });
+    expect(members.seen.at(-1)?.context?.admission).toMatchObject({ role: 'writer' });
     const rejected = [
       claims({ cluster: 'room-2' }).sign(utf8(KEY)),
       claims({ role: '' }).sign(utf8(KEY)),
@@ -187,11 +188,17 @@ describe('a credential', () => {
 });
 
 describe('a cluster whose first member is unreachable', () => {
-  it.each(['/v3/kv/range', '/v3/kv/put'])('is found by the directory: %s', async (path) => {
+  function withThreeMembers(): FakeMembers {
     const members = new FakeMembers(OPEN);
-    const record = { createdMs: 1, members: ['m1', 'm2', 'm3'].map((name) => ({ name })) };
+    const places = ['m1', 'm2', 'm3'].map((name) => ({ name, location: null }));
+    const record = { createdMs: 1, members: places, jurisdiction: null };
     const kv = { key: btoa('active/room-1'), value: btoa(JSON.stringify(record)) };
     members.behave('clusters/directory', () => ({ ...OK, body: JSON.stringify({ kvs: [kv] }) }));
+    return members;
+  }
+
+  it.each(['/v3/kv/range', '/v3/kv/put'])('is found by the directory: %s', async (path) => {
+    const members = withThreeMembers();
     members.behave('clusters/room-1/m1', () => new Error('lost'));
     const first = await members.post(`/clusters/room-1${path}`);
     // A lost write may have been executed, so only the client may repeat it.
@@ -199,6 +206,20 @@ describe('a cluster whose first member is unreachable', () => {
     members.seen.length = 0;
     expect((await members.post(`/clusters/room-1${path}`)).status).toBe(200);
     expect(members.asked).toEqual(['clusters/room-1/m2']);
+  });
+
+  it('is also found if an earlier release has removed that member', async () => {
+    const members = withThreeMembers();
+    members.behave('clusters/room-1/m1', () => REFUSED);
+    expect((await members.post(PUT)).status).toBe(200);
+    expect(members.asked.at(-1)).toBe('clusters/room-1/m2');
+  });
+
+  it('says in its description whose figures are missing', async () => {
+    const members = withThreeMembers();
+    members.behave('clusters/room-1/m1', () => new Error('lost'));
+    const response = await members.fetch('/clusters/room-1');
+    expect(await response.json()).toMatchObject({ unreachable: ['m1'] });
   });
 });
 
@@ -216,10 +237,10 @@ describe('the first use of a cluster', () => {
     };
     members.clusterReply = { outcome: 'created', definition };
     members.behave('clusters/room-1/m1', () => {
-      return members.seen.length === 1 ? { ...REFUSED, isAbsent: true } : OK;
+      return members.seen.length === 2 ? { ...REFUSED, isAbsent: true } : OK;
     });
     expect((await members.post(`/clusters/room-1${path}`)).status).toBe(200);
-    expect(members.seen.map((each) => each.path)).toEqual([path, '/cluster', path]);
+    expect(members.seen.map((each) => each.path)).toEqual(['/cluster', path, '/cluster', path]);
   });
 
   it('is not a snapshot, which would save nothing', async () => {
@@ -228,7 +249,7 @@ describe('the first use of a cluster', () => {
     const response = await members.post('/clusters/room-1/v3/maintenance/snapshot');
     expect(response.status).toBe(404);
     expect(await response.text()).toContain('there is no such cluster');
-    expect(members.seen).toHaveLength(1);
+    expect(members.seen.map(({ body }) => body)).toEqual(['describe', '{}']);
   });
 
   it('does not revive a deleted one', async () => {

@@ -1,11 +1,12 @@
 import { admitAs } from '../../api/admission.ts';
 import type { Admission } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
+import { bucketIn } from '../../api/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { type BodyBounds, readText } from '../body.ts';
 import type { Cluster } from '../cluster_members.ts';
 import { CORS_HEADERS } from '../cors.ts';
-import { type Deployment, type Deployments, withAdmission } from '../deployment.ts';
+import { type Deployments, withAdmission } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 import { unrouted } from '../not_found.ts';
 import { Parameters } from '../parameters.ts';
@@ -13,7 +14,6 @@ import { requestPath, requestQuery } from '../path.ts';
 import { textError } from '../responses.ts';
 import { ClusterAccess, checkName } from './cluster_access.ts';
 import { ClusterAdministration } from './cluster_administration.ts';
-import { copyKeys } from './copy_cluster.ts';
 import { NamedClusters } from './named_clusters.ts';
 
 /** Which cluster a request of the embedding Worker is for, and with which rights. */
@@ -68,9 +68,9 @@ export class ClusterRouter {
     if (operation === undefined) return this.#administer(request, env, name);
     if (operation === 'copy') return this.#copy(request, env, name);
     const admission = await this.#access.check(request, name, site, env);
-    const named = { ...this.#clustersOf(env).siteOf(name), path: PREFIX + name };
+    const path = PREFIX + name;
     const response = await inside(request, name, () =>
-      this.#serveTo(request, env, named, admission),
+      this.#serveNamed(request, env, name, { admission, path }),
     );
     const location = response.headers.get('location');
     if (location?.startsWith('/')) response.headers.set('location', PREFIX + name + location);
@@ -81,21 +81,33 @@ export class ClusterRouter {
   async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
     const admission = target.role === undefined ? null : admitAs(target.role);
     // A name that is undefined by mistake must not lead to the deployment's own cluster.
-    const site =
-      'cluster' in target
-        ? this.#clustersOf(env).siteOf(checkName(target.cluster ?? ''))
-        : this.#deployments.of(env);
-    return this.#serveTo(request, env, site, admission);
+    if ('cluster' in target) {
+      return this.#serveNamed(request, env, checkName(target.cluster ?? ''), { admission });
+    }
+    checkApi(request, admission);
+    const site = withAdmission(this.#deployments.of(env), admission);
+    return this.#serve(request, this.#deployments.scope(env, site));
   }
 
-  /** Every route of a cluster gets the rights of its request here. @throws EtcdError */
-  #serveTo(request: Request, env: GatewayEnv, site: Deployment, admission: Admission | null) {
-    // The v2 API has users of its own, so it cannot act as one of v3.
-    const isV2 = /^\/v2(\/|$)/.test(requestPath(request));
-    if (isV2 && admission !== null && admission.role !== 'root') {
-      throw new EtcdError(Code.permissionDenied, 'edgetcd: the v2 API needs the role root');
-    }
-    return this.#serve(request, this.#deployments.scope(env, withAdmission(site, admission)));
+  /** Every route of a named cluster gets its objects and its rights here. @throws EtcdError */
+  async #serveNamed(
+    request: Request,
+    env: GatewayEnv,
+    name: string,
+    { admission, path = '' }: { readonly admission: Admission | null; readonly path?: string },
+  ): Promise<Response> {
+    checkApi(request, admission);
+    const clusters = this.#clustersOf(env);
+    const site = withAdmission({ ...(await clusters.siteOf(name)), path }, admission);
+    const own = this.#deployments.of(env).settings.jurisdiction;
+    const scoped = this.#deployments.scope(env, site);
+    Object.defineProperty(scoped, 'BACKUPS', {
+      value: bucketIn(env, site.cluster.jurisdiction, own),
+    });
+    const response = await this.#serve(request, scoped);
+    // The name may belong to a new cluster in another jurisdiction by now.
+    if (response.status === 404 && !isV2(request)) clusters.locateAgain(name);
+    return response;
   }
 
   async #list(request: Request, env: GatewayEnv): Promise<Response> {
@@ -138,17 +150,8 @@ export class ClusterRouter {
     await this.#checkOperator(request, env, name);
     const { to, revision } = readCopy(await readText(request, this.#bounds));
     await this.#checkOperator(request, env, checkName(to));
-    const clusters = this.#clustersOf(env);
-    const administration = new ClusterAdministration(clusters);
-    const { limits: own, jurisdiction } = await administration.describe(name);
-    await administration.create(to, JSON.stringify({ limits: own, jurisdiction }));
-    try {
-      await copyKeys(clusters.of(name), clusters.of(to), revision);
-    } catch (error) {
-      await administration.delete(to);
-      throw error;
-    }
-    return json(201, await administration.describe(to));
+    const administration = new ClusterAdministration(this.#clustersOf(env));
+    return json(201, await administration.copy(name, to, revision));
   }
 
   /** Only a credential for the whole deployment decides whether a cluster exists. */
@@ -201,6 +204,16 @@ async function inside<T>(request: Request, name: string, serve: () => T): Promis
     // The log has the complete path.
     Reflect.deleteProperty(request, 'url');
   }
+}
+
+/** The v2 API has users of its own, so it cannot act as one of v3. @throws EtcdError */
+function checkApi(request: Request, admission: Admission | null): void {
+  if (admission === null || admission.role === 'root' || !isV2(request)) return;
+  throw new EtcdError(Code.permissionDenied, 'edgetcd: the v2 API needs the role root');
+}
+
+function isV2(request: Request): boolean {
+  return /^\/v2(\/|$)/.test(requestPath(request));
 }
 
 function startOfPath({ url }: Request): number {

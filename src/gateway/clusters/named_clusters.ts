@@ -20,6 +20,8 @@ import type { GatewayEnv, Settings } from '../gateway_config.ts';
 interface KnownCluster {
   readonly settings: Settings;
   readonly cluster: Cluster;
+  /** The gateway has seen the cluster in the jurisdiction in which it looks for it. */
+  isLocated: boolean;
 }
 
 /** The named clusters of a deployment as the gateway knows them. */
@@ -37,13 +39,46 @@ export class NamedClusters {
     this.#plan = this.planOf({});
   }
 
-  /** The cluster as a deployment of its own. */
-  siteOf(name: string): Deployment {
-    return this.#find(name);
+  /**
+   * The cluster as a deployment of its own. A name means other objects in each jurisdiction, so a
+   * gateway first finds out where the cluster is, without any data of the request.
+   * @throws EtcdError
+   */
+  async siteOf(name: string): Promise<Deployment> {
+    const known = this.#find(name);
+    if (!known.isLocated) await this.#locate(name, known);
+    return { settings: known.settings, cluster: known.cluster };
+  }
+
+  /** The next request finds out again where the cluster is. */
+  locateAgain(name: string): void {
+    this.#find(name).isLocated = false;
+  }
+
+  /** Most clusters are where the template puts them: they need no directory. */
+  async #locate(name: string, known: KnownCluster): Promise<void> {
+    const { outcome } = await ask(known.cluster.first(), { kind: 'describe' });
+    if (outcome === 'described') known.isLocated = true;
+    else if (outcome === 'absent') await this.#lookUp(name, known);
+  }
+
+  /** Finds the cluster in the directory. @returns its members @throws EtcdError */
+  async #lookUp(name: string, known: KnownCluster): Promise<DirectoryRecord['members']> {
+    const record = await this.find(name);
+    known.cluster.moveTo(record ?? this.#plan);
+    known.isLocated = record !== null;
+    return record?.members ?? [];
   }
 
   of(name: string): Cluster {
     return this.#find(name).cluster;
+  }
+
+  /** The first member of a cluster that is to be created. Other requests do not follow it there. */
+  firstAt(name: string, plan: ClusterPlan): MemberRpc {
+    const { cluster } = this.#open(name);
+    cluster.moveTo(plan);
+    return cluster.first();
   }
 
   #find(name: string): KnownCluster {
@@ -100,10 +135,16 @@ export class NamedClusters {
       named: { ...shared.named, access: 'off', url: null },
     };
     const cluster: Cluster = new Cluster(this.#env.MEMBER, settings, {
-      create: async () => this.#create(name, cluster),
-      find: async () => (await this.find(name))?.members ?? [],
+      create: async () => {
+        await this.#create(name, cluster);
+        known.isLocated = true;
+      },
+      find: () => this.#lookUp(name, known),
     });
-    return { settings, cluster };
+    // Only the first request to an object decides where the platform creates it.
+    cluster.moveTo(this.#plan);
+    const known: KnownCluster = { settings, cluster, isLocated: false };
+    return known;
   }
 
   /** Creates a cluster that a client uses for the first time. @throws EtcdError */
@@ -114,13 +155,15 @@ export class NamedClusters {
     };
     let reply = await use();
     if (reply.outcome === 'elsewhere') {
-      cluster.moveTo(reply.jurisdiction);
+      cluster.moveTo(reply);
       reply = await use();
     }
     if (reply.outcome !== 'created' && reply.outcome !== 'exists') throw failed(name, reply);
     cluster.learn({ leader: null, members: reply.definition.members.map(hintOf) });
   }
 }
+
+const UPGRADING = 'a member runs an earlier release: repeat the request after the upgrade';
 
 function hintOf({ name, location }: DirectoryRecord['members'][number]) {
   return { name, location, isLearner: false };
@@ -129,7 +172,8 @@ function hintOf({ name, location }: DirectoryRecord['members'][number]) {
 /** Sends a request about a cluster to one of its members. A lost call may have had an effect. */
 export async function ask(member: MemberRpc, request: ClusterRequest): Promise<ClusterReply> {
   try {
-    return await member.cluster(request);
+    // A member of an earlier release returns nothing for a request that it does not know.
+    return (await member.cluster(request)) ?? { outcome: 'failed', reason: UPGRADING };
   } catch (error) {
     return { outcome: 'failed', reason: messageOf(error) };
   }

@@ -46,6 +46,9 @@ export class Authenticator {
     isOpen = false,
   ): CallContext | Promise<CallContext> {
     const { admission } = context;
+    if (this.#environment.named?.isIncomplete && !context.isInternal) {
+      throw EtcdError.of('incompleteCopy');
+    }
     const confirming = admission && this.admissions.confirm(context, isOpen);
     if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
     if (!this.#machine.auth.enabled) {

@@ -54,3 +54,17 @@ it('no secret of the deployment reaches a cluster, not even one that edgetcd doe
   const given = [clusterVariables(bindings, DEFINITION), directoryVariables(bindings)];
   expect(JSON.stringify(given)).not.toContain('hush');
 });
+
+it('the backups of a cluster stay in its jurisdiction', () => {
+  const bucketOf = (jurisdiction: ClusterDefinition['jurisdiction'], variables = {}) => {
+    const bindings = { BACKUPS: 'main', BACKUPS_FEDRAMP_HIGH: 'high', ...variables };
+    const definition = { ...DEFINITION, jurisdiction };
+    return clusterVariables(bindings as unknown as MemberBindings, definition).BACKUPS;
+  };
+  expect([null, 'eu', 'fedramp-high'].map((each) => bucketOf(each as 'eu'))).toEqual([
+    'main',
+    undefined,
+    'high',
+  ]);
+  expect(bucketOf('eu', { EDGETCD_JURISDICTION: 'eu' })).toBe('main');
+});

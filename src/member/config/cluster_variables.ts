@@ -1,4 +1,5 @@
 import type { ClusterDefinition } from '../../api/cluster_definition.ts';
+import { bucketIn, type Jurisdiction } from '../../api/jurisdiction.ts';
 import type { MemberBindings } from './bindings.ts';
 import type { MemberEnv } from './member_config.ts';
 
@@ -36,10 +37,18 @@ const SHARED: readonly (keyof MemberEnv)[] = [
   'ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL',
 ];
 
-function sharedBindings(bindings: MemberBindings): MemberBindings {
-  const { MEMBER, BACKUPS } = bindings;
+/** The jurisdiction of the deployment's own cluster and of the directory. */
+export function jurisdictionOf({ EDGETCD_JURISDICTION }: MemberBindings): Jurisdiction | null {
+  return (EDGETCD_JURISDICTION || null) as Jurisdiction | null;
+}
+
+function sharedBindings(
+  bindings: MemberBindings,
+  jurisdiction: Jurisdiction | null,
+): MemberBindings {
+  const BACKUPS = bucketIn(bindings, jurisdiction, jurisdictionOf(bindings));
   const variables = Object.fromEntries(SHARED.map((name) => [name, bindings[name]]));
-  return { ...variables, MEMBER, ...(BACKUPS && { BACKUPS }) };
+  return { ...variables, MEMBER: bindings.MEMBER, ...(BACKUPS && { BACKUPS }) };
 }
 
 /** The variables for a member of a named cluster. */
@@ -53,7 +62,7 @@ export function clusterVariables(
   );
   const quota = limits.bytes === undefined ? {} : { ETCD_QUOTA_BACKEND_BYTES: `${limits.bytes}` };
   return {
-    ...sharedBindings(bindings),
+    ...sharedBindings(bindings, jurisdiction),
     ...quota,
     ETCD_INITIAL_CLUSTER: members.map((member) => `${member.name}=do://${member.name}`).join(','),
     // The ids derive from it, so a cluster that replaces a deleted one has others.
@@ -69,7 +78,7 @@ export function clusterVariables(
 /** The variables of the directory: a cluster of one member, which only the deployment can reach. */
 export function directoryVariables(bindings: MemberBindings): MemberBindings {
   return {
-    ...sharedBindings(bindings),
+    ...sharedBindings(bindings, null),
     ETCD_INITIAL_CLUSTER: 'directory=do://directory',
     ETCD_INITIAL_CLUSTER_TOKEN: 'directory',
     // A full directory could not even record a deletion.

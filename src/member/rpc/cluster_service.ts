@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
+import { FIRST_MEMBER } from '../../api/cluster_objects.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import {
   Cluster,
@@ -55,6 +56,7 @@ export function clusterService(member: RunningMember): Route[] {
       return Object.assign(response, { header: member.header() });
     }),
     unary(method.memberRemove, async (request, context) => {
+      checkFirstStays(member, request.ID, []);
       if (isLeader(member)) return removeMember(member, request, context);
       return forwardRemove(member, request, context);
     }),
@@ -83,6 +85,7 @@ export function clusterService(member: RunningMember): Route[] {
         if (!hasMember(member, memberId)) throw EtcdError.of('memberNotFound');
       }
       checkUrls(member, peerUrls);
+      checkFirstStays(member, memberId, peerUrls);
       const value = { $typeName: 'edgetcd.MemberUpdate' as const, memberId, peerUrls };
       await member.consensus.propose({ case: 'memberUpdate', value }, context);
       return create(MemberUpdateResponseSchema, {
@@ -189,6 +192,14 @@ function members({ machine }: RunningMember) {
 
 function hasMember(member: RunningMember, memberId: bigint): boolean {
   return members(member).some(({ ID }) => ID === memberId);
+}
+
+/** Protects the first member of a named cluster. @param urls the new ones of the member */
+function checkFirstStays(member: RunningMember, id: bigint, urls: readonly string[]): void {
+  if (member.environment.config.definition === null) return;
+  const isFirst = ([url = '']: readonly string[]) => nameInUrl(url) === FIRST_MEMBER;
+  const { peerURLs = [] } = members(member).find(({ ID }) => ID === id) ?? {};
+  if (isFirst(peerURLs) && !isFirst(urls)) throw EtcdError.of('firstMemberStays');
 }
 
 /** As in etcd, there must be at least one URL, and each must have only scheme, host and port. */

@@ -21,7 +21,6 @@ import {
   type V2Call,
   type V2Reply,
 } from '../../v2/api/v2_call.ts';
-import { ABSENT, type ClusterObject, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { directoryVariables } from '../config/cluster_variables.ts';
 import { tryDecodeFrame } from '../membership/peer_handler.ts';
@@ -31,6 +30,7 @@ import { checkLearnerMayServe, needsAwakeCluster, routeOf } from '../rpc/method_
 import { checkReplySize, checkRequestSize } from '../rpc/size_limits.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
+import { ABSENT, type ClusterObject, NamedCluster } from './clusters/named_cluster.ts';
 import { MemberLifecycle, RESPONSE_MS } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
@@ -82,7 +82,12 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     };
     const { sql } = this.#lifecycle;
     const nowMs = () => Date.now();
-    return { sql, storage: this.ctx.storage, bindings: this.env, nowMs, restart };
+    const server = () => {
+      const { status } = this.#lifecycle;
+      return 'server' in status ? status.server : null;
+    };
+    const { call } = this.#lifecycle;
+    return { sql, storage: this.ctx.storage, bindings: this.env, call, server, nowMs, restart };
   }
 
   /** Creates, describes, changes or deletes the named cluster of this object. */
@@ -130,7 +135,12 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return {
       outcome: 'described',
       ownBackupsAfterMs: ownBackupsAfterMs(definition),
-      description: { limits: definition.limits, bytes: sql.databaseBytes, ...usage.summary },
+      description: {
+        limits: definition.limits,
+        bytes: sql.databaseBytes,
+        ...usage.summary,
+        isIncomplete: definition.source !== undefined,
+      },
     };
   }
 

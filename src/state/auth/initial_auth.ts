@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { decodeBase64 } from '../../api/base64.ts';
+import { decodeBase64, encodeBase64 } from '../../api/base64.ts';
 import type { InitialAuth, InitialRole, InitialUser } from '../../api/cluster_definition.ts';
 import { Permission_Type } from '../../api/gen/auth_pb.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
@@ -10,6 +10,7 @@ import {
   AuthUserAddRequestSchema,
   AuthUserGrantRoleRequestSchema,
 } from '../../api/gen/rpc_pb.ts';
+import type { AuthReader } from './auth_store.ts';
 import { ROOT } from './permissions.ts';
 
 type Request = Command['request'];
@@ -24,6 +25,27 @@ export function initialAuthCommands({ roles, users }: InitialAuth): Request[] {
     ...users.flatMap(userCommands),
     { case: 'authEnable', value: create(AuthEnableRequestSchema) },
   ];
+}
+
+/** The current roles and users in the same form, for a copy; null if authentication is disabled. */
+export function currentAuth(store: AuthReader): InitialAuth | null {
+  if (!store.enabled) return null;
+  const roles = [...store.roles()].filter(({ name }) => name !== ROOT);
+  return {
+    roles: roles.map(({ name, permissions }) => ({
+      name,
+      permissions: permissions.map(({ permType, key, rangeEnd }) => ({
+        type: Permission_Type[permType] as keyof typeof Permission_Type,
+        key: encodeBase64(key),
+        rangeEnd: encodeBase64(rangeEnd),
+      })),
+    })),
+    users: [...store.users()].map(({ name, passwordHash, roles: granted }) => ({
+      name,
+      passwordHash: passwordHash || null,
+      roles: granted,
+    })),
+  };
 }
 
 function roleCommands({ name, permissions }: InitialRole): Request[] {

@@ -1,8 +1,9 @@
-import { admitAs, permittedUser } from '../../api/admission.ts';
-import type { CallContext, CallReply, Sponsor } from '../../api/call.ts';
-import { EtcdError } from '../../api/error.ts';
-import { type Jurisdiction, objectsIn } from '../../api/jurisdiction.ts';
-import type { MemberBindings } from '../config/bindings.ts';
+import { admitAs, type Call, permittedUser } from '../../../api/admission.ts';
+import type { CallReply, Sponsor } from '../../../api/call.ts';
+import { EtcdError } from '../../../api/error.ts';
+import { type Jurisdiction, objectsIn } from '../../../api/jurisdiction.ts';
+import type { MemberBindings } from '../../config/bindings.ts';
+import { jurisdictionOf } from '../../config/cluster_variables.ts';
 
 /** The objects of a cluster of the same deployment. */
 export interface OtherCluster {
@@ -19,7 +20,7 @@ export interface OtherCluster {
 export async function callOther(
   { MEMBER }: MemberBindings,
   { path, members, jurisdiction }: OtherCluster,
-  ...call: [path: string, body: string, context: CallContext]
+  ...call: Parameters<Call>
 ): Promise<CallReply> {
   for (const member of members) {
     const object = objectsIn(MEMBER, jurisdiction).getByName(`${path}/${member}`);
@@ -27,11 +28,6 @@ export async function callOther(
     if (reply !== null && !reply.retry) return reply;
   }
   throw EtcdError.of('noLeader');
-}
-
-/** The jurisdiction of the deployment's own cluster and of the directory. */
-export function jurisdictionOf({ EDGETCD_JURISDICTION }: MemberBindings): Jurisdiction | null {
-  return (EDGETCD_JURISDICTION || null) as Jurisdiction | null;
 }
 
 /** Asks the deployment's own cluster about a sponsor. @throws EtcdError if it cannot tell */
@@ -43,6 +39,6 @@ export async function isPermitted(
 ): Promise<boolean> {
   const own = { path, members, jurisdiction: jurisdictionOf(bindings) };
   const caller = token === null && user !== null ? { token, admission: admitAs(user) } : { token };
-  const call: Parameters<typeof permittedUser>[0] = (...args) => callOther(bindings, own, ...args);
+  const call: Call = (...args) => callOther(bindings, own, ...args);
   return (await permittedUser(call, caller, { name, isPrefix: false })) !== null;
 }

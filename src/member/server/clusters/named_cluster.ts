@@ -1,5 +1,6 @@
-import type { MemberRpc, Sponsor } from '../../api/call.ts';
-import type { ClusterDefinition, FoundingMember } from '../../api/cluster_definition.ts';
+import type { Call } from '../../../api/admission.ts';
+import type { MemberRpc, Sponsor } from '../../../api/call.ts';
+import type { ClusterDefinition, FoundingMember } from '../../../api/cluster_definition.ts';
 import {
   callDirectory,
   type DirectoryRequest,
@@ -11,32 +12,37 @@ import {
   registerRequest,
   removeRequest,
   updateRequest,
-} from '../../api/cluster_directory.ts';
+} from '../../../api/cluster_directory.ts';
 import {
   clusterPath,
   directoryObject,
   FIRST_MEMBER,
   type ObjectRole,
   roleOf,
-} from '../../api/cluster_objects.ts';
-import { changeLimits } from '../../api/cluster_options.ts';
-import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
-import { objectsIn } from '../../api/jurisdiction.ts';
-import { limits } from '../../config.ts';
-import { messageOf } from '../../lib/error.ts';
-import { MetaTable } from '../../storage/meta_table.ts';
-import type { Sql } from '../../storage/sql.ts';
-import { hashUsers } from '../auth/hash_users.ts';
-import type { MemberBindings } from '../config/bindings.ts';
-import { clusterVariables } from '../config/cluster_variables.ts';
-import type { NamedEnvironment } from '../environment.ts';
-import { DEFINITION_ROW, hasDatabase, recordName } from '../platform/object_name.ts';
-import { isPermitted, jurisdictionOf } from './other_cluster.ts';
+} from '../../../api/cluster_objects.ts';
+import { changeLimits } from '../../../api/cluster_options.ts';
+import type { ClusterReply, ClusterRequest } from '../../../api/cluster_request.ts';
+import { objectsIn } from '../../../api/jurisdiction.ts';
+import { limits } from '../../../config.ts';
+import { messageOf } from '../../../lib/error.ts';
+import { currentAuth } from '../../../state/auth/initial_auth.ts';
+import { MetaTable } from '../../../storage/meta_table.ts';
+import type { Sql } from '../../../storage/sql.ts';
+import { hashUsers } from '../../auth/hash_users.ts';
+import type { MemberBindings } from '../../config/bindings.ts';
+import { clusterVariables, jurisdictionOf } from '../../config/cluster_variables.ts';
+import type { NamedEnvironment } from '../../environment.ts';
+import { DEFINITION_ROW, hasDatabase, recordName } from '../../platform/object_name.ts';
+import type { RunningMember } from '../running_member.ts';
+import { KeyCopy, LEAST_KEY } from './key_copy.ts';
+import { callOther, isPermitted } from './other_cluster.ts';
 
 /** The row of a member that is being deleted: for the first one, the names of the others. */
 const DELETION_ROW = 'deletion';
 /** The row of a first member that must still send the definition to the others. */
 const FOUNDING_ROW = 'founding';
+/** The row of the first member of a copy with the key at which it continues. */
+const COPY_ROW = 'copyFrom';
 
 /** A member that is deleted first ends the instance that runs it. */
 const STOP_ATTEMPTS = 20;
@@ -49,6 +55,10 @@ export interface ClusterObject {
   readonly sql: Sql;
   readonly storage: Pick<DurableObjectStorage, 'sync' | 'deleteAll' | 'setAlarm'>;
   readonly bindings: MemberBindings;
+  /** Calls the member of this object. */
+  readonly call: Call;
+  /** That member while it serves. */
+  server(): Pick<RunningMember, 'environment' | 'machine'> | null;
   nowMs(): number;
   /** Ends this instance once the response is sent. */
   restart(reason: string): void;
@@ -88,6 +98,10 @@ export class NamedCluster implements NamedEnvironment {
 
   get definition(): ClusterDefinition | null {
     return this.#definition;
+  }
+
+  get isIncomplete(): boolean {
+    return this.#definition?.source !== undefined;
   }
 
   get #isBeingDeleted(): boolean {
@@ -149,9 +163,39 @@ export class NamedCluster implements NamedEnvironment {
         await this.#share(changed, members);
         return this.#join(changed);
       }
+      case 'copy':
+        if (definition?.createdMs !== request.createdMs) return { outcome: 'absent' };
+        return this.#copy(definition, members);
+      case 'users':
+        return { outcome: 'users', auth: currentAuth(this.#server.machine.auth) };
       case 'describe':
         return definition === null ? { outcome: 'absent' } : this.#found(definition);
     }
+  }
+
+  /** @throws Error unless the member serves */
+  get #server() {
+    const server = this.#object.server();
+    if (server === null) throw new Error('the member does not serve');
+    return server;
+  }
+
+  /** Copies some keys. After the last ones it opens the cluster to clients. @throws Error */
+  async #copy(definition: ClusterDefinition, members: readonly string[]): Promise<ClusterReply> {
+    const { source, ...complete } = definition;
+    if (source === undefined) return this.#started(definition);
+    const { bindings, call } = this.#object;
+    const path = clusterPath(this.#role.deployment, source.name);
+    const other = { path, members: source.members, jurisdiction: definition.jurisdiction };
+    const from: Call = (...args) => callOther(bindings, other, ...args);
+    const copy = new KeyCopy(source, from, call, this.#server.environment.config);
+    const next = await copy.run(this.#meta.text(COPY_ROW) ?? LEAST_KEY);
+    if (next !== null) {
+      this.#meta.set(COPY_ROW, next);
+      return this.#started(definition);
+    }
+    await this.#share(complete, members);
+    return this.#join(complete);
   }
 
   /** Follows the definition that the first member has decided. */
@@ -165,12 +209,13 @@ export class NamedCluster implements NamedEnvironment {
     }
     if (JSON.stringify(definition) !== JSON.stringify(own)) {
       await this.#save(definition);
-      if (this.#isRunning) this.#object.restart('the definition of the cluster has changed');
+      const hasOtherLimits = JSON.stringify(definition.limits) !== JSON.stringify(own?.limits);
+      if (this.#isRunning && hasOtherLimits) this.#object.restart('the limits have changed');
     }
     return this.#started(definition);
   }
 
-  async #create({ kind, plan }: CreateRequest): Promise<ClusterReply> {
+  async #create({ kind, plan, copy }: CreateRequest): Promise<ClusterReply> {
     const { cluster: name, member } = this.#role;
     if (member !== FIRST_MEMBER) return { outcome: 'absent' };
     const { members, jurisdiction, limits, auth } = plan;
@@ -199,7 +244,8 @@ export class NamedCluster implements NamedEnvironment {
       jurisdiction,
       replacedMs: known.deletedMs,
       limits,
-      auth: auth && (await hashUsers(auth)),
+      auth: copy?.auth ?? (auth && (await hashUsers(auth))),
+      ...(copy && { source: copy.source }),
     };
     const isAlone = definition.members.length === 1;
     if (!isAlone) this.#meta.set(FOUNDING_ROW, 1);
