@@ -78,7 +78,7 @@ export function evaluateDeleteRange(
   const keys = rangeEnd.length > 0 ? [...mvcc.kv.keys(keyRangeOf(key, rangeEnd))] : [key];
   const prevKvs: KeyValue[] = [];
   let deleted = 0n;
-  for (const each of keys) {
+  for (const each of mvcc.kv.readingAhead(keys)) {
     const isWanted = prevKv && !room.isExceeded;
     const change = deleteKey(leases, mvcc, each, isWanted);
     if (change === null) continue;
