@@ -154,6 +154,7 @@ export class MemberLifecycle implements MemberObject {
     this.meter.metrics.edge.alarms.inc();
     // The next instance needs the alarm, and the platform repeats one that fails.
     if (this.#status.kind === 'failed' && this.sql.hasFailed) throw new Error(this.#status.reason);
+    await this.#inPlaceRestore?.alarm();
     const server = this.#server;
     if (server === null) this.#isWakeDue = true;
     else await server.alarm();
