@@ -37,11 +37,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/run_program': { values: [], packages: [node] },
   'node/cli': {
     // The commands read their configuration with the code of the members and the gateway.
-    values: ['api', 'client', 'config', 'gateway', 'member/config', 'node'],
-    packages: [node],
-  },
-  'node/ctl': {
-    values: ['api', 'browse', 'client', 'config', 'node'],
+    values: ['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
     packages: [node],
   },
   'node/conditions': { values: [], types: ['api', 'gateway', 'worker'] },

@@ -30,7 +30,7 @@ export function runProgram(program, args, options = {}) {
 
 /**
  * Runs a script with another Node, as if it had been started by it. The channel tells the script
- * when this process is killed: see also cli/run_until_signal.ts.
+ * when this process is killed: see also cli/local/run_until_signal.ts.
  * @param {string} node
  * @param {readonly string[]} args the script and its arguments
  * @returns {Promise<number>} its exit code

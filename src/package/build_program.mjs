@@ -48,7 +48,7 @@ const withBuiltWorker = (root) => ({
 const withBundledRequires = {
   name: 'bundled-requires',
   setup({ onLoad }) {
-    onLoad({ filter: /[\\/]src[\\/]node[\\/](cli|common)[\\/]\w+\.ts$/ }, async ({ path }) => {
+    onLoad({ filter: /[\\/]src[\\/]node[\\/](cli|common)[\\/].+\.ts$/ }, async ({ path }) => {
       const source = await readFile(path, 'utf8');
       const contents = source.replaceAll('createRequire(import.meta.url)(', 'require(');
       return { contents, loader: 'ts' };

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { must } from '../../src/lib/assert.ts';
 import { memberConfig } from '../../src/member/config/member_config.ts';
-import { readMemberCommandLine } from '../../src/node/cli/member_options.ts';
-import { readProxyOptions } from '../../src/node/cli/proxy_options.ts';
+import { readMemberCommandLine } from '../../src/node/cli/local/member_options.ts';
+import { readProxyOptions } from '../../src/node/cli/local/proxy_options.ts';
 import { readCompose } from './compose_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from './unit_file.ts';
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { run } from '../ctl/run.ts';
+import { run } from './run.ts';
 
 // The reader has gone, as `head` does. The code is that of a program that SIGPIPE has ended.
 process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {

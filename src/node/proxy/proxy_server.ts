@@ -3,7 +3,7 @@ import type { Server } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { proxyLimits } from '../../config/proxy.ts';
 import { limits } from '../../config.ts';
-import type { ProxyOptions } from '../cli/proxy_options.ts';
+import type { ProxyOptions } from '../cli/local/proxy_options.ts';
 import type { Console } from '../common/console.ts';
 import type { Listener } from '../common/listen_url.ts';
 import { messageOf, StartError } from '../common/start_error.ts';

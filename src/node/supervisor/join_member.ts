@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { isPeerUrl } from '../../api/peer_url.ts';
 import { Etcd, EtcdError, type messages } from '../../client/index.ts';
 import { defaults } from '../../config.ts';
-import type { JoinOptions } from '../cli/join_options.ts';
+import type { JoinOptions } from '../cli/local/join_options.ts';
 import type { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
 import type { DataDirectory, MemberRecord } from './data_directory.ts';

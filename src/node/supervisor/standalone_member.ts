@@ -1,5 +1,5 @@
 import { defaults } from '../../config.ts';
-import type { MemberOptions } from '../cli/member_options.ts';
+import type { MemberOptions } from '../cli/local/member_options.ts';
 import { distinctListeners } from '../common/listen_url.ts';
 import { StartError } from '../common/start_error.ts';
 import type { DataDirectory, StandaloneRecord } from './data_directory.ts';

@@ -1,4 +1,4 @@
-import type { JoinOptions } from '../cli/join_options.ts';
+import type { JoinOptions } from '../cli/local/join_options.ts';
 import { hostInUrl } from '../common/listen_url.ts';
 import type { MemberRecord } from './data_directory.ts';
 import { HOST } from './ports.ts';

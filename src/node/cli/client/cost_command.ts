@@ -1,0 +1,89 @@
+import { describeReason, type MemberCost, PLAN_DOLLARS, readCost } from '../../../browse/cost.ts';
+import type { Commands } from '../command.ts';
+import { Failure } from '../failure.ts';
+import type { Task } from '../task.ts';
+import { counted } from './go_text.ts';
+
+export const commands: Commands = {
+  cost: {
+    about: 'Shows what the deployment costs on Cloudflare, and what keeps it awake.',
+    usage: '[flags]',
+    formats: ['simple', 'json'],
+    flags: [
+      {
+        flag: 'metrics-token',
+        value: '<secret>',
+        meaning: 'The secret EDGETCD_METRICS_TOKEN of the deployment, instead of a login',
+        fallback: '$EDGETCD_METRICS_TOKEN',
+      },
+    ],
+    notes: [
+      'The figures are those of /metrics: docs/METRICS.md explains them.',
+      'Where clients log in, the user needs the role root.',
+    ],
+    examples: ['cost'],
+    run: cost,
+  },
+};
+
+async function cost(task: Task): Promise<void> {
+  const { environment, out, format } = task;
+  const secret = task.text('metrics-token') ?? environment['EDGETCD_METRICS_TOKEN'] ?? null;
+  const found = readCost(await metricsOf(task, secret));
+  if (found.monthSoFar === null) {
+    throw new Failure(
+      `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member does not respond`,
+    );
+  }
+  const { leases, watches } = found;
+  if (format === 'json') {
+    const sums = {
+      so_far: found.monthSoFar,
+      month: found.month,
+      month_asleep: found.monthAsleep,
+      month_bill: found.monthBill === null ? null : found.monthBill - PLAN_DOLLARS,
+    };
+    const members = found.members.map(({ name, isAwake, reasons, wakesAtMs }) => ({
+      name,
+      awake: isAwake,
+      reasons: Object.fromEntries(reasons.map(({ reason, count }) => [reason, count])),
+      wakes: wakesAtMs === null ? null : new Date(wakesAtMs).toISOString(),
+    }));
+    out.line(JSON.stringify({ ...sums, leases, watches, members }));
+    return;
+  }
+  const dollars = (value: number | null): string => {
+    return value === null ? 'not known yet' : `$${value.toFixed(value < 0.1 ? 4 : 2)}`;
+  };
+  out.line(`this month so far            ${dollars(found.monthSoFar)}`);
+  out.line(`a month like the last hour   ${dollars(found.month)}`);
+  out.line(`a month asleep               ${dollars(found.monthAsleep)}`);
+  out.line(`the bill, with the $${PLAN_DOLLARS} plan   ${dollars(found.monthBill)}`);
+  for (const member of found.members) out.line(`${member.name} ${stateOf(member)}`);
+  if (leases === null) return;
+  out.line(`open now: ${counted(leases, 'lease')}, ${watches} watches at this member`);
+}
+
+function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
+  if (isAwake === null) return 'does not say whether it is awake';
+  if (!isAwake) {
+    return wakesAtMs === null ? 'sleeps' : `sleeps until ${new Date(wakesAtMs).toISOString()}`;
+  }
+  // It gets messages of a member that has a reason, or the cluster has just become idle.
+  if (reasons.length === 0) return 'is awake, with no reason of its own';
+  return `is awake: ${reasons.map(describeReason).join(', ')}`;
+}
+
+/** @param token the secret of the deployment for its metrics, which counts instead of the login */
+async function metricsOf({ target, timeoutMs }: Task, token: string | null): Promise<string> {
+  const isLoggedIn = (await target.auth()) !== null && token === null;
+  // Without a login the client would repeat a refusal until its timeout.
+  if (isLoggedIn || target.access.cluster) return (await target.etcd()).maintenance.metrics();
+  const url = `${target.urls[0]}/metrics`;
+  const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+  const response = await target.fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
+  if (response.ok) return response.text();
+  const isClosed = response.status === 401 || response.status === 503;
+  const advice = isClosed ? ': log in as root, or set EDGETCD_METRICS_TOKEN' : '';
+  throw new Failure(`${url} responds with ${response.status}${advice}`);
+}

@@ -1,0 +1,140 @@
+import type { messages } from '../../../client/index.ts';
+import type { Commands } from '../command.ts';
+import { badArguments, Exit, Failure } from '../failure.ts';
+import { FORMATS as ALL_FORMATS } from '../global_flags.ts';
+import { wholeNumber } from '../parsed.ts';
+import type { Task } from '../task.ts';
+import { readInput } from '../terminal.ts';
+import { GET_FLAGS, getRequest, PUT_FLAGS, putRequest } from './key_requests.ts';
+import { isMessage, printMessage, printPut, printRange, printTxn } from './print.ts';
+import { readTxn } from './txn_text.ts';
+
+const FORMATS = ['simple', 'json', 'fields', 'protobuf'] as const;
+
+export const commands: Commands = {
+  get: {
+    about: 'Reads keys.',
+    usage: '<key> [range end] [flags]',
+    formats: FORMATS,
+    flags: [
+      ...GET_FLAGS,
+      { flag: 'exists', short: 'e', meaning: `Exit with ${Exit.notFound} if there is no such key` },
+    ],
+    examples: ['get config/color', 'get --prefix config/ --keys-only'],
+    run: get,
+  },
+  put: {
+    about: 'Writes a key.',
+    usage: '<key> [value] [flags]',
+    formats: FORMATS,
+    flags: [
+      ...PUT_FLAGS,
+      {
+        flag: 'if-rev',
+        value: '<revision>',
+        meaning: `Only if this is still the revision of the last change; 0: if there is no such key`,
+      },
+    ],
+    notes: ['Without a value the command reads it from the standard input.'],
+    examples: ['put config/color blue', 'put config/page < page.html'],
+    run: put,
+  },
+  txn: {
+    about: 'Reads a transaction from the standard input, and runs it.',
+    usage: '[flags]',
+    formats: FORMATS,
+    flags: [{ flag: 'interactive', short: 'i', meaning: 'Say what to enter' }],
+    notes: [
+      'The input has comparisons, what to do if all hold, and what to do otherwise. A blank line',
+      'ends each part:',
+      '  value("a") = "1"',
+      '  ',
+      '  put a 2',
+      '  ',
+      '  get a',
+      '  ',
+      'Comparisons are of value, version, create, mod and lease, by =, !=, < and >.',
+    ],
+    examples: ['txn < change.txt'],
+    run: txn,
+  },
+  compaction: {
+    about: 'Discards the history before a revision.',
+    usage: '<revision> [flags]',
+    formats: ALL_FORMATS,
+    flags: [{ flag: 'physical', meaning: 'Wait until the storage has shrunk' }],
+    examples: ['compaction 1000'],
+    run: compact,
+  },
+};
+
+async function get(task: Task): Promise<number> {
+  const { line, format, out } = task;
+  const isValueOnly = line.isOn('print-value-only');
+  if (isValueOnly && format !== 'simple') {
+    throw badArguments('print-value-only is only for `--write-out=simple`');
+  }
+  const etcd = await task.etcd();
+  const response = await etcd.call('/v3/kv/range', getRequest(task));
+  if (isMessage(task)) printMessage(task, 'RangeResponse', response);
+  else if (line.isOn('count-only') && format === 'simple') out.line(String(response.count));
+  else printRange(task, response, isValueOnly);
+  return line.isOn('exists') && response.count === 0 ? Exit.notFound : 0;
+}
+
+async function put(task: Task): Promise<void> {
+  const request = await putRequest(task, () => readInput(task));
+  const etcd = await task.etcd();
+  const response = task.line.has('if-rev')
+    ? await putIfUnchanged(task, request, wholeNumber(task, 'if-rev'))
+    : await etcd.call('/v3/kv/put', request);
+  if (isMessage(task)) printMessage(task, 'PutResponse', response);
+  else printPut(task, response);
+}
+
+/** @param revision of the last change; 0: the key must not exist @throws Failure */
+async function putIfUnchanged(
+  task: Task,
+  request: Partial<messages.PutRequest>,
+  revision: number,
+): Promise<messages.PutResponse> {
+  const key = request.key as Uint8Array;
+  const etcd = await task.etcd();
+  const { header, succeeded, responses } = await etcd.call('/v3/kv/txn', {
+    compare: [{ key, target: 'MOD', result: 'EQUAL', modRevision: revision }],
+    success: [{ requestPut: request }],
+    failure: [{ requestRange: { key } }],
+  });
+  const done = responses[0]?.responsePut;
+  if (succeeded && done !== undefined) return { ...done, ...(header && { header }) };
+  const [found] = responses[0]?.responseRange?.kvs ?? [];
+  const now = found === undefined ? 'the key does not exist' : `revision ${found.modRevision}`;
+  throw new Failure(`changed meanwhile: ${now}; nothing was written`, Exit.changed);
+}
+
+async function txn(task: Task): Promise<void> {
+  if (task.args.length > 0) throw badArguments('txn command does not accept argument');
+  const isInteractive = task.line.isOn('interactive');
+  const request = await readTxn(task.input, (text) => {
+    if (!isInteractive) return;
+    task.out.line(text);
+    task.out.flush();
+  });
+  const etcd = await task.etcd();
+  const response = await etcd.call('/v3/kv/txn', request);
+  if (isMessage(task)) printMessage(task, 'TxnResponse', response);
+  else printTxn(task, response);
+}
+
+async function compact(task: Task): Promise<void> {
+  const [text, ...more] = task.args;
+  if (text === undefined || more.length > 0) {
+    throw badArguments('compaction command needs 1 argument');
+  }
+  if (!/^-?\d+$/.test(text)) {
+    throw new Failure(`strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`);
+  }
+  const etcd = await task.etcd();
+  await etcd.maintenance.compact(Number(text), { physical: task.line.isOn('physical') });
+  task.out.line(`compacted revision ${text}`);
+}

@@ -1,0 +1,115 @@
+import { resolve } from 'node:path';
+import type { Commands } from '../command.ts';
+import { asFailure, badArguments, Exit } from '../failure.ts';
+import { type Profile, profilesPath, readProfiles, writeProfiles } from '../profiles.ts';
+import { accessOf, Target } from '../target.ts';
+import type { Task } from '../task.ts';
+import { loginOf } from '../terminal.ts';
+
+export const commands: Commands = {
+  login: {
+    about: 'Saves how to reach a cluster as a profile, and uses it from now on.',
+    usage: '[url,…] --as <profile> [flags]',
+    flags: [
+      { flag: 'as', value: '<profile>', meaning: 'The name of the profile' },
+      { flag: 'password-command', value: '<command>', meaning: 'Prints the password each time' },
+      { flag: 'read-only', meaning: 'The profile cannot write' },
+    ],
+    notes: [
+      'It tries the connection first. Without a URL it switches to a profile that exists. A token,',
+      'or a password without a command, is saved in a file that only you can read.',
+    ],
+    examples: [
+      'login https://etcd.example.com --as prod --user ann --password-command "pass etcd/prod"',
+      'login --as dev',
+    ],
+    run: login,
+  },
+  logout: {
+    about: 'Deletes a profile.',
+    usage: '<profile> [flags]',
+    examples: ['logout prod'],
+    run: async ({ args, environment, err }) => {
+      const [name, ...more] = args;
+      const { current, profiles } = readProfiles(environment);
+      if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
+      if (!Object.hasOwn(profiles, name)) throw badArguments(`there is no profile ${name}`);
+      const { [name]: _, ...others } = profiles;
+      const next = current === name ? undefined : current;
+      writeProfiles(environment, { current: next, profiles: others });
+      err.line(`the profile ${name} is deleted`);
+    },
+  },
+  profiles: {
+    about: 'Lists the profiles. A star marks the current one.',
+    usage: '[flags]',
+    examples: ['profiles'],
+    run: async ({ environment, out }) => {
+      const { current, profiles } = readProfiles(environment);
+      for (const [name, { endpoints, cluster, user, read_only }] of Object.entries(profiles)) {
+        const parts = [
+          `${name === current ? '*' : ' '} ${name}`,
+          endpoints.join(','),
+          ...(cluster === undefined ? [] : [`cluster ${cluster}`]),
+          ...(user === undefined ? [] : [`user ${user}`]),
+          ...(read_only ? ['read-only'] : []),
+        ];
+        out.line(parts.join('  '));
+      }
+    },
+  },
+};
+
+async function login(task: Task): Promise<void> {
+  const { args, environment, err } = task;
+  const [urls, ...more] = args;
+  const name = task.text('as');
+  if (name === null || more.length > 0) throw badArguments('login needs a URL and --as <profile>');
+  const { profiles } = readProfiles(environment);
+  if (urls === undefined) {
+    if (!Object.hasOwn(profiles, name)) {
+      throw badArguments(`there is no profile ${name} yet: login needs its URL`);
+    }
+    writeProfiles(environment, { current: name, profiles });
+    err.line(`${name} is the current profile`);
+    return;
+  }
+  const profile = await profileOf(task, urls.split(','));
+  await tryConnection(new Target({ ...profile, name }, task, task.timeoutMs));
+  writeProfiles(environment, { current: name, profiles: { ...profiles, [name]: profile } });
+  err.line(`${name} is the current profile, saved in ${profilesPath(environment)}`);
+}
+
+async function profileOf(task: Task, endpoints: readonly string[]): Promise<Profile> {
+  const { user, password = null, token, ...given } = accessOf(task.line);
+  // Later commands run in other directories.
+  const files = (['cacert', 'cert', 'key'] as const).flatMap((flag) =>
+    given[flag] === undefined ? [] : [[flag, resolve(given[flag])]],
+  );
+  const base: Profile = {
+    endpoints,
+    ...given,
+    ...Object.fromEntries(files),
+    ...(task.line.isOn('read-only') && { read_only: true }),
+  };
+  if (user === undefined || (task.typed.has('token') && !task.typed.has('user'))) {
+    return { ...base, token };
+  }
+  const command = task.text('password-command');
+  if (command !== null) return { ...base, user: user.split(':')[0], password_command: command };
+  const login = await loginOf(task, user, password, `Password of ${user}: `);
+  return { ...base, user: login.username, password: login.password };
+}
+
+/** Checks that the cluster responds and accepts the login. @throws EtcdError */
+async function tryConnection(target: Target): Promise<void> {
+  const etcd = await target.etcd();
+  await etcd.maintenance.status().catch(async (error: unknown) => {
+    // The operator's token opens the list of named clusters, but not the deployment's own cluster.
+    if (target.access.token === undefined || asFailure(error)?.exit !== Exit.denied) throw error;
+    await etcd.clusters
+      .list()
+      .next()
+      .catch(() => Promise.reject(error));
+  });
+}

@@ -1,0 +1,128 @@
+import { resolve } from 'node:path';
+import { defaults } from '../../../config.ts';
+import { allFlags, type Command, type Environment } from '../../../lib/command.ts';
+import type { LogLevel } from '../../../lib/log_level.ts';
+import {
+  MEMBERSHIP_FLAGS,
+  PROCESS_FLAGS,
+  SHARED_FLAGS,
+} from '../../../member/config/flag_table.ts';
+import { clusterName, directory, logLevel } from '../../common/flag_values.ts';
+import {
+  hostInUrl,
+  isLoopback,
+  isOnAll,
+  type Listener,
+  readListenUrls,
+} from '../../common/listen_url.ts';
+import { checkSettings, readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';
+
+/** The options of a member that runs alone, like etcd: its peers run elsewhere. */
+export interface MemberOptions {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly clientListeners: readonly Listener[];
+  readonly peerListeners: readonly Listener[];
+  /** The member's settings, from flags, variables or a configuration file. */
+  readonly variables: Readonly<Record<string, string>>;
+  readonly logLevel: LogLevel;
+  readonly restart: boolean;
+  /** Whether the client ports also serve gRPC. */
+  readonly grpc: boolean;
+  /** Settings that have no effect, with the reasons. */
+  readonly notes: readonly string[];
+}
+
+const LISTED: Pick<Command, 'flags'> = {
+  flags: [
+    [
+      PROCESS_FLAGS[0],
+      [
+        ...PROCESS_FLAGS[1],
+        { flag: 'no-grpc', meaning: 'Serve only HTTP, directly from the member', isOwn: true },
+        { flag: 'no-restart', meaning: 'Do not restart it when its process exits', isOwn: true },
+      ],
+    ],
+    ...MEMBERSHIP_FLAGS,
+    ...SHARED_FLAGS,
+  ],
+};
+
+export const MEMBER: Command = {
+  ...LISTED,
+  name: 'npm run member --',
+  about: 'Starts a single member, like etcd. Start the other members of the cluster separately.',
+  usage: '[flags]',
+  others: unsupportedFlags(allFlags(LISTED)),
+  notes: [
+    'Each flag --a-b is also the variable ETCD_A_B and the key a-b of a configuration file. A flag',
+    "together with its variable is an error. etcd's other flags are errors, or have no effect, and the",
+    'log says why. docs/CONFIGURATION.md lists all of them.',
+    '',
+    'PEER_SECRET authenticates the members of a cluster to each other. A member that listens beyond',
+    'loopback serves no client until authentication is on, unless ALLOW_NONE_AUTHENTICATION=yes. DNS',
+    'queries go to the resolver of this machine, or to EDGETCD_DNS_SERVERS=10.0.0.53,…, or to',
+    'EDGETCD_DNS_OVER_HTTPS=https://….',
+  ],
+  examples: [
+    'npm run member',
+    'npm run member -- --config-file etcd.conf.yml',
+    'PEER_SECRET=… npm run member -- --name m1 --initial-advertise-peer-urls http://10.0.0.1:2380 \\',
+    '  --listen-peer-urls http://10.0.0.1:2380 --listen-client-urls http://10.0.0.1:2379 \\',
+    '  --advertise-client-urls http://10.0.0.1:2379 \\',
+    '  --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380',
+  ],
+};
+
+/** Settings of the process, which the member in it does not need. */
+const PROCESS_VARIABLES = [
+  'ETCD_CONFIG_FILE',
+  'ETCD_DATA_DIR',
+  'ETCD_LISTEN_CLIENT_URLS',
+  'ETCD_LISTEN_PEER_URLS',
+];
+
+/** @throws CommandError */
+export function readMemberCommandLine(
+  argv: readonly string[],
+  environment: Environment,
+): MemberOptions {
+  const { line, variables } = readEtcdCommandLine(MEMBER, argv, environment);
+  const name = line.value('name', clusterName);
+  const clientListeners = line.value('listen-client-urls', readListenUrls);
+  const peerListeners = line.value('listen-peer-urls', readListenUrls);
+  const level = line.value('log-level', logLevel);
+  const dataDir = resolve(line.optional('data-dir', directory) ?? `.edgetcd-${name}`);
+  const onLoopback = [...clientListeners, ...peerListeners].every(({ host }) => isLoopback(host));
+  if (!line.has('advertise-client-urls') && clientListeners.some(({ host }) => isOnAll(host))) {
+    line.refuse('--advertise-client-urls is required when --listen-client-urls is set explicitly');
+  }
+  const settings: Record<string, string> = {
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: 'http://localhost:2380',
+    ETCD_ADVERTISE_CLIENT_URLS: clientListeners
+      .map(({ host, port }) => `http://${hostInUrl(host)}:${port}`)
+      .join(','),
+    // On loopback, every client already runs on this machine.
+    ...(onLoopback ? { ALLOW_NONE_AUTHENTICATION: 'yes', EDGETCD_LOOPBACK_ONLY: 'yes' } : {}),
+    // On a machine of its own, a member saves nothing by sleeping.
+    EDGETCD_QUIESCE_AFTER: '0',
+    ...variables,
+    ETCD_NAME: name,
+    ETCD_LOG_LEVEL: level,
+  };
+  for (const variable of PROCESS_VARIABLES) delete settings[variable];
+  const cluster = settings['EDGETCD_CLUSTER'] ?? defaults.clusterName;
+  checkSettings({ line, variables: settings }, `${cluster}/${name}`);
+  line.check();
+  return {
+    name,
+    dataDir,
+    clientListeners,
+    peerListeners,
+    variables: settings,
+    logLevel: level,
+    restart: !line.isOn('no-restart'),
+    grpc: !line.isOn('no-grpc'),
+    notes: line.notes,
+  };
+}

@@ -1,0 +1,32 @@
+import { Console } from '../../common/console.ts';
+import { countBuffersAsObjects } from '../../common/external_memory.ts';
+import { StartError } from '../../common/start_error.ts';
+import { provideToBase64 } from '../../common/to_base64.ts';
+import { planJoiningMember } from '../../supervisor/join_member.ts';
+import { LocalCluster } from '../../supervisor/local_cluster.ts';
+import { planCluster } from '../../supervisor/plan_cluster.ts';
+import { planStandaloneMember } from '../../supervisor/standalone_member.ts';
+import type { JoinOptions } from './join_options.ts';
+import type { MemberOptions } from './member_options.ts';
+import { runUntilSignal } from './run_until_signal.ts';
+import type { StartOptions } from './start_options.ts';
+
+/** Runs the members of one data directory until a signal. @throws StartError */
+export async function startCluster(
+  options: StartOptions | JoinOptions | MemberOptions,
+): Promise<void> {
+  const console = new Console(options.logLevel);
+  if (process.platform === 'win32') {
+    throw new StartError('members run on Linux and macOS: on Windows, use WSL');
+  }
+  for (const note of options.notes) console.warning(note);
+  countBuffersAsObjects();
+  provideToBase64();
+  const open = () =>
+    LocalCluster.open(options, console, async (directory) => {
+      if ('size' in options) return planCluster(options, directory, console);
+      if ('join' in options) return planJoiningMember(options, directory, console);
+      return planStandaloneMember(options, directory);
+    });
+  await runUntilSignal(open, console);
+}
