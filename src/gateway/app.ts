@@ -179,10 +179,11 @@ async function method(
   const reply = await largeBodies.run(request, async () => {
     const body = await readBody();
     return callWithFailover(site.cluster, callDestination(request, path), (member) =>
-      member.call(path, body, context),
+      member.call(path, body, { ...context, pieces: 'json' }),
     );
   });
   if (reply.retry) return notExecutedResponse(reply);
+  if (reply.content) return methodResponse(reply.status, reply.content.body);
   const answer = context.utf8 ? withText(site.cluster, called, reply) : reply.body;
   return methodResponse(reply.status, answer);
 }

@@ -56,7 +56,8 @@ it('requires a leader only if hasleader is "true"', () => {
 it('passes the context to the member', async () => {
   const members = new FakeMembers();
   await members.post('/v3/kv/range', '{}', { authorization: 't', 'grpc-timeout': '1S' });
-  expect(members.seen[0]?.context).toEqual({ token: 't', timeoutMs: 1_000, requireLeader: false });
+  const context = { token: 't', timeoutMs: 1_000, requireLeader: false, pieces: 'json' };
+  expect(members.seen[0]?.context).toEqual(context);
 });
 
 it('requests text fields if the query contains utf8', async () => {

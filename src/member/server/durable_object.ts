@@ -7,7 +7,7 @@ import { roleOf } from '../../api/cluster_objects.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
-import { decodeJson, encodeJson } from '../../api/json.ts';
+import { decodeJson } from '../../api/json.ts';
 import { methodOf } from '../../api/methods.ts';
 import type { RestoreStatus, RestoreStep } from '../../api/restore_step.ts';
 import { decodeStreamCall } from '../../api/stream_call.ts';
@@ -27,7 +27,9 @@ import { tryDecodeFrame } from '../membership/peer_handler.ts';
 import { EventLoopYield } from '../platform/event_loop_yield.ts';
 import { recordedName } from '../platform/object_name.ts';
 import { checkLearnerMayServe, needsAwakeCluster, routeOf } from '../rpc/method_routes.ts';
-import { checkReplySize, checkRequestSize } from '../rpc/size_limits.ts';
+import { Pieces } from '../rpc/pieces.ts';
+import { changesNothing } from '../rpc/response_encoder.ts';
+import { checkRequestSize } from '../rpc/size_limits.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
 import { ABSENT, type ClusterObject, NamedCluster } from './clusters/named_cluster.ts';
@@ -181,16 +183,17 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       // A promise only for a token that is not cached: an await costs a turn of the event loop.
       const own = admitted instanceof Promise ? await admitted : admitted;
       const user = context.isInternal ? server.caller(own).username : null;
-      const response = await route.serve(request as never, own, signal);
-      const json = encodeJson(method.output, response, context.utf8);
-      checkReplySize(json, server.environment.config.memory);
+      const serve = () => route.serve(request as never, own, signal);
+      const served = { method, again: changesNothing(method, request) ? serve : null };
+      const encoding = server.responses.encode(served, await serve(), context);
+      const encoded = encoding instanceof Promise ? await encoding : encoding;
       this.#meter.handled(path, Code.ok, startMs);
-      this.#meter.sent(json.length);
+      this.#meter.sent(encoded instanceof Pieces ? encoded.bytes : encoded.length);
       const { memberHints: hints } = server.membership;
       // Read after the call, during which another member may have been elected.
       const { leaderName: leader, machine } = server;
       const { featureLevel } = machine.version;
-      const reply = { status: 200, body: json, leader, retry: false, featureLevel };
+      const reply = successReply(encoded, leader, featureLevel);
       if (user !== null) return { ...reply, user };
       return hints === null ? reply : { ...reply, members: hints };
     } catch (error) {
@@ -365,6 +368,20 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     }
     return replyBytes;
   }
+}
+
+function successReply(
+  encoded: string | Uint8Array | Pieces,
+  leader: string | null,
+  featureLevel: number,
+): CallReply {
+  const body = typeof encoded === 'string' ? encoded : '';
+  const reply = { status: 200, body, leader, retry: false, featureLevel };
+  if (typeof encoded === 'string') return reply;
+  if (encoded instanceof Uint8Array) {
+    return { ...reply, content: { body: encoded, bytes: encoded.length } };
+  }
+  return { ...reply, content: { body: encoded.stream(), bytes: encoded.bytes } };
 }
 
 /** The response of a member that cannot serve. The gateway may try another one. */

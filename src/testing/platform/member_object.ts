@@ -71,7 +71,13 @@ export class MemberObject {
       this.#event(caller, async ({ object }) => structuredClone(await work(object)));
     return {
       call: (path, body, context) =>
-        call((object) => object.call(path, body, structuredClone(context))),
+        this.#event(caller, async ({ object, isolate }) => {
+          const { content, ...rest } = await object.call(path, body, structuredClone(context));
+          const reply = structuredClone(rest);
+          if (content === undefined) return reply;
+          if (content.body instanceof Uint8Array) return { ...reply, content };
+          return { ...reply, content: { ...content, body: endingWith(isolate, content.body) } };
+        }),
       v2: (...values) => call((object) => object.v2(...structuredClone(values))),
       inspect: (path, query, caller) =>
         call((object) => object.inspect(path, query, structuredClone(caller))),
@@ -94,10 +100,7 @@ export class MemberObject {
     const { webSocket, body, status, headers } = response;
     if (webSocket) caller.adopt(webSocket as unknown as SocketEnd);
     if (body === null) return response;
-    let forget = () => {};
-    const content = cuttable(body, () => forget());
-    forget = isolate.whenOver(() => content.cut(connectionLost()));
-    return new WorkerResponse(content.body, { status, headers });
+    return new WorkerResponse(endingWith(isolate, body), { status, headers });
   }
 
   /** Delivers an event to the object. It rejects if the instance ends before it has responded. */
@@ -148,4 +151,15 @@ export class MemberObject {
 /** The platform's error when an object is gone. */
 function connectionLost(): Error {
   return new Error('Network connection lost.');
+}
+
+/** A stream of an instance, which breaks off when the instance ends. */
+function endingWith(
+  isolate: Isolate,
+  body: ReadableStream<Uint8Array>,
+): ReadableStream<Uint8Array> {
+  let forget = () => {};
+  const content = cuttable(body, () => forget());
+  forget = isolate.whenOver(() => content.cut(connectionLost()));
+  return content.body;
 }
