@@ -21,7 +21,9 @@ export const sleepLimits = {
   outageMs: 70_000,
   /** How long a follower waits for its leader to expire a node of v2: two ticks and a wake. */
   followerWakeDelayMs: 2_000,
-  /** How long a member relies on the quorum with which its cluster fell asleep. */
+  /** How long health probes rely on the quorum with which the cluster fell asleep. */
+  quorumTrustMs: 5_000,
+  /** How long the cluster sleeps before a member checks it for a client that requires a leader. */
   quorumCheckMs: 10_000,
   /**
    * The longest time between checks for a WebSocket that requires a leader. Each check keeps the

@@ -332,6 +332,17 @@ describe('a lock', () => {
     });
   });
 
+  it('makes a sleeping member check its leader while a client waits', async () => {
+    member.fakeNode.peers.push('2', '3');
+    await lock(1n);
+    const waiting = await lock(2n);
+    const dueMs = member.environment.timeMs + limits.quorumCheckMs;
+    expect(member.quorumCheck.sleep()).toBe(dueMs);
+    waiting.hangUp();
+    await settled();
+    expect(member.quorumCheck.sleep()).toBeNull();
+  });
+
   it('has a limited number of waiting clients', async () => {
     await lock(1n);
     for (let i = 0; i < limits.contestWaitersMax; i++) void lock(2n);

@@ -27,7 +27,7 @@ export class QuorumCheck implements TimedTask {
   /** Whether the cluster sleeps, and this member can vouch for a quorum without waking it. */
   get isConfirmedAsleep(): boolean {
     if (!this.#node.isQuiescent) return false;
-    const isRecent = this.#environment.nowMs() < this.#confirmedMs + limits.quorumCheckMs;
+    const isRecent = this.#environment.nowMs() < this.#confirmedMs + limits.quorumTrustMs;
     return isRecent || this.#isSoleVoter;
   }
 

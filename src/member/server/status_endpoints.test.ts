@@ -78,7 +78,7 @@ describe('a sleeping member whose peers are gone', () => {
     const { member, statusOf } = setUp();
     expect(await statusOf(url)).toBe(503);
     member.quorumCheck.sleep();
-    member.environment.advance(limits.quorumCheckMs - 1);
+    member.environment.advance(limits.quorumTrustMs - 1);
     expect(await statusOf(url)).toBe(200);
     member.environment.advance(1);
     expect(await statusOf(url)).toBe(503);
