@@ -139,8 +139,8 @@ export const undivided = {
 
 /**
  * The values that the puts of one transaction keep by `ignore_value`. Every member holds their new
- * versions in memory until the flush, and a small request could otherwise ask for 200 MB. It decides
- * the result of a command, so it is the same for all members.
+ * versions in memory until the flush, and a small request could otherwise ask for 200 MB. It
+ * decides the result of a command, so it is the same for all members.
  */
 export const KEPT_BYTES_MAX = 16 * MiB;
 
@@ -148,7 +148,7 @@ export const KEPT_BYTES_MAX = 16 * MiB;
 export const responseLimits = {
   /** A piece takes about a millisecond to encode. It has at least one key with its value. */
   pieceBytes: 256 * KiB,
-  /** What the client of a session may leave unread before the next piece waits: some round trips. */
+  /** What the client of a session may leave unread before the next piece waits. */
   unreadBytesMax: 2 * MiB,
 } as const;
 

@@ -65,8 +65,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/state/mvcc/txn.ts',
-        find: '  checkPath(mvcc, leases, path);',
-        replace: '  if (!MUTATED) checkPath(mvcc, leases, path);',
+        find: '  checkPath(mvcc, leases, path, keptBytesMax);',
+        replace: '  if (!MUTATED) checkPath(mvcc, leases, path, keptBytesMax);',
       },
       {
         file: 'src/state/commands.ts',

@@ -181,8 +181,8 @@ export class Proposals {
    * Proposes everything again when no command has been applied for this long. A leader that has no
    * room, or has abandoned a transfer of its leadership, drops forwarded proposals silently.
    *
-   * Large commands may still be crossing a slow link, or the leader may be busy with them, and their
-   * copies would delay all that follow. They get more time, unless they were certainly dropped.
+   * Large commands may still be crossing a slow link, or the leader may be busy with them, and
+   * their copies would delay all that follow. They get more time, unless they were dropped.
    */
   resendStalled(nowMs: number, stallTimeoutMs: number): void {
     const timeoutMs =

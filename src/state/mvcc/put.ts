@@ -51,13 +51,17 @@ export function evaluatePut(
 ): PutResponse {
   checkLease(leases, request);
   const kept = keptVersion(mvcc, request);
-  const isWanted = request.prevKv && !room?.isExceeded;
+  const hasRoom = !room?.isExceeded;
   const value = request.ignoreValue && kept ? kept.value : request.value;
   const lease = request.ignoreLease && kept ? kept.lease : request.lease;
-  const { version, previous: replaced } = mvcc.put(request.key, { value, lease }, isWanted);
+  const { version, previous: replaced } = mvcc.put(
+    request.key,
+    { value, lease },
+    request.prevKv && hasRoom,
+  );
   leases.move(version.key, replaced?.lease ?? 0n, lease);
   const response = blankPutResponse();
-  const previous = isWanted ? fullVersion(replaced) : null;
+  const previous = request.prevKv && hasRoom ? fullVersion(replaced) : null;
   if (previous === null) return response;
   response.prevKv = toKeyValue(previous);
   room?.add(previous.payloadBytes);
