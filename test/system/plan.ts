@@ -24,7 +24,7 @@ export const EVENTS = [
 export type EventName = (typeof EVENTS)[number];
 
 /** The seeds of CI. plan.test.ts checks what they cover together. */
-export const FIXED_SEEDS = [1, 2, 3];
+export const FIXED_SEEDS = [457, 301, 324, 256, 285, 658];
 
 export const MiB = 1024 * 1024;
 
