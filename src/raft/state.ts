@@ -152,10 +152,7 @@ export function startState(
     softStateReported: null,
     config: confState,
     removed: initial.removed ?? false,
-    configHistory: [
-      { index: initial.snapshot.index, confState: initial.snapshot.confState },
-      { index: initial.confIndex ?? initial.applied, confState },
-    ],
+    configHistory: configHistoryOf(initial),
     pendingConfIndex: 0,
     epochs: new Map(),
     hasWatchers: false,
@@ -186,6 +183,13 @@ export function startState(
     quiescent: false,
     busyMs: nowMs,
   };
+}
+
+function configHistoryOf({ snapshot, confIndex, applied, confState }: InitialState): ConfigAt[] {
+  return [
+    { index: snapshot.index, confState: snapshot.confState },
+    { index: confIndex ?? applied, confState },
+  ];
 }
 
 /** An earlier instance recorded the leader of the term, which may be this member. */

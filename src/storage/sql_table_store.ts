@@ -151,7 +151,7 @@ export class SqlTableStore implements TableStore {
 
   /**
    * One statement for each row: for an INSERT of several rows SQLite first copies every page that
-   * it changes to a statement journal. That pays only for tombstones, of which hundreds share a page.
+   * it changes to a statement journal. Tombstones are the exception, because many share a page.
    */
   #insert(
     tables: Map<TableName, Queries>,

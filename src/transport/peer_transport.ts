@@ -148,7 +148,7 @@ export class PeerTransport implements PeerSender {
       if (reply.messages.length > 0) this.#events.received(reply.messages);
     } catch (error) {
       this.#events.failed(to, messageOf(error), error instanceof PeerRefusal);
-      // The core would send all entries again that are still on their way. They report their own loss.
+      // The core would repeat the entries that are still on their way. They report their own loss.
       const areEntriesInFlight = this.#peers.get(to)?.lanes.entries.isBusy;
       if (areEntriesInFlight && mayOvertake(body)) return;
       const isWrite = messages.some(({ type }) => type === 'propose');

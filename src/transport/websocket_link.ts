@@ -2,8 +2,6 @@ import { peerLinkLimits } from '../config/peer_link.ts';
 import type { LinkOptions, PeerLink } from './peer_link.ts';
 import { LOST, PeerSocket } from './peer_socket.ts';
 
-export { serveSocket } from './peer_socket.ts';
-
 /** Opens a WebSocket. Null: the peer has responded with something else. */
 export type Upgrade = () => Promise<WebSocket | null>;
 
@@ -15,8 +13,8 @@ interface WaitingRequest {
 }
 
 /**
- * The link to a peer by a long-lived WebSocket. A request costs a third of a fetch, and the platform
- * bills twenty messages as one request.
+ * The link to a peer by a long-lived WebSocket. A request costs a third of a fetch, and the
+ * platform bills twenty messages as one request.
  *
  * While that socket has a backlog, requests that may overtake take a second one. Nothing can pass
  * the bytes in a connection's buffers, but two connections share a slow link.

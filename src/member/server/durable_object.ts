@@ -14,7 +14,7 @@ import { decodeStreamCall } from '../../api/stream_call.ts';
 import { type Activity, ASLEEP } from '../../metrics/activity.ts';
 import { encodeReply } from '../../transport/frame.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
-import { serveSocket } from '../../transport/websocket_link.ts';
+import { serveSocket } from '../../transport/peer_socket.ts';
 import {
   type BasicCredentials,
   unavailableV2,
