@@ -66,7 +66,8 @@ export class DeploymentClient {
   }
 
   /**
-   * Sends a step to a member, and repeats it while the member restarts.
+   * Sends a step to a member, and repeats it while the member restarts. Its outcome is then unknown
+   * (api/outcome.ts), but every step is idempotent.
    * @throws StartError if the member rejects the step, or does not come back
    */
   async step(member: string, query: Query, body?: Body): Promise<RestoreStatus> {
