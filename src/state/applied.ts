@@ -3,9 +3,9 @@ import type { Command } from '../api/gen/command_pb.ts';
 import type { Event } from '../api/gen/kv_pb.ts';
 import type { ApplyResult, ProposalId, Response } from './apply_result.ts';
 import type { CommandResult } from './commands.ts';
+import type { Change } from './mvcc/change.ts';
 import { eventOf } from './mvcc/event.ts';
 import { fullVersion } from './mvcc/key_index.ts';
-import type { Change } from './mvcc/mvcc.ts';
 import type { V2Change } from './v2/v2_store.ts';
 
 /**
@@ -20,7 +20,7 @@ export class Applied implements ApplyResult {
   readonly error: EtcdError | null;
   readonly revision: number;
   readonly v2Changes: readonly V2Change[] | null;
-  readonly #changes: readonly Change[];
+  readonly changes: readonly Change[];
   #events: readonly Event[] | null = null;
 
   constructor(
@@ -37,11 +37,11 @@ export class Applied implements ApplyResult {
     this.response = outcome.response;
     this.error = outcome.error;
     this.v2Changes = outcome.v2?.changes ?? null;
-    this.#changes = outcome.changes;
+    this.changes = outcome.changes;
   }
 
   get events(): readonly Event[] {
-    this.#events ??= this.#changes.map(({ version, previous: replaced }) =>
+    this.#events ??= this.changes.map(({ version, previous: replaced }) =>
       eventOf(version, fullVersion(replaced)),
     );
     return this.#events;

@@ -1,6 +1,7 @@
 import type { EtcdError } from '../api/error.ts';
 import type { Command } from '../api/gen/command_pb.ts';
 import type { Event } from '../api/gen/kv_pb.ts';
+import type { Change } from './mvcc/change.ts';
 import type { V2Change } from './v2/v2_store.ts';
 
 /** Identifies a proposal, which is applied at most once. */
@@ -24,6 +25,8 @@ export interface ApplyResult {
   /** The revision of the store afterwards. */
   readonly revision: number;
   /** The changes in order, all of one revision, for watches. */
+  readonly changes: readonly Change[];
+  /** The same as events, with the previous versions that the command has kept. */
   readonly events: readonly Event[];
   /** The changes of the v2 tree in order, or null. */
   readonly v2Changes: readonly V2Change[] | null;

@@ -13,8 +13,9 @@ import {
 import { BinaryReader, BinaryWriter } from '../lib/binary.ts';
 import { EMPTY_BYTES } from '../lib/bytes.ts';
 import { BufferedTable } from './buffered_table.ts';
+import type { Change } from './mvcc/change.ts';
 import { keyAfter, prefixRange } from './mvcc/key_range.ts';
-import type { Change, Mvcc } from './mvcc/mvcc.ts';
+import type { Mvcc } from './mvcc/mvcc.ts';
 import { BYTES_CODEC } from './row_codec.ts';
 import type { Row, TableStore } from './table_store.ts';
 import type { UndoLog } from './undo_log.ts';

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../lib/bytes.ts';
 import { resetClusterIdentity } from './reset_cluster_identity.ts';
+import { eventsFrom } from './testing/events.ts';
 import { Single } from './testing/single.ts';
 
 function filled(): Single {
@@ -36,8 +37,7 @@ it('a higher revision invalidates the revisions that clients know', () => {
   for (const remembered of [2, revision, raised - 1]) {
     expect(member.found('k', 'l', { revision: BigInt(remembered) })).toBe(compacted);
   }
-  const budget = { revisionsMax: 9, bytesMax: 9_999 };
-  expect(() => member.machine.eventsFrom(revision + 1, false, budget)).toThrow(compacted);
+  expect(() => eventsFrom(member.machine, revision + 1, false)).toThrow(compacted);
   while (member.machine.compactionPending) member.machine.compactSlice();
   member.put('k0', 'later');
   expect(member.machine.revision).toBe(raised + 1);

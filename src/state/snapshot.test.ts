@@ -3,6 +3,7 @@ import { limits } from '../config.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import { STATE_SCHEMA_VERSION } from './schema.ts';
 import { SnapshotError, SnapshotReceiver } from './snapshot.ts';
+import { eventsFrom } from './testing/events.ts';
 import { installed, range, Single } from './testing/single.ts';
 
 describe('snapshots', () => {
@@ -22,8 +23,7 @@ describe('snapshots', () => {
       expect(machine.hashKv(revision)).toEqual(member.machine.hashKv(revision));
     }
     expect(machine.leaseTimeToLive(7n, true)).toEqual(member.machine.leaseTimeToLive(7n, true));
-    const budget = { revisionsMax: 9_999, bytesMax: 9_999_999 };
-    expect(machine.eventsFrom(2, true, budget)).toEqual(member.machine.eventsFrom(2, true, budget));
+    expect(eventsFrom(machine, 2, true)).toEqual(eventsFrom(member.machine, 2, true));
   });
 
   it('show the state at the time they were opened', () => {

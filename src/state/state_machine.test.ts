@@ -6,6 +6,7 @@ import { StorageError } from './guarded_store.ts';
 import { writeInitialState } from './member_commands.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import { StateMachine } from './state_machine.ts';
+import { eventsFrom } from './testing/events.ts';
 import { ops, put, range, Single } from './testing/single.ts';
 
 describe('the state machine', () => {
@@ -170,20 +171,22 @@ describe('the state machine', () => {
     );
   });
 
-  it('replays whole revisions within its limits', () => {
+  it('reads history from any change on', () => {
     member.put('a', '1');
     member.txn({ success: [ops.put('b', '2'), ops.put('c', '3')] });
     member.put('a', '4');
-    const replay = (revisionsMax: number, bytesMax: number) =>
-      member.machine
-        .eventsFrom(2, true, { revisionsMax, bytesMax })
-        .map(({ revision, events }) => `${revision}:${events.length}`);
-    expect(replay(9, 9_999)).toEqual(['2:1', '3:2', '4:1']);
-    expect(replay(2, 9_999)).toEqual(['2:1', '3:2']);
-    expect(replay(9, 0)).toEqual(['2:1']);
-    expect(member.machine.eventsFrom(5, true, { revisionsMax: 9, bytesMax: 9 })).toEqual([]);
+    const from = (revision: number, sub: number) =>
+      [...member.machine.events.versionsFrom({ revision, sub })].map(
+        (version) => `${version.modRevision}.${version.sub}`,
+      );
+    expect([from(2, 0), from(3, 1), from(5, 0)]).toEqual([
+      ['2.0', '3.0', '3.1', '4.0'],
+      ['3.1', '4.0'],
+      [],
+    ]);
     member.machine.flush();
-    const [batch] = member.machine.eventsFrom(4, true, { revisionsMax: 9, bytesMax: 9_999 });
+    expect(from(3, 1)).toEqual(['3.1', '4.0']);
+    const [batch] = eventsFrom(member.machine, 4, true);
     expect(batch?.events[0]?.prevKv).toMatchObject({ modRevision: 2n, version: 1n });
   });
 

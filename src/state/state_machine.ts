@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { type Caller, NOBODY } from '../api/caller.ts';
-import { EtcdError } from '../api/error.ts';
+import type { EtcdError } from '../api/error.ts';
 import { type Command, CommandSchema } from '../api/gen/command_pb.ts';
 import type { HistoryRequest, HistoryResponse } from '../api/gen/history_pb.ts';
 import type {
@@ -36,7 +36,7 @@ import type { MemberInfo, Membership } from './member_table.ts';
 import { type ChecksumAt, encodeMeta, META_KEY, type Meta, readMeta } from './meta.ts';
 import { listChanges } from './mvcc/changes.ts';
 import { Compactor } from './mvcc/compaction.ts';
-import { type ReplayLimits, type RevisionEvents, replay } from './mvcc/event.ts';
+import { EventReader } from './mvcc/event.ts';
 import { type KvHash, KvHasher } from './mvcc/kv_hash.ts';
 import { LargeValuesMove } from './mvcc/large_values_move.ts';
 import { evaluateRange } from './mvcc/range.ts';
@@ -70,6 +70,7 @@ export class StateMachine {
   readonly #overlayBytesMax: number;
   readonly #compactor: Compactor;
   readonly largeValues: LargeValuesMove;
+  readonly events: EventReader;
   readonly #origins: ProposalDedup;
   #appliedIndex: number;
   #appliedTerm: number;
@@ -88,6 +89,7 @@ export class StateMachine {
     this.#overlayBytesMax = options.memory.overlayBytesMax;
     this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta.progress);
     this.largeValues = new LargeValuesMove(this.#store, this.#parts.mvcc, this.#parts.largeValues);
+    this.events = new EventReader(this.#parts.mvcc, this.#parts.largeValues);
     this.#origins = meta.origins;
     this.#appliedIndex = meta.appliedIndex;
     this.#appliedTerm = meta.appliedTerm;
@@ -222,11 +224,9 @@ export class StateMachine {
     return listChanges(this.#parts.mvcc, request, (revision) => this.revisionInfo(revision));
   }
 
-  /** Events of whole revisions from the given one on. @throws EtcdError when it is compacted */
-  eventsFrom(revision: number, withPrevious: boolean, budget: ReplayLimits): RevisionEvents[] {
-    const { mvcc } = this.#parts;
-    if (revision < mvcc.compactRevision) throw EtcdError.of('compacted');
-    return replay(mvcc, revision, withPrevious, budget);
+  /** Keeps the rows of compacted versions until the returned function is called. */
+  pin(): () => void {
+    return this.#pins.pin();
   }
 
   /** Time and user of a revision. Null if they are unknown: it is compacted, or from before. */

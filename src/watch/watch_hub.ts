@@ -1,20 +1,22 @@
 import { EtcdError } from '../api/error.ts';
 import type { Event } from '../api/gen/kv_pb.ts';
 import { limits } from '../config.ts';
-import { assert, must } from '../lib/assert.ts';
-import { mapKey } from '../lib/bytes.ts';
+import { assert } from '../lib/assert.ts';
 import type { ApplyResult } from '../state/apply_result.ts';
-import type { ReplayLimits, RevisionEvents } from '../state/mvcc/event.ts';
+import type { EventReader } from '../state/mvcc/event.ts';
 import { BufferBudget } from './buffer_budget.ts';
-import { Watcher, type WatchSink, type WatchSpec } from './watcher.ts';
+import { Collector, collectPast, collectWhole } from './collector.ts';
+import { EarlyChanges } from './early_changes.ts';
+import { Survey } from './large_revision.ts';
+import { PieceSender } from './piece_sender.ts';
+import { type Span, Watcher, type WatchSink, type WatchSpec } from './watcher.ts';
 import { WatcherGroup } from './watcher_group.ts';
 
 /** The source of past events: the state machine. */
 export interface WatchSource {
   readonly revision: number;
   readonly compactRevision: number;
-  /** Whole revisions from the given one on, which must not be compacted. */
-  eventsFrom(revision: number, withPrevious: boolean, budget: ReplayLimits): RevisionEvents[];
+  readonly events: EventReader;
 }
 
 export interface WatchHubOptions {
@@ -31,7 +33,7 @@ export interface WatchHubOptions {
 
 /** A service of this member that watches keys. */
 export interface WatchListener {
-  /** Events of whole revisions, in order and without gaps. */
+  /** Events in order and without gaps. Those of a large revision come in several calls. */
   events(events: readonly Event[], revision: number): void;
   /** The next revision was compacted: the watch has ended, and the service must read the state. */
   compacted(compactRevision: number): void;
@@ -39,9 +41,9 @@ export interface WatchListener {
 
 export interface WatchStats {
   readonly watchers: number;
-  /** Unsynced watchers. */
+  /** Watchers that are unsynced, or in a large revision. */
   readonly slowWatchers: number;
-  /** How many revisions they are behind, in total. */
+  /** How many revisions the unsynced ones are behind, in total. */
   readonly pendingRevisions: number;
   readonly eventsSent: number;
 }
@@ -54,6 +56,10 @@ export interface WatchStats {
  * watcher that starts in the future is synced, and skipped until then. A watcher whose sink is full
  * becomes unsynced, so that missed events need no memory.
  *
+ * Events are collected for all watchers together, except those of a *large* revision, which would
+ * not fit in memory. There a watcher only gets a span, and goes on as if it had the events. It then
+ * reads the span in pieces, at the pace of its client, before it receives anything else.
+ *
  * Invariant: a watcher is synced if and only if its next revision is above `revision`.
  */
 export class WatchHub {
@@ -64,14 +70,16 @@ export class WatchHub {
   readonly #unsyncedQueue = new Set<Watcher>();
   readonly #watchers = new Set<Watcher>();
   readonly #budget: BufferBudget;
+  readonly #pieces: PieceSender;
+  readonly #early: EarlyChanges;
   readonly #progressWaiters = new Set<() => boolean>();
   /** Results that were applied and are not distributed yet, usually those of one turn. */
   #applied: ApplyResult[] = [];
   /** The latest revision that was applied, and the latest that was distributed. */
   #seen: number;
   #revision: number;
-  /** Watchers with collected events. */
-  #collecting: Watcher[] = [];
+  /** The large revision that unsynced watchers have reached, and those watchers. */
+  #surveyed: { readonly survey: Survey; readonly watchers: readonly Watcher[] } | null = null;
   #sliceScheduled = false;
   #keyBytes = 0;
   /** Watchers of `#watchers` that want the previous version of a key. */
@@ -81,8 +89,16 @@ export class WatchHub {
   constructor(options: WatchHubOptions) {
     this.#options = options;
     this.#budget = new BufferBudget(options.bufferBytesMax, () => this.#scheduleSlice());
+    this.#pieces = new PieceSender(this.#budget, {
+      sent: (eventCount) => {
+        this.#eventsSent += eventCount;
+      },
+      lost: (watcher) => this.#cancelCompacted(watcher, options.source().compactRevision),
+      onRoom: () => this.#scheduleSlice(),
+    });
     this.#seen = options.source().revision;
     this.#revision = this.#seen;
+    this.#early = new EarlyChanges(this.#seen);
   }
 
   /** Synced watchers have received everything up to here. */
@@ -110,21 +126,31 @@ export class WatchHub {
       pendingRevisions += Math.max(0, this.#seen - next + 1);
     return {
       watchers: this.#watchers.size,
-      slowWatchers: this.#unsyncedQueue.size,
+      slowWatchers: new Set([...this.#unsyncedQueue, ...this.#pieces.spans.keys()]).size,
       pendingRevisions,
       eventsSent: this.#eventsSent,
     };
+  }
+
+  /** Whether events that are on their way need rows of revisions in this range, or before them. */
+  needsHistory(after: number, upTo: number): boolean {
+    if (this.#applied.length > 0 && this.#previousWanted.size > 0) return true;
+    for (const { revision } of this.#pieces.spans.values()) {
+      if (revision > after && revision <= upTo) return true;
+    }
+    return false;
   }
 
   /** Call it for each applied entry, in order. */
   applied(result: ApplyResult): void {
     if (result.revision === this.#seen) {
       if (result.command.request.case !== 'compaction') return;
-      for (const sink of this.#budget.sinks) sink.compactionPassed?.();
+      for (const sink of this.#budget.sinks) sink.saveAgain?.();
       return;
     }
     assert(result.revision === this.#seen + 1, `revision ${result.revision} after ${this.#seen}`);
     this.#seen = result.revision;
+    this.#early.add(result);
     if (this.#applied.length === 0) {
       if (this.#synced.size === 0) {
         this.#revision = this.#seen;
@@ -135,6 +161,11 @@ export class WatchHub {
     this.#applied.push(result);
   }
 
+  /** The member serves clients, and continues the watches of its previous instance. */
+  ready(): void {
+    this.#early.close();
+  }
+
   /**
    * A snapshot has replaced the state and skipped revisions. Watchers read those from the new
    * history, or are canceled where it is compacted.
@@ -142,11 +173,12 @@ export class WatchHub {
   restored(): void {
     const { revision } = this.#options.source();
     assert(revision >= this.#seen, `a snapshot goes back from ${this.#seen} to ${revision}`);
+    this.#early.close();
     // The new history also holds results that were not distributed yet.
     this.#applied = [];
     for (const watcher of this.#watchers) {
       if (!watcher.synced) continue;
-      const next = this.nextRevision(watcher);
+      const next = this.#next(watcher);
       if (next <= revision) this.#desync(watcher, next);
     }
     this.#seen = revision;
@@ -160,6 +192,10 @@ export class WatchHub {
       bufferedBytes: 0,
       drained: (callback) => this.#options.defer(callback),
       events: (_watcher, events, revision) => listener.events(events, revision),
+      piece: (_watcher, events) => {
+        listener.events(events, Number(events[0]?.kv?.modRevision));
+        return false;
+      },
       compacted: (_watcher, compactRevision) => listener.compacted(compactRevision),
     };
     const watcher = this.add(spec, sink);
@@ -186,18 +222,33 @@ export class WatchHub {
     return this.#keyBytes + keyBytes > limits.watcherKeyBytesMax ? message : null;
   }
 
-  /** Adds a watcher. It receives nothing before this function returns. */
-  add(spec: WatchSpec, sink: WatchSink): Watcher {
+  /**
+   * Adds a watcher. It receives nothing before this function returns.
+   * @param savedNext its next revision at the previous instance of the member
+   */
+  add(spec: WatchSpec, sink: WatchSink, savedNext?: number): Watcher {
     const { startRevision = 0 } = spec;
     const now = this.#options.source().revision + 1;
     const next = startRevision === 0 ? now : startRevision;
-    const watcher = new Watcher(spec, next, sink);
+    const watcher = new Watcher(spec, savedNext ?? next, sink);
+    if (savedNext !== undefined) watcher.next = this.#early.nextFor(watcher);
     this.#watchers.add(watcher);
     if (watcher.prevKv) this.#previousWanted.add(watcher);
     this.#keyBytes += watcher.bytes;
-    if (next > this.#revision) this.#sync(watcher);
+    if (watcher.next > this.#revision) this.#sync(watcher);
     else this.#addLagging(watcher);
     return watcher;
+  }
+
+  /** What the watcher has yet to read of a large revision. */
+  spanOf(watcher: Watcher): Span | undefined {
+    return this.#pieces.spans.get(watcher);
+  }
+
+  /** Continues a large revision of which the previous instance of the member has sent a part. */
+  resumeSpan(watcher: Watcher, span: Span): void {
+    this.#pieces.continue(watcher, span);
+    this.#scheduleSlice();
   }
 
   remove(watcher: Watcher): void {
@@ -208,11 +259,13 @@ export class WatchHub {
     this.#keyBytes -= watcher.bytes;
     if (watcher.synced) this.#synced.delete(watcher);
     else this.#deleteLagging(watcher);
+    // Other watchers may have waited for its sink.
+    if (this.#pieces.delete(watcher)) this.#scheduleSlice();
   }
 
   /** The first revision that the watcher has not seen, where another watcher can continue. */
   nextRevision(watcher: Watcher): number {
-    return watcher.synced ? Math.max(watcher.next, this.#revision + 1) : watcher.next;
+    return this.spanOf(watcher)?.revision ?? this.#next(watcher);
   }
 
   /**
@@ -220,11 +273,12 @@ export class WatchHub {
    * so. One that starts in the future gets no notification for an older revision.
    */
   hasProgress(watcher: Watcher): boolean {
+    if (this.#pieces.spans.has(watcher)) return false;
     return watcher.synced && watcher.startRevision <= this.#revision;
   }
 
   hasRoom(sink: WatchSink): boolean {
-    return this.#budget.hasRoom(sink);
+    return !this.#pieces.isBusy(sink) && this.#budget.hasRoom(sink);
   }
 
   /** Calls back after each change until the callback returns true. */
@@ -236,7 +290,16 @@ export class WatchHub {
     this.#progressWaiters.delete(callback);
   }
 
-  /** Sends the changes of a turn to the synced watchers, one response for each. */
+  /** The first revision that the watcher has neither seen nor has a span of. */
+  #next(watcher: Watcher): number {
+    return watcher.synced ? Math.max(watcher.next, this.#revision + 1) : watcher.next;
+  }
+
+  #canReceive(watcher: Watcher): boolean {
+    return !this.#pieces.spans.has(watcher) && this.hasRoom(watcher.sink);
+  }
+
+  /** Sends the changes of a turn to the synced watchers, usually in one response for each. */
   #distribute(): void {
     const results = this.#applied;
     const last = results.at(-1);
@@ -244,53 +307,43 @@ export class WatchHub {
     if (last === undefined) return;
     this.#applied = [];
     this.#budget.recheck();
-    for (const { revision, events } of results) {
-      for (const event of events) this.#collect(this.#synced, event, revision, 0);
+    const audience = { watchers: this.#synced, from: 0, compactRevision: 0 };
+    const collector = new Collector(this.#options.source().events, audience);
+    for (const result of results) {
+      const { revision } = result;
+      if (!collectWhole(collector, result)) {
+        this.#deliverToSynced(collector, revision - 1);
+        this.#distributeLarge(result);
+      } else if (result === last || collector.bytes >= limits.watchPieceBytes) {
+        this.#deliverToSynced(collector, revision);
+      }
     }
-    this.#revision = last.revision;
-    this.#deliverAll((watcher) => {
-      if (!this.#deliver(watcher, last.revision)) this.#desync(watcher, watcher.collectedFrom);
-    });
     this.#progressed();
   }
 
-  /** Collects the event for each interested watcher whose next revision is at least `from`. */
-  #collect(index: WatcherGroup<Watcher>, event: Event, revision: number, from: number): number {
-    let count = 0;
-    let plain: Event | null = event.prevKv === undefined ? event : null;
-    const kv = must(event.kv, 'an event is about a key');
-    index.visit(mapKey(kv.key), (watcher) => {
-      if (watcher.next > revision || watcher.next < from || !watcher.wants(event.type)) return;
-      // Watchers without prev_kv share one object.
-      if (!watcher.prevKv) plain ??= { $typeName: event.$typeName, type: event.type, kv };
-      const wanted = watcher.prevKv || plain === null ? event : plain;
-      count++;
-      if (watcher.collected !== null) {
-        watcher.collected.push(wanted);
-        return;
-      }
-      watcher.collected = [wanted];
-      watcher.collectedFrom = revision;
-      this.#collecting.push(watcher);
+  #deliverToSynced(collector: Collector, revision: number): void {
+    this.#revision = revision;
+    collector.handOver((watcher) => {
+      if (!this.#deliver(watcher, revision)) this.#desync(watcher, watcher.collectedFrom);
     });
-    return count;
   }
 
-  #deliverAll(handOver: (watcher: Watcher) => void): void {
-    const watchers = this.#collecting;
-    this.#collecting = [];
-    for (const watcher of watchers) {
-      // An earlier listener may have ended it.
-      if (watcher.open) handOver(watcher);
-      watcher.collected = null;
+  #distributeLarge({ revision, changes }: ApplyResult): void {
+    const survey = new Survey(revision, this.#synced, 0);
+    for (const { version } of changes) survey.add(version);
+    this.#revision = revision;
+    for (const [watcher, span] of survey.spans) {
+      if (this.#pieces.spans.has(watcher)) this.#desync(watcher, revision);
+      else this.#pieces.add(watcher, span);
     }
+    this.#scheduleSlice();
   }
 
   /** Sends the collected events if the sink can take them. */
   #deliver(watcher: Watcher, revision: number): boolean {
     const { sink, collected } = watcher;
     if (collected === null) return true;
-    if (!this.#budget.hasRoom(sink)) return false;
+    if (!this.#canReceive(watcher)) return false;
     const before = sink.bufferedBytes;
     this.#eventsSent += collected.length;
     sink.events(watcher, collected, revision);
@@ -307,27 +360,31 @@ export class WatchHub {
     });
   }
 
-  /**
-   * One step of catching up. The watcher that has waited longest, and whose sink has room, reads
-   * on; all watchers that need the same revisions share what it reads.
-   */
   #slice(): void {
     this.#budget.recheck();
-    const watcher = this.#nextLagging();
-    if (watcher !== null) {
-      const source = this.#options.source();
-      if (watcher.next < source.compactRevision)
-        this.#cancelCompacted(watcher, source.compactRevision);
-      else this.#replay(watcher, source);
-      if (this.#unsyncedQueue.size > 0) this.#scheduleSlice();
-    }
+    const source = this.#options.source();
+    const hasSent = this.#pieces.step(source.events);
+    const hasRead = this.#catchUp(source);
+    const isMore = this.#unsyncedQueue.size > 0 || this.#pieces.spans.size > 0;
+    if ((hasSent || hasRead) && isMore) this.#scheduleSlice();
     this.#progressed();
   }
 
-  #nextLagging(): Watcher | null {
-    for (const watcher of this.#unsyncedQueue)
-      if (this.#budget.hasRoom(watcher.sink)) return watcher;
-    return null;
+  /**
+   * One step of catching up. The watcher that has waited longest, and whose sink has room, reads
+   * on; all watchers that need the same revisions share what it reads.
+   * @returns false if no watcher could
+   */
+  #catchUp(source: WatchSource): boolean {
+    if (this.#continueSurvey(source)) return true;
+    for (const watcher of this.#unsyncedQueue) {
+      if (!this.#canReceive(watcher)) continue;
+      if (watcher.next < source.compactRevision) {
+        this.#cancelCompacted(watcher, source.compactRevision);
+      } else this.#replay(watcher.next, source);
+      return true;
+    }
+    return false;
   }
 
   #cancelCompacted(watcher: Watcher, compactRevision: number): void {
@@ -335,31 +392,49 @@ export class WatchHub {
     watcher.sink.compacted(watcher, compactRevision);
   }
 
-  #replay(first: Watcher, source: WatchSource): void {
-    const from = first.next;
-    const revisionsMax = limits.watchReplayRevisionsMax;
-    const bytesMax = limits.watchReplayBytesMax;
-    const withPrevious = [...this.#unsyncedQueue].some(({ prevKv }) => prevKv);
-    const batches = source.eventsFrom(from, withPrevious, { revisionsMax, bytesMax });
-    let last = batches.length === 0 ? source.revision : from;
-    let count = 0;
-    for (const { revision, events } of batches) {
-      if (count > limits.watchReplayEventsMax) break;
-      for (const event of events) count += this.#collect(this.#unsynced, event, revision, from);
-      last = revision;
-    }
+  #replay(from: number, source: WatchSource): void {
+    const { compactRevision } = source;
+    const audience = { watchers: this.#unsynced, from, compactRevision };
+    const collector = new Collector(source.events, audience);
+    const last = collectPast(collector, source.events, from) ?? source.revision;
     const sharers = [...this.#unsyncedQueue].filter(({ next }) => next >= from && next <= last);
     const blocked = new Set<Watcher>();
-    this.#deliverAll((watcher) => {
+    collector.handOver((watcher) => {
       if (!this.#deliver(watcher, last)) blocked.add(watcher);
     });
-    for (const watcher of sharers) {
-      if (!watcher.open || blocked.has(watcher)) continue;
-      this.#deleteLagging(watcher);
-      watcher.next = last + 1;
-      if (watcher.next > this.#revision) this.#sync(watcher);
-      else this.#addLagging(watcher);
-    }
+    for (const watcher of sharers) if (!blocked.has(watcher)) this.#pass(watcher, last);
+    if (last < from) this.#beginSurvey(from, compactRevision);
+  }
+
+  #beginSurvey(revision: number, compactRevision: number): void {
+    const watchers = [...this.#unsyncedQueue].filter((watcher) => {
+      return watcher.next === revision && !this.#pieces.spans.has(watcher);
+    });
+    const group = new WatcherGroup<Watcher>();
+    for (const watcher of watchers) group.add(watcher);
+    this.#surveyed = { survey: new Survey(revision, group, compactRevision), watchers };
+  }
+
+  /** @returns false if there is no survey */
+  #continueSurvey({ events, compactRevision }: WatchSource): boolean {
+    if (this.#surveyed === null) return false;
+    const { survey, watchers } = this.#surveyed;
+    const isCompacted = survey.revision < compactRevision;
+    if (!isCompacted && !survey.advance(events)) return true;
+    this.#surveyed = null;
+    if (isCompacted) return true;
+    for (const [watcher, span] of survey.spans) if (watcher.open) this.#pieces.add(watcher, span);
+    for (const watcher of watchers) this.#pass(watcher, survey.revision);
+    return true;
+  }
+
+  /** An unsynced watcher is done with everything up to the revision. */
+  #pass(watcher: Watcher, revision: number): void {
+    if (!watcher.open) return;
+    this.#deleteLagging(watcher);
+    watcher.next = revision + 1;
+    if (watcher.next > this.#revision) this.#sync(watcher);
+    else this.#addLagging(watcher);
   }
 
   #progressed(): void {

@@ -294,12 +294,14 @@ describe('a saved stream', () => {
     client.take();
     client.resume(saved);
     client.stream.receive(requests.progress());
+    member.apply(1);
+    expect(client.take()).toEqual([]);
     member.apply();
     member.settle();
-    expect(client.take()).toEqual([]);
+    expect(client.take()).toEqual(['-1@3']);
     putKey('a', '4');
     client.watch('c');
-    expect(client.take()).toEqual(['0@4 a=4/3', '-1@4', '1@4 created']);
+    expect(client.take()).toEqual(['0@4 a=4/3', '1@4 created']);
     expect(client.stream.wantsProgress).toBe(true);
   });
 

@@ -19,6 +19,15 @@ import type { Watcher, WatchSink, WatchSpec } from './watcher.ts';
 /** The transport of a watch stream. */
 export interface WatchTransport {
   send(response: WatchResponse): void;
+  /**
+   * Sends a part of a response. All parts but the last have `fragment` set.
+   * @returns whether the transport holds the part in memory until it has further ones
+   */
+  sendPart(part: WatchResponse): boolean;
+  /** The last part will not come. The client must not take the others for a complete response. */
+  dropParts(): void;
+  /** Whether the member's clients have too much to read. If so, calls back once there is room. */
+  isCrowded?(callback: () => void): boolean;
   /** Bytes that the client has not received yet. */
   readonly bufferedBytes: number;
   /** Calls back once, in a later event, when the buffer is nearly empty. */
@@ -44,6 +53,7 @@ export interface StreamOptions {
 
 /** A watch of the stream. */
 export interface StreamWatch extends WatchOptions {
+  readonly id: bigint;
   readonly watcher: Watcher;
   /** Whether the watch has sent events since the last progress interval. */
   active: boolean;
@@ -59,9 +69,11 @@ const ID_IN_USE = 'mvcc: duplicate watch ID provided on the WatchStream';
 export class WatchStream implements WatchSink {
   readonly #options: StreamOptions;
   readonly #watches = new Map<bigint, StreamWatch>();
-  readonly #ids = new Map<Watcher, bigint>();
+  readonly #byWatcher = new Map<Watcher, StreamWatch>();
   /** The next id for a watch whose client chose none. */
   #nextId = 0n;
+  /** The watcher that has sent a part of a revision, and the responses that wait for the rest. */
+  #unfinished: { readonly watcher: Watcher; readonly waiting: WatchResponse[] } | null = null;
   /** Sends a requested progress notification; returns true once it was sent. */
   readonly #answerProgress = (): boolean => this.#sendProgress();
 
@@ -76,10 +88,18 @@ export class WatchStream implements WatchSink {
     stream.#nextId = BigInt(saved.nextId);
     const isLost = stream.#isLost(saved);
     for (const watch of saved.watches) {
-      const { id, spec, progressNotify, fragment } = decodeWatch(watch);
+      const { id, options: own, next } = decodeWatch(watch);
+      const span = saved.unfinished?.id === String(id) ? saved.unfinished.span : null;
       if (isLost) stream.#cancelLost(id);
-      else stream.#open(id, spec, progressNotify, fragment);
+      else if (span === null) stream.#open(id, own, next);
+      else {
+        const watcher = stream.#open(id, own, next + 1);
+        stream.#unfinished = { watcher, waiting: [] };
+        options.hub.resumeSpan(watcher, span);
+      }
     }
+    // Permissions may have changed while no instance had the stream.
+    stream.recheck();
     return stream;
   }
 
@@ -101,7 +121,21 @@ export class WatchStream implements WatchSink {
     this.#options.transport.drained(callback);
   }
 
+  isCrowded(callback: () => void): boolean {
+    return this.#options.transport.isCrowded?.(callback) ?? false;
+  }
+
+  /** Another instance can continue neither a message nor responses that wait in memory. */
+  get canSave(): boolean {
+    if (this.#unfinished === null) return true;
+    const { watcher, waiting } = this.#unfinished;
+    return waiting.length === 0 && this.#watchOf(watcher).fragment;
+  }
+
+  /** @throws EtcdError if the client sends ever more requests and does not read */
   receive({ requestUnion: request }: WatchRequest): void {
+    const waitingCount = this.#unfinished?.waiting.length ?? 0;
+    if (waitingCount >= limits.streamRequestsMax) throw EtcdError.of('slowClient');
     if (request.case === 'createRequest') this.#create(request.value);
     if (request.case === 'cancelRequest') this.#cancel(request.value.watchId);
     if (request.case === 'progressRequest') this.#requestProgress();
@@ -112,14 +146,15 @@ export class WatchStream implements WatchSink {
     const { hub } = this.#options;
     for (const { watcher } of this.#watches.values()) hub.remove(watcher);
     this.#watches.clear();
-    this.#ids.clear();
+    this.#byWatcher.clear();
+    this.#unfinished = null;
     hub.forgetProgress(this.#answerProgress);
     hub.removeSink(this);
   }
 
   /** Cancels watches that their user may no longer have, after a change of permissions. */
   recheck(): void {
-    for (const [id, { spec }] of [...this.#watches]) {
+    for (const [id, { spec }] of this.#watches) {
       const reason = this.#options.revoke(spec.key, spec.rangeEnd ?? new Uint8Array(0));
       if (reason === null) continue;
       this.#remove(id);
@@ -145,7 +180,11 @@ export class WatchStream implements WatchSink {
       encodeWatch(id, watch, hub.nextRevision(watch.watcher)),
     );
     const cluster = String(this.#options.header().clusterId);
-    return { nextId: String(this.#nextId), watches, cluster };
+    const saved = { nextId: String(this.#nextId), watches, cluster };
+    if (this.#unfinished === null) return saved;
+    const { watcher } = this.#unfinished;
+    const span = { ...must(hub.spanOf(watcher), 'the rest of the revision') };
+    return { ...saved, unfinished: { id: String(this.#watchOf(watcher).id), span } };
   }
 
   /**
@@ -164,26 +203,37 @@ export class WatchStream implements WatchSink {
   }
 
   events(watcher: Watcher, events: readonly Event[]): void {
-    const watchId = must(this.#ids.get(watcher), 'a watcher of this stream');
-    const watch = must(this.#watches.get(watchId), 'a watch of this stream');
+    this.piece(watcher, events, true);
+  }
+
+  piece(watcher: Watcher, events: readonly Event[], isLast: boolean): boolean {
+    const watch = this.#watchOf(watcher);
+    const watchId = watch.id;
     watch.active = true;
-    const { frameBytesMax, hub } = this.#options;
+    const { frameBytesMax, hub, transport } = this.#options;
+    if (!isLast) this.#unfinished ??= { watcher, waiting: [] };
+    const isInParts = this.#unfinished !== null && !watch.fragment;
     const fragments = watch.fragment ? fragmentsOf(events, frameBytesMax) : [[...events]];
     const revision = Math.max(hub.revision, Number(events.at(-1)?.kv?.modRevision ?? 0));
+    let isHeld = false;
     fragments.forEach((part, i) => {
-      const fragment = watch.fragment && i < fragments.length - 1;
-      this.#send({ watchId, events: part, fragment }, revision);
+      const fragment = !isLast || (watch.fragment && i < fragments.length - 1);
+      const response = this.#response({ watchId, events: part, fragment }, revision);
+      if (isInParts) isHeld = transport.sendPart(response);
+      else transport.send(response);
     });
+    if (isLast) this.#sendWaiting();
+    return isHeld;
   }
 
   compacted(watcher: Watcher, compactRevision: number): void {
-    const watchId = must(this.#ids.get(watcher), 'a watcher of this stream');
+    const watchId = this.#watchOf(watcher).id;
     this.#remove(watchId);
     // Without revision and reason, as in etcd: clients recognize it by the compact revision.
     this.#send({ watchId, canceled: true, compactRevision: BigInt(compactRevision) }, 0);
   }
 
-  compactionPassed(): void {
+  saveAgain(): void {
     if (this.#watches.size > 0) this.#options.transport.changed();
   }
 
@@ -209,7 +259,8 @@ export class WatchStream implements WatchSink {
       noPut: request.filters.includes(Filter.NOPUT),
       noDelete: request.filters.includes(Filter.NODELETE),
     };
-    this.#open(id, spec, request.progressNotify, request.fragment);
+    const { progressNotify, fragment } = request;
+    this.#open(id, { spec, progressNotify, fragment });
     this.#send({ watchId: id, created: true });
   }
 
@@ -229,17 +280,33 @@ export class WatchStream implements WatchSink {
     return this.#nextId++;
   }
 
-  #open(id: bigint, spec: WatchSpec, progressNotify: boolean, fragment: boolean): void {
-    const watcher = this.#options.hub.add(spec, this);
-    this.#watches.set(id, { spec, watcher, progressNotify, fragment, active: false });
-    this.#ids.set(watcher, id);
+  #open(id: bigint, options: WatchOptions, savedNext?: number): Watcher {
+    const watcher = this.#options.hub.add(options.spec, this, savedNext);
+    const watch = { ...options, id, watcher, active: false };
+    this.#watches.set(id, watch);
+    this.#byWatcher.set(watcher, watch);
+    return watcher;
+  }
+
+  #watchOf(watcher: Watcher): StreamWatch {
+    return must(this.#byWatcher.get(watcher), 'a watcher of this stream');
   }
 
   #remove(id: bigint): void {
     const { watcher } = must(this.#watches.get(id), 'a watch of this stream');
     this.#options.hub.remove(watcher);
     this.#watches.delete(id);
-    this.#ids.delete(watcher);
+    this.#byWatcher.delete(watcher);
+    if (this.#unfinished?.watcher !== watcher) return;
+    this.#options.transport.dropParts();
+    this.#sendWaiting();
+  }
+
+  #sendWaiting(): void {
+    if (this.#unfinished === null) return;
+    const { waiting } = this.#unfinished;
+    this.#unfinished = null;
+    for (const response of waiting) this.#options.transport.send(response);
   }
 
   /** Ignores an unknown watch, as etcd does. */
@@ -268,8 +335,14 @@ export class WatchStream implements WatchSink {
   }
 
   #send(fields: Partial<WatchResponse>, revision = this.#options.revision()): void {
+    const response = this.#response(fields, revision);
+    if (this.#unfinished === null) this.#options.transport.send(response);
+    else this.#unfinished.waiting.push(response);
+  }
+
+  #response(fields: Partial<WatchResponse>, revision: number): WatchResponse {
     // A literal, because create() would double the cost of the response.
-    this.#options.transport.send({
+    return {
       $typeName: 'etcdserverpb.WatchResponse',
       header: revision === 0 ? this.#options.header() : this.#options.header(revision),
       watchId: 0n,
@@ -280,6 +353,6 @@ export class WatchStream implements WatchSink {
       fragment: false,
       events: [],
       ...fields,
-    });
+    };
   }
 }

@@ -12,10 +12,17 @@ export interface WatchSink {
   drained(callback: () => void): void;
   /** Sends events of whole revisions, in order: all that the watcher has up to `revision`. */
   events(watcher: Watcher, events: readonly Event[], revision: number): void;
+  /**
+   * Sends some events of a large revision. The sink gets no other events before the last piece.
+   * @returns whether the sink holds the piece in memory until it has further ones
+   */
+  piece(watcher: Watcher, events: readonly Event[], isLast: boolean): boolean;
+  /** Whether the member's clients have too much to read. If so, calls back once there is room. */
+  isCrowded?(callback: () => void): boolean;
   /** The next revision of the watcher was compacted. The hub has removed the watcher. */
   compacted(watcher: Watcher, compactRevision: number): void;
-  /** History was compacted, so saved positions of watchers may be too old. */
-  compactionPassed?(): void;
+  /** The saved positions of its watchers may be too old to outlast a compaction. */
+  saveAgain?(): void;
 }
 
 /** The keys and events to watch, as in etcd's WatchCreateRequest. */
@@ -28,6 +35,14 @@ export interface WatchSpec {
   readonly prevKv?: boolean;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
+}
+
+/** The numbers of the changes in a large revision, from a watcher's next event to its last. */
+export interface Span {
+  readonly revision: number;
+  next: number;
+  last: number;
+  readonly withPrevious: boolean;
 }
 
 /** A watch and its position. Only the hub changes it. */
@@ -67,6 +82,11 @@ export class Watcher implements Watched {
   /** The approximate memory of its keys. */
   get bytes(): number {
     return this.key.length + (this.end?.length ?? 0);
+  }
+
+  /** Whether it watches the key with this name (see mapKey). */
+  covers(name: string): boolean {
+    return this.end === null ? name === this.key : name >= this.key && name < this.end;
   }
 
   wants(type: Event_EventType): boolean {

@@ -21,8 +21,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/watch/watch_hub.ts',
-        find: 'if (!this.#deliver(watcher, last.revision)) this.#desync(',
-        replace: 'if (!this.#deliver(watcher, last.revision) && !MUTATED) this.#desync(',
+        find: 'if (!this.#deliver(watcher, revision)) this.#desync(',
+        replace: 'if (!this.#deliver(watcher, revision) && !MUTATED) this.#desync(',
       },
     ],
   },
@@ -33,9 +33,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/watch/watch_hub.ts',
-        find: 'const next = this.nextRevision(watcher);',
-        replace:
-          'const next = MUTATED ? Math.max(watcher.startRevision, 1) : this.nextRevision(watcher);',
+        find: 'const next = this.#next(watcher);',
+        replace: 'const next = MUTATED ? Math.max(watcher.startRevision, 1) : this.#next(watcher);',
       },
     ],
   },
@@ -74,7 +73,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         file: 'src/watch/watch_stream.ts',
         find: '    const revision = Math.max(hub.revision, Number(events.at(-1)',
         replace:
-          '    if (MUTATED && !watch.fragment && events.length > 1) {\n' +
+          '    if (MUTATED && !watch.fragment && !isInParts && events.length > 1) {\n' +
           '      fragments.splice(0, 1, events.slice(0, 1), events.slice(1));\n    }\n' +
           '    const revision = Math.max(hub.revision, Number(events.at(-1)',
       },

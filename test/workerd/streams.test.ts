@@ -112,6 +112,41 @@ describe('a watch over HTTP', () => {
   });
 });
 
+describe('a deletion of more than a stream may buffer', () => {
+  const KEYS = 6;
+  const range = { key: base64('large/'), range_end: base64('large0') };
+  let watch: Record<string, string | boolean> = {};
+
+  beforeAll(async () => {
+    const value = btoa('v'.repeat(1_000_000));
+    for (let i = 0; i < KEYS; i++) await post('/v3/kv/put', { key: base64(`large/${i}`), value });
+    const { json } = await post('/v3/kv/deleterange', range);
+    const { revision } = json['header'] as { revision: string };
+    watch = { ...range, prev_kv: true, start_revision: revision };
+  });
+
+  const previousCount = (answer: Json): number => {
+    const { events } = (answer['result'] ?? answer) as { events: Json[] };
+    return events.filter((event) => 'prev_kv' in event).length;
+  };
+
+  it('is one line with all previous values', async () => {
+    const body = JSON.stringify({ create_request: watch });
+    const lines = new Pieces(await fetchEdge('/v3/watch', { method: 'POST', body }));
+    await lines.next();
+    expect(previousCount(await lines.json())).toBe(KEYS);
+    await lines.cancel();
+  });
+
+  it('is several lines with fragments', async () => {
+    const body = JSON.stringify({ create_request: { ...watch, fragment: true } });
+    const lines = new Pieces(await fetchEdge('/v3/watch', { method: 'POST', body }));
+    await lines.next();
+    for (let i = 0; i < KEYS; i++) expect(previousCount(await lines.json())).toBe(1);
+    await lines.cancel();
+  });
+});
+
 describe('a streamed request body', () => {
   it('gets a response to each request before the next one is sent', async () => {
     const { readable, writable } = new TransformStream<Uint8Array>();

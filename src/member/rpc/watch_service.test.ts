@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { CallContext } from '../../api/call.ts';
 import { type Caller, NOBODY } from '../../api/caller.ts';
 import { EtcdError } from '../../api/error.ts';
@@ -51,7 +51,7 @@ class WatchedMember {
       receive(request: ReturnType<typeof requests.create>): void;
     };
     const take = () => responses.splice(0).map(brief);
-    return { session, take };
+    return { session, sink, take };
   }
 
   put(key: string): void {
@@ -142,6 +142,32 @@ describe('a watch', () => {
     watched.streams.recheckPermissions();
     watched.put('a');
     expect(take()).toEqual([`0 canceled ${denied} 0`]);
+  });
+
+  it('is canceled when it resumes if its user has lost the permission in the meantime', () => {
+    const watched = new WatchedMember();
+    watched.rights.set('ann', 'a');
+    watched.caller = { username: 'ann', authRevision: 1n, internal: false };
+    const { session } = watched.open();
+    session.receive(requests.create('a'));
+    const saved = session.save?.();
+    session.closed();
+    watched.rights.delete('ann');
+    watched.put('a');
+    const resumed = watched.open(saved);
+    watched.member.settle();
+    expect(resumed.take()).toEqual([`0 canceled ${denied} 0`]);
+  });
+
+  it('saves its position when the cluster falls asleep, although it has sent nothing', () => {
+    const watched = new WatchedMember();
+    const { session, sink } = watched.open();
+    session.receive(requests.create('quiet'));
+    watched.put('busy');
+    const changed = vi.spyOn(sink, 'changed');
+    watched.streams.sleep();
+    expect(changed).toHaveBeenCalled();
+    expect(session.save?.()).toMatchObject({ stream: { watches: [expect.arrayContaining([3])] } });
   });
 
   it('resumes with its user and revision', () => {

@@ -5,12 +5,13 @@ import { Watch, type WatchRequest, type WatchResponseSchema } from '../../api/ge
 import { limits } from '../../config.ts';
 import { codeName } from '../../metrics/calls.ts';
 import type { SavedStream } from '../../watch/stream_state.ts';
-import { type StreamOptions, WatchStream } from '../../watch/watch_stream.ts';
+import { type StreamOptions, WatchStream, type WatchTransport } from '../../watch/watch_stream.ts';
 import type { RunningMember } from '../server/running_member.ts';
 import type { OpenWatchStream } from '../streams/watch_progress.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
 
-type Sink = ResponseSink<typeof WatchResponseSchema>;
+/** The sink of a watch stream can also send a response in parts. */
+type Sink = ResponseSink<typeof WatchResponseSchema> & WatchTransport;
 
 /** The state of a session that is saved while the member hibernates. */
 interface SavedSession {
@@ -23,8 +24,9 @@ interface SavedSession {
 export function watchService(member: RunningMember): StreamRoute {
   return stream(
     Watch.method.watch,
-    (sink, context) => new WatchSession(member, sink, context, null),
-    (saved, sink, context) => new WatchSession(member, sink, context, saved as SavedSession),
+    (sink, context) => new WatchSession(member, sink as Sink, context, null),
+    (saved, sink, context) =>
+      new WatchSession(member, sink as Sink, context, saved as SavedSession),
   );
 }
 
@@ -83,7 +85,8 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
     this.#stream.close();
   }
 
-  save(): SavedSession {
+  save(): SavedSession | null {
+    if (!this.#stream.canSave) return null;
     return { stream: this.#stream.save(), username: this.#username };
   }
 
@@ -93,6 +96,10 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
 
   notifyProgress(): void {
     this.#stream.notifyProgress();
+  }
+
+  saveAgain(): void {
+    this.#stream.saveAgain();
   }
 
   recheck(): void {

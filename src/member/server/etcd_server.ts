@@ -47,6 +47,7 @@ export class EtcdServer extends RunningMember {
     this.v2 =
       typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2 ? new V2Service(this, this.routes) : null;
     this.readiness = new Readiness(environment, this.node);
+    this.readiness.whenReady(() => this.watches.ready());
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],

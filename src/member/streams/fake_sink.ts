@@ -1,5 +1,6 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
+import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json.ts';
 import type { StreamSink } from './stream_sink.ts';
 
@@ -15,6 +16,14 @@ export class FakeOutlet implements StreamSink {
     const json = encodeJson(output, message, withText);
     this.record.push(json);
     return json.length;
+  }
+
+  sendPart(part: WatchResponse): number {
+    return this.send(WatchResponseSchema, part);
+  }
+
+  dropParts(): void {
+    this.record.push('drop parts');
   }
 
   malformed(error: EtcdError): void {

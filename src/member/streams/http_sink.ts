@@ -1,17 +1,23 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
 import { encodeError, encodeStreamError } from '../../api/error_body.ts';
+import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json.ts';
+import { JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
 import type { Format } from './stream_format.ts';
 import type { StreamSink } from './stream_sink.ts';
 import type { StreamingResponse } from './streaming_response.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' } as const;
+/** Stands for the JSON in a frame. No format has this character. */
+const GAP = '\0';
 
 /** Sends the frames of a stream as the body of an HTTP response, whose head goes with the first. */
 export class HttpSink implements StreamSink {
   readonly #response: StreamingResponse;
   readonly #format: Format;
+  /** The end of the frame whose parts are being sent; null between frames. */
+  #frameEnd: string | null = null;
 
   constructor(response: StreamingResponse, format: Format) {
     this.#response = response;
@@ -30,8 +36,29 @@ export class HttpSink implements StreamSink {
 
   /** Sends a response. @param json the message in JSON */
   frame(json: string, message: unknown): void {
-    const frame = this.#format.frame(json, message);
-    this.#response.write(this.#response.begun ? frame : this.#format.preamble + frame);
+    this.#write(this.#format.frame(json, message));
+  }
+
+  sendPart(part: WatchResponse, withText: boolean): number {
+    let text = ',';
+    if (this.#frameEnd === null) {
+      const whole = { ...part, fragment: false };
+      const [start, end] = this.#format.frame(GAP, whole).split(GAP);
+      text = start + jsonStart(whole, withText);
+      this.#frameEnd = JSON_END + end;
+    }
+    text += jsonEvents(part, withText);
+    if (!part.fragment) {
+      text += this.#frameEnd;
+      this.#frameEnd = null;
+    }
+    this.#write(text);
+    return text.length;
+  }
+
+  /** A frame that has begun cannot be taken back, so the response breaks off. */
+  dropParts(): void {
+    if (this.#frameEnd !== null) this.#response.cutOff();
   }
 
   malformed(error: EtcdError): void {
@@ -41,6 +68,7 @@ export class HttpSink implements StreamSink {
   }
 
   end(error: EtcdError | null): void {
+    if (this.#frameEnd !== null) return this.#response.abort('the stream ends in a frame');
     const type = { 'Content-Type': this.#format.contentType };
     if (error === null) return this.#response.finish(200, '', type);
     if (this.#response.begun) return this.#response.finish(200, this.#format.error(error), type);
@@ -57,6 +85,11 @@ export class HttpSink implements StreamSink {
   }
 
   sendHeartbeat(nowMs: number): void {
-    this.#response.sendHeartbeat(nowMs);
+    // A new line would end the frame.
+    this.#response.sendHeartbeat(nowMs, this.#frameEnd === null ? this.#format.blank : ' ');
+  }
+
+  #write(text: string): void {
+    this.#response.write(this.#response.begun ? text : this.#format.preamble + text);
   }
 }

@@ -1,9 +1,11 @@
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError, UnclearRequest } from '../../api/error.ts';
+import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { decodeJson, decodeJsonNext } from '../../api/json.ts';
 import type { Method } from '../../api/methods.ts';
 import { decodeBinary } from '../../api/protobuf.ts';
 import { limits } from '../../config.ts';
+import type { WatchTransport } from '../../watch/watch_stream.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
 import type { StreamSink } from './stream_sink.ts';
 import { requireContent } from './watch_request.ts';
@@ -13,6 +15,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The registry of a member's streams. */
 export interface StreamOwner {
+  /** How much a stream may buffer. */
+  readonly bufferBytesMax: number;
   /** The stream has begun, and counts as open. */
   opened(stream: ServerStream): void;
   /** The stream has ended. */
@@ -21,6 +25,8 @@ export interface StreamOwner {
   changed(stream: ServerStream): void;
   /** The stream has sent a message. The owner decides whether it buffers too much. */
   buffered(stream: ServerStream): void;
+  /** See {@link WatchTransport.isCrowded}. */
+  isCrowded(callback: () => void): boolean;
   /** Counts a request. @throws EtcdError if there were too many */
   requested(): void;
   /** See `confirm` in auth/admissions.ts. */
@@ -36,7 +42,7 @@ export interface StreamOwner {
  * An open stream, between the session of a service and the sink of a transport. It decodes
  * requests, enforces the deadline, and closes the session exactly once however the stream ends.
  */
-export class ServerStream implements ResponseSink {
+export class ServerStream implements ResponseSink, WatchTransport {
   readonly method: Method;
   context: CallContext;
   readonly sink: StreamSink;
@@ -44,6 +50,8 @@ export class ServerStream implements ResponseSink {
   startMs = 0;
   /** The buffered bytes that the owner has counted. */
   countedBytes = 0;
+  /** The largest message that may be in the buffer. */
+  largestBytes = 0;
   readonly #owner: StreamOwner;
   #session: StreamSession | null = null;
   #deadline: ReturnType<typeof setTimeout> | null = null;
@@ -152,15 +160,21 @@ export class ServerStream implements ResponseSink {
   }
 
   send(message: never): void {
-    this.confirmAdmission();
-    if (this.#over) return;
-    if (this.#held !== null) {
-      this.#held.push(() => this.send(message));
-      return this.#owner.changed(this);
-    }
-    this.#owner.sent(this.sink.send(this.method.output, message, this.context.utf8));
-    this.#owner.changed(this);
-    this.#owner.buffered(this);
+    this.#send(() => this.sink.send(this.method.output, message, this.context.utf8));
+  }
+
+  sendPart(part: WatchResponse): boolean {
+    const { utf8 = false } = this.context;
+    return this.#send(() => this.sink.sendPart(part, utf8, this.#owner.bufferBytesMax)) === 0;
+  }
+
+  dropParts(): void {
+    if (this.#held === null) this.sink.dropParts();
+    else this.#held.push(() => this.dropParts());
+  }
+
+  isCrowded(callback: () => void): boolean {
+    return this.#owner.isCrowded(callback);
   }
 
   end(error?: EtcdError): void {
@@ -184,6 +198,23 @@ export class ServerStream implements ResponseSink {
 
   changed(): void {
     if (!this.#over) this.#owner.changed(this);
+  }
+
+  /** @returns the bytes that the sink has sent; null if it did not get the message now */
+  #send(send: () => number): number | null {
+    this.confirmAdmission();
+    if (this.#over) return null;
+    if (this.#held !== null) {
+      this.#held.push(() => this.#send(send));
+      this.#owner.changed(this);
+      return null;
+    }
+    const bytes = send();
+    this.largestBytes = Math.max(this.largestBytes, bytes);
+    this.#owner.sent(bytes);
+    this.#owner.changed(this);
+    this.#owner.buffered(this);
+    return bytes;
   }
 
   #putOff(act: () => void): void {

@@ -1,8 +1,11 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
+import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { encodeBinary } from '../../api/protobuf.ts';
 import { limits } from '../../config.ts';
+import { concatBytes } from '../../lib/bytes.ts';
 import { microtask } from '../../lib/microtask.ts';
+import { HeldParts, onlyEvents } from './response_parts.ts';
 import type { StreamSink } from './stream_sink.ts';
 
 /** The session that a stream belongs to. */
@@ -19,6 +22,7 @@ export interface SessionPort {
 export class SessionSink implements StreamSink {
   readonly id: number;
   readonly #port: SessionPort;
+  readonly #held = new HeldParts<Uint8Array>();
   #unreadBytes = 0;
   #waiting: (() => void)[] = [];
 
@@ -33,10 +37,19 @@ export class SessionSink implements StreamSink {
   }
 
   send<O extends DescMessage>(output: O, message: MessageShape<O>): number {
-    const response = encodeBinary(output, message);
-    this.#unreadBytes += response.length;
-    this.#port.answer(this, response);
-    return response.length;
+    return this.#send(encodeBinary(output, message));
+  }
+
+  sendPart(part: WatchResponse, _withText: boolean, heldBytesMax: number): number {
+    const events = encodeBinary(WatchResponseSchema, onlyEvents(part));
+    const parts = this.#held.add(events, !part.fragment, heldBytesMax);
+    if (parts === null) return 0;
+    const head = encodeBinary(WatchResponseSchema, { ...part, events: [] });
+    return this.#send(concatBytes([head, ...parts]));
+  }
+
+  dropParts(): void {
+    this.#held.clear();
   }
 
   malformed(error: EtcdError): void {
@@ -60,6 +73,12 @@ export class SessionSink implements StreamSink {
   acked(bytes: number): void {
     this.#unreadBytes -= bytes;
     this.#wake();
+  }
+
+  #send(response: Uint8Array): number {
+    this.#unreadBytes += response.length;
+    this.#port.answer(this, response);
+    return response.length;
   }
 
   #wake(): void {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { methodOf } from '../../api/methods.ts';
@@ -26,6 +26,12 @@ function setUp(streamsMax = 10, requestsPerSecondMax = Number.POSITIVE_INFINITY)
 }
 
 describe('a stream', () => {
+  it('passes on a create request without a key, which etcd accepts', () => {
+    const { service, open } = setUp();
+    open().stream.receive('{"create_request":{}}');
+    expect(service.record).toEqual(['open null', 'receive createRequest']);
+  });
+
   it('passes requests to its service one by one, and sends responses as they arrive', () => {
     const { service, open, member } = setUp();
     const { stream, sink } = open({ ...ANYBODY, token: 'abc' });
@@ -127,7 +133,6 @@ describe('a malformed request', () => {
       'the request has no "create_request", ',
     ],
     ['{"create_request":null}', 'the request has no "create_request", '],
-    ['{"create_request":{"kee":"YQ=="}}', '"create_request" has no "key"'],
     [
       '{"create_request":{"key":"YQ=="},"cancel_request":{}}',
       '"create_request" and "cancel_request"',
@@ -265,6 +270,36 @@ describe('slow clients', () => {
       return sink;
     });
     expect(sinks.flatMap(({ record }) => record)).not.toContain('cut off');
+  });
+
+  it('keep one message that exceeds the limits', () => {
+    const { open, service } = setUp();
+    const { sink } = open();
+    sink.bufferedBytes = 2 * limits.streamsBufferBytesMax;
+    vi.spyOn(sink, 'send').mockReturnValueOnce(sink.bufferedBytes);
+    service.send(1n);
+    service.send(2n);
+    expect(sink.record).not.toContain('cut off');
+  });
+
+  it('hold up large revisions while they crowd the buffers, but not for long', () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { open, service, streams } = setUp();
+    const sinks = [0.3, 0.35, 0.3].map((share) => {
+      const { sink } = open();
+      sink.bufferedBytes = share * limits.streamsBufferBytesMax;
+      service.send(1n);
+      return sink;
+    });
+    const onRoom = vi.fn();
+    expect(streams.isCrowded(onRoom)).toBe(true);
+    vi.advanceTimersByTime(limits.watchCrowdedMs);
+    expect(onRoom).not.toHaveBeenCalled();
+    vi.advanceTimersByTime(100);
+    expect(sinks.map(({ record }) => record.includes('cut off'))).toEqual([false, true, false]);
+    expect(onRoom).toHaveBeenCalledOnce();
+    expect(streams.isCrowded(onRoom)).toBe(false);
   });
 
   it('can be awaited by a service', () => {

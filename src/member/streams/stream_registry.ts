@@ -21,6 +21,9 @@ type StreamServer = Pick<
   | 'requestLimit'
 >;
 
+/** How often crowded buffers are counted again: they drain without notice. */
+const CROWDED_CHECK_MS = 20;
+
 /** Something that needs periodic calls. */
 export interface Heartbeat {
   sendHeartbeat(nowMs: number): void;
@@ -40,6 +43,8 @@ export class StreamRegistry implements StreamOwner {
   readonly #requiringLeader = new Map<ServerStream, () => void>();
   /** The sum of `countedBytes`. Too high after clients have read; `#recount` corrects it. */
   #bufferedBytes = 0;
+  /** Called when the buffers are no longer crowded. */
+  readonly #awaitingRoom = new Set<() => void>();
   #sweeping: ReturnType<typeof setTimeout> | null = null;
   #leaderless: ReturnType<typeof setTimeout> | null = null;
 
@@ -51,6 +56,10 @@ export class StreamRegistry implements StreamOwner {
 
   get count(): number {
     return this.#open.size;
+  }
+
+  get bufferBytesMax(): number {
+    return this.#server.environment.config.memory.streamBufferBytesMax;
   }
 
   /** Streams and waiting calls that need periodic calls, and so keep the object awake. */
@@ -145,15 +154,32 @@ export class StreamRegistry implements StreamOwner {
     this.#onChange.get(stream)?.();
   }
 
-  /** Disconnects this stream if it buffers too much, or the largest one if all together do. */
+  /**
+   * Disconnects this stream if it buffers too much, or the largest one if all together do. One
+   * message may exceed the limits: otherwise its client could never get past it.
+   */
   buffered(stream: ServerStream): void {
     const { bufferedBytes } = stream.sink;
-    const { streamBufferBytesMax, streamsBufferBytesMax } = this.#server.environment.config.memory;
-    if (bufferedBytes > streamBufferBytesMax) return stream.sink.cutOff();
+    const bytesMax = Math.max(
+      this.bufferBytesMax,
+      stream.largestBytes + 2 * limits.watchBurstBytes,
+    );
+    if (bufferedBytes > bytesMax) return stream.sink.cutOff();
     this.#count(stream, bufferedBytes);
+    const { streamsBufferBytesMax } = this.#server.environment.config.memory;
     if (this.#bufferedBytes <= streamsBufferBytesMax) return;
-    const largest = this.#recount(stream);
-    if (this.#bufferedBytes > streamsBufferBytesMax) largest.sink.cutOff();
+    const largest = this.#recount();
+    const excusedBytes = largest?.largestBytes ?? 0;
+    if (this.#bufferedBytes - excusedBytes > streamsBufferBytesMax) largest?.sink.cutOff();
+  }
+
+  isCrowded(callback: () => void): boolean {
+    if (this.#awaitingRoom.size === 0) {
+      if (this.#crowding() === null) return false;
+      this.#awaitRoom(limits.watchCrowdedMs);
+    }
+    this.#awaitingRoom.add(callback);
+    return true;
   }
 
   requested(): void {
@@ -221,16 +247,39 @@ export class StreamRegistry implements StreamOwner {
   #count(stream: ServerStream, bytes: number): void {
     this.#bufferedBytes += bytes - stream.countedBytes;
     stream.countedBytes = bytes;
+    stream.largestBytes = Math.min(stream.largestBytes, bytes);
   }
 
   /** Counts all buffers again. Returns the stream with the largest one. */
-  #recount(first: ServerStream): ServerStream {
-    let largest = first;
+  #recount(): ServerStream | null {
+    let largest: ServerStream | null = null;
     for (const stream of this.#open) {
       this.#count(stream, stream.sink.bufferedBytes);
-      if (stream.countedBytes > largest.countedBytes) largest = stream;
+      if (stream.countedBytes > (largest?.countedBytes ?? 0)) largest = stream;
     }
     return largest;
+  }
+
+  /** The stream with the largest buffer if the buffers are crowded, or null. */
+  #crowding(): ServerStream | null {
+    const { streamsBufferBytesMax } = this.#server.environment.config.memory;
+    const bytesMax = streamsBufferBytesMax * limits.watchCrowdedShare;
+    const largest = this.#bufferedBytes > bytesMax ? this.#recount() : null;
+    return this.#bufferedBytes > bytesMax ? largest : null;
+  }
+
+  /** @param leftMs until clients are disconnected, so that they cannot hold up the others */
+  #awaitRoom(leftMs: number): void {
+    setTimeout(() => {
+      const largest = this.#crowding();
+      if (largest !== null) {
+        if (leftMs <= 0) largest.sink.cutOff();
+        return this.#awaitRoom(leftMs - CROWDED_CHECK_MS);
+      }
+      const callbacks = [...this.#awaitingRoom];
+      this.#awaitingRoom.clear();
+      for (const callback of callbacks) callback();
+    }, CROWDED_CHECK_MS);
   }
 
   #sweepLater(): void {

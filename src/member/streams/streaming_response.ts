@@ -114,7 +114,7 @@ export class StreamingResponse {
   }
 
   /** Called periodically. Writes a blank to an idle client, and cuts off one that does not read. */
-  sendHeartbeat(nowMs: number): void {
+  sendHeartbeat(nowMs: number, blank = this.#blank): void {
     if (this.#over) return;
     const buffered = this.bufferedBytes;
     const taken = this.#writtenBytes - buffered;
@@ -125,7 +125,7 @@ export class StreamingResponse {
     if (busy) this.#idleSinceMs = nowMs;
     if (nowMs - this.#idleSinceMs < limits.streamHeartbeatMs) return;
     this.#idleSinceMs = nowMs;
-    this.write(this.#blank);
+    this.write(blank);
   }
 
   /** Ends the response of a client that does not read. */

@@ -29,6 +29,7 @@ class Clock {
       rechecks: 0,
       notifyProgress: () => void stream.noticesMs.push(this.environment.timeMs),
       recheck: () => void stream.rechecks++,
+      saveAgain: () => {},
     };
     this.streams.add(stream);
     this.streams.changed(stream);

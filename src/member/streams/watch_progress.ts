@@ -14,6 +14,8 @@ export interface OpenWatchStream {
   notifyProgress(): void;
   /** Users or permissions have changed: cancels the watches that are not permitted any longer. */
   recheck(): void;
+  /** Saves the positions of its watches for the next instance. */
+  saveAgain(): void;
 }
 
 /**
@@ -78,6 +80,8 @@ export class ProgressNotifier implements TimedTask {
     if (revision === this.#notifiedRevision) return null;
     this.#notifiedRevision = revision;
     for (const stream of [...this.#dueMs.keys()]) this.#notify(stream);
+    // A quiet watch has advanced without a response, and a compaction may wake the member.
+    for (const stream of this.#streams) stream.saveAgain();
     return null;
   }
 

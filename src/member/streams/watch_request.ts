@@ -9,16 +9,10 @@ import type { WatchRequest } from '../../api/gen/rpc_pb.ts';
  * @throws UnclearRequest that names the missing part
  */
 export function requireContent(request: Message): void {
-  if (!isWatchRequest(request)) return;
-  const { case: kind, value } = request.requestUnion;
-  if (kind === undefined) {
-    throw new UnclearRequest(
-      'the request has no "create_request", "cancel_request" or "progress_request"',
-    );
-  }
-  if (kind === 'createRequest' && value.key.length === 0 && value.rangeEnd.length === 0) {
-    throw new UnclearRequest('"create_request" has no "key": there is nothing to watch');
-  }
+  if (!isWatchRequest(request) || request.requestUnion.case !== undefined) return;
+  throw new UnclearRequest(
+    'the request has no "create_request", "cancel_request" or "progress_request"',
+  );
 }
 
 function isWatchRequest(request: Message): request is WatchRequest {

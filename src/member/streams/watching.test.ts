@@ -43,6 +43,7 @@ describe('the watches of a member', () => {
       wantsProgress: false,
       notifyProgress: () => {},
       recheck: () => said.push('recheck'),
+      saveAgain: () => {},
     });
     const listener = { events: () => void said.push('events'), compacted: () => {} };
     watching.hub.watch({ key }, listener);

@@ -1,3 +1,4 @@
+import { limits } from '../../config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { WatchHub } from '../../watch/watch_hub.ts';
@@ -6,17 +7,25 @@ import type { Node } from '../raft_node/node.ts';
 import type { ResponseHeaders } from '../rpc/response_headers.ts';
 import { ProgressNotifier } from './watch_progress.ts';
 
+/** How often a delayed compaction checks whether the watches still need its rows. */
+const CHECK_MS = 100;
+
 /** Notifies the watches of a member: of applied entries, snapshots and changed permissions. */
 export class Watching {
   readonly hub: WatchHub;
   readonly streams: ProgressNotifier;
+  readonly #environment: MemberEnvironment;
   readonly #node: Node;
+  /** The compact revision before the latest entry. */
+  #compactRevision: number;
   /** The last known revision of users, roles and permissions, and below, whether they apply. */
   #authRevision: number;
   #authEnabled: boolean;
 
   constructor(environment: MemberEnvironment, node: Node, headers: ResponseHeaders) {
+    this.#environment = environment;
     this.#node = node;
+    this.#compactRevision = this.#machine.compactRevision;
     const { revision, enabled } = this.#machine.auth;
     this.#authRevision = revision;
     this.#authEnabled = enabled;
@@ -36,6 +45,7 @@ export class Watching {
     // First, so that no change under the new permissions is sent under the old ones.
     this.#recheck();
     this.hub.applied(result);
+    if (result.command.request.case === 'compaction') this.#delayCompaction();
   }
 
   /** A snapshot has replaced the state. */
@@ -46,6 +56,19 @@ export class Watching {
 
   get #machine(): StateMachine {
     return this.#node.machine;
+  }
+
+  /** Keeps the compacted rows for a while if a large revision that is being sent needs them. */
+  #delayCompaction(): void {
+    const after = this.#compactRevision;
+    const upTo = this.#machine.compactRevision;
+    this.#compactRevision = upTo;
+    const release = this.#machine.pin();
+    const check = (leftMs: number): void => {
+      if (leftMs <= 0 || !this.hub.needsHistory(after, upTo)) release();
+      else this.#environment.setTimer(() => check(leftMs - CHECK_MS), CHECK_MS);
+    };
+    check(limits.watchCompactionDelayMs);
   }
 
   #recheck(): void {

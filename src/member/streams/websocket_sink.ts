@@ -1,9 +1,11 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import { Code, type EtcdError } from '../../api/error.ts';
 import { encodeError, encodeStreamError } from '../../api/error_body.ts';
+import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { HeldParts, JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
 import type { StreamSink } from './stream_sink.ts';
 
 /** Close codes of WebSockets (RFC 6455 and IANA). */
@@ -37,6 +39,7 @@ export interface SocketEnd {
 export class WebSocketSink implements StreamSink {
   readonly #socket: SocketEnd;
   readonly #nowMs: () => number;
+  readonly #held = new HeldParts<string>();
   #reckonedBytes = 0;
   #reckonedAtMs: number;
 
@@ -58,6 +61,18 @@ export class WebSocketSink implements StreamSink {
     const json = encodeJson(output, message, withText);
     this.frame(json);
     return json.length;
+  }
+
+  sendPart(part: WatchResponse, withText: boolean, heldBytesMax: number): number {
+    const parts = this.#held.add(jsonEvents(part, withText), !part.fragment, heldBytesMax);
+    if (parts === null) return 0;
+    const json = jsonStart(part, withText) + parts.join(',') + JSON_END;
+    this.frame(json);
+    return json.length;
+  }
+
+  dropParts(): void {
+    this.#held.clear();
   }
 
   /** Sends a response in JSON. */

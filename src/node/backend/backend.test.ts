@@ -7,6 +7,7 @@ import { MemoryTableStore } from '../../state/memory_store.ts';
 import { resetClusterIdentity } from '../../state/reset_cluster_identity.ts';
 import { SnapshotReceiver } from '../../state/snapshot.ts';
 import { StateMachine } from '../../state/state_machine.ts';
+import { eventsFrom } from '../../state/testing/events.ts';
 import { Single } from '../../state/testing/single.ts';
 import { BboltReader } from '../bbolt/bbolt_reader.ts';
 import { BboltWriter } from '../bbolt/bbolt_writer.ts';
@@ -68,10 +69,7 @@ describe("a state that is exported to etcd's format and imported again", () => {
         expect(machine.hashKv(revision)).toEqual(member.machine.hashKv(revision));
       }
       expect(machine.leaseTimeToLive(7n, true)).toEqual(member.machine.leaseTimeToLive(7n, true));
-      const budget = { revisionsMax: 9_999, bytesMax: 99_999_999 };
-      expect(machine.eventsFrom(2, true, budget)).toEqual(
-        member.machine.eventsFrom(2, true, budget),
-      );
+      expect(eventsFrom(machine, 2, true)).toEqual(eventsFrom(member.machine, 2, true));
     },
   );
 

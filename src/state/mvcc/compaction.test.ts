@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { limits } from '../../config.ts';
+import { eventsFrom } from '../testing/events.ts';
 import { brief, Single } from '../testing/single.ts';
 import { ALL_KEYS } from './key_range.ts';
 
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
 const FUTURE = 'etcdserver: mvcc: required revision is a future revision';
 const ALL = ['\0', '\0'] as const;
-const BUDGET = { revisionsMax: 10_000, bytesMax: 100_000_000 };
 
 describe('compaction', () => {
   let member: Single;
@@ -22,9 +22,9 @@ describe('compaction', () => {
   };
 
   const events = (from: number) =>
-    member.machine
-      .eventsFrom(from, false, BUDGET)
-      .flatMap((batch) => batch.events.map(({ kv }) => `${batch.revision} ${kv && brief(kv)}`));
+    eventsFrom(member.machine, from, false).flatMap((batch) =>
+      batch.events.map(({ kv }) => `${batch.revision} ${kv && brief(kv)}`),
+    );
 
   it('accepts increasing revisions up to the current one', () => {
     member.put('a');
@@ -65,7 +65,7 @@ describe('compaction', () => {
       expect(member.machine.hashKv(5).hash).toBe(hash);
     }
     expect(() => member.machine.hashKv(3)).toThrow(COMPACTED);
-    expect(() => member.machine.eventsFrom(3, false, BUDGET)).toThrow(COMPACTED);
+    expect(() => eventsFrom(member.machine, 3, false)).toThrow(COMPACTED);
   });
 
   it('keeps only the deletion at the compact revision, for watches', () => {

@@ -188,19 +188,20 @@ export class History {
     return isKeyRecord(record) ? encodeRecord(this.versionOf(record)) : record;
   }
 
-  /** Versions from the given revision on, in order. Do not flush or compact while reading. */
-  *from(revision: number): Generator<HistoryRecord> {
-    let start = this.#scanBack({ revision, sub: 0 })?.key ?? EMPTY_BYTES;
+  /** Versions from the given place on, in order. Do not flush or compact while reading. */
+  *from(revision: number, sub = 0): Generator<HistoryRecord> {
+    const place = { revision, sub };
+    let start = this.#scanBack(place)?.key ?? EMPTY_BYTES;
     for (;;) {
       const row: Row | undefined = this.#store.scan('history', { start, end: null }, 1)[0];
       if (row === undefined) break;
       for (const record of recordsOf(row.value)) {
-        if (record.revision >= revision) yield record;
+        if (compareRevisions(record, place) >= 0) yield record;
       }
       start = keyAfter(row.key);
     }
     for (const version of this.#pending) {
-      if (version.modRevision >= revision) yield version.record;
+      if ((version.modRevision - revision || version.sub - sub) >= 0) yield version.record;
     }
   }
 

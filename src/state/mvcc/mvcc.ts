@@ -8,8 +8,8 @@ import type { Meta } from '../meta.ts';
 import type { StateMachineOptions } from '../options.ts';
 import type { KeyRange, TableStore } from '../table_store.ts';
 import type { UndoLog } from '../undo_log.ts';
+import type { Change } from './change.ts';
 import { History } from './history.ts';
-import type { HistoryVersion } from './history_version.ts';
 import { KeyCounts } from './key_counts.ts';
 import { fullVersion, KeyIndex, type KeyMeta, metaOf } from './key_index.ts';
 import { ALL_KEYS } from './key_range.ts';
@@ -26,16 +26,6 @@ import { ResponseRoom } from './response_room.ts';
 import { RevisionInfos } from './revision_info.ts';
 import { batchesOf } from './version_batches.ts';
 import { VERSION_CODEC } from './version_codec.ts';
-
-/** A changed key and the version that it replaces. Events are built from it on demand. */
-export interface Change {
-  readonly version: HistoryVersion;
-  /**
-   * The previous live version, complete if a watcher or the client needs it; null when the key was
-   * created or did not exist.
-   */
-  readonly previous: KeyMeta | KeyVersion | null;
-}
 
 type MvccMeta = Pick<Meta, 'revision' | 'compactRevision' | 'compactedRevision' | 'keyCount'>;
 
@@ -66,11 +56,11 @@ export class Mvcc {
   readonly #counts: KeyCounts;
   readonly #options: StateMachineOptions;
   readonly #undoLog: UndoLog;
-  /** For the previous versions that the current command has read. */
-  readonly #previousRoom: ResponseRoom;
   #revision: number;
   #compactRevision: number;
   #changes: Change[] = [];
+  /** The size of the complete previous versions in `#changes`. */
+  #previousBytes = 0;
   /** The entry that was read last, until any key changes. */
   #lastRead: CacheEntry<KeyVersion> | null = null;
   /** Whether any tombstone may exist. If not, a put of a new key need not look for one. */
@@ -103,7 +93,6 @@ export class Mvcc {
     this.#index = new KeyIndex(options.memory.versionIndexBytesMax);
     this.#options = options;
     this.#undoLog = undoLog;
-    this.#previousRoom = this.responseRoom();
     this.#revision = meta.revision;
     this.#compactRevision = meta.compactRevision;
     this.#compactedRevision = meta.compactedRevision;
@@ -151,7 +140,7 @@ export class Mvcc {
     const changes = this.#changes;
     if (changes.length === 0) return changes;
     this.#changes = [];
-    this.#previousRoom.clear();
+    this.#previousBytes = 0;
     this.#revision++;
     return changes;
   }
@@ -164,7 +153,7 @@ export class Mvcc {
     }
     this.history.truncate(this.#changes.length);
     this.#changes = [];
-    this.#previousRoom.clear();
+    this.#previousBytes = 0;
   }
 
   /** Makes reads below `revision` fail. The rows are removed later, in slices. */
@@ -248,19 +237,22 @@ export class Mvcc {
   }
 
   /**
-   * The live version that a change replaces. Its value is read only if that is needed: for watchers
-   * as long as the values of the command fit in a response.
+   * The live version that a change replaces. Its value is read only if that is needed. For watchers
+   * the command keeps a few small values, which would cost more to find in history.
    */
   #replaced(key: Uint8Array, name: string, whole: boolean): Replaced {
-    const isFull = this.#previousRoom.isExceeded && !whole;
+    const room = whole ? Infinity : limits.watchPreviousBytesMax - this.#previousBytes;
     let slot = this.kv.cached(name);
     if (slot === undefined) {
-      const isWanted = whole || (!isFull && this.#options.needsPrevKv(name));
-      const indexed = isWanted ? null : this.#index.get(key);
-      if (indexed !== null) return { slot: this.kv.unloaded(name), old: indexed };
+      const indexed = whole ? null : this.#index.get(key);
+      const isSpared = indexed?.isApart || room < limits.largeVersionBytes;
+      if (indexed !== null && (isSpared || !this.#options.needsPrevKv(name))) {
+        return { slot: this.kv.unloaded(name), old: indexed };
+      }
       slot = this.#read(key, name);
     }
-    return { slot, old: isFull && slot.value !== null ? metaOf(slot.value) : slot.value };
+    const old = slot.value;
+    return { slot, old: old !== null && old.payloadBytes > room ? metaOf(old) : old };
   }
 
   /** @throws EtcdError when the revision cannot be read */
@@ -316,7 +308,7 @@ export class Mvcc {
   #record(draft: KeyVersion, previous: Change['previous'], name: string): Change {
     this.#lastRead = null;
     const change = { version: this.history.append(draft), previous };
-    this.#previousRoom.add(fullVersion(previous)?.payloadBytes ?? 0);
+    this.#previousBytes += fullVersion(previous)?.payloadBytes ?? 0;
     // Most commands change one key, and push() would allocate room for seventeen.
     if (this.#changes.length === 0) this.#changes = [change];
     else this.#changes.push(change);

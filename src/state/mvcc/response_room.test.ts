@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Event, KeyValue } from '../../api/gen/kv_pb.ts';
+import type { KeyValue } from '../../api/gen/kv_pb.ts';
 import {
   type DeleteRangeResponse,
   RangeRequest_SortOrder as Order,
@@ -130,44 +130,12 @@ describe('a response that is too large', () => {
   });
 });
 
-describe('the events of a large deletion', () => {
-  const budget = { revisionsMax: 1_000, bytesMax: responseBytesMax };
-  let store: CountingStore;
-  let member: Single;
-
-  beforeEach(() => {
-    store = new CountingStore();
-    member = memberWith(store, KEYS, true);
-  });
-
-  const previousBytes = (events: readonly Event[]): number =>
-    events.reduce((sum, { prevKv }) => sum + (prevKv?.value.length ?? 0), 0);
-
-  it('have as many previous values as a response can hold', () => {
-    const value = deleteRange(...ALL);
-    const { events, revision } = member.apply({ case: 'deleteRange', value });
-    member.machine.flush();
-    const [replayed] = member.machine.eventsFrom(revision, true, budget);
-    for (const all of [events, replayed?.events ?? []]) {
-      expect(all).toHaveLength(KEYS);
-      expect(previousBytes(all)).toBeGreaterThanOrEqual(responseBytesMax);
-      expect(previousBytes(all)).toBeLessThan(2 * responseBytesMax);
-    }
-    expect(store.valuesRead).toBeLessThan(KEYS / 2);
-    member.put('k');
-    const next = member.apply({ case: 'deleteRange', value: deleteRange('k') });
-    expect(next.events[0]?.prevKv).toBeDefined();
-  });
-
-  it('are replayed in parts if they belong to several revisions', () => {
-    for (let i = 0; i < KEYS; i++) member.delete(keyOf(i));
-    member.machine.flush();
-    const first = member.machine.revision - KEYS + 1;
-    const batches = member.machine.eventsFrom(first, true, budget);
-    expect(previousBytes(batches.flatMap(({ events }) => events))).toBeLessThan(
-      2 * responseBytesMax,
-    );
-  });
+it('a deletion keeps few previous values, although watchers want them all', () => {
+  const member = memberWith(new CountingStore(), KEYS, true);
+  const { events } = member.apply({ case: 'deleteRange', value: deleteRange(...ALL) });
+  expect(events).toHaveLength(KEYS);
+  const kept = events.reduce((sum, { prevKv }) => sum + (prevKv?.value.length ?? 0), 0);
+  expect(kept).toBeLessThanOrEqual(limits.watchPreviousBytesMax);
 });
 
 it('a deletion of a range reads no values', () => {

@@ -16,11 +16,6 @@ export class ResponseRoom {
     return this.#bytes > this.bytesMax;
   }
 
-  /** Begins with another response. */
-  clear(): void {
-    this.#bytes = 0;
-  }
-
   /** @param bytes of keys and values */
   add(bytes: number): void {
     this.#bytes += bytes;

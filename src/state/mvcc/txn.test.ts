@@ -5,6 +5,7 @@ import {
   Compare_CompareTarget as Target,
 } from '../../api/gen/rpc_pb.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { eventsFrom } from '../testing/events.ts';
 import { brief, type CompareFields, ops, Single, txn } from '../testing/single.ts';
 import { hasPut, isReadOnlyTxn } from './txn.ts';
 
@@ -211,7 +212,7 @@ describe('txn', () => {
       '0 y=2 @5',
     ]);
     expect(revision).toBe(5);
-    const [replayed] = member.machine.eventsFrom(5, true, { revisionsMax: 9, bytesMax: 9_999 });
+    const [replayed] = eventsFrom(member.machine, 5, true);
     expect(replayed?.events).toEqual(events);
   });
 

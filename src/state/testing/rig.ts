@@ -19,6 +19,7 @@ import { FEATURE_LEVEL } from '../../config/features.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { type MemoryStoreImage, MemoryTableStore } from '../memory_store.ts';
+import { eventOf } from '../mvcc/event.ts';
 import { recordsOf } from '../mvcc/history.ts';
 import { ALL_KEYS } from '../mvcc/key_range.ts';
 import type { RevisionInfo } from '../mvcc/revision_info.ts';
@@ -27,6 +28,7 @@ import { SnapshotReceiver } from '../snapshot.ts';
 import { type CommittedEntry, type OpenSnapshot, StateMachine } from '../state_machine.ts';
 import type { TableName } from '../table_store.ts';
 import { validateTxn } from '../validate.ts';
+import { eventsFrom } from './events.ts';
 import { Model } from './model.ts';
 
 const RESPONSES: Partial<Record<NonNullable<Command['request']['case']>, DescMessage>> = {
@@ -123,22 +125,18 @@ export class Rig {
       result.response && shown(schema, result.response as MessageShape<DescMessage>),
       model.response && shown(schema, model.response as MessageShape<DescMessage>),
     );
-    const events = model.error ? [] : this.#model.eventsFrom(this.#model.revision);
-    const expected = result.events.length > 0 || !model.error ? events : [];
-    if (result.events.length > 0) {
-      const wanted = expected.map((event, i) => {
-        const isKnown = this.#previousWanted() || result.events[i]?.prevKv !== undefined;
-        const { prevKv, ...unknowing } = event;
-        return shown(EventSchema, isKnown ? event : unknowing);
-      });
+    if (result.changes.length > 0) {
+      const events = result.changes.map(({ version, previous }) =>
+        eventOf(version, this.#machine.events.previous(version, previous)),
+      );
       same(
         'events',
-        result.events.map((event) => shown(EventSchema, event)),
-        wanted,
+        events.map((event) => shown(EventSchema, event)),
+        this.#model.eventsFrom(this.#model.revision).map((event) => shown(EventSchema, event)),
       );
     }
     same('revision', BigInt(this.#machine.revision), this.#model.revision);
-    if (result.events.length > 0) this.#infos.set(this.#machine.revision, info);
+    if (result.changes.length > 0) this.#infos.set(this.#machine.revision, info);
     same('compact revision', BigInt(this.#machine.compactRevision), this.#model.compactRevision);
     if (repeated) this.#repeat(data);
   }
@@ -292,12 +290,11 @@ export class Rig {
       this.#compareRange(machine, model, create(RangeRequestSchema, { ...all, revision }));
     }
     const from = model.compactRevision > 0n ? model.compactRevision : 1n;
-    const budget = { revisionsMax: 1_000_000, bytesMax: 1_000_000_000 };
     same(
       `events from ${from}`,
-      machine
-        .eventsFrom(Number(from), true, budget)
-        .flatMap(({ events }) => events.map((event) => shown(EventSchema, event))),
+      eventsFrom(machine, Number(from), true).flatMap(({ events }) =>
+        events.map((event) => shown(EventSchema, event)),
+      ),
       model.eventsFrom(from).map((event) => shown(EventSchema, event)),
     );
     for (let revision = 1; revision <= machine.revision + 1; revision++) {

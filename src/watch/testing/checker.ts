@@ -30,6 +30,8 @@ export class StreamChecker {
   readonly #oracle: Oracle;
   readonly #watches = new Map<bigint, Watch>();
   readonly #pending: WatchCreateRequest[] = [];
+  /** The watch whose last response was a fragment. */
+  #fragmented: bigint | null = null;
 
   constructor(oracle: Oracle) {
     this.#oracle = oracle;
@@ -46,6 +48,9 @@ export class StreamChecker {
 
   response(response: WatchResponse): void {
     const { watchId, created, canceled, compactRevision, events } = response;
+    const mayInterrupt = created || canceled || this.#fragmented === watchId;
+    check(this.#fragmented === null || mayInterrupt, 'a response between fragments');
+    this.#fragmented = response.fragment ? watchId : null;
     const revision = Number(response.header?.revision ?? 0n);
     if (created) return this.#created(response);
     if (watchId === -1n) return this.#progress(this.openIds, revision);

@@ -1,4 +1,5 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import type { Event } from '../../api/gen/kv_pb.ts';
 import {
   type ResponseHeader,
   type WatchCreateRequestSchema,
@@ -6,6 +7,7 @@ import {
   WatchRequestSchema,
   type WatchResponse,
 } from '../../api/gen/rpc_pb.ts';
+import { assert } from '../../lib/assert.ts';
 import { textOf, utf8 } from '../../lib/bytes.ts';
 import type { WatchHub } from '../watch_hub.ts';
 import { WatchStream, type WatchTransport } from '../watch_stream.ts';
@@ -51,10 +53,16 @@ export class Client implements WatchTransport {
   stream: WatchStream;
   refusal: string | null = null;
   changes = 0;
+  /** Whether it takes only whole messages, like a WebSocket. */
+  holdsParts = false;
+  /** The most bytes of keys and values that it got at once. */
+  largestBytes = 0;
   /** The size of a response without its events. */
   responseBytes = 40;
   readonly #host: ClientHost;
   readonly #frameBytesMax: number;
+  /** The events of a response whose last part is missing. */
+  #parts: Event[] = [];
   #stalled = false;
   #unread = 0;
   #waiting: (() => void)[] = [];
@@ -75,9 +83,20 @@ export class Client implements WatchTransport {
   }
 
   send(response: WatchResponse): void {
-    this.responses.push(response);
-    this.onResponse(response);
-    if (this.#stalled) this.#unread += this.responseBytes + 100 * response.events.length;
+    assert(this.#parts.length === 0, 'a response comes between the parts of another one');
+    this.#receive(response);
+    this.#count(response);
+  }
+
+  sendPart(part: WatchResponse): boolean {
+    this.#parts.push(...part.events);
+    if (!part.fragment) this.#receive({ ...part, events: this.#parts.splice(0) });
+    this.#count(part);
+    return this.holdsParts && part.fragment;
+  }
+
+  dropParts(): void {
+    this.#parts = [];
   }
 
   drained(callback: () => void): void {
@@ -130,6 +149,18 @@ export class Client implements WatchTransport {
       revoke: () => this.refusal,
       frameBytesMax: this.#frameBytesMax,
     };
+  }
+
+  #receive(response: WatchResponse): void {
+    this.responses.push(response);
+    this.onResponse(response);
+  }
+
+  #count({ events }: WatchResponse): void {
+    const kvs = events.flatMap(({ kv, prevKv }) => [kv, prevKv]);
+    const bytes = kvs.reduce((sum, kv) => sum + (kv ? kv.key.length + kv.value.length : 0), 0);
+    this.largestBytes = Math.max(this.largestBytes, bytes);
+    if (this.#stalled) this.#unread += this.responseBytes + 100 * events.length;
   }
 
   #callBack(): void {

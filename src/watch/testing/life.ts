@@ -96,9 +96,10 @@ class World {
 
   constructor() {
     this.member = new Member();
-    this.clients = Array.from({ length: CLIENTS }, () => {
+    this.clients = Array.from({ length: CLIENTS }, (_, i) => {
       const checker = new StreamChecker(this.member);
       const client = new Client(this.member, (response) => checker.response(response), 60);
+      client.holdsParts = i === 0;
       return { client, checker };
     });
   }
@@ -147,6 +148,7 @@ class World {
 
   /** Restarts the member; the streams are WebSockets, which outlive the instance. */
   #restart(flushed: boolean): void {
+    if (this.clients.some(({ client }) => !client.stream.canSave)) return;
     const saved = this.clients.map(({ client }) => {
       const text = client.save();
       client.stream.close();

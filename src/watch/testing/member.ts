@@ -4,6 +4,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import { MemoryTableStore } from '../../state/memory_store.ts';
 import { SnapshotReceiver } from '../../state/snapshot.ts';
 import { StateMachine } from '../../state/state_machine.ts';
+import { eventsFrom } from '../../state/testing/events.ts';
 import { Single } from '../../state/testing/single.ts';
 import { WatchHub } from '../watch_hub.ts';
 import type { ClientHost } from './client.ts';
@@ -57,7 +58,10 @@ export class Member implements ClientHost {
     const data = this.leader.encode(request, 1, ++this.#sequence);
     this.#log.push(data);
     const result = this.leader.applyData(data);
-    if (result && result.events.length > 0) this.history.set(result.revision, [...result.events]);
+    if (result && result.changes.length > 0) {
+      const [batch] = eventsFrom(this.leader.machine, result.revision, true);
+      this.history.set(result.revision, batch?.events ?? []);
+    }
     return result;
   }
 

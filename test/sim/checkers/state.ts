@@ -6,6 +6,7 @@ import { intBetween, type Prng } from '../../../src/lib/prng.ts';
 import type { MemberId } from '../../../src/raft/message.ts';
 import type { ApplyResult } from '../../../src/state/apply_result.ts';
 import { StateMachine } from '../../../src/state/state_machine.ts';
+import { eventsFrom } from '../../../src/state/testing/events.ts';
 import type { ModelOutcome } from '../../../src/state/v2/testing/model_tree.ts';
 import { V2Error } from '../../../src/v2/api/v2_error.ts';
 import type { V2Event } from '../../../src/v2/api/v2_event.ts';
@@ -126,9 +127,9 @@ export class StateChecker {
    */
   #checkHistory(name: string, machine: StateMachine, moment: ModelMoment): void {
     const from = intBetween(this.#prng, Math.max(2, moment.compactRevision), moment.revision + 1);
-    const budget = { revisionsMax: 20, bytesMax: 10_000 };
+    const revisionsMax = 20;
     let expected = from;
-    for (const { revision, events } of machine.eventsFrom(from, true, budget)) {
+    for (const { revision, events } of eventsFrom(machine, from, true, revisionsMax)) {
       holds(revision === expected, 'W3', () => {
         return `${name} replays revision ${revision} from ${from} on, where ${expected} is due`;
       });
@@ -139,7 +140,7 @@ export class StateChecker {
       this.#checkInfo(name, machine, revision);
       expected += 1;
     }
-    const replayed = expected > moment.revision || expected - from >= budget.revisionsMax;
+    const replayed = expected > moment.revision || expected - from >= revisionsMax;
     holds(replayed, 'W3', () => {
       return `${name} replays nothing after ${expected - 1}, its revision is ${moment.revision}`;
     });

@@ -1,6 +1,8 @@
 import type { DescMessage, DescMethod, MessageShape } from '@bufbuild/protobuf';
 import { toBinary } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../../src/api/error.ts';
+import type { Event } from '../../../src/api/gen/kv_pb.ts';
+import type { WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { must } from '../../../src/lib/assert.ts';
 import type { ResponseSink, StreamSession } from '../../../src/member/rpc/service.ts';
 import type { Instance } from '../instance.ts';
@@ -29,6 +31,8 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
   /** Requests that arrived before the stream was resumed. */
   readonly #early: MessageShape<I>[] = [];
   #queue: { readonly message: MessageShape<O>; readonly bytes: number }[] = [];
+  /** The events of a watch response whose last part is missing. */
+  #parts: Event[] = [];
   #bufferedBytes = 0;
   #reading = false;
   #drained: (() => void) | null = null;
@@ -104,6 +108,16 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
     this.#queue.push({ message, bytes });
     this.#bufferedBytes += bytes;
     if (!this.#reading) this.#readLater();
+  }
+
+  sendPart(part: WatchResponse): boolean {
+    this.#parts.push(...part.events);
+    if (!part.fragment) this.send({ ...part, events: this.#parts.splice(0) } as never);
+    return part.fragment;
+  }
+
+  dropParts(): void {
+    this.#parts = [];
   }
 
   end(error: EtcdError | null = null): void {

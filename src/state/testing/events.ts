@@ -1,0 +1,33 @@
+import { EtcdError } from '../../api/error.ts';
+import type { Event } from '../../api/gen/kv_pb.ts';
+import { eventOf } from '../mvcc/event.ts';
+import type { StateMachine } from '../state_machine.ts';
+
+/** The events of one revision, in order. */
+export interface RevisionEvents {
+  readonly revision: number;
+  readonly events: Event[];
+}
+
+/** What a watch of all keys gets from this revision on. @throws EtcdError when it is compacted */
+export function eventsFrom(
+  machine: StateMachine,
+  from: number,
+  withPrevious: boolean,
+  revisionsMax = Number.POSITIVE_INFINITY,
+): RevisionEvents[] {
+  const { events: reader, compactRevision } = machine;
+  if (from < compactRevision) throw EtcdError.of('compacted');
+  const batches: RevisionEvents[] = [];
+  for (const found of reader.versionsFrom({ revision: from, sub: 0 })) {
+    const revision = found.modRevision;
+    if (batches.at(-1)?.revision !== revision) {
+      if (batches.length === revisionsMax) break;
+      batches.push({ revision, events: [] });
+    }
+    const version = reader.complete(found);
+    const previous = withPrevious && revision > compactRevision ? reader.previous(version) : null;
+    batches.at(-1)?.events.push(eventOf(version, previous));
+  }
+  return batches;
+}
