@@ -124,8 +124,8 @@ export const ERRORS = {
   closed: [
     Code.unavailable,
     `${CLOSED}: set the secret ETCD_ROOT_PASSWORD to have authentication enabled, or ` +
-      'ALLOW_NONE_AUTHENTICATION=yes to serve everyone who can reach it; the Worker that contains ' +
-      "it can use gateway.binding(env, { role: 'root' })",
+      'ALLOW_NONE_AUTHENTICATION=yes to serve everyone who can reach it; the Worker that ' +
+      "contains it can use gateway.binding(env, { role: 'root' })",
   ],
   incompleteCopy: [
     Code.failedPrecondition,

@@ -241,7 +241,7 @@ it('a copy takes the largest value that a put accepts', async () => {
   await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
 });
 
-it('a copy that was interrupted serves no client, until the same request completes it', async () => {
+it('an interrupted copy serves no client, until the same request completes it', async () => {
   let isCreated = false;
   const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, async ({ from, to }, deliver) => {
     if (from !== gateway.isolate) return deliver();
