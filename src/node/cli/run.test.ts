@@ -26,6 +26,7 @@ it.each([
   ['get a --nonsense', 1, /^Error: unknown flag --nonsense/],
   ['get a --endpoints=', 128, /^Error: --endpoints is empty/],
   ['proxy --nonsense', 2, /^edgetcd: 2 problems:/],
+  ['compact', 128, /^Error: compaction /],
   ['snapshot', 2, /^edgetcd: <file> is missing/],
   ['snapshot a.db --cluster a/b', 2, /^edgetcd: the name of a cluster/],
   ['snapshot save', 128, /^Error: snapshot save expects one argument/],

@@ -84,6 +84,8 @@ async function failureLikeEtcd(error: unknown, task?: Task): Promise<Failure | n
     const reason = reasonOf(error).replace(/^edgetcd: /, '');
     return new Failure(/^https?:/.test(reason) ? reason : `${task.target.endpoints}: ${reason}`);
   }
+  // Only the client reports bad input by this type. Elsewhere it is a bug, which needs its stack.
+  if (error instanceof TypeError && task === undefined) return null;
   const failure = asFailure(error);
   const isUsage = error instanceof CommandError || failure?.exit === Exit.arguments;
   return failure !== null && isUsage ? new Failure(failure.message, Exit.usage) : failure;

@@ -28,30 +28,37 @@ export function accessOf(line: CommandLine, prefix = ''): Omit<Profile, 'endpoin
   };
 }
 
+type Login = Pick<Profile, 'user' | 'password' | 'password_command' | 'token'>;
+
 /**
- * The cluster of a command. A flag counts before a variable, and a variable before the profile.
- * @param operatorToken counts before the other variables of a login
- * @throws Failure
+ * The user or the token that flags and variables name, or null. A flag counts before a variable.
+ * @param operatorToken counts before the other variables
  */
+export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Login | null {
+  const [user, password, token] = ['user', 'password', 'token'].map(
+    (flag) => line.optional(flag, textValue) ?? undefined,
+  );
+  if (user && typed.has('user')) return { user, password };
+  if (token && typed.has('token')) return { token };
+  if (operatorToken) return { token: operatorToken };
+  if (user) return { user, password };
+  return token ? { token } : null;
+}
+
+/** The cluster of a command. Flags and variables count before the profile. @throws Failure */
 export function resolveAccess(
-  { line, typed }: Parsed,
+  parsed: Parsed,
   environment: Environment,
   operatorToken?: string,
 ): Access {
+  const { line, typed } = parsed;
   // An empty variable of a script must not lead to the current profile.
   const hasEndpoints = line.has('endpoints') || typed.has('endpoints');
   if (hasEndpoints && !line.has('endpoints')) throw badArguments('--endpoints is empty');
   const profile = profileFor(environment, line.optional('profile', textValue), hasEndpoints);
-  const { cluster, user, password, token, ...tls } = accessOf(line);
-  const logins = [
-    typed.has('user') ? { user, password } : {},
-    typed.has('token') ? { token } : {},
-    { token: operatorToken },
-    { user, password },
-    { token },
-    { ...profile },
-  ] as Partial<Profile>[];
-  const login = logins.find((each) => each.user || each.token) ?? {};
+  const { cluster, ...tls } = accessOf(line);
+  const { user, password, password_command, token } =
+    givenLogin(parsed, operatorToken) ?? profile ?? {};
   const named = cluster === ALL_MEMBERS ? environment['EDGETCD_NAMED_CLUSTER'] : cluster;
   return {
     ...profile,
@@ -61,10 +68,10 @@ export function resolveAccess(
         ? line.value('endpoints', textValue).split(',').filter(Boolean)
         : profile.endpoints,
     cluster: named || profile?.cluster,
-    user: login.user,
-    password: login.password,
-    password_command: login.password_command,
-    token: login.token,
+    user,
+    password,
+    password_command,
+    token,
   };
 }
 
@@ -107,11 +114,6 @@ export class Target {
     const { cluster } = this.access;
     const urls = this.endpoints.map((endpoint) => this.#urlOf(endpoint));
     return cluster === undefined ? urls : urls.map((url) => clusterUrl(url, cluster));
-  }
-
-  /** The cluster in a question to the user. */
-  get title(): string {
-    return this.urls.join(',');
   }
 
   /** For a command that must not begin with a read-only profile. @throws Failure */

@@ -72,7 +72,7 @@ export class Task implements Parsed, Streams {
    */
   check(...names: readonly string[]): void {
     const { line, args } = this;
-    const [missing, extra] = [names[args.length], args[names.length]];
+    const [missing, extra] = [names.find((_, i) => !args[i]), args[names.length]];
     if (missing !== undefined) line.refuse(`${missing} is missing`);
     if (extra !== undefined) line.refuse(`unexpected argument "${extra}"`);
     line.check(Number.POSITIVE_INFINITY);

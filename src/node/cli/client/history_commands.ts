@@ -148,7 +148,7 @@ export async function writeAsked(
   }
   if (isDry) return;
   const mustAsk = changes.length > 0 && hasTerminal(task) && !line.isOn('yes');
-  const question = `${task.target.title}: ${verb} ${counted(changes.length, 'key')}?`;
+  const question = `${task.target.urls}: ${verb} ${counted(changes.length, 'key')}?`;
   if (mustAsk && !(await isConfirmed(task, question))) {
     throw new Failure('nothing was written');
   }

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import type { Commands } from '../command.ts';
 import { asFailure, badArguments, Exit } from '../failure.ts';
 import { type Profile, profilesPath, readProfiles, writeProfiles } from '../profiles.ts';
-import { accessOf, Target } from '../target.ts';
+import { accessOf, givenLogin, Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { loginOf } from '../terminal.ts';
 
@@ -81,20 +81,20 @@ async function login(task: Task): Promise<void> {
 }
 
 async function profileOf(task: Task, endpoints: readonly string[]): Promise<Profile> {
-  const { user, password = null, token, ...given } = accessOf(task.line);
+  const { cluster, insecure_skip_tls_verify, ...given } = accessOf(task.line);
+  const { user, password = null, token } = givenLogin(task) ?? {};
   // Later commands run in other directories.
   const files = (['cacert', 'cert', 'key'] as const).flatMap((flag) =>
     given[flag] === undefined ? [] : [[flag, resolve(given[flag])]],
   );
   const base: Profile = {
     endpoints,
-    ...given,
+    cluster,
+    insecure_skip_tls_verify,
     ...Object.fromEntries(files),
     ...(task.line.isOn('read-only') && { read_only: true }),
   };
-  if (user === undefined || (task.typed.has('token') && !task.typed.has('user'))) {
-    return { ...base, token };
-  }
+  if (user === undefined) return { ...base, token };
   const command = task.text('password-command');
   if (command !== null) return { ...base, user: user.split(':')[0], password_command: command };
   const login = await loginOf(task, user, password, `Password of ${user}: `);
