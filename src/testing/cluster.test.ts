@@ -248,3 +248,13 @@ describe('a named cluster', () => {
     expect(await put('secret')).toMatchObject({ previous: null });
   });
 });
+
+it('a member sends a response in pieces', { timeout: 60_000 }, async () => {
+  const cluster = await create({ members: 3 });
+  const etcd = cluster.client();
+  await etcd.put('a').value(new Uint8Array(1_000_000));
+  const success = Array(7).fill({ requestRange: { key: Uint8Array.of(97) } });
+  const { responses } = await etcd.call('/v3/kv/txn', { success }, { timeoutMs: 0 });
+  const lengths = responses.map(({ responseRange }) => responseRange?.kvs[0]?.value.length);
+  expect(lengths).toEqual(Array(7).fill(1_000_000));
+});
