@@ -336,7 +336,7 @@ export class Mvcc {
   /**
    * {@link versionAt} for many keys. All keys go back one version at a time, in the order of
    * history, so that versions in the same row are read together. The earlier versions may be far
-   * larger than the batch: beyond the size of some pages, they are read again when it is their turn.
+   * larger than the batch: beyond the size of some pages, they are read again in their turn.
    */
   *versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
     const found: (KeyVersion | null)[] = [...batch];
