@@ -7,4 +7,6 @@ export const longApplyLimits = {
    * deletes 100,000 keys, the election begins 20 seconds later.
    */
   keyMs: 0.2,
+  /** Where the clock shows what an apply took, peers get at least this multiple of it. */
+  peersSlower: 3,
 } as const;

@@ -3,7 +3,7 @@
  * keys that this takes longer than an election timeout. The leader applies it first, and then its
  * followers do. That silence is no failure, so the members allow time for it.
  *
- * They estimate that time from the work, because the platform's clock does not show it. The
+ * They estimate that time from the work, because the platform's clock may not show it. The
  * allowance only delays elections, so safety does not depend on it.
  */
 import { armElectionTimer, isLeader, type RaftState } from './state.ts';

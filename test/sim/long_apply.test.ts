@@ -28,13 +28,14 @@ test.each([3, 5])('%i members keep their leader while each is busy deleting', as
 
   const request = create(DeleteRangeRequestSchema, { key: utf8('k'), rangeEnd: utf8('l') });
   callMethod(leader, KV.method.deleteRange, request, contextOf(world.plan), () => {});
-  world.longApplyUntilUs = world.nowUs + 1_000 * 3 * busyMs;
+  world.longApplyUntilUs = world.nowUs + 1_000 * 5 * busyMs;
   const behind = new Set(cluster.members.map(({ current }) => must(current, 'it runs')));
   while (behind.size > 0) {
     await calm.run(1);
     for (const member of behind) {
       if (member.runtime.node.machine.revision === revision) continue;
-      member.pauseUntil(world.nowUs + 1_000 * busyMs);
+      // The followers take longer than the estimate.
+      member.pauseUntil(world.nowUs + 1_000 * busyMs * (member === leader ? 1 : 2.5));
       behind.delete(member);
     }
   }

@@ -34,6 +34,7 @@ export class Applier {
   #reportedWatchers = false;
   /** The keys that entries have deleted since the last report. */
   #deletedKeys = 0;
+  #reportedMs = 0;
 
   constructor(store: TableStore, options: ApplierOptions, confState: () => ConfState) {
     this.#store = store;
@@ -83,16 +84,18 @@ export class Applier {
    * Adds inputs that tell the core what has changed: the applied index, whether that took long, and
    * whether clients watch.
    */
-  reportProgress(inputs: Input[]): void {
+  reportProgress(inputs: Input[], nowMs: number): void {
     const { appliedIndex } = this.#machine;
     if (appliedIndex > this.#reportedIndex) {
       this.#reportedIndex = appliedIndex;
       inputs.push({ type: 'applied', index: appliedIndex });
     }
-    const ms = longApplyMs(this.#deletedKeys);
+    const estimatedMs = longApplyMs(this.#deletedKeys);
+    const ms = Math.max(estimatedMs, longApplyLimits.peersSlower * (nowMs - this.#reportedMs));
     this.#deletedKeys = 0;
+    this.#reportedMs = nowMs;
     // First, because the other inputs have waited for the apply.
-    if (ms > 0) inputs.unshift({ type: 'longApply', ms });
+    if (estimatedMs > 0) inputs.unshift({ type: 'longApply', ms });
     const hasWatchers = this.#options.isAttended?.() ?? false;
     if (hasWatchers === this.#reportedWatchers) return;
     this.#reportedWatchers = hasWatchers;

@@ -302,7 +302,7 @@ export class Node {
   #takeInputs(nowMs: number): Input[] {
     const inputs = this.#inputs.filter((input) => this.#applier.isInstallable(input));
     this.#inputs = [];
-    this.#applier.reportProgress(inputs);
+    this.#applier.reportProgress(inputs, nowMs);
     const mayPropose = this.#isBatchComplete;
     const { machine } = this;
     let taken = mayPropose ? this.#peerRequests.takeProposals(inputs) : 0;
