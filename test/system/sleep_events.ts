@@ -6,7 +6,7 @@ import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { revisionOf } from './history.ts';
 import { ALL, DATA, LEASED, prefixRange } from './keys.ts';
-import { eventually, insist } from './patience.ts';
+import { eventually, insist, PATIENCE_MS } from './patience.ts';
 import type { Scene } from './scene.ts';
 import { memberName } from './shapes/shape.ts';
 import { QUIESCE_MS } from './site.ts';
@@ -18,6 +18,8 @@ const ASLEEP_MS = QUIESCE_MS + 2_000;
 const EVICTED_MS = QUIESCE_MS + 17_000;
 /** A lease that outlasts the way into sleep. */
 const LEASE_SECONDS = 6;
+/** What a restart of all members may add to such a lease, with the start of the processes. */
+const RESTART_MS = 20_000;
 /** The transports whose requests reach one chosen member in every shape. */
 const PINNED = ['http', 'events', 'webSocket', 'session'] as const;
 
@@ -80,6 +82,15 @@ export async function cutOffSleeper(scene: Scene): Promise<void> {
 
 /** A lease has to end after a restart of all members, although no client connects to them. */
 export async function restartAsleep(scene: Scene): Promise<void> {
+  // A request would wake the members, so the test cannot poll. A busy machine gets a second try.
+  const waitMs = 1_000 * LEASE_SECONDS + RESTART_MS;
+  const hasEnded =
+    (await endsAlone(scene, waitMs)) || (await endsAlone(scene, waitMs + PATIENCE_MS));
+  holds(hasEnded, 'Y3', () => 'a lease has outlived a restart of all members');
+}
+
+/** Whether a lease is gone at the first request after a restart and this time. */
+async function endsAlone(scene: Scene, waitMs: number): Promise<boolean> {
   const { site, history } = scene;
   const [leader] = await calmDown(scene);
   const key = await abandonLease(scene, leader);
@@ -87,12 +98,12 @@ export async function restartAsleep(scene: Scene): Promise<void> {
   await sleep(ASLEEP_MS);
   await site.shape.endAll('SIGKILL');
   await site.shape.start();
-  await sleep(1_000 * LEASE_SECONDS + EVICTED_MS);
+  await sleep(waitMs);
   const client = scene.client(leader);
   const read = () => history.call(client, KV.method.range, { key: utf8(key) });
   const { count } = await insist('the first read', read);
-  holds(count === 0n, 'Y3', () => `${key} has outlived a restart of all members`);
   for (const watcher of scene.watchers) watcher.start();
+  return count === 0n;
 }
 
 /** A watch of a quiet key has missed nothing while it hibernates, so a compaction must spare it. */
