@@ -23,6 +23,9 @@ export interface DiskObserver {
   reset(error: Error): void;
 }
 
+/** The log frees space only in whole segments. */
+const SEGMENT_ENTRIES = 16;
+
 /** The database of a member, as one of its instances uses it. */
 export class InstanceDisk implements MemberDisk {
   readonly live: DiskImage;
@@ -87,6 +90,7 @@ export class InstanceDisk implements MemberDisk {
       if (bytes > bytesMax) break;
     }
     index = Math.min(index, upTo);
+    index -= index % SEGMENT_ENTRIES;
     return index > live.snapshot.index ? index : 0;
   }
 

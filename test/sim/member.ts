@@ -286,6 +286,7 @@ export class Member implements InstanceOwner {
       quiesceAfterMs: plan.quiesceAfterMs,
       snapshotCount: plan.snapshotCount,
       snapshotCatchUpEntries: plan.snapshotCatchUpEntries,
+      log: { bytesMax: plan.logBytesMax, transferBytesMax: 2 * plan.logBytesMax, segmentBytes: 0 },
       prng: instance.prng,
       stateMachine: {
         memory: { ...limits, versionIndexBytesMax: VERSION_INDEX_BYTES },

@@ -58,6 +58,8 @@ export interface Plan {
   readonly quiesceAfterMs: number;
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
+  /** Of members without services; the others have that of the default quota. */
+  readonly logBytesMax: number;
   readonly faultsMs: number;
   readonly faultIntervalMs: number;
   readonly faultWeights: readonly (readonly [FaultKind, number])[];
@@ -119,6 +121,8 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     quiesceAfterMs: chance(prng, 0.25) ? electionTimeoutMs * intBetween(prng, 2, 6) : 0,
     snapshotCount: pick(prng, [5, 10, 20, 50]),
     snapshotCatchUpEntries: pick(prng, [0, 1, 5, 20]),
+    // In some runs the size of the log makes its compaction due before the number of entries.
+    logBytesMax: seed % 5 === 0 ? 500 : Number.POSITIVE_INFINITY,
     faultsMs: electionTimeoutMs * intBetween(prng, 10, 24),
     faultIntervalMs: electionTimeoutMs * pick(prng, [0.5, 1, 2]),
     faultWeights: faultWeights(prng, members.length),

@@ -55,6 +55,7 @@ export class LivenessChecker {
     await this.#serves();
     await this.#attains(goals, 0);
     await this.#reaches('V3', 'equal members again', () => this.#areEqual());
+    await this.#reaches('V8', 'logs within their limits', () => this.#areLogsCompacted());
     for (const member of this.#members) {
       const { machine } = instanceOf(member).node;
       this.#checkers.state.deepCheck(`member ${member.number}`, machine, 'V5');
@@ -122,6 +123,22 @@ export class LivenessChecker {
     const [leader, term] = [leaders[0], terms[0]];
     if (leader === null || leader === undefined) return false;
     return leaders.every((other) => other === leader) && terms.every((other) => other === term);
+  }
+
+  /** V8: by their size, and by the entries that the state rows have made needless. */
+  #areLogsCompacted(): boolean {
+    const { plan } = this.#world;
+    const bytesMax = isWhole(plan) ? Number.POSITIVE_INFINITY : plan.logBytesMax;
+    return this.#members.every(({ current }) => {
+      if (current === null) return false;
+      const { disk, node } = current;
+      const { flushedIndex, membership } = node.machine;
+      const needless = flushedIndex - plan.snapshotCatchUpEntries;
+      const isLong = needless - disk.live.snapshot.index >= plan.snapshotCount;
+      // A restarted member compacts no entry before the last change of members.
+      if (isLong && needless >= membership.confIndex) return false;
+      return disk.logOverflow(bytesMax, disk.live.lastIndex) === 0;
+    });
   }
 
   /** V3: same index, same outcomes, same keys. */
