@@ -101,7 +101,11 @@ async function runTypescript(entry, args) {
 }
 
 const [name = 'start', ...args] = process.argv.slice(2);
-const node = await currentNode().catch((error) => fail(error.message));
+// The program `edgetcd` needs a newer Node only for its commands that run wrangler.
+const isProgram = name === 'edgetcd' || !Object.hasOwn(commands, name);
+const runsWrangler = [name, ...args].some((word) => word === 'dev' || word === 'deploy');
+const use = isProgram && !runsWrangler ? 'own' : 'tools';
+const node = await currentNode(use).catch((error) => fail(error.message));
 if (node !== process.execPath) {
   process.exitCode = await runWithNode(node, process.argv.slice(1));
 } else {

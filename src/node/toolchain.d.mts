@@ -1,3 +1,8 @@
 export class InstallError extends Error {}
-export function currentNode(version?: string): Promise<string>;
-export function installed(name: string, version: string, reason?: string): Promise<string>;
+export function currentNode(use?: 'own' | 'tools', version?: string): Promise<string>;
+export function installed(
+  name: string,
+  version: string,
+  reason?: string,
+  integrity?: string,
+): Promise<string>;

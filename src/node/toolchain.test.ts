@@ -1,7 +1,15 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { currentNode, installed } from './toolchain.mjs';
 
@@ -20,6 +28,8 @@ if (process.env.FAKE_NPM_ERROR) {
 if (process.env.npm_config_dry_run) process.exit();
 mkdirSync('node_modules/' + name, { recursive: true });
 writeFileSync('node_modules/' + name + '/index.js', 'module.exports = ' + JSON.stringify(version));
+const packages = { ['node_modules/' + name]: { integrity: 'sha512-fake' } };
+writeFileSync('package-lock.json', JSON.stringify({ packages }));
 `;
 
 let directory = '';
@@ -32,6 +42,7 @@ beforeEach(() => {
   writeFileSync(join(directory, 'npm-cli.js'), fakeNpm);
   vi.stubEnv('npm_execpath', join(directory, 'npm-cli.js'));
   vi.stubEnv('EDGETCD_CACHE_DIR', cache);
+  vi.stubEnv('PATH', directory);
   says = vi.spyOn(console, 'error').mockImplementation(() => undefined);
 });
 afterEach(() => {
@@ -80,21 +91,39 @@ test.each([
   expect(readdirSync(cache)).toEqual([]);
 });
 
-test('a Node that is new enough is used itself', async () => {
-  expect(await currentNode('22.19.0')).toBe(process.execPath);
-  expect(await currentNode('26.0.0')).toBe(process.execPath);
+test('a Node that is new enough for the command is used itself', async () => {
+  expect(await currentNode('tools', '22.19.0')).toBe(process.execPath);
+  expect(await currentNode('tools', '26.0.0')).toBe(process.execPath);
+  expect(await currentNode('own', '20.19.0')).toBe(process.execPath);
   expect(says).not.toHaveBeenCalled();
 });
 
-test('an older Node gets a newer one from npm', async () => {
-  const node = await currentNode('22.18.0');
-  expect(dirname(dirname(dirname(dirname(dirname(node)))))).toBe(cache);
-  expect(says.mock.calls[0]?.[0]).toContain(
-    'edgetcd needs Node 22.19 or newer, and this is 22.18.0',
-  );
+/** Puts a micromamba on the PATH. Its fifth argument is the directory to create. */
+function fakeMicromamba(script: string): void {
+  writeFileSync(join(directory, 'micromamba'), `#!/bin/sh\nPATH=/bin:/usr/bin\n${script}\n`, {
+    mode: 0o755,
+  });
+}
+
+test("an older Node gets conda-forge's, once, if the machine has micromamba", async () => {
+  fakeMicromamba('mkdir -p "$5/bin" && echo "$@" > "$5/bin/node"');
+  const node = await currentNode('tools', '22.18.0');
+  expect(readFileSync(node, 'utf8')).toContain('--override-channels -c conda-forge nodejs=24');
+  expect(await currentNode('own', '18.0.0')).toBe(node);
+  expect(says.mock.calls).toEqual([[expect.stringContaining('22.19 or newer, and this is 22.18')]]);
+});
+
+test('a package of Node with another hash is not kept', async () => {
+  fakeMicromamba('echo offline >&2; exit 1');
+  await expect(currentNode('tools', '22.18.0')).rejects.toThrow('its hash is sha512-fake instead');
+  expect(says.mock.calls.join()).toMatch(/Node 24 .*: offline.*node-.* a third party publishes/);
+  expect(readdirSync(cache)).toEqual([]);
+  await installed('one', '1.0.0', 'pinned', 'sha512-fake');
+  expect(readdirSync(cache)).toEqual(['one-1.0.0']);
 });
 
 test('without a newer Node the error says which one to install', async () => {
   vi.stubEnv('FAKE_NPM_ERROR', 'ENOTFOUND');
-  await expect(currentNode('20.0.0')).rejects.toThrow(/this is 20\.0\.0: .*or install Node 24\./);
+  const failure = /this is 20\.0\.0: .*or install Node 24\./;
+  await expect(currentNode('own', '20.0.0')).rejects.toThrow(failure);
 });

@@ -23,17 +23,13 @@ export interface Listed {
   readonly kind: Kind;
   readonly summary: string;
   readonly load: Load;
-  /** The command runs workerd or wrangler, which need a current Node. */
-  readonly needsCurrentNode?: true;
+  /** The command runs members or wrangler, which need a current Node: see toolchain.mjs. */
+  readonly needsNode?: 'own' | 'tools';
   /** Of a command with several forms: any of these flags on the command line selects this one. */
   readonly selectedBy?: readonly string[];
 }
 
-type Row = readonly [
-  summary: string,
-  load: Load,
-  more?: Pick<Listed, 'needsCurrentNode' | 'selectedBy'>,
-];
+type Row = readonly [summary: string, load: Load, more?: Pick<Listed, 'needsNode' | 'selectedBy'>];
 
 const starts = () => import('./local/start_commands.ts');
 const wrangler = () => import('./local/wrangler_commands.ts');
@@ -51,7 +47,8 @@ const roles = () => import('./client/role_commands.ts');
 const maintenance = () => import('./client/maintenance_commands.ts');
 const snapshots = () => import('./client/snapshot_commands.ts');
 
-const CURRENT_NODE = { needsCurrentNode: true } as const;
+const CURRENT_NODE = { needsNode: 'own' } as const;
+const WRANGLER_NODE = { needsNode: 'tools' } as const;
 
 const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
   local: {
@@ -59,8 +56,8 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     'start member': ['run a new member of a running cluster', starts, CURRENT_NODE],
     member: ['run one member of a cluster', starts, CURRENT_NODE],
     init: ['add edgetcd to a project', () => import('./local/init_command.ts')],
-    dev: ['run a deployment on this machine', wrangler, CURRENT_NODE],
-    deploy: ['deploy to Cloudflare', wrangler, CURRENT_NODE],
+    dev: ['run a deployment on this machine', wrangler, WRANGLER_NODE],
+    deploy: ['deploy to Cloudflare', wrangler, WRANGLER_NODE],
     proxy: ['forward requests to a cluster', () => import('./local/proxy_command.ts')],
     'grpc-proxy': ['serve gRPC for a deployment', () => import('./local/grpc_proxy_command.ts')],
     restore: [

@@ -54,8 +54,9 @@ async function runCommand(
   streams: Streams,
   started: { task?: Task },
 ): Promise<number | void> {
-  if (COMMANDS.get(name)?.needsCurrentNode && !args.some(isHelp)) {
-    const node = await (await import('../toolchain.mjs')).currentNode();
+  const use = COMMANDS.get(name)?.needsNode;
+  if (use !== undefined && !args.some(isHelp)) {
+    const node = await (await import('../toolchain.mjs')).currentNode(use);
     const { runWithNode } = await import('../run_program.mjs');
     if (node !== process.execPath) return runWithNode(node, process.argv.slice(1));
   }
