@@ -41,9 +41,12 @@ class Pieces {
         if (piece.trim() !== '') return piece;
         continue;
       }
-      const { done, value } = await this.#reader.read();
-      if (done) return this.#rest();
-      this.#text += textOf(value);
+      // A long line arrives in thousands of chunks, so it is searched only once it may be complete.
+      for (let chunk = ''; !chunk.includes('\n'); this.#text += chunk) {
+        const { done, value } = await this.#reader.read();
+        if (done) return this.#rest();
+        chunk = textOf(value);
+      }
     }
   }
 
