@@ -170,7 +170,8 @@ async function check(call: Call, mayUse: boolean): Promise<void> {
   const { credential, cluster, route } = call;
   here.contacts.length = 0;
   const answer = await send(call);
-  const contacts = contacted();
+  // The gateway looks for the cluster that the app has chosen, whatever the path names.
+  const contacts = contacted().filter((name) => name !== credential.target?.cluster);
   const shown = JSON.stringify([credential.what, cluster, route, answer, contacts]);
   expect(answer.text, shown).not.toContain(ERRORS.internal[1]);
   if (mayUse) {

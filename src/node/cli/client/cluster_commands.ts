@@ -201,9 +201,16 @@ function rowOf(cells: readonly string[]): string {
   return cells.map((cell, i) => cell.padStart(WIDTHS[i] ?? 0)).join('  ');
 }
 
-function cellsOf({ bytes, members, lastUsed, monthDollars, name }: NamedCluster): string[] {
+function cellsOf(cluster: NamedCluster): string[] {
+  const { bytes, members, lastUsed, monthDollars } = cluster;
   const used = lastUsed === null ? 'never' : lastUsed.slice(0, 16).replace('T', ' ');
-  return [sizeOf(bytes), String(members.length), used, monthDollars.toFixed(4), name];
+  return [sizeOf(bytes), String(members.length), used, monthDollars.toFixed(4), titleOf(cluster)];
+}
+
+/** The name, and why the figures beside it are not the whole truth. */
+function titleOf({ name, incomplete, unreachable }: NamedCluster): string {
+  const copy = incomplete ? ' (an incomplete copy)' : '';
+  return name + copy + (unreachable ? ` (no figures from ${unreachable.join(', ')})` : '');
 }
 
 function sizeOf(bytes: number): string {
@@ -213,12 +220,12 @@ function sizeOf(bytes: number): string {
 }
 
 function descriptionOf(cluster: NamedCluster): string {
-  const { name, created, lastUsed, bytes, members, jurisdiction, monthDollars } = cluster;
+  const { created, lastUsed, bytes, members, jurisdiction, monthDollars } = cluster;
   const places = members.map((each) =>
     each.location === null ? each.name : `${each.name} (${each.location})`,
   );
   const lines = {
-    name,
+    name: titleOf(cluster),
     created,
     'last used': lastUsed ?? 'never',
     size: sizeOf(bytes),
