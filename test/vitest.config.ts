@@ -1,38 +1,34 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
-import { mutantsPlugin } from './mutants/load.ts';
 
 const root = new URL('..', import.meta.url).pathname;
-const shared = { root, testTimeout: 30_000, setupFiles: ['test/property_seed.ts'] };
+export const shared = { root, testTimeout: 60_000, setupFiles: ['test/property_seed.ts'] };
+
+const IN_NODE = /^(src\/.*|test\/((self_hosting|scenarios|sim|system)\/.*|[^/]*))\.test\.ts$/;
+/** A file that changes modules, globals or the runtime must not pass the change on to the next. */
+const CHANGES_GLOBALS =
+  /vi\.(mock|doMock|stub|useFake|spyOn)|globalThis|process\.(env|on)|setFlagsFromString/;
+
+const files = ['src', 'test']
+  .flatMap((folder) =>
+    readdirSync(root + folder, { recursive: true }).map((name) => `${folder}/${name}`),
+  )
+  .filter((path) => IN_NODE.test(path));
+const isolated = files.filter((path) => CHANGES_GLOBALS.test(readFileSync(root + path, 'utf8')));
 
 /**
- * All tests that run in plain Node: unit, property and scenario tests, the simulator, and the
- * project's own rules. The mutants are a separate project, so that all other tests run the
- * unchanged source.
+ * The quick tests that run in plain Node: unit, property and scenario tests, a few seeds of the
+ * simulator, and the project's own rules. Most files share their imports, which take longer to load
+ * than their tests take to run.
  */
 export default defineConfig({
   root,
   test: {
-    // By default one core stays idle, but the simulator's shards use both.
-    maxWorkers: 2,
+    // By default one core stays idle.
+    maxWorkers: '100%',
     projects: [
-      {
-        test: {
-          ...shared,
-          name: 'source',
-          include: [
-            'src/**/*.test.ts',
-            'test/*.test.ts',
-            'test/self_hosting/**/*.test.ts',
-            'test/scenarios/**/*.test.ts',
-            'test/sim/**/*.test.ts',
-            'test/system/**/*.test.ts',
-          ],
-        },
-      },
-      {
-        plugins: [mutantsPlugin],
-        test: { ...shared, name: 'mutants', include: ['test/mutants/**/*.test.ts'] },
-      },
+      { test: { ...shared, name: 'shared', isolate: false, include: files, exclude: isolated } },
+      { test: { ...shared, name: 'isolated', include: isolated } },
     ],
   },
 });

@@ -22,6 +22,10 @@ const commands = {
   hunt: { typescript: 'test/hunt.ts' },
   'test:system': { typescript: 'test/system/main.ts' },
   test: { program: 'vitest/vitest.mjs', args: ['run', '--config', 'test/vitest.config.ts'] },
+  'test:sim': {
+    program: 'vitest/vitest.mjs',
+    args: ['run', '--config', 'test/mutants/vitest.config.ts'],
+  },
   'test:e2e': {
     program: 'vitest/vitest.mjs',
     args: ['run', '--config', 'test/e2e/vitest.config.ts'],

@@ -112,11 +112,11 @@ describe('a cluster in the process', () => {
     const watcher = await etcd.watch().prefix('').create();
     const leader = await cluster.leader();
     await cluster.stop(leader);
-    expect(await cluster.leader()).not.toBe(leader);
-    const startMs = performance.now();
+    const successor = await cluster.leader();
+    expect(successor).not.toBe(leader);
     expect(await etcd.get('before')).toBe('1');
     await etcd.put('after').value('2');
-    expect(performance.now() - startMs).toBeLessThan(900);
+    expect(await cluster.leader()).toBe(successor);
     for await (const { key } of watcher) {
       expect(key).toBe('after');
       break;

@@ -464,8 +464,10 @@ function operators(of: () => Etcd): void {
     const etcd = of();
     const members = await etcd.cluster.memberList();
     expect(members.length).toBeGreaterThan(0);
-    const { leader, version, raftTerm } = await etcd.maintenance.status();
-    expect(members.map(({ ID }) => ID)).toContain(leader);
+    const { version, raftTerm } = await etcd.maintenance.status();
+    // On a busy machine an election may be in progress.
+    const leaderOf = async () => (await etcd.maintenance.status()).leader;
+    await expect.poll(leaderOf, { timeout: 20_000 }).toBeOneOf(members.map(({ ID }) => ID));
     expect([version, raftTerm > 0]).toEqual(['3.5.21', true]);
     expect(await etcd.maintenance.alarms()).toEqual([]);
     expect((await etcd.maintenance.hashKV()).hash).toBeGreaterThan(0);

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest';
 import { reportOf } from './report.ts';
 import { runSeeds } from './run.ts';
 
-/** Two minutes on two cores. `npm run sim -- --seeds 2000` runs more, before a release. */
-const SEEDS = 600;
+/** `npm run test:sim` runs enough seeds for every kind of fault; `npm test` runs the first few. */
+const ARE_ALL = process.env['ALL_SEEDS'] !== undefined;
+const SEEDS = ARE_ALL ? 600 : 40;
 const SHARDS = 2;
-const TIMEOUT_MS = 300_000;
+const TIMEOUT_MS = 900_000;
 
 /** One part of the seeds as a test file of its own, so that the suite uses all cores. */
 export function testShard(shard: number): void {
@@ -19,6 +20,7 @@ export function testShard(shard: number): void {
     const { seeds, events, simulatedMs, coverage, failure, unstable } = report;
     expect(failure === null ? null : reportOf(failure, null)).toBeNull();
     expect(unstable, 'seeds whose second run differs').toEqual([]);
+    if (!ARE_ALL) return;
     expect(coverage.missing(), 'faults and events that never happened').toEqual([]);
     console.log(
       `${seeds} seeds, ${events} events, ${(simulatedMs / 60_000).toFixed(0)} simulated minutes\n${coverage.table()}`,

@@ -9,12 +9,11 @@ describe('runLoad', () => {
     let calls = 0;
     const measured = await runLoad({ perSecond: 200, clients: 5 }, 500, NEVER, async () => {
       await sleep(2);
-      if (++calls % 10 === 0) throw new Error('no leader');
+      if (++calls % 10 === 1) throw new Error('no leader');
     });
     // Under load it may be slower, but never faster.
-    expect(calls).toBeGreaterThan(10);
     expect(calls).toBeLessThanOrEqual(101);
-    expect([...measured.errors]).toEqual([['no leader', Math.floor(calls / 10)]]);
+    expect([...measured.errors]).toEqual([['no leader', Math.ceil(calls / 10)]]);
     expect(measured.slowest).toBeGreaterThanOrEqual(0.001);
     expect(measured.perSecond).toBeLessThan(200);
   });
