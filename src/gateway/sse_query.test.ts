@@ -43,6 +43,10 @@ describe('query of a watch', () => {
     expect(createOf(`${query}&prefix=true`)).toMatchObject({ key, range_end: rangeEnd });
   });
 
+  it.each(['', 'start_revision=5'])('accepts %j without a key, as etcd does', (query) => {
+    expect(createOf(query)).toMatchObject({ key: '', range_end: '' });
+  });
+
   it('accepts an unescaped plus sign', () => {
     expect(createOf('key=++++')['key']).toBe('++++');
   });
@@ -62,8 +66,7 @@ describe('query of a watch', () => {
     ['key_utf8=a&key=YQ==', 'key and key_utf8'],
     ['key_utf8=a&range_end_utf8=b&prefix=true', 'range_end and prefix'],
     ['key_utf8=%ff', 'key_utf8'],
-    ['start_revision=5', 'key'],
-    ['', 'key'],
+    ['kye=YQ==', 'kye'],
   ])('rejects %j and names the parameter', (query, name) => {
     expect(() => watchRequestOf(query, null)).toThrowError(`query parameter ${name} `);
   });

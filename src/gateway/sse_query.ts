@@ -44,16 +44,11 @@ export function watchRequestOf(query: string, lastEventId: string | null): strin
 }
 
 function rangeOf(parameters: Parameters): { readonly key: string; readonly range_end: string } {
-  const key = bytesOf(parameters, 'key');
+  const key = bytesOf(parameters, 'key') ?? new Uint8Array(0);
   const end = bytesOf(parameters, 'range_end');
   const isPrefix = parameters.flag('prefix');
   if (isPrefix && end !== null) throw parameters.twice('range_end', 'prefix');
-  if (key === null && end === null && !isPrefix) {
-    throw parameters.refusal('key', 'is missing, and so is key_utf8: there is nothing to watch');
-  }
-  const range = isPrefix
-    ? prefixRequest(key ?? new Uint8Array(0))
-    : { key: key ?? new Uint8Array(0), rangeEnd: end ?? new Uint8Array(0) };
+  const range = isPrefix ? prefixRequest(key) : { key, rangeEnd: end ?? new Uint8Array(0) };
   return { key: encodeBase64(range.key), range_end: encodeBase64(range.rangeEnd) };
 }
 
