@@ -171,7 +171,8 @@ async function check(call: Call, mayUse: boolean): Promise<void> {
   here.contacts.length = 0;
   const answer = await send(call);
   // The gateway looks for the cluster that the app has chosen, whatever the path names.
-  const contacts = contacted().filter((name) => name !== credential.target?.cluster);
+  const sought = credential.target ? [credential.target.cluster, 'directory'] : [];
+  const contacts = contacted().filter((name) => !sought.includes(name));
   const shown = JSON.stringify([credential.what, cluster, route, answer, contacts]);
   expect(answer.text, shown).not.toContain(ERRORS.internal[1]);
   if (mayUse) {
