@@ -54,6 +54,22 @@ describe('large proposals', () => {
     expect(rig.take(99, Infinity)).toEqual(['c#3']);
   });
 
+  it('leave no room taken if the core returns them in the turn in which the leader changes', () => {
+    const rig = new Rig();
+    const bytes = limits.inflightProposalBytesMax * 0.75;
+    for (const sequence of [1, 2]) {
+      rig.add('a', 1_000, bytes);
+      rig.take();
+      rig.proposals.resend();
+      rig.proposals.putBack(1);
+      rig.take();
+      rig.take();
+      rig.applied(sequence);
+    }
+    rig.add('b');
+    expect(rig.take()).toEqual(['b#3']);
+  });
+
   it('are refused after a long wait, unless a leader may have them', () => {
     const rig = filled();
     rig.applied(1);

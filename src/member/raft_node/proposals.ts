@@ -161,9 +161,10 @@ export class Proposals {
     if (count > 0) this.noticed(null);
     this.#taken = batch.filter(({ sequence }) => this.#pending.has(sequence));
     return this.#taken.map((pending) => {
+      // The queue has a command twice if the core returned it after a change of leader.
+      if (!pending.isInFlight) this.#inFlightBytes += pending.bytes;
       pending.isInFlight = true;
       pending.wasProposed = true;
-      this.#inFlightBytes += pending.bytes;
       return pending.encode(pending.sequence);
     });
   }
