@@ -139,6 +139,17 @@ describe('the log', () => {
     expect(next).toThrow('reading a closed snapshot');
   });
 
+  it('gives a transfer its whole budget, although older entries have filled it', () => {
+    const rig = new Rig({ snapshotCount: 10_000, bytesMax: LOG_ENTRIES });
+    rig.slowestPeerIndex = 0;
+    rig.apply(3 * LOG_ENTRIES);
+    const { next } = rig.checkpoints.openSnapshot(rig.machine);
+    rig.apply(3 * LOG_ENTRIES);
+    rig.turn();
+    expect(next).not.toThrow();
+    expect(rig.due).toBe(3 * LOG_ENTRIES);
+  });
+
   it('is not compacted below an installed snapshot, which ends open ones', () => {
     const rig = new Rig();
     rig.apply(15);

@@ -76,10 +76,7 @@ export class Checkpoints {
     this.#idleRecord.look(appliedIndex, soft, nowMs);
     // The platform may evict a member that sleeps, and every wake would read the same rows again.
     if (isAsleep) this.#disk.saveLogSize();
-    if (
-      this.#open.size > 0 &&
-      this.#disk.logOverflow(this.#log.transferBytesMax, appliedIndex) > 0
-    ) {
+    if (this.#open.size > 0 && this.#transferOverflow(appliedIndex) > this.#oldestOpenIndex) {
       this.#closeSnapshots();
     }
     const isDue =
@@ -114,20 +111,19 @@ export class Checkpoints {
    */
   compactionDue(group: Group): number | null {
     const { snapshotCount, snapshotCatchUpEntries } = this.#policy;
-    if (this.#open.size > 0) return null;
     const byCount = this.#durableIndex - snapshotCatchUpEntries;
     const isLong = byCount - this.#compactedIndex >= snapshotCount && byCount >= this.#confIndex;
     let index = Math.max(isLong ? byCount : 0, this.#overflow(group, this.#durableIndex));
     // A peer on a slow link would otherwise need one snapshot after another, and never catch up.
-    if (index > this.#compactedIndex && index > group.slowestPeerIndex) {
-      index = this.#disk.logOverflow(this.#log.transferBytesMax, this.#durableIndex);
+    if (index > this.#compactedIndex && (this.#open.size > 0 || index > group.slowestPeerIndex)) {
+      index = this.#transferOverflow(Math.min(this.#durableIndex, this.#oldestOpenIndex));
     }
     return index > this.#compactedIndex ? Math.max(index, this.#confIndex) : null;
   }
 
   /**
-   * Opens a snapshot of the current state. The log is not compacted until it is closed: by its
-   * reader, or because the log has outgrown its budget.
+   * Opens a snapshot of the current state. The log after it stays until it is closed: by its
+   * reader, or because that part of the log has outgrown its budget.
    */
   openSnapshot(machine: StateMachine): OpenSnapshot {
     this.#flush(machine);
@@ -159,6 +155,14 @@ export class Checkpoints {
   /** The index up to which the log is too large. A lone member keeps no entries for followers. */
   #overflow({ isAlone }: Group, upTo: number): number {
     return this.#disk.logOverflow(isAlone ? 0 : this.#log.bytesMax, upTo);
+  }
+
+  #transferOverflow(upTo: number): number {
+    return this.#disk.logOverflow(this.#log.transferBytesMax, upTo);
+  }
+
+  get #oldestOpenIndex(): number {
+    return Math.min(...[...this.#open].map(({ index }) => index));
   }
 
   #closeSnapshots(): void {
