@@ -1,7 +1,9 @@
 import { abortAllDurableObjects, runDurableObjectAlarm, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { expect, it } from 'vitest';
+import { limits } from '../../src/config.ts';
 import { databaseClock } from '../../src/member/platform/database_clock.ts';
+import { MemberAlarm } from '../../src/member/server/member_alarm.ts';
 import { post, until, untilWritable } from './client.ts';
 import { Scratch } from './scratch.ts';
 
@@ -19,6 +21,17 @@ it("SQLite's clock is the wall clock in milliseconds, and costs no rows", async 
     expect(firstMs).toBeLessThanOrEqual(Date.now());
     expect(clock()).toBeGreaterThan(firstMs);
     expect(sql.counters).toEqual({ rowsRead: 0, rowsWritten: 0 });
+  });
+});
+
+it('the alarm for the longest lease replaces the watchdog', async () => {
+  await runInDurableObject(env.MEMBER.getByName('longest'), async (_, { storage }) => {
+    const alarm = new MemberAlarm(storage);
+    const watchdogAtMs = Date.now() + limits.watchdogMs;
+    await alarm.set(watchdogAtMs);
+    await alarm.set(Date.now() + 1000 * limits.leaseTtlSecondsMax);
+    expect(await storage.getAlarm()).toBeGreaterThan(watchdogAtMs);
+    await alarm.set(null);
   });
 });
 

@@ -1,3 +1,5 @@
+import { limits } from '../../config.ts';
+
 type AlarmStorage = Pick<DurableObjectStorage, 'getAlarm' | 'setAlarm' | 'deleteAlarm'>;
 
 /**
@@ -15,7 +17,8 @@ export class MemberAlarm {
   /** Replaces the alarm; null deletes it. */
   async set(atMs: number | null): Promise<void> {
     this.#atMs = atMs;
-    if (atMs !== null) return this.#storage.setAlarm(atMs);
+    if (atMs !== null)
+      return this.#storage.setAlarm(Math.min(atMs, Date.now() + limits.alarmMsMax));
     // A deletion costs a row even without an alarm. A later call may set one during the read.
     const isSet = (await this.#storage.getAlarm()) !== null;
     if (isSet && this.#atMs === null) await this.#storage.deleteAlarm();
