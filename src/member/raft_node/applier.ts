@@ -69,7 +69,9 @@ export class Applier {
   /** How long a member may be busy applying these entries; 0 unless it is long. */
   applyMs(entries: readonly Entry[]): number {
     const commands = entries.filter(({ kind }) => kind === EntryKind.normal);
-    return longApplyMs(commands.reduce((n, { data }) => n + this.#machine.deletionCount(data), 0));
+    const keys = commands.reduce((n, { data }) => n + this.#machine.deletionCount(data), 0);
+    // Ranges may overlap, and a leader that has failed must not get many times the allowance.
+    return longApplyMs(Math.min(keys, this.#machine.keyCount));
   }
 
   /** The list of members, or the details of one, may have changed. */
