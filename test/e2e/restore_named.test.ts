@@ -48,7 +48,7 @@ afterAll(async () => {
 class Named extends DeploymentClient {
   readonly url: string;
   /** Runs before each step of a restore. */
-  beforeStep: (member: string, step: string | undefined) => void = () => {};
+  beforeStep: (member: string, step: string | undefined, id: string) => unknown = () => {};
 
   constructor(name: string) {
     const url = `${origin}/clusters/${name}`;
@@ -57,7 +57,7 @@ class Named extends DeploymentClient {
   }
 
   override async step(...of: Parameters<DeploymentClient['step']>) {
-    this.beforeStep(of[0], of[1]['step']);
+    await this.beforeStep(of[0], of[1]['step'], of[1]['id'] ?? '');
     return super.step(...of);
   }
 
@@ -198,6 +198,16 @@ describe('a restore that fails leaves the old data serving', () => {
     room.beforeStep = (_, step) => step === 'write' && interruption.abort(new Error('Ctrl-C'));
     const restoring = room.restore(backupOf(1, 1), 1, interruption.signal);
     await expect(restoring).rejects.toThrow(new RegExp(`^Ctrl-C. ${CONTINUE}`));
+    expect(await room.get('k0')).toBe('old');
+  });
+
+  it('if another command cancels it just before the first installation', async () => {
+    room.beforeStep = async (member, step, id) => {
+      if (step !== 'install') return;
+      room.beforeStep = () => {};
+      await room.step(member, { step: 'cancel', id });
+    };
+    await expect(room.restore(backupOf(1, 1))).rejects.toThrow(new RegExp(CONTINUE));
     expect(await room.get('k0')).toBe('old');
   });
 

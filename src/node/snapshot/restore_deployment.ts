@@ -70,7 +70,11 @@ export async function restoreDeployment(
       'seen-revision': seen,
     };
     mayBeInstalled = true;
-    for (const name of names) await client.step(name, query);
+    for (const name of names) {
+      // A member that another command has just cancelled ignores the step until it has restarted.
+      const install = () => client.step(name, query);
+      await until(install, ({ restoredBy }) => restoredBy === id);
+    }
   } catch (error) {
     const outcome = await undo(client, names, [id, ...earlier], mayBeInstalled);
     throw new StartError(`${messageOf(error)}. ${outcome ?? UNFINISHED}`);
