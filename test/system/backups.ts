@@ -19,7 +19,7 @@ export interface Backup {
   readonly revision: number;
 }
 
-/** Saves a backup while clients write, or waits until the deployment has saved one of this scene. */
+/** Saves a backup while clients write, or waits until the deployment has saved a new one. */
 export async function backUp(scene: Scene, directory: string): Promise<Backup> {
   const { site, prng, replay } = scene;
   if (site.plan.backup === 'bucket') {

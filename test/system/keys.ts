@@ -1,7 +1,7 @@
 import { randomFillSync } from 'node:crypto';
 import { utf8 } from '../../src/lib/bytes.ts';
 
-/** All keys of the test begin with this, and the user of a run with authentication has no others. */
+/** All keys of the test begin with this. With authentication, its user has no others. */
 export const ALL = 's/';
 /** Keys without a lease. Only these are deleted by ranges. */
 export const DATA = `${ALL}data/`;

@@ -6,7 +6,7 @@ import { ModelMachine } from '../sim/model/machine.ts';
 
 export type Request = NonNullable<MessageInitShape<typeof CommandSchema>['request']>;
 
-/** The simulator's model with the commands that it has applied, so that it can go back to a backup. */
+/** The simulator's model with its commands, so that it can go back to a backup. */
 export class Replay {
   readonly model = new ModelMachine([]);
   /** Each with the revision after it. A step without a request is a restore. */

@@ -13,7 +13,7 @@ export interface Target {
   readonly grpc: string | null;
   /** A named cluster; null: the deployment's own. */
   readonly cluster: string | null;
-  /** One of the members behind the URL; null: the gateway chooses. gRPC and the client ignore it. */
+  /** One of the members behind the URL; null: the gateway chooses. Only some doors obey it. */
   readonly member: string | null;
   readonly token: string | null;
 }

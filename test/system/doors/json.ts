@@ -106,7 +106,7 @@ function watchResponse(text: string) {
   return decode(WatchResponseSchema, JSON.parse(text) as Reply);
 }
 
-/** The lines that are not blank. A last line without its end counts only if the body is complete. */
+/** The lines that are not blank. A last line without its end counts only in a complete body. */
 async function* linesOf({ body }: Response): AsyncGenerator<string> {
   let line = '';
   for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
