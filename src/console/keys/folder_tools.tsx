@@ -5,7 +5,8 @@ import { isEditing } from '../connection.ts';
 import { goTo, linkTo } from '../route.ts';
 import { lazy } from '../ui/lazy.tsx';
 import { type Folder, folderOf } from './folder.ts';
-import { exportKeys, importKeys } from './transfer.ts';
+
+const transfer = () => import('./transfer.ts');
 
 const NewKey = lazy(async () => (await import('./new_key.tsx')).NewKey);
 
@@ -21,7 +22,11 @@ export function FolderTools({ folder }: { readonly folder: Folder }) {
       <a class="button" title="History" href={linkTo('changes', { prefix })}>
         <History size={16} aria-label="History" />
       </a>
-      <button type="button" title="Export" onClick={() => void exportKeys(keysWith(prefix))}>
+      <button
+        type="button"
+        title="Export"
+        onClick={() => void transfer().then(({ exportKeys }) => exportKeys(keysWith(prefix)))}
+      >
         <Download size={16} aria-label="Export" />
       </button>
       {isEditing.value && (
@@ -33,7 +38,7 @@ export function FolderTools({ folder }: { readonly folder: Folder }) {
               class="hidden"
               onChange={({ currentTarget: input }) => {
                 const file = input.files?.[0];
-                if (file !== undefined) void importKeys(file);
+                if (file !== undefined) void transfer().then(({ importKeys }) => importKeys(file));
                 input.value = '';
               }}
             />
