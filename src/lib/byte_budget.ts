@@ -23,15 +23,30 @@ export class ByteBudget {
     return true;
   }
 
-  /** Resolves when the bytes are reserved; null if too many wait already. */
-  reserve(bytes: number): Promise<void> | null {
+  /**
+   * Resolves when the bytes are reserved; null if too many wait already.
+   * @param signal ends the wait, which then rejects with its reason
+   */
+  reserve(bytes: number, signal?: AbortSignal): Promise<void> | null {
     if (this.tryReserve(bytes)) return Promise.resolve();
     if (this.#waiting.length >= this.#waitingMax) return null;
-    return new Promise((resolve) => this.#waiting.push({ bytes, admit: resolve }));
+    return new Promise((admit, reject) => {
+      const waiter = { bytes, admit };
+      this.#waiting.push(waiter);
+      signal?.addEventListener('abort', () => {
+        this.#waiting = this.#waiting.filter((other) => other !== waiter);
+        reject(signal.reason);
+        this.#admit();
+      });
+    });
   }
 
   release(bytes: number): void {
     this.#bytes -= bytes;
+    this.#admit();
+  }
+
+  #admit(): void {
     for (let first = this.#waiting[0]; first && this.#fits(first.bytes); first = this.#waiting[0]) {
       this.#waiting.shift();
       this.#bytes += first.bytes;

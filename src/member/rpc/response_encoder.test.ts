@@ -1,11 +1,12 @@
 import { create, fromBinary } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { EtcdError } from '../../api/error.ts';
+import type { CallContext } from '../../api/call.ts';
+import { EtcdError } from '../../api/error.ts';
 import { RangeResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { methodOf } from '../../api/methods.ts';
 import { outcomeOfError } from '../../api/outcome.ts';
 import { memoryBudget } from '../../config/memory.ts';
-import { limits } from '../../config.ts';
+import { limits, requestTimeoutMs } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { FakeEnvironment, settled } from '../testing/fake_environment.ts';
 import { Pieces } from './pieces.ts';
@@ -30,9 +31,12 @@ describe('the response to a unary call', () => {
     encoder = new ResponseEncoder(environment);
   });
 
-  const read = (values: number, context = OLD_GATEWAY) =>
-    encoder.encode({ method, again: () => responseOf(values) }, responseOf(values), context);
-  const write = (values: number) => encoder.binary({ method, again: null }, responseOf(values));
+  function read(values: number, context: CallContext = OLD_GATEWAY) {
+    const again = () => responseOf(values);
+    return encoder.encode({ method, again, timeoutMs: context.timeoutMs }, again(), context);
+  }
+  const write = (values: number) =>
+    encoder.binary({ method, again: null, timeoutMs: null }, responseOf(values));
 
   function outcomeOf(encode: () => unknown): string {
     try {
@@ -66,14 +70,40 @@ describe('the response to a unary call', () => {
   ])('waits for the room of another one, until its client %s', async (_, end) => {
     const first = read(15, GATEWAY) as Pieces;
     let second: unknown = null;
-    void (read(15, GATEWAY) as Promise<Pieces>).then((pieces) => {
-      second = pieces;
-    });
+    void (read(15, { ...GATEWAY, timeoutMs: 2 * limits.streamStallMs }) as Promise<Pieces>).then(
+      (pieces) => {
+        second = pieces;
+      },
+    );
     await settled();
     expect(second).toBeNull();
     await end(first);
     await settled();
     expect(second).toBeInstanceOf(Pieces);
     expect(() => first.next()).toThrow('does not read');
+    await environment.pass(limits.streamSweepMs);
+    (second as Pieces).close();
+    await environment.pass(limits.streamSweepMs);
+    expect(environment.timers).toEqual([]);
+  });
+
+  it.each([
+    [1_000, 'deadlineExceeded'],
+    [20_000, 'deadlineExceeded'],
+    [null, 'timeout'],
+  ] as const)('with the timeout %s stops waiting with %s', async (timeoutMs, error) => {
+    read(12, GATEWAY);
+    const ends: unknown[] = [];
+    const note = (end: unknown) => ends.push(end);
+    void (read(15, { ...GATEWAY, timeoutMs }) as Promise<Pieces>).then(note, note);
+    // This one fits, but is behind the other.
+    void (read(7, { ...GATEWAY, timeoutMs: 30_000 }) as Promise<Pieces>).then(note, note);
+    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
+    await environment.pass(waitMs - 1);
+    expect(ends).toEqual([]);
+    await environment.pass(1);
+    expect(ends).toHaveLength(2);
+    expect(ends).toContainEqual(EtcdError.of(error));
+    expect(ends).toContainEqual(expect.any(Pieces));
   });
 });

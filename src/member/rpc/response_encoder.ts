@@ -9,7 +9,7 @@ import { encodeBinary } from '../../api/protobuf.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../api/response_pieces.ts';
 import { type MemoryBudget, responseLimits } from '../../config/memory.ts';
-import { limits } from '../../config.ts';
+import { limits, requestTimeoutMs } from '../../config.ts';
 import { ByteBudget } from '../../lib/byte_budget.ts';
 import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -20,6 +20,8 @@ export interface ServedCall {
   readonly method: Method;
   /** Serves the call once more. Null if it has had an effect. */
   readonly again: (() => Message | Promise<Message>) | null;
+  /** The client's own timeout, if it has one. */
+  readonly timeoutMs: number | null;
 }
 
 /** A response in one piece, or in several as soon as there is room for it. */
@@ -36,7 +38,7 @@ export function changesNothing({ path }: Method, request: Message): boolean {
  * room drops its response, waits, and reads again. A write cannot, and has a room of its own.
  */
 export class ResponseEncoder {
-  readonly #environment: Pick<MemberEnvironment, 'nowMs' | 'setTimer'>;
+  readonly #environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>;
   readonly #memory: MemoryBudget;
   readonly #reads: ByteBudget;
   readonly #writes: ByteBudget;
@@ -99,9 +101,7 @@ export class ResponseEncoder {
     bytes: number,
     encode: Encode,
   ): Promise<Pieces> {
-    const room = this.#reads.reserve(bytes);
-    if (room === null) throw EtcdError.of('tooManyRequests');
-    await room;
+    await this.#waitForRoom(call, bytes);
     const release = () => this.#reads.release(bytes);
     try {
       const response = await again();
@@ -110,6 +110,27 @@ export class ResponseEncoder {
       release();
       throw error;
     }
+  }
+
+  /** @throws EtcdError after the client's timeout, or else the member's own */
+  async #waitForRoom({ timeoutMs }: ServedCall, bytes: number): Promise<void> {
+    const environment = this.#environment;
+    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
+    const deadlineMs = environment.nowMs() + waitMs;
+    const late = new AbortController();
+    const room = this.#reads.reserve(bytes, late.signal);
+    if (room === null) throw EtcdError.of('tooManyRequests');
+    let isWaiting = true;
+    // In short steps, because a pending timer keeps the object awake.
+    const check = () => {
+      if (!isWaiting) return;
+      const leftMs = deadlineMs - environment.nowMs();
+      if (leftMs > 0) environment.setTimer(check, Math.min(leftMs, limits.streamSweepMs));
+      else late.abort(EtcdError.of(timeoutMs === null ? 'timeout' : 'deadlineExceeded'));
+    };
+    check();
+    await room;
+    isWaiting = false;
   }
 
   /** The state machine has not completed a response above the limit. @throws EtcdError */

@@ -184,7 +184,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       const own = admitted instanceof Promise ? await admitted : admitted;
       const user = context.isInternal ? server.caller(own).username : null;
       const serve = () => route.serve(request as never, own, signal);
-      const served = { method, again: changesNothing(method, request) ? serve : null };
+      const again = changesNothing(method, request) ? serve : null;
+      const served = { method, again, timeoutMs: context.timeoutMs };
       const encoding = server.responses.encode(served, await serve(), context);
       const encoded = encoding instanceof Promise ? await encoding : encoding;
       this.#meter.handled(path, Code.ok, startMs);

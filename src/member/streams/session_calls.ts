@@ -92,7 +92,8 @@ export class UnaryCalls {
     if (!route) throw new EtcdError(Code.unimplemented, `${method.path} is not served yet`);
     const awake = needsAwakeCluster(server, method.path) ? server.wake() : Promise.resolve();
     const serve = () => route.serve(message as never, context, signal ?? undefined);
-    const call = { method, again: changesNothing(method, message) ? serve : null };
+    const again = changesNothing(method, message) ? serve : null;
+    const call = { method, again, timeoutMs: context.timeoutMs };
     awake
       .then(serve)
       .then((response) => this.#respond(call, response, finish))
@@ -105,7 +106,7 @@ export class UnaryCalls {
       if (error) return finish(null, error);
       const response = result.response as PutResponse | DeleteRangeResponse | TxnResponse;
       response.header = server.header(result.revision);
-      this.#respond({ method, again: null }, response, finish);
+      this.#respond({ method, again: null, timeoutMs: context.timeoutMs }, response, finish);
     });
   }
 
@@ -113,7 +114,11 @@ export class UnaryCalls {
     const request = decodeBinary(RangeRequestSchema, bytes);
     checkLearnerMayServe(this.#server, method.path, request);
     validateRange(request);
-    const call = { method, again: () => this.#read(request, context) };
+    const call = {
+      method,
+      again: () => this.#read(request, context),
+      timeoutMs: context.timeoutMs,
+    };
     if (request.serializable) return this.#respond(call, call.again(), finish);
     this.#server.requests.readBarrier(context, (late) => {
       if (late !== null) return finish(null, late);
