@@ -24,7 +24,12 @@ export type ClusterRequest =
   | { readonly kind: 'join'; readonly definition: ClusterDefinition }
   /** They name the time of the creation, because they may arrive when another one has the name. */
   | { readonly kind: 'changeLimits'; readonly createdMs: number; readonly limits: LimitChanges }
-  | { readonly kind: 'delete'; readonly createdMs: number }
+  | {
+      readonly kind: 'delete';
+      readonly createdMs: number;
+      /** A copy has failed. If it has all keys it may have served clients, and still `exists`. */
+      readonly unlessCopied?: boolean;
+    }
   /** The first member of a copy takes the next step. Its definition shows whether more follow. */
   | { readonly kind: 'copy'; readonly createdMs: number }
   /** Any member that serves reports the current users and roles. */

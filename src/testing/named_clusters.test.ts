@@ -2,7 +2,12 @@ import { SignJWT } from 'jose';
 import { afterEach, expect, it } from 'vitest';
 import { limits } from '../config.ts';
 import { utf8 } from '../lib/bytes.ts';
-import { NamedClusterSite, type ObjectCall, reliable } from './named_clusters.test-util.ts';
+import {
+  type Gateway,
+  NamedClusterSite,
+  type ObjectCall,
+  reliable,
+} from './named_clusters.test-util.ts';
 
 const sites: NamedClusterSite[] = [];
 afterEach(() => {
@@ -260,6 +265,72 @@ it('an interrupted copy serves no client, until the same request completes it', 
   const read = other.fetch('/clusters/new/v3/kv/range', COUNT);
   expect(await json(read)).toMatchObject({ count: '1' });
   await expectStatus(await other.fetch('/clusters/old/copy', post({ to: 'new' })), 409);
+});
+
+/** A deployment with the cluster `old`, whose gateway loses the reply to the step of a copy. */
+async function losingStep(meanwhile: (other: Gateway) => Promise<void>) {
+  let calls = 0;
+  const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, async ({ from, to }, deliver) => {
+    const reply = await deliver();
+    // The first call creates the copy.
+    if (from !== gateway.isolate || !to.name.includes('/new/') || ++calls !== 2) return reply;
+    await meanwhile(site.openGateway());
+    throw new Error('lost');
+  });
+  sites.push(site);
+  const gateway = site.openGateway();
+  await json(gateway.fetch('/clusters/old/v3/kv/put', post({ key_utf8: 'a' })));
+  return { site, gateway };
+}
+
+const PUT_B = post({ key_utf8: 'b' });
+
+it('a copy whose last reply is lost succeeds, and keeps the writes of its clients', async () => {
+  const { site, gateway } = await losingStep(async (other) => {
+    await json(other.fetch('/clusters/new/v3/kv/put', PUT_B));
+  });
+  const copying = gateway.fetch('/clusters/old/copy', post({ to: 'new' }));
+  const { status } = await site.clock.hurry(copying, 60_000);
+  expect(await json(gateway.fetch('/clusters/new/v3/kv/range', COUNT))).toMatchObject({
+    count: '2',
+  });
+  expect(status).toBe(201);
+});
+
+it('a copy that fails leaves a later cluster of its name alone', async () => {
+  const { site, gateway } = await losingStep(async (other) => {
+    await expectStatus(await other.fetch('/clusters/new', { method: 'DELETE' }), 204);
+    await expectStatus(await other.fetch('/clusters/new', { method: 'PUT' }), 201);
+  });
+  const copying = gateway.fetch('/clusters/old/copy', post({ to: 'new' }));
+  await expectStatus(await site.clock.hurry(copying, 60_000), 503, /lost/);
+  await expectStatus(await gateway.fetch('/clusters/new'), 200);
+});
+
+it.each([
+  ['is deleted if it cannot read its source', /\/old\//, 404],
+  ['stays if one of its members may have served clients', /\/new\/m3$/, 200],
+])('a copy that fails %s', async (_, lossy, status) => {
+  let joins = 0;
+  const variables = { EDGETCD_CLUSTERS: 'open', EDGETCD_CLUSTER_TEMPLATE: '{"members":3}' };
+  const site = new NamedClusterSite(variables, async ({ from, to, method }, deliver) => {
+    const reply = await deliver();
+    if (from === gateway.isolate || !lossy.test(to.name) || !isCopying) return reply;
+    // The first call of this kind founds the cluster.
+    if (method === 'call' || (method === 'cluster' && ++joins === 2)) throw new Error('lost');
+    return reply;
+  });
+  sites.push(site);
+  const gateway = site.openGateway();
+  let isCopying = false;
+  await expectStatus(await gateway.fetch('/clusters/old', { method: 'PUT' }), 201);
+  isCopying = true;
+  const copy = () =>
+    site.clock.hurry(gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 60_000);
+  await expectStatus(await copy(), 503);
+  await expectStatus(await gateway.fetch('/clusters/new'), status);
+  isCopying = false;
+  await expectStatus(await copy(), 201);
 });
 
 it('a new gateway sends a request only into the jurisdiction of its cluster', async () => {

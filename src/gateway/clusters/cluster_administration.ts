@@ -91,10 +91,12 @@ export class ClusterAdministration {
     do {
       const { createdMs } = definition;
       const reply = await ask(this.#firstOf(to, definition), { kind: 'copy', createdMs });
-      if (reply.outcome !== 'exists') {
-        if (reply.outcome === 'failed') await this.delete(to).catch(() => undefined);
-        throw failed(to, reply);
+      if (reply.outcome === 'failed') {
+        // The step may have been the last one, with only its reply lost.
+        const kept = await this.#delete(to, definition, true).catch(() => null);
+        if (kept !== null && kept.source === undefined) break;
       }
+      if (reply.outcome !== 'exists') throw failed(to, reply);
       definition = reply.definition;
     } while (definition.source !== undefined);
     return this.#existing(to, definition);
@@ -143,13 +145,25 @@ export class ClusterAdministration {
 
   /** Returns when the rows of all members are gone. */
   async delete(name: string): Promise<void> {
+    await this.#delete(name, await this.#find(name), false);
+  }
+
+  /** @returns the cluster if it stays, because it is a copy that has all keys */
+  async #delete(
+    name: string,
+    record: DirectoryRecord,
+    unlessCopied: boolean,
+  ): Promise<ClusterDefinition | null> {
     const lastMs = Date.now() + limits.clusterDeletionMs;
-    const record = await this.#find(name);
-    const { createdMs } = record;
+    const request = { kind: 'delete', createdMs: record.createdMs, unlessCopied } as const;
     for (;;) {
       // The instance that runs the member ends first, so a call may be lost.
-      const reply = await ask(this.#firstOf(name, record), { kind: 'delete', createdMs });
-      if (reply.outcome === 'absent') return this.#clusters.forget(name);
+      const reply = await ask(this.#firstOf(name, record), request);
+      if (reply.outcome === 'exists') return reply.definition;
+      if (reply.outcome === 'absent') {
+        this.#clusters.forget(name);
+        return null;
+      }
       if (Date.now() > lastMs) {
         const reason = reply.outcome === 'failed' ? reply.reason : 'its first member is stopping';
         throw failed(name, { outcome: 'failed', reason: `${reason}: repeat the request` });

@@ -43,6 +43,8 @@ const DELETION_ROW = 'deletion';
 const FOUNDING_ROW = 'founding';
 /** The row of the first member of a copy with the key at which it continues. */
 const COPY_ROW = 'copyFrom';
+/** That row after the last key. Other members may serve clients from then on. */
+const COPIED = 'all keys';
 
 /** A member that is deleted first ends the instance that runs it. */
 const STOP_ATTEMPTS = 20;
@@ -104,6 +106,10 @@ export class NamedCluster implements NamedEnvironment {
     return this.#definition?.source !== undefined;
   }
 
+  get #isCopied(): boolean {
+    return this.#meta.text(COPY_ROW) === COPIED;
+  }
+
   get #isBeingDeleted(): boolean {
     return this.#definition !== null && this.#meta.text(DELETION_ROW) !== null;
   }
@@ -155,6 +161,9 @@ export class NamedCluster implements NamedEnvironment {
       case 'create':
         return definition === null ? this.#create(request) : this.#found(definition);
       case 'delete':
+        if (request.unlessCopied && definition?.createdMs === request.createdMs && this.#isCopied) {
+          return { outcome: 'exists', definition };
+        }
         return this.#delete(request.createdMs, members);
       case 'changeLimits': {
         if (definition?.createdMs !== request.createdMs) return { outcome: 'absent' };
@@ -189,11 +198,9 @@ export class NamedCluster implements NamedEnvironment {
     const other = { path, members: source.members, jurisdiction: definition.jurisdiction };
     const from: Call = (...args) => callOther(bindings, other, ...args);
     const copy = new KeyCopy(source, from, call, this.#server.environment.config);
-    const next = await copy.run(this.#meta.text(COPY_ROW) ?? LEAST_KEY);
-    if (next !== null) {
-      this.#meta.set(COPY_ROW, next);
-      return this.#started(definition);
-    }
+    const next = this.#isCopied ? null : await copy.run(this.#meta.text(COPY_ROW) ?? LEAST_KEY);
+    this.#meta.set(COPY_ROW, next ?? COPIED);
+    if (next !== null) return this.#started(definition);
     await this.#share(complete, members);
     return this.#join(complete);
   }
