@@ -22,7 +22,7 @@ export const backupLimits = {
   backupAlarmBytes: 16 * 1024 * 1024,
   /**
    * Named clusters that are created together spread their first backups over this time, because
-   * many share an isolate. It ends before an idle cluster falls asleep, and so costs no wake.
+   * many share an isolate. A cluster that falls asleep before saves it at its next shared wake.
    */
   firstBackupSpreadMs: 8_000,
   /** The delay before a failed backup is repeated: each attempt reads the whole state. */

@@ -91,7 +91,11 @@ class Named extends DeploymentClient {
   async putAndBackUp(key: string, value: string): Promise<string> {
     const revision = await this.put(key, value);
     const find = async () => (await this.backups()).own.find((n) => n.includes(`-r${revision}-`));
-    await eventually(`a backup of revision ${revision}`, 30_000, async () => !!(await find()));
+    await eventually(`a backup of revision ${revision}`, 30_000, async () => {
+      // A cluster that sleeps puts its backup off until the wake that its tasks share.
+      await this.send('POST', '/v3/lease/leases', {});
+      return (await find()) !== undefined;
+    });
     return must(await find(), 'the backup');
   }
 
