@@ -11,7 +11,7 @@ import {
   encodeCommand,
   encodeCommandOf,
 } from './command.ts';
-import { decodeWrite } from './command_codec.ts';
+import { decodeWrite, isEncodedPut } from './command_codec.ts';
 import { CommandSchema } from './gen/command_pb.ts';
 import { PutRequestSchema, TxnRequestSchema } from './gen/rpc_pb.ts';
 import { decodeBinary } from './protobuf.ts';
@@ -105,6 +105,14 @@ describe('decodeCommand', () => {
       { numRuns: 2000 },
     );
   });
+});
+
+test('isEncodedPut recognizes an ordinary put, and no other command', () => {
+  const head = { memberId: 'm1', epoch: 2n, sequence: 300n, timeMs: 2n ** 41n, username: 'R' };
+  const put = create(CommandSchema, { ...head, request: { case: 'put', value: {} } });
+  expect(isEncodedPut(encodeCommand(put))).toBe(true);
+  const others = anyCommand.filter(({ request }) => request.case !== 'put');
+  fc.assert(fc.property(others, (command) => !isEncodedPut(encodeCommand(command))));
 });
 
 describe('a request that a member accepts fits in the log', () => {

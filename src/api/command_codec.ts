@@ -159,6 +159,20 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
   };
 }
 
+/** Whether the first request in a command is a put. It skips the head and decodes nothing. */
+export function isEncodedPut(bytes: Uint8Array): boolean {
+  const reader = new WireReader(bytes);
+  while (!reader.done) {
+    const tag = reader.bytes[reader.offset++] as number;
+    if (tag > COMMAND.internal) return tag === REQUEST.put;
+    const isText = tag === COMMAND.memberId || tag === COMMAND.username;
+    const next = isText ? reader.lengthEnd() : reader.varint();
+    if (next < 0) return false;
+    if (isText) reader.offset = next;
+  }
+  return false;
+}
+
 function readRequest(outer: WireReader, tag: number): Command['request'] | null {
   const reader = readMessage(outer);
   if (reader === null) return null;

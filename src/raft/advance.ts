@@ -2,6 +2,7 @@
 
 import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
+import { foreseeLongApply } from './long_apply.ts';
 import { maybeQuiesce } from './quiescence.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
 import type { HardState, PersistBatch, SoftState } from './ready.ts';
@@ -54,6 +55,7 @@ function advanceLeader(state: RaftState): void {
   advanceReads(state);
   maybeQuiesce(state);
   transferIfRemoved(state);
+  foreseeLongApply(state);
   broadcastAppend(state);
   advanceTransfer(state);
 }

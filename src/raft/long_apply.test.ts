@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Entry } from './message.ts';
 import { dataText, ELECTION_MS, entry } from './testing.ts';
-import { append, B, C, ofType, Solo, voteRequest } from './testing_solo.ts';
+import { accept, append, B, C, ofType, Solo, voteRequest } from './testing_solo.ts';
 
 const LONG_MS = 10 * ELECTION_MS;
 const applyMs = (entries: readonly Entry[]) =>
@@ -16,6 +16,24 @@ function followerWith(text: string): Solo {
 
 const campaignsWithin = (solo: Solo, ms: number) => ofType('vote', solo.wait(ms)).length > 0;
 const PRE_VOTE = voteRequest({ from: C, term: 2, pre: true, lastIndex: 1, lastTerm: 1 });
+
+test.each([
+  ['long', [B, C]],
+  ['short', []],
+])('a leader that commits a %s entry announces it at once to %j', (text, peers) => {
+  const solo = Solo.leader({ options: { applyMs, commitDelayMs: 10, quorumFirstDelayMs: 5 } });
+  solo.settle(B, C);
+  solo.member.step({ type: 'propose', proposals: [entry(2, 1, text)] });
+  const quorum = ofType('append', solo.sent());
+  expect(quorum).toHaveLength(1);
+  const sent = solo.receive(...quorum.map(accept));
+  const knowing = sent.filter((message) => 'commit' in message && message.commit === 2);
+  expect(knowing.map(({ to }) => to).sort()).toEqual(peers);
+  const committing = solo.member.outputs.find(({ committedEntries }) =>
+    committedEntries.some(({ index }) => index === 2),
+  );
+  expect(committing?.isLongApply).toBe(text === 'long');
+});
 
 describe('a follower whose leader is silent', () => {
   test('waits as long as the leader may need for the last entries, and only once', () => {
@@ -51,6 +69,20 @@ describe('after a long apply of its own', () => {
     solo.network.nowMs += 3 * ELECTION_MS;
     solo.member.step({ type: 'longApply', ms: LONG_MS });
     expect(solo.status).toMatchObject({ role: 'follower', leader: B });
+  });
+
+  test.each([
+    ['waits for a leader whose messages may be older', [4, 5, 5], false],
+    ['has its usual timeout after a later round', [4, 5, 6], true],
+  ])('a follower %s', (_, rounds, campaigns) => {
+    const solo = followerWith('long');
+    const heartbeat = (round: number, commit: number) =>
+      solo.receive(append({ from: B, term: 1, prevIndex: 1, prevTerm: 1, commit, round }));
+    heartbeat(5, 1);
+    solo.member.step({ type: 'longApply', ms: LONG_MS });
+    for (const round of rounds) heartbeat(round, round < 5 ? 0 : 1);
+    expect(campaignsWithin(solo, LONG_MS)).toBe(campaigns);
+    expect(campaignsWithin(solo, 4 * ELECTION_MS)).toBe(true);
   });
 
   test('a leader gives its followers as long, and then steps down', () => {

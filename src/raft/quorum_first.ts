@@ -51,7 +51,8 @@ export function deferEntries(
   }
   const isNeeded = quorum === null || quorum.has(id) || progress.state !== 'replicate';
   const isAwaited = progress.isAwaiting || state.transfer?.to === id;
-  const cannotWait = isAwaited || isUrgent(state, progress, progress.next);
+  const cannotWait =
+    isAwaited || state.ready.isLongApply || isUrgent(state, progress, progress.next);
   // Entries that do not fit in the window are due as soon as they do.
   if (isNeeded || cannotWait || isLargeBatch(state)) progress.entriesDeferredSinceMs = DUE;
   else progress.entriesDeferredSinceMs ??= state.nowMs;

@@ -75,6 +75,7 @@ describe('output', () => {
       persist: null,
       messagesAfterAppend: [],
       committedEntries: [],
+      isLongApply: false,
       readStates: [],
       readFailures: [],
       droppedProposals: [],

@@ -12,7 +12,7 @@ import type { Input } from './input.ts';
 import { checkInvariants, watermark } from './invariants.ts';
 import { transferLeadership } from './leader_transfer.ts';
 import type { InitialState, LogReader } from './log_reader.ts';
-import { allowForApply, allowForLeadersApply } from './long_apply.ts';
+import { afterLongApply, allowForLeadersApply } from './long_apply.ts';
 import type { ConfState, MemberId } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
@@ -189,7 +189,7 @@ function stepInput(state: RaftState, input: Input): void {
     case 'applied':
       return state.log.appliedTo(input.index);
     case 'longApply':
-      return allowForApply(state, input.ms);
+      return afterLongApply(state, input.ms);
     case 'compact':
       state.log.compactTo(input.index);
       return pruneConfigHistory(state);

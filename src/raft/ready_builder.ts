@@ -11,6 +11,7 @@ export interface StepResult {
 
 /** Collects the `Ready` of a step. */
 export class ReadyBuilder {
+  isLongApply = false;
   #messages: Message[] = [];
   #messagesAfterAppend: Message[] = [];
   #committedEntries: Entry[] = [];
@@ -31,6 +32,10 @@ export class ReadyBuilder {
 
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) this.#committedEntries.push(entry);
+  }
+
+  get committedEntries(): readonly Entry[] {
+    return this.#committedEntries;
   }
 
   answerRead(id: number, index: number): void {
@@ -66,6 +71,7 @@ export class ReadyBuilder {
       messages: this.#messages,
       messagesAfterAppend: this.#messagesAfterAppend,
       committedEntries: this.#committedEntries,
+      isLongApply: this.isLongApply,
       readStates: this.#readStates,
       readFailures: this.#readFailures,
       droppedProposals: this.#droppedProposals,
@@ -75,6 +81,7 @@ export class ReadyBuilder {
     this.#messages = [];
     this.#messagesAfterAppend = [];
     this.#committedEntries = [];
+    this.isLongApply = false;
     this.#readStates = [];
     this.#readFailures = [];
     this.#droppedProposals = [];

@@ -152,6 +152,10 @@ function sendTo(state: RaftState, plan: ReplicationPlan, id: MemberId, progress:
     sendAppend(state, id, progress.match, []);
     progress.sent(progress.match, state.nowMs);
   }
+  // The leader will be silent for a while, and the peer should apply the entries meanwhile.
+  if (state.ready.isLongApply && progress.commitSent < noticedIndex(state, progress)) {
+    sendCommitNotice(state, id, progress);
+  }
 }
 
 /** Sends as many appends as the window takes. */
@@ -200,10 +204,19 @@ function timeoutsToCarry({ options }: RaftState, bytes: number): number {
  * another round trip.
  */
 function notifyForwarder(state: RaftState, to: MemberId, progress: Progress): void {
-  const sent = progress.state === 'replicate' ? progress.next - 1 : progress.match;
-  const commit = Math.min(state.log.commit, sent);
-  if (!progress.awaitsCommitNotice || commit < progress.forwardedIndex) return;
+  if (!progress.awaitsCommitNotice) return;
+  if (noticedIndex(state, progress) < progress.forwardedIndex) return;
   progress.awaitsCommitNotice = false;
+  sendCommitNotice(state, to, progress);
+}
+
+/** The last committed entry that the peer holds, or that is on its way to it. */
+function noticedIndex({ log }: RaftState, { state, next, match }: Progress): number {
+  return Math.min(log.commit, state === 'replicate' ? next - 1 : match);
+}
+
+function sendCommitNotice(state: RaftState, to: MemberId, progress: Progress): void {
+  const commit = noticedIndex(state, progress);
   progress.commitSent = Math.max(progress.commitSent, commit);
   state.ready.send({ ...messageHeader(state, to), type: 'commit', commit });
 }

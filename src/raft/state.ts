@@ -47,6 +47,16 @@ export interface ConfigAt {
   readonly confState: ConfState;
 }
 
+interface LongApply {
+  readonly term: number;
+  /** The commit index after the entries. */
+  readonly commit: number;
+  /** How long the leader may need for them. */
+  readonly ms: number;
+  /** The round of the first append since then that has this commit index. */
+  round: number | null;
+}
+
 export interface RaftState {
   readonly options: RaftOptions;
   readonly id: MemberId;
@@ -96,6 +106,8 @@ export interface RaftState {
   leaderLastContactMs: number;
   /** This member has checked whether a long apply explains the leader's current silence. */
   hasAllowedForApply: boolean;
+  /** Entries that took this follower long, until it knows that its leader has applied them too. */
+  longApply: LongApply | null;
 
   /** On the leader: one for each peer. */
   readonly progress: Map<MemberId, Progress>;
@@ -164,6 +176,7 @@ export function startState(
     committedByLeader: { term: 0, index: 0 },
     leaderLastContactMs: nowMs,
     hasAllowedForApply: false,
+    longApply: null,
     progress: new Map(),
     heartbeatDueMs: nowMs,
     checkQuorumFromMs: Number.NEGATIVE_INFINITY,

@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { type Caller, NOBODY } from '../api/caller.ts';
+import { isEncodedPut } from '../api/command_codec.ts';
 import type { EtcdError } from '../api/error.ts';
 import { type Command, CommandSchema } from '../api/gen/command_pb.ts';
 import type { HistoryRequest, HistoryResponse } from '../api/gen/history_pb.ts';
@@ -175,6 +176,8 @@ export class StateMachine {
 
   /** The most keys that the command in an entry would delete if it were the next one. */
   deletionCount(data: Uint8Array): number {
+    // The leader asks for every entry, and a put must not be decoded twice.
+    if (isEncodedPut(data)) return 0;
     const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
     return command === null ? 0 : deletionCount(this.#parts, command.request);
   }

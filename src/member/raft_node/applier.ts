@@ -68,6 +68,7 @@ export class Applier {
 
   /** How long a member may be busy applying these entries; 0 unless it is long. */
   applyMs(entries: readonly Entry[]): number {
+    if (this.#machine.keyCount < longApplyLimits.keysMin) return 0;
     const commands = entries.filter(({ kind }) => kind === EntryKind.normal);
     const keys = commands.reduce((n, { data }) => n + this.#machine.deletionCount(data), 0);
     // Ranges may overlap, and a leader that has failed must not get many times the allowance.

@@ -9,6 +9,7 @@ const SILENT: Ready = {
   persist: null,
   messagesAfterAppend: [],
   committedEntries: [],
+  isLongApply: false,
   readStates: [],
   readFailures: [],
   droppedProposals: [],

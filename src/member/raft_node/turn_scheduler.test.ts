@@ -14,6 +14,7 @@ const persist = { sequence: 1, hardState: null, entries: [entry], snapshot: null
 function turnWith(ready: Partial<Ready>, rest: Partial<Turn> = {}): Turn {
   const nothing = {
     committedEntries: [],
+    isLongApply: false,
     readStates: [],
     readFailures: [],
     droppedProposals: [],
@@ -126,8 +127,12 @@ test('the alarm has the earliest time, and moves only forward', () => {
 });
 
 describe('a turn is completed', () => {
-  test('in a later event if a leader only replicates, and no other turn begins before', () => {
-    turn = turnWith({});
+  const long = { persist: null, committedEntries: [entry], isLongApply: true };
+  test.each<[string, Turn]>([
+    ['only replicates', turnWith({})],
+    ['will be busy applying', turnWith(long, { areClientsConcurrent: true })],
+  ])('in a later event if a leader %s, and no other turn begins before', (_, given) => {
+    turn = given;
     scheduler.open();
     scheduler.schedule();
     finishEvent();

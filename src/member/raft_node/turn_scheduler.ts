@@ -43,8 +43,8 @@ export interface TurnParts {
  *    The turn runs at that time if none has run before; each turn sets the alarm anew.
  * 4. The turn begins: the node steps the core and sends.
  * 5. The node completes the turn immediately: it writes, applies and responds. Only a leader under
- *    low load does so in a later event ({@link canWriteLater}). Turns that become due in between
- *    run after that.
+ *    low load, or before a long apply, does so in a later event ({@link canWriteLater}). Turns that
+ *    become due in between run after that.
  */
 export class TurnScheduler {
   readonly #environment: Pick<NodeEnvironment, 'soon' | 'defer' | 'setAlarm'>;
@@ -126,12 +126,14 @@ export class TurnScheduler {
  * disk (thesis §10.2.1).
  *
  * Only for turns that do nothing but replicate a few entries: under load, an additional event costs
- * as much as several requests.
+ * as much as several requests. Also before a long apply, which would hold back the notice of its
+ * commit, so that the followers would begin only when the leader has finished.
  */
 function canWriteLater(turn: Turn): boolean {
   const { role, ready, peerRequests, compacted, areClientsConcurrent } = turn;
   const { persist, messages, messagesAfterAppend, committedEntries, snapshotTargets, softState } =
     ready;
+  if (ready.isLongApply) return peerRequests.length === 0;
   if (areClientsConcurrent || role !== 'leader') return false;
   if (persist === null || messages.length === 0) return false;
   if (persist.entries.length > limits.thriftBatchMax) return false;
