@@ -199,7 +199,7 @@ export class BufferedTable<T> {
     for (const slot of this.#dirty) {
       const { name, value, stored } = slot;
       if (value !== null) rows.push(this.#writeRow(writer, name, value));
-      else if (stored) gone.push(bytesOfMapKey(name));
+      else if (stored) gone.push(writeKey(writer, name));
       slot.stored = value !== null;
       slot.dirty = false;
     }
@@ -218,12 +218,10 @@ export class BufferedTable<T> {
   }
 
   #writeRow(writer: BinaryWriter, name: string, value: T): Row {
+    const key = writeKey(writer, name);
     const start = writer.length;
-    writer.mapKey(name);
-    const middle = writer.length;
     this.#codec.write(writer, value);
-    const { buffer, length } = writer;
-    return { key: buffer.subarray(start, middle), value: buffer.subarray(middle, length) };
+    return { key, value: writer.buffer.subarray(start, writer.length) };
   }
 
   #readRow(key: Uint8Array): T | null {
@@ -349,6 +347,12 @@ export class BufferedTable<T> {
 
 function newSlot<T>(name: string, value: T | null, stored = value !== null): CacheEntry<T> {
   return { name, value, stored, dirty: false, generation: UNCACHED };
+}
+
+function writeKey(writer: BinaryWriter, name: string): Uint8Array {
+  const start = writer.length;
+  writer.mapKey(name);
+  return writer.buffer.subarray(start, writer.length);
 }
 
 function byName(a: CacheEntry<unknown>, b: CacheEntry<unknown>): number {
