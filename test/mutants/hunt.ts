@@ -10,12 +10,12 @@ const FIRST_SEED = 880;
 /** Near the seeds that expose the rarest mutants, so that the suite is quick. */
 const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'persisted-aba': 1_480,
-  'install-stale-snapshot': 1_241,
+  'install-stale-snapshot': 2_335,
   'epoch-ignored': 1_061,
-  'conf-change-while-pending': 1_138,
+  'conf-change-while-pending': 1_282,
   'keepalive-unconfirmed': 973,
   'renew-while-ending': 1_058,
-  'lease-expiry-ignores-generation': 1_105,
+  'lease-expiry-ignores-generation': 1_221,
   'lease-revoked-in-pieces': 940,
   'watch-starved': 923,
   'watch-repeat-after-snapshot': 900,
