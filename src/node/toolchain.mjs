@@ -75,10 +75,12 @@ async function condaNode(need) {
     .map((folder) => resolve(folder, isWindows ? 'micromamba.exe' : 'micromamba'))
     .find(existsSync);
   if (micromamba === undefined) return null;
-  const channel = ['--override-channels', '-c', 'conda-forge'];
+  // Programs of conda-forge have their own path in them, and the directory is renamed at the end.
+  const prefix = ['--relocate-prefix', join(directory, 'env')];
+  const packages = ['--override-channels', '-c', 'conda-forge', 'nodejs=24'];
   try {
     await install(directory, "conda-forge's Node 24", need, (into) =>
-      run(micromamba, ['create', '-y', '-q', '-p', join(into, 'env'), ...channel, 'nodejs=24']),
+      run(micromamba, ['create', '-y', '-q', '-p', join(into, 'env'), ...prefix, ...packages]),
     );
     return node;
   } catch (error) {

@@ -109,6 +109,7 @@ test("an older Node gets conda-forge's, once, if the machine has micromamba", as
   fakeMicromamba('mkdir -p "$5/bin" && echo "$@" > "$5/bin/node"');
   const node = await currentNode('tools', '22.18.0');
   expect(readFileSync(node, 'utf8')).toContain('--override-channels -c conda-forge nodejs=24');
+  expect(readFileSync(node, 'utf8')).toContain(`--relocate-prefix ${join(node, '../..')} `);
   expect(await currentNode('own', '18.0.0')).toBe(node);
   expect(says.mock.calls).toEqual([[expect.stringContaining('22.19 or newer, and this is 22.18')]]);
 });
