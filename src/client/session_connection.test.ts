@@ -127,6 +127,19 @@ describe('a session connection', () => {
     expect(large.results).toEqual(['30']);
   });
 
+  it('joins the pieces of each response of a stream on their own', async () => {
+    const stream = new Waiting();
+    begin(stream);
+    socket.emit('open');
+    await settled();
+    socket.answer((writer) => {
+      writer.piece(1, new Uint8Array(10));
+      writer.answer(1, new Uint8Array(1), true);
+      writer.answer(1, new Uint8Array(2), true);
+    });
+    expect(stream.results).toEqual(['11+', '2+']);
+  });
+
   it('keeps its frames small while the socket is not open yet', async () => {
     const large = new Uint8Array(1_000_000);
     for (let i = 0; i < 3; i++) connection.call('/v3/kv/put', large, context, new Waiting());

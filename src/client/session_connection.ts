@@ -268,8 +268,9 @@ export class SessionConnection {
       return;
     }
     if (!answer.more) this.#operations.delete(answer.id);
-    if (pieces === undefined || response === null) operation.answered(answer);
-    else operation.answered({ ...answer, response: concatBytes([...pieces, response]) });
+    if (pieces === undefined || response === null) return operation.answered(answer);
+    this.#pieces.delete(operation);
+    operation.answered({ ...answer, response: concatBytes([...pieces, response]) });
   }
 
   /** Schedules the next check. One timer serves all of them. */

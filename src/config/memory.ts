@@ -150,6 +150,11 @@ export const responseLimits = {
   pieceBytes: 256 * KiB,
   /** What the client of a session may leave unread before the next piece waits. */
   unreadBytesMax: 2 * MiB,
+  /**
+   * A session cuts a larger message into pieces. Node's own WebSocket closes the connection at a
+   * compressed message of more than 4 MiB.
+   */
+  frameBytesMax: 2 * MiB,
 } as const;
 
 /** @param members how many members may share the isolate, at least one */

@@ -63,6 +63,16 @@ describe('a session', () => {
 
   const call = (i: number): Call => must(member.calls[i], `call ${i} was made`);
 
+  it('cuts a large response into frames that every WebSocket client accepts', async () => {
+    const bytes = responseLimits.frameBytesMax;
+    member.start();
+    send(frameWith({ hello: { takesPieces: true } }, operation({ id: 1, method: PUT })));
+    await settled();
+    call(0).done(new Uint8Array(2 * bytes + 7), null);
+    await settled();
+    expect(socket.answered()).toEqual([['welcome 1'], [`1 ${bytes}`], [`1 ${bytes}`], ['1 7']]);
+  });
+
   describe('with a response of three large pieces', () => {
     const PIECE_BYTES = responseLimits.unreadBytesMax;
     let isReleased: boolean;

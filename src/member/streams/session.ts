@@ -160,7 +160,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   answer(sink: SessionSink, response: Uint8Array): void {
     if (this.#over) return;
-    this.#writer.answer(sink.id, response, true);
+    this.#writeAnswer(sink.id, response, true);
     const endBytes = this.#sentBytes + this.#writer.length;
     this.#underway.push({ endBytes, sink, bytes: response.length });
     this.#flushSoon();
@@ -261,8 +261,18 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   #endCall(id: number, result: Uint8Array | EtcdError): void {
     this.#operations.delete(id);
     if (result instanceof EtcdError) this.#writer.fail(id, result);
-    else this.#writer.answer(id, result, false);
+    else this.#writeAnswer(id, result, false);
     this.#flushSoon();
+  }
+
+  #writeAnswer(id: number, response: Uint8Array, more: boolean): void {
+    const { frameBytesMax } = responseLimits;
+    let rest = response;
+    for (; this.#takesPieces && rest.length > frameBytesMax; rest = rest.subarray(frameBytesMax)) {
+      this.#writer.piece(id, rest.subarray(0, frameBytesMax));
+      this.#flush();
+    }
+    this.#writer.answer(id, rest, more);
   }
 
   /** Sends pieces as long as the client keeps up. Its next acknowledgement continues. */
