@@ -7,12 +7,13 @@ import {
   Lease,
   Maintenance,
 } from '../../src/api/gen/rpc_pb.ts';
+import { assert } from '../../src/lib/assert.ts';
 import { concatBytes } from '../../src/lib/bytes.ts';
 import { intBetween, type Prng } from '../../src/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { checkHistory } from './check_history.ts';
-import { CallError } from './doors/door.ts';
+import { CallError, type Door } from './doors/door.ts';
 import { DOORS, type DoorName } from './doors/doors.ts';
 import { History } from './history.ts';
 import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
@@ -73,7 +74,11 @@ export class Scene {
     const target = this.site.target(member, 'user', isPinned);
     const door = DOORS[doorName](target);
     this.#closers.push(() => door.close());
-    return { name: `${doorName} at ${target.member ?? target.url}`, door };
+    const call: Door['call'] = (...args) => {
+      assert(!this.site.shape.isClosed, 'the run is over');
+      return door.call(...args);
+    };
+    return { name: `${doorName} at ${target.member ?? target.url}`, door: { ...door, call } };
   }
 
   /** A client of any door of the run, at any member. */

@@ -8,7 +8,7 @@ import { SignJWT } from 'jose';
 import { Code } from '../../src/api/client_errors.ts';
 import { Permission_Type } from '../../src/api/gen/auth_pb.ts';
 import { Auth, Maintenance } from '../../src/api/gen/rpc_pb.ts';
-import { must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
 import { CallError, clusterUrl, headersOf, type Target } from './doors/door.ts';
 import { jsonDoor } from './doors/json.ts';
@@ -60,6 +60,8 @@ export class Site {
 
   /** @param isPinned false: where one gateway has several members, it chooses one */
   target(member: number, as: 'user' | 'root' = 'user', isPinned = true): Target {
+    // The script of a run that has failed must not reach the next run, which has the same ports.
+    assert(!this.shape.isClosed, 'the run is over');
     const { isNamed, shape } = this.plan;
     const url = must(this.shape.urls[member % this.shape.urls.length], 'a URL');
     return {

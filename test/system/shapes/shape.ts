@@ -28,7 +28,7 @@ export abstract class Shape {
   abstract readonly urls: readonly string[];
   protected readonly options: ShapeOptions;
   readonly #programs = new Map<string, Program>();
-  #isClosed = false;
+  isClosed = false;
 
   constructor(options: ShapeOptions) {
     this.options = options;
@@ -71,7 +71,7 @@ export abstract class Shape {
 
   /** Runs a command of edgetcd to its end. @returns null if it succeeds, else its last line */
   async command(args: readonly string[]): Promise<string | null> {
-    if (this.#isClosed) return 'the run is over';
+    if (this.isClosed) return 'the run is over';
     const { checkout: cwd, env, log } = this.options;
     const name = `edgetcd ${args[0]}`;
     const onLine = (line: string) => log(`${name}: ${line}`);
@@ -82,7 +82,7 @@ export abstract class Shape {
 
   /** Starts a program of this name, unless it runs. */
   protected keepRunning(name: string, args: readonly string[], more = {}): void {
-    if (this.#isClosed || this.#programs.get(name)?.isRunning) return;
+    if (this.isClosed || this.#programs.get(name)?.isRunning) return;
     const { checkout: cwd, env, log, crashed } = this.options;
     const onLine = (line: string) => log(`${name}: ${line}`);
     const onExit = (how: string) => crashed(`${name} has exited with ${how}`);
@@ -96,7 +96,7 @@ export abstract class Shape {
 
   /** Ends everything for good. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.isClosed = true;
     await this.endAll('SIGKILL');
   }
 }
