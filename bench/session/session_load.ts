@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { methodNumber, SESSION_PATH, SESSION_VERSION } from '../../src/api/session_methods.ts';
+import { methodNumber, SESSION_PATH, SESSION_VERSION } from '../../src/api/session/methods.ts';
 import { encodeBinary } from '../../src/client/binary.ts';
 import { requestSchema } from '../../src/client/schema.ts';
 import { must } from '../../src/lib/assert.ts';

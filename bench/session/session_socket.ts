@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import WebSocket from 'ws';
-import { Action, ClientFrameWriter } from '../../src/api/session_request.ts';
-import { decodeServerFrame } from '../../src/api/session_response.ts';
+import { Action, ClientFrameWriter } from '../../src/api/session/request.ts';
+import { decodeServerFrame } from '../../src/api/session/response.ts';
 import { must } from '../../src/lib/assert.ts';
 import type { Latencies } from '../latencies.ts';
 

@@ -1,6 +1,6 @@
 import type { Admission, CallContext, CallReply } from './call.ts';
 import { CLOSED } from './client_errors.ts';
-import type { ClusterDefinition } from './cluster_definition.ts';
+import type { ClusterDefinition } from './clusters/definition.ts';
 import { Code, EtcdError } from './error.ts';
 import { httpStatusOf } from './error_body.ts';
 

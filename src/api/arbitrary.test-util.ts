@@ -1,7 +1,12 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import fc from 'fast-check';
-import { zeroMessage } from './json_decode.ts';
-import { type FieldPlan, type FieldType, type MessagePlan, planOf } from './message_plan.ts';
+import { zeroMessage } from './json/decode.ts';
+import {
+  type FieldPlan,
+  type FieldType,
+  type MessagePlan,
+  planOf,
+} from './protobuf/message_plan.ts';
 
 /** Random messages for property tests, with every kind of field, set and unset. */
 export function anyMessage<Schema extends DescMessage>(

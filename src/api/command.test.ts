@@ -11,11 +11,11 @@ import {
   encodeCommand,
   encodeCommandOf,
 } from './command.ts';
-import { decodeWrite, isEncodedPut } from './command_codec.ts';
 import { CommandSchema } from './gen/command_pb.ts';
 import { PutRequestSchema, TxnRequestSchema } from './gen/rpc_pb.ts';
-import { decodeBinary } from './protobuf.ts';
-import { WireWriter } from './wire.ts';
+import { decodeWrite, isEncodedPut } from './protobuf/command_codec.ts';
+import { decodeBinary } from './protobuf/protobuf.ts';
+import { WireWriter } from './protobuf/wire.ts';
 
 const anyCommand = anyMessage(CommandSchema);
 

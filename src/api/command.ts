@@ -1,5 +1,6 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import { limits } from '../config.ts';
+import { type Command, CommandSchema } from './gen/command_pb.ts';
 import {
   type CommandHead,
   decodeWrite,
@@ -7,9 +8,8 @@ import {
   encodeWrite,
   isPlainHead,
   isPutCommand,
-} from './command_codec.ts';
-import { type Command, CommandSchema } from './gen/command_pb.ts';
-import { marshalledSize } from './message_size.ts';
+} from './protobuf/command_codec.ts';
+import { marshalledSize } from './protobuf/message_size.ts';
 
 /** A command, or the argument of `create(CommandSchema, …)`: absent fields are zero. */
 export type CommandFields = MessageInitShape<typeof CommandSchema>;

@@ -1,6 +1,6 @@
 import { limits } from '../config.ts';
 import { Code, EtcdError } from './error.ts';
-import { jsonString } from './json_text.ts';
+import { jsonString } from './json/text.ts';
 
 interface HttpStatus {
   readonly status: number;

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ScalarType } from '@bufbuild/protobuf';
 import { METHODS } from './methods.ts';
-import { SESSION_METHODS } from './session_methods.ts';
+import { SESSION_METHODS } from './session/methods.ts';
 
 /** Integers that identify something rather than count it: all their bits matter. */
 const idName = /(^|_)(id|lease|leader)$|ID$/i;

@@ -9,7 +9,7 @@ import {
   RangeResponseSchema,
   TxnResponseSchema,
 } from './gen/rpc_pb.ts';
-import { encodeJson } from './json.ts';
+import { encodeJson } from './json/json.ts';
 import { binaryPieces, jsonPieces } from './response_pieces.ts';
 
 const SCHEMAS: readonly DescMessage[] = [

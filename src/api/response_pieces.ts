@@ -2,10 +2,10 @@ import { create, type DescField, type DescMessage, type Message } from '@bufbuil
 import { concatBytes, utf8 } from '../lib/bytes.ts';
 import type { KeyValue } from './gen/kv_pb.ts';
 import type { DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse } from './gen/rpc_pb.ts';
-import { encodeAny } from './json.ts';
-import { marshalledSize } from './message_size.ts';
-import { encodeBinary } from './protobuf.ts';
-import { WireWriter } from './wire.ts';
+import { encodeAny } from './json/json.ts';
+import { marshalledSize } from './protobuf/message_size.ts';
+import { encodeBinary } from './protobuf/protobuf.ts';
+import { WireWriter } from './protobuf/wire.ts';
 
 /**
  * Encodes a response while it is sent, so that its encoding is never in memory as a whole. The

@@ -1,11 +1,11 @@
+import { WireReader, WireWriter } from '../api/protobuf/wire.ts';
 import {
   MalformedFrame,
   readBytes,
   readInteger,
   readMessage,
   skipField,
-} from '../api/session_wire.ts';
-import { WireReader, WireWriter } from '../api/wire.ts';
+} from '../api/session/wire.ts';
 import { textOf, utf8 } from '../lib/bytes.ts';
 import {
   emptyMessage,

@@ -1,6 +1,6 @@
 import { Code } from '../api/client_errors.ts';
-import { SESSION_FRAME_BYTES_MAX, type SessionPath } from '../api/session_methods.ts';
-import { Action } from '../api/session_request.ts';
+import { SESSION_FRAME_BYTES_MAX, type SessionPath } from '../api/session/methods.ts';
+import { Action } from '../api/session/request.ts';
 import { microtask } from '../lib/microtask.ts';
 import type { CallContext } from './channel.ts';
 import { connectionLost, type EtcdError, errorOf, sessionRefused } from './error.ts';

@@ -1,6 +1,6 @@
 import { encodeBase64 } from '../api/base64.ts';
-import { nameProblem } from '../api/cluster_definition.ts';
-import { clusterUrl } from '../api/cluster_url.ts';
+import { nameProblem } from '../api/clusters/definition.ts';
+import { clusterUrl } from '../api/clusters/url.ts';
 import { type PermissionKind, type PermissionScope, permissionOf } from './auth.ts';
 import type { Calls } from './calls.ts';
 import type { CallOptions } from './options.ts';

@@ -1,4 +1,4 @@
-import { isClusterUrl } from '../api/cluster_url.ts';
+import { isClusterUrl } from '../api/clusters/url.ts';
 import type { UnaryMethods } from '../api/gen/messages.ts';
 import { Auth } from './auth.ts';
 import { Calls } from './calls.ts';

@@ -1,7 +1,7 @@
 import { Code } from '../api/client_errors.ts';
 import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
-import { SESSION_PATH } from '../api/session_methods.ts';
-import { WireWriter } from '../api/wire.ts';
+import { WireWriter } from '../api/protobuf/wire.ts';
+import { SESSION_PATH } from '../api/session/methods.ts';
 import { decodeBinary, encodeBinary } from './binary.ts';
 import type { CallContext, Channel, Encoded, StreamPath, UnaryPath } from './channel.ts';
 import { type Answered, ClientSession, CONNECT_MS_MAX } from './client_session.ts';

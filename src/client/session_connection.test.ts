@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { SESSION_RECEIVED_EVERY_BYTES } from '../api/session_methods.ts';
-import { Action, type ClientFrame, decodeClientFrame } from '../api/session_request.ts';
-import { ServerFrameWriter } from '../api/session_response.ts';
+import { SESSION_RECEIVED_EVERY_BYTES } from '../api/session/methods.ts';
+import { Action, type ClientFrame, decodeClientFrame } from '../api/session/request.ts';
+import { ServerFrameWriter } from '../api/session/response.ts';
 import type { CallContext } from './channel.ts';
 import { type Answered, ClientSession } from './client_session.ts';
 import type { EtcdError } from './error.ts';

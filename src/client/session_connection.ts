@@ -1,7 +1,7 @@
 import { CLIENT_ERRORS } from '../api/client_errors.ts';
-import { SESSION_RECEIVED_EVERY_BYTES, SESSION_VERSION } from '../api/session_methods.ts';
-import { Action, ClientFrameWriter } from '../api/session_request.ts';
-import { type Answer, decodeServerFrame, type Welcome } from '../api/session_response.ts';
+import { SESSION_RECEIVED_EVERY_BYTES, SESSION_VERSION } from '../api/session/methods.ts';
+import { Action, ClientFrameWriter } from '../api/session/request.ts';
+import { type Answer, decodeServerFrame, type Welcome } from '../api/session/response.ts';
 import { concatBytes, EMPTY_BYTES } from '../lib/bytes.ts';
 import { nowMs } from './limits.ts';
 

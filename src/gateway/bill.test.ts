@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { MemberRpc, PlainReply } from '../api/call.ts';
-import type { MemberHint } from '../api/member_hint.ts';
+import type { MemberHint } from '../api/placement/member_hint.ts';
 import { type MemberUsage, noCounts, usageOf } from '../metrics/usage.ts';
 import { createGateway } from './app.ts';
 import { FakeMembers, OK } from './fake_members.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { MemberRpc } from '../api/call.ts';
-import type { MemberHint } from '../api/member_hint.ts';
+import type { MemberHint } from '../api/placement/member_hint.ts';
 import { Cluster } from './cluster_members.ts';
 import { type GatewayEnv, type MemberNamespace, settingsOf } from './gateway_config.ts';
 

@@ -1,8 +1,8 @@
 import type { MemberRpc } from '../api/call.ts';
-import type { ClusterPlan } from '../api/cluster_options.ts';
-import { type Jurisdiction, objectsIn } from '../api/jurisdiction.ts';
-import { isLocation, type Location } from '../api/location.ts';
-import type { MemberHint } from '../api/member_hint.ts';
+import type { ClusterPlan } from '../api/clusters/options.ts';
+import { type Jurisdiction, objectsIn } from '../api/placement/jurisdiction.ts';
+import { isLocation, type Location } from '../api/placement/location.ts';
+import type { MemberHint } from '../api/placement/member_hint.ts';
 import { type Feature, isEnabled } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert, must } from '../lib/assert.ts';

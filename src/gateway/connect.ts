@@ -1,7 +1,7 @@
 import type { CallContext, CallReply, Content } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { binaryOfJson, jsonOfBinary } from '../api/json/transcode.ts';
 import { METHODS, type Method, waits } from '../api/methods.ts';
-import { binaryOfJson, jsonOfBinary } from '../api/transcode.ts';
 import { concatBytes, textOf } from '../lib/bytes.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import { admitted, callContext } from './call_context.ts';

@@ -1,7 +1,7 @@
+import type { RestoreStatus } from '../api/backup/restore_step.ts';
 import type { CallContext, CallReply, MemberRpc, PlainReply } from '../api/call.ts';
-import type { ClusterReply } from '../api/cluster_request.ts';
-import type { Location } from '../api/location.ts';
-import type { RestoreStatus } from '../api/restore_step.ts';
+import type { ClusterReply } from '../api/clusters/request.ts';
+import type { Location } from '../api/placement/location.ts';
 import { type Delivery, decodeStreamCall, encodeHints } from '../api/stream_call.ts';
 import { textOf, utf8 } from '../lib/bytes.ts';
 import type { BasicCredentials, V2Call } from '../v2/api/v2_call.ts';

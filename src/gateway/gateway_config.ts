@@ -1,7 +1,7 @@
-import type { BackupBucket } from '../api/backup.ts';
+import type { BackupBucket } from '../api/backup/backup.ts';
 import type { MemberRpc } from '../api/call.ts';
-import { JURISDICTIONS, type Jurisdiction } from '../api/jurisdiction.ts';
-import { type Location, readLocations } from '../api/location.ts';
+import { JURISDICTIONS, type Jurisdiction } from '../api/placement/jurisdiction.ts';
+import { type Location, readLocations } from '../api/placement/location.ts';
 import { defaults } from '../config.ts';
 import { type Pairs, readPairs } from '../lib/pairs.ts';
 import { hintOf, parseBoolean } from '../lib/values.ts';

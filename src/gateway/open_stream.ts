@@ -1,5 +1,5 @@
 import type { CallContext, MemberRpc } from '../api/call.ts';
-import { SESSION_PATH } from '../api/session_methods.ts';
+import { SESSION_PATH } from '../api/session/methods.ts';
 import {
   type Delivery,
   decodeHints,

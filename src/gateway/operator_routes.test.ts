@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { BackupBucket } from '../api/backup.ts';
+import type { BackupBucket } from '../api/backup/backup.ts';
 import { FakeMembers } from './fake_members.ts';
 
 const TOKEN = { EDGETCD_OPERATOR_TOKEN: 'of the operator' };

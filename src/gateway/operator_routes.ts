@@ -1,8 +1,8 @@
-import { type BackupList, listBackups } from '../api/backup.ts';
+import { type BackupList, listBackups } from '../api/backup/backup.ts';
+import type { RestoredMember, RestoreStatus, RestoreStep } from '../api/backup/restore_step.ts';
 import type { MemberRpc } from '../api/call.ts';
-import { FIRST_MEMBER, roleOf } from '../api/cluster_objects.ts';
-import { nameInUrl } from '../api/peer_url.ts';
-import type { RestoredMember, RestoreStatus, RestoreStep } from '../api/restore_step.ts';
+import { FIRST_MEMBER, roleOf } from '../api/clusters/objects.ts';
+import { nameInUrl } from '../api/placement/peer_url.ts';
 import { messageOf } from '../lib/error.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import type { Deployment } from './deployment.ts';

@@ -1,4 +1,4 @@
-import { hostOf, type Location } from '../api/location.ts';
+import { hostOf, type Location } from '../api/placement/location.ts';
 
 /**
  * Locations that host objects, by the continent from which a request came (request.cf.continent),

@@ -1,5 +1,5 @@
 import type { CallReply } from '../api/call.ts';
-import { decodeJson, decodeJsonNext, encodeJson } from '../api/json.ts';
+import { decodeJson, decodeJsonNext, encodeJson } from '../api/json/json.ts';
 import type { Method } from '../api/methods.ts';
 import type { Cluster } from './cluster_members.ts';
 

@@ -43,7 +43,7 @@ export class BinaryWriter {
   varint(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) assert(false, `not a varint: ${value}`);
     this.#reserve(8);
-    // The loop of api/wire.ts once more, because a record of eight numbers takes 52 ns by its own
+    // The loop of wire.ts once more, because a record of eight numbers takes 52 ns by its own
     // loop and 68 ns by a shared function.
     const bytes = this.#bytes;
     let at = this.#length;

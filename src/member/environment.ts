@@ -1,6 +1,6 @@
-import type { BackupBucket } from '../api/backup.ts';
+import type { BackupBucket } from '../api/backup/backup.ts';
 import type { Sponsor } from '../api/call.ts';
-import type { FoundingMember } from '../api/cluster_definition.ts';
+import type { FoundingMember } from '../api/clusters/definition.ts';
 import type { Prng } from '../lib/prng.ts';
 import type { PeerTransport } from '../transport/peer_transport.ts';
 import type { SignedTokens } from './auth/signed_tokens.ts';

@@ -1,4 +1,4 @@
-import type { MemberHint } from '../api/member_hint.ts';
+import type { MemberHint } from '../api/placement/member_hint.ts';
 import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';
 import type { Activity } from './activity.ts';
 

@@ -1,4 +1,4 @@
-import type { InitialAuth } from '../api/cluster_definition.ts';
+import type { InitialAuth } from '../api/clusters/definition.ts';
 import { EtcdError } from '../api/error.ts';
 import type { Command } from '../api/gen/command_pb.ts';
 import { ETCD_CLUSTER_VERSION } from '../config/etcd_version.ts';

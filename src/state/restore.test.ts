@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import type { InitialAuth } from '../api/cluster_definition.ts';
+import type { InitialAuth } from '../api/clusters/definition.ts';
 import { AuthRoleAddRequestSchema } from '../api/gen/rpc_pb.ts';
 import { must } from '../lib/assert.ts';
 import { writeInitialState } from './member_commands.ts';

@@ -1,6 +1,5 @@
 import { create } from '@bufbuild/protobuf';
 import { type Caller, NOBODY } from '../api/caller.ts';
-import { isEncodedPut } from '../api/command_codec.ts';
 import type { EtcdError } from '../api/error.ts';
 import { type Command, CommandSchema } from '../api/gen/command_pb.ts';
 import type { HistoryRequest, HistoryResponse } from '../api/gen/history_pb.ts';
@@ -11,6 +10,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../api/gen/rpc_pb.ts';
+import { isEncodedPut } from '../api/protobuf/command_codec.ts';
 import type { Feature } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert } from '../lib/assert.ts';

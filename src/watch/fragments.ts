@@ -1,5 +1,5 @@
 import type { Event } from '../api/gen/kv_pb.ts';
-import { marshalledSize } from '../api/message_size.ts';
+import { marshalledSize } from '../api/protobuf/message_size.ts';
 
 /**
  * Splits events into groups below this size, with at least one event each, for a response that

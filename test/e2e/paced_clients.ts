@@ -4,8 +4,8 @@ import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import WebSocket from 'ws';
-import { ClientFrameWriter } from '../../src/api/session_request.ts';
-import { decodeServerFrame } from '../../src/api/session_response.ts';
+import { ClientFrameWriter } from '../../src/api/session/request.ts';
+import { decodeServerFrame } from '../../src/api/session/response.ts';
 import { decodeBinary, encodeBinary } from '../../src/client/binary.ts';
 import { type Fields, requestSchema, responseSchema } from '../../src/client/schema.ts';
 import { must } from '../../src/lib/assert.ts';

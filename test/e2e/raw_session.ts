@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import WebSocket from 'ws';
-import { methodNumber, type SessionPath } from '../../src/api/session_methods.ts';
-import { ClientFrameWriter, type Operation } from '../../src/api/session_request.ts';
-import { decodeServerFrame } from '../../src/api/session_response.ts';
+import { methodNumber, type SessionPath } from '../../src/api/session/methods.ts';
+import { ClientFrameWriter, type Operation } from '../../src/api/session/request.ts';
+import { decodeServerFrame } from '../../src/api/session/response.ts';
 import { encodeBinary } from '../../src/client/binary.ts';
 import { type Fields, requestSchema } from '../../src/client/schema.ts';
 import { eventually } from './cluster.ts';

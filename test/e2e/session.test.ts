@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SESSION_FRAME_BYTES_MAX } from '../../src/api/session_methods.ts';
-import { ClientFrameWriter } from '../../src/api/session_request.ts';
+import { SESSION_FRAME_BYTES_MAX } from '../../src/api/session/methods.ts';
+import { ClientFrameWriter } from '../../src/api/session/request.ts';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';

@@ -1,6 +1,6 @@
 import type { Command } from '../../src/api/gen/command_pb.ts';
-import type { zeroMessage } from '../../src/api/json_decode.ts';
-import type { FieldPlan, MessagePlan, planOf } from '../../src/api/message_plan.ts';
+import type { zeroMessage } from '../../src/api/json/decode.ts';
+import type { FieldPlan, MessagePlan, planOf } from '../../src/api/protobuf/message_plan.ts';
 import { must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
 import { intBetween, type Prng } from '../../src/lib/prng.ts';

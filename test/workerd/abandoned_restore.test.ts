@@ -1,7 +1,7 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { expect, it } from 'vitest';
-import type { RestoreStatus, RestoreStep } from '../../src/api/restore_step.ts';
-import { framedChunk, snapshotHead } from '../../src/api/snapshot_file.ts';
+import type { RestoreStatus, RestoreStep } from '../../src/api/backup/restore_step.ts';
+import { framedChunk, snapshotHead } from '../../src/api/backup/snapshot_file.ts';
 import { concatBytes } from '../../src/lib/bytes.ts';
 import { Single } from '../../src/state/testing/single.ts';
 import { memberObject, put, readValue, until, untilWritable } from './client.ts';

@@ -1,8 +1,8 @@
 import { env } from 'cloudflare:workers';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { listBackups } from '../../src/api/backup.ts';
-import type { ClusterDefinition } from '../../src/api/cluster_definition.ts';
-import { SnapshotStream } from '../../src/api/snapshot_stream.ts';
+import { listBackups } from '../../src/api/backup/backup.ts';
+import { SnapshotStream } from '../../src/api/backup/snapshot_stream.ts';
+import type { ClusterDefinition } from '../../src/api/clusters/definition.ts';
 import { limits } from '../../src/config.ts';
 import { must } from '../../src/lib/assert.ts';
 import { BackupTask } from '../../src/member/maintenance/backup_task.ts';

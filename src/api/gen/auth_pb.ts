@@ -4,7 +4,7 @@
 
 // Users, roles and permissions.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";

@@ -4,7 +4,7 @@
 
 // The leases in etcd's backend. (Users and roles: auth.proto; keys: kv.proto.)
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";

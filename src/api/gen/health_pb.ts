@@ -4,7 +4,7 @@
 
 // gRPC's health checking protocol for load balancers and probes.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";

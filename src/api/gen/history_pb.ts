@@ -4,7 +4,7 @@
 
 // The changes of keys, newest first. etcd has no such service: it replays them by a watch.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Event_EventType, KeyValue } from "./kv_pb.ts";

@@ -4,7 +4,7 @@
 
 // Distributed locks, served by the cluster on top of keys and leases.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ResponseHeader } from "./rpc_pb.ts";

@@ -4,7 +4,7 @@
 
 // gRPC's server reflection, by which tools discover services. v1alpha has the same messages.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";

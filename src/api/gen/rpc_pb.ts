@@ -4,7 +4,7 @@
 
 // etcd's v3 API: the services and messages of 3.6 with their public field numbers.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Permission, UserAddOptions } from "./auth_pb.ts";

@@ -5,7 +5,7 @@
 // Many operations over one WebSocket: /v3/session. Each message of the socket is a frame with any
 // number of operations or responses. docs/PROTOCOL.md describes the protocol.
 
-import "../text_encoding.ts";
+import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";

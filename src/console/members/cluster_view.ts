@@ -1,4 +1,4 @@
-import { locationInUrl } from '../../api/peer_url.ts';
+import { locationInUrl } from '../../api/placement/peer_url.ts';
 import type { messages } from '../../client/index.ts';
 
 /** `silent`: it does not respond. `hidden`: this server tells only its own status, as etcd does. */

@@ -1,4 +1,4 @@
-import { nameInUrl } from '../../api/peer_url.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import type { messages } from '../../client/index.ts';
 
 /** Where the members of a cluster run, which decides how another one is added. */

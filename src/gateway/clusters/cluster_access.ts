@@ -1,7 +1,7 @@
 import { errors, importSPKI, type JWTPayload, jwtVerify } from 'jose';
 import { admitAs, permittedUser } from '../../api/admission.ts';
 import type { Admission, Sponsor } from '../../api/call.ts';
-import { nameProblem } from '../../api/cluster_definition.ts';
+import { nameProblem } from '../../api/clusters/definition.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';

@@ -1,12 +1,12 @@
 import type { MemberRpc } from '../../api/call.ts';
-import type { ClusterDefinition, ClusterLimits } from '../../api/cluster_definition.ts';
-import { type DirectoryRecord, listRequest, readRecords } from '../../api/cluster_directory.ts';
+import type { ClusterDefinition, ClusterLimits } from '../../api/clusters/definition.ts';
+import { type DirectoryRecord, listRequest, readRecords } from '../../api/clusters/directory.ts';
 import {
   type ClusterOptions,
   parseClusterOptions,
   parseLimits,
-} from '../../api/cluster_options.ts';
-import type { CopyPlan } from '../../api/cluster_request.ts';
+} from '../../api/clusters/options.ts';
+import type { CopyPlan } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { planCopy } from './copy_cluster.ts';

@@ -1,7 +1,7 @@
 import { admitAs } from '../../api/admission.ts';
 import type { Admission } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
-import { bucketIn } from '../../api/jurisdiction.ts';
+import { bucketIn } from '../../api/placement/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { type BodyBounds, readText } from '../body.ts';
 import type { Cluster } from '../cluster_members.ts';

@@ -2,7 +2,7 @@ import {
   type ClusterOptions,
   mergeOptions,
   parseClusterOptions,
-} from '../../api/cluster_options.ts';
+} from '../../api/clusters/options.ts';
 import { messageOf } from '../../lib/error.ts';
 import { ConfigError } from '../config_error.ts';
 

@@ -1,6 +1,6 @@
 import { AS_ROOT } from '../../api/admission.ts';
 import type { MemberRpc } from '../../api/call.ts';
-import type { CopyPlan } from '../../api/cluster_request.ts';
+import type { CopyPlan } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';

@@ -5,12 +5,12 @@ import {
   type DirectoryRequest,
   findRequest,
   readRecords,
-} from '../../api/cluster_directory.ts';
-import { clusterPath, directoryObject, FIRST_MEMBER } from '../../api/cluster_objects.ts';
-import { type ClusterPlan, mergeOptions } from '../../api/cluster_options.ts';
-import type { ClusterReply, ClusterRequest } from '../../api/cluster_request.ts';
+} from '../../api/clusters/directory.ts';
+import { clusterPath, directoryObject, FIRST_MEMBER } from '../../api/clusters/objects.ts';
+import { type ClusterPlan, mergeOptions } from '../../api/clusters/options.ts';
+import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
-import { objectsIn } from '../../api/jurisdiction.ts';
+import { objectsIn } from '../../api/placement/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { Cluster } from '../cluster_members.ts';

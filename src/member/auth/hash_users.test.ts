@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { mergeOptions, parseClusterOptions } from '../../api/cluster_options.ts';
+import { mergeOptions, parseClusterOptions } from '../../api/clusters/options.ts';
 import { must } from '../../lib/assert.ts';
 import { hashUsers } from './hash_users.ts';
 import { Passwords } from './passwords.ts';

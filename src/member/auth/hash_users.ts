@@ -1,5 +1,5 @@
-import type { AuthPlan } from '../../api/cluster_auth_options.ts';
-import type { InitialAuth, InitialUser } from '../../api/cluster_definition.ts';
+import type { AuthPlan } from '../../api/clusters/auth_options.ts';
+import type { InitialAuth, InitialUser } from '../../api/clusters/definition.ts';
 import { Passwords } from './passwords.ts';
 
 /**

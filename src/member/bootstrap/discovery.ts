@@ -1,4 +1,4 @@
-import { isPeerUrl } from '../../api/peer_url.ts';
+import { isPeerUrl } from '../../api/placement/peer_url.ts';
 import { limits } from '../../config.ts';
 import type { Peer } from '../config/cluster_config.ts';
 import { SettingsError } from '../config/env_reader.ts';

@@ -1,6 +1,6 @@
-import type { BackupBucket } from '../../api/backup.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
 import type { MemberRpc } from '../../api/call.ts';
-import type { ClusterDefinition } from '../../api/cluster_definition.ts';
+import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import type { PeerNamespace } from '../membership/peer_set.ts';
 import type { MemberEnv } from './member_config.ts';
 

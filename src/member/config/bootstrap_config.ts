@@ -1,4 +1,4 @@
-import { isPeerUrl } from '../../api/peer_url.ts';
+import { isPeerUrl } from '../../api/placement/peer_url.ts';
 import { defaults } from '../../config.ts';
 import { hintOf } from '../../lib/values.ts';
 import { type EnvReader, SettingsError } from './env_reader.ts';

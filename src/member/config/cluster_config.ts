@@ -1,6 +1,6 @@
-import { JURISDICTIONS, type Jurisdiction } from '../../api/jurisdiction.ts';
-import { type Location, readLocations } from '../../api/location.ts';
-import { nameInUrl } from '../../api/peer_url.ts';
+import { JURISDICTIONS, type Jurisdiction } from '../../api/placement/jurisdiction.ts';
+import { type Location, readLocations } from '../../api/placement/location.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import { defaults } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { readPairs } from '../../lib/pairs.ts';

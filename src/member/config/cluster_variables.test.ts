@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ClusterDefinition } from '../../api/cluster_definition.ts';
+import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import { defaults } from '../../config.ts';
 import type { MemberBindings } from './bindings.ts';
 import { clusterVariables, directoryVariables } from './cluster_variables.ts';

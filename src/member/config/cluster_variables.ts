@@ -1,5 +1,5 @@
-import type { ClusterDefinition } from '../../api/cluster_definition.ts';
-import { bucketIn, type Jurisdiction } from '../../api/jurisdiction.ts';
+import type { ClusterDefinition } from '../../api/clusters/definition.ts';
+import { bucketIn, type Jurisdiction } from '../../api/placement/jurisdiction.ts';
 import type { MemberBindings } from './bindings.ts';
 import type { MemberEnv } from './member_config.ts';
 

@@ -1,5 +1,5 @@
-import type { ClusterDefinition, InitialAuth } from '../../api/cluster_definition.ts';
-import { sharedPlaces } from '../../api/location.ts';
+import type { ClusterDefinition, InitialAuth } from '../../api/clusters/definition.ts';
+import { sharedPlaces } from '../../api/placement/location.ts';
 import { type MemoryBudget, memoryBudget, namedMemory } from '../../config/memory.ts';
 import { defaults, limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';

@@ -1,5 +1,5 @@
-import { hostOf, isLocation } from '../../api/location.ts';
-import { locationInUrl, nameInUrl } from '../../api/peer_url.ts';
+import { hostOf, isLocation } from '../../api/placement/location.ts';
+import { locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { parsePairs } from '../../lib/pairs.ts';
 
 /**

@@ -5,7 +5,7 @@ import {
   listBackups,
   ownBackupsAfterMs,
   parseBackupName,
-} from '../../api/backup.ts';
+} from '../../api/backup/backup.ts';
 import { limits } from '../../config.ts';
 import { textOf, utf8 } from '../../lib/bytes.ts';
 import { messageOf } from '../../lib/error.ts';

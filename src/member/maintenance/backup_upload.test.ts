@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { BackupBucket } from '../../api/backup.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
 import { BackupUpload } from './backup_upload.ts';
 
 it('a small backup takes little memory', async () => {

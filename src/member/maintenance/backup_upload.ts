@@ -1,4 +1,4 @@
-import type { BackupBucket } from '../../api/backup.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
 import { limits } from '../../config.ts';
 import { assert } from '../../lib/assert.ts';
 

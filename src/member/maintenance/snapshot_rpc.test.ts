@@ -1,8 +1,12 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import {
+  chunkLength,
+  readSnapshotHead,
+  SNAPSHOT_HASH_BYTES,
+} from '../../api/backup/snapshot_file.ts';
 import type { EtcdError } from '../../api/error.ts';
 import type { SnapshotResponse } from '../../api/gen/rpc_pb.ts';
-import { chunkLength, readSnapshotHead, SNAPSHOT_HASH_BYTES } from '../../api/snapshot_file.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';

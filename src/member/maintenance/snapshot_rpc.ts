@@ -1,7 +1,7 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { framedChunk, type SnapshotInfo, snapshotHead } from '../../api/backup/snapshot_file.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { type SnapshotResponse, SnapshotResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { framedChunk, type SnapshotInfo, snapshotHead } from '../../api/snapshot_file.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { limits } from '../../config.ts';
 import { Sha256 } from '../../lib/sha256.ts';
@@ -15,7 +15,7 @@ interface FileHash {
   update(bytes: Uint8Array): void;
 }
 
-/** Produces a snapshot file (api/snapshot_file.ts) in pieces. */
+/** Produces a snapshot file (api/backup/snapshot_file.ts) in pieces. */
 export class SnapshotFile {
   readonly #source: Pick<OpenSnapshot, 'next'>;
   readonly #hash: FileHash;

@@ -1,9 +1,9 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import { FIRST_MEMBER } from '../../api/cluster_objects.ts';
+import { FIRST_MEMBER } from '../../api/clusters/objects.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import { MemberListResponseSchema, type ResponseHeader } from '../../api/gen/rpc_pb.ts';
-import type { MemberHint } from '../../api/member_hint.ts';
-import { locationInUrl, nameInUrl } from '../../api/peer_url.ts';
+import type { MemberHint } from '../../api/placement/member_hint.ts';
+import { locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { requestTimeoutMs } from '../../config.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { MemberInfo, Membership } from '../../state/member_table.ts';

@@ -1,6 +1,6 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { MemberListResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { nameInUrl } from '../../api/peer_url.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
 import { decodeReply, encodeFrame, type PeerIdentity } from '../../transport/frame.ts';

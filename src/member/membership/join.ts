@@ -1,4 +1,4 @@
-import { nameInUrl } from '../../api/peer_url.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import type { FrameReply, PeerIdentity } from '../../transport/frame.ts';
 import { resolveInitialCluster } from '../bootstrap/initial_cluster.ts';
 import type { Peer } from '../config/member_config.ts';

@@ -1,4 +1,4 @@
-import { nameInUrl } from '../../api/peer_url.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { MemberInfo, Membership } from '../../state/member_table.ts';
 import type { Peer } from '../config/member_config.ts';

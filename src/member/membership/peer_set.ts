@@ -1,7 +1,7 @@
 import { EtcdError } from '../../api/error.ts';
-import { type Jurisdiction, objectsIn } from '../../api/jurisdiction.ts';
-import type { Location } from '../../api/location.ts';
-import { locationInUrl, nameInUrl } from '../../api/peer_url.ts';
+import { type Jurisdiction, objectsIn } from '../../api/placement/jurisdiction.ts';
+import type { Location } from '../../api/placement/location.ts';
+import { locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { limits } from '../../config.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { Membership } from '../../state/member_table.ts';

@@ -5,7 +5,7 @@
  * state/member_table.ts).
  */
 import { EtcdError } from '../../api/error.ts';
-import { nameInUrl } from '../../api/peer_url.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
 import { isVoter } from '../../raft/configuration.ts';
 import type { MemberId } from '../../raft/message.ts';
 import { majoritySize } from '../../raft/quorum.ts';

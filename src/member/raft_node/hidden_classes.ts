@@ -1,4 +1,4 @@
-import { WireReader, WireWriter } from '../../api/wire.ts';
+import { WireReader, WireWriter } from '../../api/protobuf/wire.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import type { Ready } from '../../raft/ready.ts';

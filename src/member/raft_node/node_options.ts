@@ -1,4 +1,4 @@
-import type { InitialAuth } from '../../api/cluster_definition.ts';
+import type { InitialAuth } from '../../api/clusters/definition.ts';
 import type { MemoryBudget } from '../../config/memory.ts';
 import { peerLinkLimits } from '../../config/peer_link.ts';
 import { limits } from '../../config.ts';

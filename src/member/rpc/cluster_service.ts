@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
-import { FIRST_MEMBER } from '../../api/cluster_objects.ts';
+import { FIRST_MEMBER } from '../../api/clusters/objects.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import {
   Cluster,
@@ -12,8 +12,8 @@ import {
   MemberRemoveResponseSchema,
   MemberUpdateResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
-import { isLocation } from '../../api/location.ts';
-import { isPeerUrl, locationInUrl, nameInUrl } from '../../api/peer_url.ts';
+import { isLocation } from '../../api/placement/location.ts';
+import { isPeerUrl, locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { must } from '../../lib/assert.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { Membership } from '../../state/member_table.ts';

@@ -1,6 +1,6 @@
 import type { Message } from '@bufbuild/protobuf';
 import { EtcdError } from '../../api/error.ts';
-import { marshalledSize } from '../../api/message_size.ts';
+import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import { limits } from '../../config.ts';
 import { ByteBudget } from '../../lib/byte_budget.ts';
 import type { MemberEnvironment } from '../environment.ts';

@@ -1,6 +1,6 @@
 import type { Message } from '@bufbuild/protobuf';
 import { messageTooLarge } from '../../api/error_body.ts';
-import { marshalledSize } from '../../api/message_size.ts';
+import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import { limits } from '../../config.ts';
 
 /**

@@ -1,6 +1,6 @@
-import type { BackupBucket } from '../../api/backup.ts';
-import type { RestoredMember, RestoreStatus, RestoreStep } from '../../api/restore_step.ts';
-import { SnapshotStream } from '../../api/snapshot_stream.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
+import type { RestoredMember, RestoreStatus, RestoreStep } from '../../api/backup/restore_step.ts';
+import { SnapshotStream } from '../../api/backup/snapshot_stream.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { writeInitialState } from '../../state/member_commands.ts';

@@ -1,5 +1,5 @@
+import type { RestoreStatus, RestoreStep } from '../../api/backup/restore_step.ts';
 import { EtcdError } from '../../api/error.ts';
-import type { RestoreStatus, RestoreStep } from '../../api/restore_step.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { microtask } from '../../lib/microtask.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { BackupBucket } from '../../api/backup.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
 import { MemberMetrics } from '../../metrics/member_metrics.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql } from '../../storage/sql.ts';

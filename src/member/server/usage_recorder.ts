@@ -1,5 +1,5 @@
-import type { BackupBucket } from '../../api/backup.ts';
-import type { MemberDescription } from '../../api/cluster_request.ts';
+import type { BackupBucket } from '../../api/backup/backup.ts';
+import type { MemberDescription } from '../../api/clusters/request.ts';
 import { billing, prices, usageLimits } from '../../config/prices.ts';
 import type { MemberMetrics } from '../../metrics/member_metrics.ts';
 import {

@@ -1,4 +1,4 @@
-import { SESSION_PATH } from '../../api/session_methods.ts';
+import { SESSION_PATH } from '../../api/session/methods.ts';
 import type { StreamCall } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
 import {

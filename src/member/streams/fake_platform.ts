@@ -1,6 +1,6 @@
-import { methodNumber } from '../../api/session_methods.ts';
-import { ClientFrameWriter, type Hello, type Operation } from '../../api/session_request.ts';
-import { decodeServerFrame } from '../../api/session_response.ts';
+import { methodNumber } from '../../api/session/methods.ts';
+import { ClientFrameWriter, type Hello, type Operation } from '../../api/session/request.ts';
+import { decodeServerFrame } from '../../api/session/response.ts';
 import { ClientSockets } from './client_sockets.ts';
 import { type ANYBODY, StreamingMember } from './fake_service.ts';
 import type { OnResponse } from './session_calls.ts';

@@ -1,7 +1,7 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
 import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { encodeJson } from '../../api/json.ts';
+import { encodeJson } from '../../api/json/json.ts';
 import type { StreamSink } from './stream_sink.ts';
 
 /** A sink that records all calls. The test sets how much it buffers. */

@@ -2,7 +2,7 @@ import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
 import { encodeError, encodeStreamError } from '../../api/error_body.ts';
 import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
-import { encodeJson } from '../../api/json.ts';
+import { encodeJson } from '../../api/json/json.ts';
 import { JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
 import type { Format } from './stream_format.ts';
 import type { StreamSink } from './stream_sink.ts';

@@ -2,7 +2,7 @@ import { create, fromBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { EtcdError } from '../../api/error.ts';
 import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { encodeJson } from '../../api/json.ts';
+import { encodeJson } from '../../api/json/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { HttpSink } from './http_sink.ts';

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { encodeJson } from '../../api/json.ts';
+import { encodeJson } from '../../api/json/json.ts';
 
 const EVENTS_START = '"events":[';
 /** What follows the last event of a response in JSON. */

@@ -1,7 +1,7 @@
 import type { EtcdError } from '../../api/error.ts';
 import { encodeStreamError } from '../../api/error_body.ts';
 import { WatchRequestSchema, type WatchResponse } from '../../api/gen/rpc_pb.ts';
-import { decodeJson } from '../../api/json.ts';
+import { decodeJson } from '../../api/json/json.ts';
 import type { Format } from './stream_format.ts';
 
 /** The delay before a page connects again. */

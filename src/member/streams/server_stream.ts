@@ -1,9 +1,9 @@
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError, UnclearRequest } from '../../api/error.ts';
 import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
-import { decodeJson, decodeJsonNext } from '../../api/json.ts';
+import { decodeJson, decodeJsonNext } from '../../api/json/json.ts';
 import type { Method } from '../../api/methods.ts';
-import { decodeBinary } from '../../api/protobuf.ts';
+import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { limits } from '../../config.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';

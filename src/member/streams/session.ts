@@ -6,16 +6,16 @@ import {
   SESSION_FRAME_BYTES_MAX,
   SESSION_PATH,
   SESSION_VERSION,
-} from '../../api/session_methods.ts';
+} from '../../api/session/methods.ts';
 import {
   Action,
   type ClientFrame,
   decodeClientFrame,
   type Hello,
   type Operation,
-} from '../../api/session_request.ts';
-import { ServerFrameWriter } from '../../api/session_response.ts';
-import { MalformedFrame } from '../../api/session_wire.ts';
+} from '../../api/session/request.ts';
+import { ServerFrameWriter } from '../../api/session/response.ts';
+import { MalformedFrame } from '../../api/session/wire.ts';
 import { responseLimits } from '../../config/memory.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';

@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 import { PutRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { methodOf } from '../../api/methods.ts';
-import { encodeBinary } from '../../api/protobuf.ts';
+import { encodeBinary } from '../../api/protobuf/protobuf.ts';
 import { must } from '../../lib/assert.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import type { EtcdServer } from '../server/etcd_server.ts';

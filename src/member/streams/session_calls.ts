@@ -12,7 +12,7 @@ import {
   type TxnResponse,
 } from '../../api/gen/rpc_pb.ts';
 import type { Method } from '../../api/methods.ts';
-import { decodeBinary } from '../../api/protobuf.ts';
+import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { limits } from '../../config.ts';
 import { validateRange } from '../../state/validate.ts';
 import { commandOf } from '../rpc/kv_commands.ts';

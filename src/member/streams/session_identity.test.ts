@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { SESSION_PATH } from '../../api/session_methods.ts';
-import { ClientFrameWriter } from '../../api/session_request.ts';
+import { SESSION_PATH } from '../../api/session/methods.ts';
+import { ClientFrameWriter } from '../../api/session/request.ts';
 import { limits } from '../../config.ts';
 import { frame, frameWith, operation, Platform, PUT, WATCH } from './fake_platform.ts';
 import { ANYBODY } from './fake_service.ts';

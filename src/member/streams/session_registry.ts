@@ -1,4 +1,4 @@
-import type { Welcome } from '../../api/session_response.ts';
+import type { Welcome } from '../../api/session/response.ts';
 import { limits } from '../../config.ts';
 import type { UnaryCalls } from './session_calls.ts';
 import type { StreamRegistry } from './stream_registry.ts';

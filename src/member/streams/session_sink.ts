@@ -1,7 +1,7 @@
 import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../api/error.ts';
 import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { encodeBinary } from '../../api/protobuf.ts';
+import { encodeBinary } from '../../api/protobuf/protobuf.ts';
 import { limits } from '../../config.ts';
 import { concatBytes } from '../../lib/bytes.ts';
 import { microtask } from '../../lib/microtask.ts';

@@ -2,7 +2,7 @@ import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import { Code, type EtcdError } from '../../api/error.ts';
 import { encodeError, encodeStreamError } from '../../api/error_body.ts';
 import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
-import { encodeJson } from '../../api/json.ts';
+import { encodeJson } from '../../api/json/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { HeldParts, JSON_END, jsonEvents, jsonStart } from './response_parts.ts';

@@ -1,5 +1,5 @@
-import { nameProblem } from '../../api/cluster_definition.ts';
-import { clusterUrl } from '../../api/cluster_url.ts';
+import { nameProblem } from '../../api/clusters/definition.ts';
+import { clusterUrl } from '../../api/clusters/url.ts';
 import { type AuthOptions, Etcd } from '../../client/index.ts';
 import { CommandError, type CommandLine, type Environment } from '../../lib/command.ts';
 import { endpointOf } from '../common/endpoint_flags.ts';

@@ -1,5 +1,5 @@
-import { nameProblem } from '../../api/cluster_definition.ts';
-import { clusterUrl } from '../../api/cluster_url.ts';
+import { nameProblem } from '../../api/clusters/definition.ts';
+import { clusterUrl } from '../../api/clusters/url.ts';
 import { type CommandLine, Wanted } from '../../lib/command.ts';
 import type { Flag } from '../../lib/flags.ts';
 

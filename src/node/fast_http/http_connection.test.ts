@@ -9,7 +9,7 @@ import {
   PutResponseSchema,
   RangeResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
-import { decodeBinary } from '../../api/protobuf.ts';
+import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { textOf } from '../../lib/bytes.ts';
 import { HttpConnection } from './http_connection.ts';
 import type { CallListener } from './session_calls.ts';

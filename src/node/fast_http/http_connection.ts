@@ -8,9 +8,9 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../api/gen/rpc_pb.ts';
-import { decodeJson, encodeJson } from '../../api/json.ts';
+import { decodeJson, encodeJson } from '../../api/json/json.ts';
 import { type Method, methodOf } from '../../api/methods.ts';
-import { decodeBinary, encodeBinary } from '../../api/protobuf.ts';
+import { decodeBinary, encodeBinary } from '../../api/protobuf/protobuf.ts';
 import { must } from '../../lib/assert.ts';
 import { type HttpCall, RequestReader } from './http_request.ts';
 import type { CallListener, SessionCalls } from './session_calls.ts';

@@ -1,4 +1,4 @@
-import type { SessionPath } from '../../api/session_methods.ts';
+import type { SessionPath } from '../../api/session/methods.ts';
 import { isRebindable } from '../../lib/host_name.ts';
 import { isForConsole } from '../console/console_path.ts';
 

@@ -1,4 +1,4 @@
-import type { SessionPath } from '../../api/session_methods.ts';
+import type { SessionPath } from '../../api/session/methods.ts';
 import { HeadReader } from './http_head.ts';
 
 /** A call that was read from a client's connection. */

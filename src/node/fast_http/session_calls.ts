@@ -1,8 +1,8 @@
 import { EtcdError } from '../../api/error.ts';
 import { outcomeOfLoss } from '../../api/outcome.ts';
-import { methodNumber, type SessionPath } from '../../api/session_methods.ts';
-import { Action } from '../../api/session_request.ts';
-import type { Answer } from '../../api/session_response.ts';
+import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
+import { Action } from '../../api/session/request.ts';
+import type { Answer } from '../../api/session/response.ts';
 import { httpLimits } from '../../config/http.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import { type Operation, SessionClient } from '../grpc/session_client.ts';

@@ -1,4 +1,4 @@
-import { nameProblem } from '../../api/cluster_definition.ts';
+import { nameProblem } from '../../api/clusters/definition.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
 import type { Upstream } from './upstream.ts';

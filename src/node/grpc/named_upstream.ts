@@ -1,5 +1,5 @@
 import type { CallContext } from '../../api/call.ts';
-import { clusterUrl } from '../../api/cluster_url.ts';
+import { clusterUrl } from '../../api/clusters/url.ts';
 import { Code } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
 import { Endpoints } from './endpoints.ts';

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
-import { isClusterUrl } from '../../api/cluster_url.ts';
+import { isClusterUrl } from '../../api/clusters/url.ts';
 import { Code, EtcdError } from '../../api/error.ts';
-import { SESSION_PATH } from '../../api/session_methods.ts';
+import { SESSION_PATH } from '../../api/session/methods.ts';
 import {
   SessionConnection,
   type SessionIdentity,

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { closeSync, readSync, writeSync } from 'node:fs';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { SnapshotStream } from '../../api/backup/snapshot_stream.ts';
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { SnapshotRequestSchema, SnapshotResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { methodOf } from '../../api/methods.ts';
-import { SnapshotStream } from '../../api/snapshot_stream.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
 import { must } from '../../lib/assert.ts';
 import { messageOf } from '../../lib/error.ts';

@@ -6,7 +6,7 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
-import { varint64Size, WireReader, WireWriter } from '../../api/wire.ts';
+import { varint64Size, WireReader, WireWriter } from '../../api/protobuf/wire.ts';
 import { ownBytes } from '../../lib/bytes.ts';
 
 /** The id in responses that concern no watch, or one that was not created. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BackupList } from '../../api/backup.ts';
-import type { RestoredMember, RestoreStatus } from '../../api/restore_step.ts';
+import type { BackupList } from '../../api/backup/backup.ts';
+import type { RestoredMember, RestoreStatus } from '../../api/backup/restore_step.ts';
 import { responseError } from '../common/response_error.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
-import { SNAPSHOT_HASH_BYTES } from '../../api/snapshot_file.ts';
+import { SNAPSHOT_HASH_BYTES } from '../../api/backup/snapshot_file.ts';
 import type { FileSource } from '../bbolt/bbolt_reader.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 import { hasHash, readAt } from './snapshot_source.ts';

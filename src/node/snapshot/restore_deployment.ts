@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RestoreStatus } from '../../api/restore_step.ts';
+import type { RestoreStatus } from '../../api/backup/restore_step.ts';
 import type { Console } from '../common/console.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import type { DeploymentClient } from './deployment_client.ts';

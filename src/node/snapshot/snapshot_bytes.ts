@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { framedChunk, snapshotHead } from '../../api/snapshot_file.ts';
+import { framedChunk, snapshotHead } from '../../api/backup/snapshot_file.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { limits } from '../../config.ts';
 import type { SnapshotSource } from './snapshot_source.ts';

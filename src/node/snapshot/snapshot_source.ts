@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readSync } from 'node:fs';
-import { SNAPSHOT_HASH_BYTES } from '../../api/snapshot_file.ts';
+import { SNAPSHOT_HASH_BYTES } from '../../api/backup/snapshot_file.ts';
 
 /** A snapshot from which a new cluster can start. */
 export interface SnapshotSource {

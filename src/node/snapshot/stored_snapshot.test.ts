@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { framedChunk, snapshotHead } from '../../api/snapshot_file.ts';
+import { framedChunk, snapshotHead } from '../../api/backup/snapshot_file.ts';
 import { concatBytes, utf8 } from '../../lib/bytes.ts';
 import { StoredSnapshot } from './stored_snapshot.ts';
 

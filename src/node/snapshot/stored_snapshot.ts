@@ -7,7 +7,7 @@ import {
   SNAPSHOT_HEAD_BYTES_MAX,
   SnapshotFileError,
   type SnapshotInfo,
-} from '../../api/snapshot_file.ts';
+} from '../../api/backup/snapshot_file.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 import { hashOf, readAt, type SnapshotSource } from './snapshot_source.ts';
 

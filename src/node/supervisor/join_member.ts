@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isPeerUrl } from '../../api/peer_url.ts';
+import { isPeerUrl } from '../../api/placement/peer_url.ts';
 import { Etcd, EtcdError, type messages } from '../../client/index.ts';
 import { defaults } from '../../config.ts';
 import type { JoinOptions } from '../cli/local/join_options.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { InitialAuth } from '../../api/cluster_definition.ts';
-import { mergeOptions, parseClusterOptions } from '../../api/cluster_options.ts';
+import type { InitialAuth } from '../../api/clusters/definition.ts';
+import { mergeOptions, parseClusterOptions } from '../../api/clusters/options.ts';
 import { EtcdError } from '../../api/error.ts';
 import { must } from '../../lib/assert.ts';
 import { writeInitialState } from '../member_commands.ts';

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { decodeBase64, encodeBase64 } from '../../api/base64.ts';
-import type { InitialAuth, InitialRole, InitialUser } from '../../api/cluster_definition.ts';
+import type { InitialAuth, InitialRole, InitialUser } from '../../api/clusters/definition.ts';
 import { Permission_Type } from '../../api/gen/auth_pb.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import {

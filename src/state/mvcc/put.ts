@@ -8,7 +8,7 @@ import {
   type PutRequest,
   type PutResponse,
 } from '../../api/gen/rpc_pb.ts';
-import { blankPutResponse } from '../../api/zero_messages.ts';
+import { blankPutResponse } from '../../api/protobuf/zero_messages.ts';
 import { deleteKey, type Leases } from '../lease.ts';
 import { fullVersion } from './key_index.ts';
 import { keyRangeOf } from './key_range.ts';

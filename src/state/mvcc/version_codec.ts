@@ -1,4 +1,4 @@
-import { varintSize } from '../../api/wire.ts';
+import { varintSize } from '../../api/protobuf/wire.ts';
 import { assert } from '../../lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';

@@ -1,4 +1,4 @@
-import { goQuote } from '../../api/json_text.ts';
+import { goQuote } from '../../api/json/text.ts';
 import { textOf } from '../../lib/bytes.ts';
 
 /** A malformed query or form, with Go's error text. */

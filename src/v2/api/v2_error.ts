@@ -1,5 +1,5 @@
 import { Code, EtcdError } from '../../api/error.ts';
-import { jsonString } from '../../api/json_text.ts';
+import { jsonString } from '../../api/json/text.ts';
 
 /** The errors of etcd's v2 API by number: the HTTP status and etcd's text. */
 export const V2_ERRORS = {

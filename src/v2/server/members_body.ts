@@ -1,6 +1,6 @@
 import { EtcdError } from '../../api/error.ts';
 import { Cluster } from '../../api/gen/rpc_pb.ts';
-import { decodeJson } from '../../api/json.ts';
+import { decodeJson } from '../../api/json/json.ts';
 
 /** A JSON object from a client, with unchecked fields. */
 export type JsonObject = Readonly<Record<string, unknown>>;

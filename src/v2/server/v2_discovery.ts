@@ -1,5 +1,5 @@
 import { EtcdError } from '../../api/error.ts';
-import { isPeerUrl, nameInUrl } from '../../api/peer_url.ts';
+import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { isRefusal, type KeysRequest } from '../api/keys_request.ts';

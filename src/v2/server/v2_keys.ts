@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { ERRORS, type EtcdError } from '../../api/error.ts';
 import { type Command, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
-import { marshalledSize } from '../../api/message_size.ts';
+import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';

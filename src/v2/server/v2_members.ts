@@ -2,7 +2,7 @@ import type { DescMethod, MessageInitShape, MessageShape } from '@bufbuild/proto
 import { create } from '@bufbuild/protobuf';
 import { ERRORS, type ErrorName, EtcdError } from '../../api/error.ts';
 import { Cluster } from '../../api/gen/rpc_pb.ts';
-import { isPeerUrl, nameInUrl } from '../../api/peer_url.ts';
+import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { must } from '../../lib/assert.ts';
 import { idFromUint64 } from '../../member/identity.ts';
 import type { Route } from '../../member/rpc/service.ts';

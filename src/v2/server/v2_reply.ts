@@ -1,7 +1,7 @@
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 import { httpStatusOf } from '../../api/error_body.ts';
-import { jsonString } from '../../api/json_text.ts';
+import { jsonString } from '../../api/json/text.ts';
 import type { MemberId } from '../../raft/message.ts';
 import { insufficientCredentials } from '../api/insufficient_credentials.ts';
 import { V2AuthError } from '../api/v2_auth_error.ts';

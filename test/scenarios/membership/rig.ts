@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { InitialAuth } from '../../../src/api/cluster_definition.ts';
+import type { InitialAuth } from '../../../src/api/clusters/definition.ts';
 import {
   MemberAddSchema,
   MemberPromoteSchema,

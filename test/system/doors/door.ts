@@ -2,7 +2,7 @@ import type { DescMethod, Message } from '@bufbuild/protobuf';
 import { Code } from '../../../src/api/client_errors.ts';
 import type { WatchCreateRequest, WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { METHODS } from '../../../src/api/methods.ts';
-import type { SessionPath } from '../../../src/api/session_methods.ts';
+import type { SessionPath } from '../../../src/api/session/methods.ts';
 import { must } from '../../../src/lib/assert.ts';
 
 /** Where a client connects. */

@@ -8,7 +8,7 @@ import {
   ClientFrameSchema,
   ServerFrameSchema,
 } from '../../../src/api/gen/session_pb.ts';
-import { methodNumber } from '../../../src/api/session_methods.ts';
+import { methodNumber } from '../../../src/api/session/methods.ts';
 import { CallError, type Door, pathOf, type Target, type WatchTransport } from './door.ts';
 import { openSocket } from './json.ts';
 

@@ -1,5 +1,5 @@
 import { AS_ROOT, type Call } from '../../../api/admission.ts';
-import type { CopySource } from '../../../api/cluster_definition.ts';
+import type { CopySource } from '../../../api/clusters/definition.ts';
 import { Code, EtcdError } from '../../../api/error.ts';
 import { limits } from '../../../config.ts';
 

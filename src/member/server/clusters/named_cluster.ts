@@ -1,6 +1,6 @@
 import type { Call } from '../../../api/admission.ts';
 import type { MemberRpc, Sponsor } from '../../../api/call.ts';
-import type { ClusterDefinition, FoundingMember } from '../../../api/cluster_definition.ts';
+import type { ClusterDefinition, FoundingMember } from '../../../api/clusters/definition.ts';
 import {
   callDirectory,
   type DirectoryRequest,
@@ -12,17 +12,17 @@ import {
   registerRequest,
   removeRequest,
   updateRequest,
-} from '../../../api/cluster_directory.ts';
+} from '../../../api/clusters/directory.ts';
 import {
   clusterPath,
   directoryObject,
   FIRST_MEMBER,
   type ObjectRole,
   roleOf,
-} from '../../../api/cluster_objects.ts';
-import { changeLimits } from '../../../api/cluster_options.ts';
-import type { ClusterReply, ClusterRequest } from '../../../api/cluster_request.ts';
-import { objectsIn } from '../../../api/jurisdiction.ts';
+} from '../../../api/clusters/objects.ts';
+import { changeLimits } from '../../../api/clusters/options.ts';
+import type { ClusterReply, ClusterRequest } from '../../../api/clusters/request.ts';
+import { objectsIn } from '../../../api/placement/jurisdiction.ts';
 import { limits } from '../../../config.ts';
 import { messageOf } from '../../../lib/error.ts';
 import { currentAuth } from '../../../state/auth/initial_auth.ts';

@@ -9,8 +9,8 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { isClusterUrl } from '../../../api/cluster_url.ts';
-import { SNAPSHOT_HASH_BYTES } from '../../../api/snapshot_file.ts';
+import { SNAPSHOT_HASH_BYTES } from '../../../api/backup/snapshot_file.ts';
+import { isClusterUrl } from '../../../api/clusters/url.ts';
 import { isEtcdFile } from '../../snapshot/etcd_file.ts';
 import { hasHash } from '../../snapshot/snapshot_source.ts';
 import { snapshotStatus } from '../../snapshot/snapshot_status.ts';

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { deploymentUrl, isClusterUrl } from '../../../api/cluster_url.ts';
+import { deploymentUrl, isClusterUrl } from '../../../api/clusters/url.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
 import { messageOf, StartError } from '../../common/start_error.ts';
 import { Endpoints } from '../../grpc/endpoints.ts';

@@ -1,0 +1,82 @@
+import type { DescMessage, Message, MessageShape } from '@bufbuild/protobuf';
+import { planOf } from '../protobuf/message_plan.ts';
+import { JsonDecoder, zeroMessage } from './decode.ts';
+import { decodeHot } from './decode_hot.ts';
+import { encodeMessage } from './encode.ts';
+import { encodeHot } from './encode_hot.ts';
+import { scanValue, skipBlanks } from './scan.ts';
+
+/**
+ * Decodes the JSON body of a request. An empty body is an empty message, and anything after the
+ * first value is ignored.
+ * @throws EtcdError InvalidArgument, with the text of etcd 3.5's gateway
+ */
+export function decodeJson<Schema extends DescMessage>(
+  schema: Schema,
+  text: string,
+): MessageShape<Schema> {
+  const hot = decodeHot(schema.typeName, text);
+  if (hot !== null) return hot as Message as MessageShape<Schema>;
+  return decodeAny(schema, text);
+}
+
+/** The decoder for all messages in all forms, the reference for the fast ones. */
+export function decodeAny<Schema extends DescMessage>(
+  schema: Schema,
+  text: string,
+): MessageShape<Schema> {
+  const next = decodeJsonNext(schema, text, 0);
+  return next?.message ?? shapeOf<Schema>(zeroMessage(planOf(schema.typeName)));
+}
+
+export interface NextMessage<Schema extends DescMessage> {
+  readonly message: MessageShape<Schema>;
+  /** The offset after the message. */
+  readonly end: number;
+}
+
+/**
+ * Decodes the message at `offset`, after optional white space: the body of a stream holds a
+ * sequence of messages. Null if only white space is left.
+ * @throws EtcdError as {@link decodeJson}
+ */
+export function decodeJsonNext<Schema extends DescMessage>(
+  schema: Schema,
+  text: string,
+  offset: number,
+): NextMessage<Schema> | null {
+  const start = skipBlanks(text, offset);
+  if (start === text.length) return null;
+  const { end, ends } = scanValue(text, start, 'unexpected EOF');
+  const message = new JsonDecoder(text, ends).message(planOf(schema.typeName), { start, end });
+  return { message: shapeOf<Schema>(message), end };
+}
+
+/**
+ * Encodes a message as the gateway returns it, without a newline.
+ * @param withText adds `key_utf8` to `key`, and so on, where the bytes are valid UTF-8
+ */
+export function encodeJson<Schema extends DescMessage>(
+  schema: Schema,
+  message: MessageShape<Schema>,
+  withText = false,
+): string {
+  return (withText ? null : encodeHot(message)) ?? encodeAny(schema, message, withText);
+}
+
+/** The encoder for all messages, the reference for the fast ones. */
+export function encodeAny<Schema extends DescMessage>(
+  schema: Schema,
+  message: MessageShape<Schema>,
+  withText = false,
+): string {
+  const properties = message as unknown as Record<string, unknown>;
+  return encodeMessage(planOf(schema.typeName), properties, withText);
+}
+
+/** The cast is safe: the decoder sets every field of the plan, which is derived from the schema. */
+function shapeOf<Schema extends DescMessage>(
+  message: Readonly<Record<string, unknown>>,
+): MessageShape<Schema> {
+  return message as unknown as MessageShape<Schema>;
+}

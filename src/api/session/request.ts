@@ -1,0 +1,137 @@
+import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import { bytesSize, numberSize, WireReader, WireWriter } from '../protobuf/wire.ts';
+import { MalformedFrame, readBytes, readMessage, readNumber, skipField } from './wire.ts';
+
+/**
+ * Hand-written codec for the frames that a client sends in a session, as defined in
+ * proto/session.proto.
+ */
+
+/** The action of an operation: see proto/session.proto. */
+export const Action = { send: 0, finish: 1, cancel: 2 } as const;
+
+/** The first message of a client. */
+export interface Hello {
+  readonly version: number;
+  /** Null if no token was sent. */
+  readonly token: string | null;
+  readonly requireLeader: boolean;
+  readonly takesPieces?: boolean;
+}
+
+/** One call, or the next request of a stream. */
+export interface Operation {
+  readonly id: number;
+  /** 0 if the operation is already open. */
+  readonly method: number;
+  /** A view of the frame. */
+  readonly request: Uint8Array;
+  /** 0: only the server's own deadline applies. */
+  readonly timeoutMs: number;
+  /** One of {@link Action}, or an unknown number. */
+  readonly action: number;
+}
+
+/** Consecutive operations that run on behalf of the preceding hello. */
+export interface Section {
+  /** Null if the frame begins with these operations and an earlier frame contained the hello. */
+  readonly hello: Hello | null;
+  readonly operations: readonly Operation[];
+}
+
+export interface ClientFrame {
+  /** In the order of the frame. */
+  readonly sections: readonly Section[];
+  /** Null if the frame does not contain it. */
+  readonly receivedBytes: number | null;
+}
+
+/** Tags: the field number times eight plus the wire type. */
+const FRAME = { hello: 10, operation: 18, received: 24 } as const;
+const HELLO = { version: 8, token: 18, requireLeader: 24, takesPieces: 32 } as const;
+const OPERATION = { id: 8, method: 16, request: 26, timeout: 32, action: 40 } as const;
+
+/** Decodes a complete frame. @throws MalformedFrame */
+export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
+  const reader = new WireReader(bytes);
+  let operations: Operation[] = [];
+  const sections: Section[] = [{ hello: null, operations }];
+  let receivedBytes: number | null = null;
+  while (!reader.done) {
+    const tag = reader.varint();
+    if (tag === FRAME.operation) operations.push(readOperation(readMessage(reader)));
+    else if (tag === FRAME.received) receivedBytes = readNumber(reader);
+    else if (tag === FRAME.hello) {
+      operations = [];
+      sections.push({ hello: readHello(readMessage(reader)), operations });
+    } else skipField(reader, tag);
+  }
+  if (sections[0]?.operations.length === 0) sections.shift();
+  return { sections, receivedBytes };
+}
+
+function readHello(reader: WireReader): Hello {
+  let version = 0;
+  let token: string | null = null;
+  let requireLeader = false;
+  let takesPieces = false;
+  while (!reader.done) {
+    const tag = reader.varint();
+    if (tag === HELLO.version) version = readNumber(reader);
+    else if (tag === HELLO.token) token = textOf(readBytes(reader));
+    else if (tag === HELLO.requireLeader) requireLeader = readNumber(reader) !== 0;
+    else if (tag === HELLO.takesPieces) takesPieces = readNumber(reader) !== 0;
+    else skipField(reader, tag);
+  }
+  return { version, token, requireLeader, takesPieces };
+}
+
+function readOperation(reader: WireReader): Operation {
+  let id = 0;
+  let method = 0;
+  let request: Uint8Array = EMPTY_BYTES;
+  let timeoutMs = 0;
+  let action = 0;
+  while (!reader.done) {
+    const tag = reader.varint();
+    if (tag === OPERATION.id) id = readNumber(reader);
+    else if (tag === OPERATION.method) method = readNumber(reader);
+    else if (tag === OPERATION.request) request = readBytes(reader);
+    else if (tag === OPERATION.timeout) timeoutMs = readNumber(reader);
+    else if (tag === OPERATION.action) action = readNumber(reader);
+    else skipField(reader, tag);
+  }
+  if (id === 0) throw new MalformedFrame('an operation has no id');
+  return { id, method, request, timeoutMs, action };
+}
+
+/** Packs operations into frames: operations that are issued at the same time share a frame. */
+export class ClientFrameWriter extends WireWriter {
+  hello({ version, token, requireLeader, takesPieces = false }: Hello): void {
+    const inside = new WireWriter();
+    inside.number(HELLO.version, version);
+    if (token !== null) inside.message(HELLO.token, utf8(token));
+    inside.flag(HELLO.requireLeader, requireLeader);
+    inside.flag(HELLO.takesPieces, takesPieces);
+    this.message(FRAME.hello, inside.written);
+  }
+
+  operation({ id, method, request, timeoutMs, action }: Operation): void {
+    const size =
+      numberSize(id) +
+      numberSize(method) +
+      bytesSize(request.length) +
+      numberSize(timeoutMs) +
+      numberSize(action);
+    this.head(FRAME.operation, size);
+    this.number(OPERATION.id, id);
+    this.number(OPERATION.method, method);
+    this.bytes(OPERATION.request, request);
+    this.number(OPERATION.timeout, timeoutMs);
+    this.number(OPERATION.action, action);
+  }
+
+  received(bytes: number): void {
+    this.number(FRAME.received, bytes);
+  }
+}
