@@ -1,7 +1,7 @@
 /**
  * What a member does only when all members can: a command, a change to what a command does, or a
  * message to another member. Each feature has the level of the first release that knows it, and a
- * release with new features has one level more than the release before.
+ * release with new features has a higher level than every build before it.
  *
  * The leader raises the level of the cluster when the releases of all members have reached it
  * (member/maintenance/version_monitor.ts). The level is a part of the replicated state, so all
@@ -24,12 +24,24 @@ const FEATURES = {
   framePieces: 2,
   /** A transaction whose puts keep too many values by `ignore_value` fails: see memory.ts. */
   keptValuesLimit: 2,
+  /** The command `increment`, also as an operation of a transaction. */
+  increment: 3,
+  /** A write with an idempotency key takes effect once: see state/idempotency. */
+  idempotencyKeys: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
 
 /** The level of this release. */
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURES));
+
+/** The levels of earlier releases. Builds between two releases may have others. */
+const RELEASED_LEVELS = [0, 1];
+
+/** The level that a downgrade sets: that of the release before, which all later builds know too. */
+export function levelBefore(level: number): number {
+  return RELEASED_LEVELS.findLast((released) => released < level) ?? 0;
+}
 
 /** Whether members may use the feature in a cluster of that level. */
 export function isEnabled(feature: Feature, level: number): boolean {

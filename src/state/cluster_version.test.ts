@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ClusterVersionSetSchema, DowngradeInfoSetSchema } from '../api/gen/command_pb.ts';
-import { FEATURE_LEVEL } from '../config/features.ts';
+import { FEATURE_LEVEL, levelBefore } from '../config/features.ts';
 import { must } from '../lib/assert.ts';
 import { ALL_KEYS } from './mvcc/key_range.ts';
 import { installed, Single } from './testing/single.ts';
@@ -55,10 +55,22 @@ describe('cluster version', () => {
     expect(machine.version.featureLevel).toBe(FEATURE_LEVEL);
     downgrade(true, '3.4.0');
     agree('3.5.0', FEATURE_LEVEL);
-    expect(machine.version.featureLevel).toBe(FEATURE_LEVEL - 1);
+    expect(machine.version.featureLevel).toBe(levelBefore(FEATURE_LEVEL));
     downgrade(false);
     agree('3.5.0', FEATURE_LEVEL);
     expect(machine.version.featureLevel).toBe(FEATURE_LEVEL);
+  });
+
+  // Members of earlier builds apply the same entry at the levels that they know.
+  it.each([
+    [0, 0],
+    [1, 0],
+    [2, 1],
+    [3, 1],
+  ])('a downgrade from level %i sets level %i', (from, to) => {
+    agree('3.5.0', from);
+    downgrade(true, '3.4.0');
+    expect(member.machine.version.featureLevel).toBe(to);
   });
 
   it('stops a member whose release does not know the features in use', () => {

@@ -1,6 +1,6 @@
 import { EtcdError } from '../api/error.ts';
 import type { ClusterVersionSet, DowngradeInfoSet } from '../api/gen/command_pb.ts';
-import { FEATURE_LEVEL, type Feature, isEnabled } from '../config/features.ts';
+import { FEATURE_LEVEL, type Feature, isEnabled, levelBefore } from '../config/features.ts';
 import { assert } from '../lib/assert.ts';
 import { BinaryReader } from '../lib/binary.ts';
 import { utf8 } from '../lib/bytes.ts';
@@ -75,8 +75,7 @@ export class ClusterVersion {
     if (enabled && downgradeTarget !== null) throw EtcdError.of('downgradeInProgress');
     if (!enabled && downgradeTarget === null) throw EtcdError.of('noInflightDowngrade');
     if (!enabled) return this.#change({ downgradeTarget: null });
-    const previousLevel = Math.max(0, featureLevel - 1);
-    this.#change({ downgradeTarget: targetVersion, featureLevel: previousLevel });
+    this.#change({ downgradeTarget: targetVersion, featureLevel: levelBefore(featureLevel) });
   }
 
   #change(change: Partial<VersionInfo>): void {

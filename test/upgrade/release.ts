@@ -5,10 +5,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 
-/** The previous release, whose members and gateway must work together with today's. */
-const PREVIOUS = '4a0ff88';
-/** Its level in src/config/features.ts. */
-export const PREVIOUS_FEATURE_LEVEL = 1;
+/**
+ * The commit of the previous release, whose members and gateway must work together with today's,
+ * and its level in src/config/features.ts. `UPGRADE_FROM=59595c0:2` names another build.
+ */
+const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? '4a0ff88:1').split(':');
+export const PREVIOUS_FEATURE_LEVEL = Number(level);
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 

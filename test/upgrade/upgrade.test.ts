@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { FEATURE_LEVEL, isEnabled } from '../../src/config/features.ts';
+import { FEATURE_LEVEL, isEnabled, levelBefore } from '../../src/config/features.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { call, currentRevision, hashAgreement, leaderAmong, scan } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
@@ -130,9 +130,9 @@ it('members are replaced one by one under load by the next release, and back', a
 
   await call(url, '/v3/maintenance/downgrade', { action: 'ENABLE', version: '3.4.0' });
   // Each member must have applied the downgrade before it is replaced.
-  await reachLevel(federation, FEATURE_LEVEL - 1);
+  await reachLevel(federation, levelBefore(FEATURE_LEVEL));
   for (const member of members) await member.healthy();
-  const version = isEnabled('largeValues', FEATURE_LEVEL - 1) ? 3 : 2;
+  const version = isEnabled('largeValues', levelBefore(FEATURE_LEVEL)) ? 3 : 2;
   expect(await versions()).toEqual([version, version, version]);
   await replaceAll(federation, previous, 'down/');
   for (const member of urls) expect((await scan(member, 'large/')).kvs).toEqual(large.kvs);
