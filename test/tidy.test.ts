@@ -51,7 +51,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/proxy': {
     values: [
       ...['api', 'config', 'metrics'],
-      ...['node/common', 'node/console', 'node/fast_http', 'node/supervisor'],
+      ...['node/common', 'node/console', 'node/front', 'node/supervisor'],
     ],
     types: ['node/cli'],
     packages: [node],
@@ -59,20 +59,20 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/supervisor': {
     values: [
       ...['api', 'client', 'config', 'metrics', 'transport'],
-      ...['node/common', 'node/console', 'node/fast_http', 'node/grpc'],
+      ...['node/common', 'node/console', 'node/front', 'node/grpc'],
       ...['node/tools', 'node/worker_bundle'],
     ],
     types: ['node/cli'],
     packages: [node, 'esbuild'],
   },
-  'node/fast_http': {
-    values: ['api', 'config', 'node/common', 'node/console', 'node/grpc'],
-    packages: [node],
+  'node/front': {
+    values: ['api', 'client', 'config', 'metrics', 'node/common', 'node/console'],
+    packages: [node, 'ws'],
   },
   'node/console': { values: ['node/common', 'node/tools'], packages: [node] },
   'node/grpc': {
-    values: ['api', 'client', 'config', 'metrics', 'node/backend', 'node/common'],
-    packages: [node, protobuf, 'ws'],
+    values: ['api', 'client', 'config', 'metrics', 'node/backend', 'node/common', 'node/front'],
+    packages: [node, protobuf],
   },
   'node/backend': { values: ['api', 'config', 'state', 'node/bbolt'], packages: [protobuf] },
   'node/bbolt': { values: [] },

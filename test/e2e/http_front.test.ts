@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { methodOf } from '../../src/api/methods.ts';
 import { must } from '../../src/lib/assert.ts';
-import { REQUEST_FORMS, statusesFor } from '../../src/node/fast_http/request_forms.test-util.ts';
+import { REQUEST_FORMS, statusesFor } from '../../src/node/front/request_forms.test-util.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { badBodies } from './malformed.ts';
 

@@ -2,7 +2,7 @@ import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
-import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
+import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts';
 
 /** A call to a cluster that a test simulates. */
 export class FakeCall implements UpstreamCall {

@@ -9,8 +9,8 @@ import {
 } from '../../api/gen/rpc_pb.ts';
 import type { Method } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
+import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts';
 import type { ClientStream } from './client_stream.ts';
-import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
 
 type ResponseFields = MessageInitShape<typeof WatchResponseSchema>;
 

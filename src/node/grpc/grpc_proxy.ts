@@ -2,14 +2,14 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TlsOptions } from 'node:tls';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { PortMux } from '../front/port.ts';
+import type { Upstream } from '../front/upstream.ts';
 import { GrpcProxyMetrics } from './grpc_proxy_metrics.ts';
 import { GrpcServer } from './grpc_server.ts';
 import { addHealthService } from './health_service.ts';
 import { NamedClusters } from './named_clusters.ts';
-import { PortMux } from './port_mux.ts';
 import { addReflectionService } from './reflection_service.ts';
 import { addServices } from './services.ts';
-import type { Upstream } from './upstream.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 export interface GrpcProxyOptions {

@@ -14,8 +14,8 @@ import { methodOf } from '../../api/methods.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
+import type { Upstream, UpstreamCall } from '../front/upstream.ts';
 import type { ClientStream } from './client_stream.ts';
-import type { Upstream, UpstreamCall } from './upstream.ts';
 import type { Subscriber, WatchBroadcast } from './watch_broadcast.ts';
 import {
   type Chunks,

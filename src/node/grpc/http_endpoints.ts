@@ -9,7 +9,7 @@ import { request as requestHttps } from 'node:https';
 import { type Duplex, pipeline } from 'node:stream';
 import { Code } from '../../api/error.ts';
 import { messageOf } from '../../lib/error.ts';
-import type { Endpoints } from './endpoints.ts';
+import type { Endpoints } from '../front/endpoints.ts';
 
 /** A cluster that does not respond within this time is unhealthy. */
 const RESPONSE_TIMEOUT_MS = 8_000;

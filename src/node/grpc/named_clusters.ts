@@ -1,7 +1,7 @@
 import { nameProblem } from '../../api/clusters/definition.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
-import type { Upstream } from './upstream.ts';
+import type { Upstream } from '../front/upstream.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 /** The metadata by which a call chooses a named cluster of the deployment. */

@@ -2,9 +2,9 @@ import type { CallContext } from '../../api/call.ts';
 import { clusterUrl } from '../../api/clusters/url.ts';
 import { Code } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
-import { Endpoints } from './endpoints.ts';
-import { SessionUpstream } from './session_upstream.ts';
-import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
+import { Endpoints } from '../front/endpoints.ts';
+import { SessionUpstream } from '../front/session_pool.ts';
+import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts';
 
 /**
  * Connects to the named clusters of a deployment.

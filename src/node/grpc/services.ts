@@ -2,6 +2,7 @@ import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { METHODS, type Method } from '../../api/methods.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import type { UpstreamCall } from '../front/upstream.ts';
 import { GrpcClientStream } from './client_stream.ts';
 import { callContext } from './grpc_context.ts';
 import type { GrpcProxyMetrics } from './grpc_proxy_metrics.ts';
@@ -10,7 +11,6 @@ import { WatchStream } from './grpc_watch_stream.ts';
 import { CLUSTER_METADATA, type ClusterHost, type NamedClusters } from './named_clusters.ts';
 import type { CallReceiver, ServerCall, Service } from './server_call.ts';
 import { SnapshotRelay } from './snapshot_relay.ts';
-import type { UpstreamCall } from './upstream.ts';
 
 /** What the services of etcd's API need from the gRPC proxy. */
 export interface ServiceHost extends ClusterHost {

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Code, type EtcdError } from '../../api/error.ts';
 import { methodOf } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
-import { Endpoints } from './endpoints.ts';
-import { SessionUpstream } from './session_upstream.ts';
+import { Endpoints } from '../front/endpoints.ts';
+import { SessionUpstream } from '../front/session_pool.ts';
 
 /** What the server was asked, with the credential. */
 const asked: string[] = [];

@@ -11,8 +11,8 @@ import { must } from '../../lib/assert.ts';
 import { messageOf } from '../../lib/error.ts';
 import { BackendExport } from '../backend/backend_export.ts';
 import { openUnnamed } from '../common/unnamed_file.ts';
+import type { Upstream, UpstreamCall } from '../front/upstream.ts';
 import type { ClientStream } from './client_stream.ts';
-import type { Upstream, UpstreamCall } from './upstream.ts';
 
 const METHOD = must(methodOf('/v3/maintenance/snapshot'), 'snapshots are served');
 

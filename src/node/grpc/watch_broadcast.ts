@@ -12,7 +12,7 @@ import { methodOf } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { mapKey } from '../../lib/bytes.ts';
-import type { Upstream, UpstreamCall } from './upstream.ts';
+import type { Upstream, UpstreamCall } from '../front/upstream.ts';
 import {
   type Chunks,
   decodeHead,

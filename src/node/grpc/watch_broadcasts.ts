@@ -1,7 +1,7 @@
 import type { CallContext } from '../../api/call.ts';
 import type { WatchCreateRequest } from '../../api/gen/rpc_pb.ts';
+import type { Upstream } from '../front/upstream.ts';
 import type { WatchHost } from './grpc_watch_stream.ts';
-import type { Upstream } from './upstream.ts';
 import { identityOf, WatchBroadcast } from './watch_broadcast.ts';
 
 /**

@@ -8,12 +8,12 @@ import type { Console } from '../common/console.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import { ConsoleFiles } from '../console/console_files.ts';
 import { CONSOLE_PATH, isForConsole } from '../console/console_path.ts';
-import { headText } from '../fast_http/http_headers.ts';
-import { httpServer } from '../fast_http/http_server.ts';
-import { Director } from './director.ts';
-import { ProxyMetrics } from './proxy_metrics.ts';
-import { ReverseProxy } from './reverse_proxy.ts';
-import { Connections, type TlsOptions } from './upstream_request.ts';
+import { Director } from '../front/director.ts';
+import { ReverseProxy } from '../front/forwarder.ts';
+import { headText } from '../front/http_headers.ts';
+import { httpServer } from '../front/http_server.ts';
+import { ProxyMetrics } from '../front/proxy_metrics.ts';
+import { Connections, type TlsOptions } from '../front/upstream_request.ts';
 
 const HOST = '127.0.0.1';
 const TIMEOUTS = { dialMs: 5_000, writeMs: 30_000, readMs: 0 };

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
 import type { ProxyOptions } from '../cli/local/proxy_options.ts';
-import { REQUEST_FORMS, statusesFor } from '../fast_http/request_forms.test-util.ts';
+import { REQUEST_FORMS, statusesFor } from '../front/request_forms.test-util.ts';
 import { freePort } from '../supervisor/ports.ts';
 import { FakeMember } from './fake_member.ts';
 import { ProxyServer } from './proxy_server.ts';

@@ -7,14 +7,14 @@ import type { ProxyOptions } from '../cli/local/proxy_options.ts';
 import type { Console } from '../common/console.ts';
 import type { Listener } from '../common/listen_url.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
-import { httpServer } from '../fast_http/http_server.ts';
+import { Director } from '../front/director.ts';
+import { ReverseProxy } from '../front/forwarder.ts';
+import { httpServer } from '../front/http_server.ts';
+import { ProxyMetrics } from '../front/proxy_metrics.ts';
+import { Connections } from '../front/upstream_request.ts';
 import { systemLookup } from '../supervisor/system_resolver.ts';
-import { Director } from './director.ts';
 import { MemberDiscovery, peersByDns } from './member_discovery.ts';
 import { listMembers } from './member_list.ts';
-import { ProxyMetrics } from './proxy_metrics.ts';
-import { ReverseProxy } from './reverse_proxy.ts';
-import { Connections } from './upstream_request.ts';
 
 /** A proxy that accepts connections. */
 export class ProxyServer {

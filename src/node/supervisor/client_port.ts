@@ -7,13 +7,13 @@ import {
   reachableHost,
 } from '../common/listen_url.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
-import { HttpConnection, type Upstreams } from '../fast_http/http_connection.ts';
-import { Passthrough } from '../fast_http/passthrough.ts';
-import { SessionCalls } from '../fast_http/session_calls.ts';
-import { Endpoints } from '../grpc/endpoints.ts';
+import { Endpoints } from '../front/endpoints.ts';
+import { HttpConnection, type Upstreams } from '../front/fast_http.ts';
+import { Passthrough } from '../front/passthrough.ts';
+import { SessionCalls } from '../front/session_calls.ts';
+import { SessionUpstream } from '../front/session_pool.ts';
 import { GrpcProxy } from '../grpc/grpc_proxy.ts';
 import { namedUpstreams } from '../grpc/named_upstream.ts';
-import { SessionUpstream } from '../grpc/session_upstream.ts';
 import { freePort, HOST } from './ports.ts';
 import { probeMember } from './probe.ts';
 import { memberUrl } from './worker_bindings.ts';

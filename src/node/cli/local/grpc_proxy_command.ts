@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { deploymentUrl, isClusterUrl } from '../../../api/clusters/url.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
 import { messageOf, StartError } from '../../common/start_error.ts';
-import { Endpoints } from '../../grpc/endpoints.ts';
+import { Endpoints } from '../../front/endpoints.ts';
+import { SessionUpstream } from '../../front/session_pool.ts';
 import { GrpcProxy, type GrpcProxyOptions } from '../../grpc/grpc_proxy.ts';
 import { HttpEndpoints } from '../../grpc/http_endpoints.ts';
 import { NamedUpstream, namedUpstreams } from '../../grpc/named_upstream.ts';
-import { SessionUpstream } from '../../grpc/session_upstream.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
 

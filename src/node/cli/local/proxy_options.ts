@@ -21,9 +21,9 @@ import {
 } from '../../common/endpoint_flags.ts';
 import { oneOf, textValue } from '../../common/flag_values.ts';
 import { type Listener, readListenUrls } from '../../common/listen_url.ts';
+import type { Timeouts } from '../../front/upstream_request.ts';
 import type { Start } from '../../proxy/member_discovery.ts';
 import { originOf } from '../../proxy/member_list.ts';
-import type { Timeouts } from '../../proxy/upstream_request.ts';
 import { readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';
 
 export interface ProxyOptions {

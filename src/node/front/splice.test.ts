@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { TcpProxy } from './tcp_proxy.ts';
+import { TcpProxy } from './splice.ts';
 
 const HOST = '127.0.0.1';
 const CLIENTS = 12;

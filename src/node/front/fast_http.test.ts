@@ -11,7 +11,7 @@ import {
 } from '../../api/gen/rpc_pb.ts';
 import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { textOf } from '../../lib/bytes.ts';
-import { HttpConnection } from './http_connection.ts';
+import { HttpConnection } from './fast_http.ts';
 import type { CallListener } from './session_calls.ts';
 
 /** The server's side of a connection whose client reads only when the test allows it. */

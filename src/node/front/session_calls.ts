@@ -5,7 +5,7 @@ import { Action } from '../../api/session/request.ts';
 import type { Answer } from '../../api/session/response.ts';
 import { httpLimits } from '../../config/http.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
-import { type Operation, SessionClient } from '../grpc/session_client.ts';
+import { type Operation, SessionClient } from './session_client.ts';
 
 const ANONYMOUS = { token: null, requireLeader: false } as const;
 

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { ConsoleFiles } from '../console/console_files.ts';
-import { TcpProxy } from '../grpc/tcp_proxy.ts';
 import { HttpRelay } from './http_relay.ts';
 import { RequestFollower } from './http_request.ts';
+import { TcpProxy } from './splice.ts';
 import { normalizeHead, readHead } from './whole_head.ts';
 
 /**

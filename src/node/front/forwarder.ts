@@ -3,12 +3,6 @@ import { type Duplex, pipeline } from 'node:stream';
 import { mayRepeat, outcomeOfLoss } from '../../api/outcome.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
-import {
-  endToEndHeaders,
-  headText,
-  requestHeaders,
-  type Sender,
-} from '../fast_http/http_headers.ts';
 import { BodyBuffer, type BodyFailure } from './body_buffer.ts';
 import type { Director } from './director.ts';
 import {
@@ -19,6 +13,7 @@ import {
   refusal,
   statusText,
 } from './error_response.ts';
+import { endToEndHeaders, headText, requestHeaders, type Sender } from './http_headers.ts';
 import type { ProxyMetrics } from './proxy_metrics.ts';
 import {
   type Connections,
