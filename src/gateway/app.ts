@@ -1,6 +1,7 @@
 import { type Context, Hono } from 'hono';
 import type { MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { PORT_HEADER } from '../api/member_port.ts';
 import { methodOf, waits } from '../api/methods.ts';
 import { limits } from '../config.ts';
 import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes.ts';
@@ -32,6 +33,7 @@ import { forwardToMember } from './peer_route.ts';
 import { readPieces } from './pieces.ts';
 import { givenRequestId, REQUEST_ID_HEADER } from './request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './responses.ts';
+import { rejectAtPort } from './restricted_port.ts';
 import { watchRequestOf } from './sse_query.ts';
 import { PLAIN_PATHS, plainAnswer, unreachableReply } from './status_routes.ts';
 import { knownBody, withText } from './text_fields.ts';
@@ -133,12 +135,15 @@ function isTarget(context?: ExecutionContext | ClusterTarget): context is Cluste
   return context !== undefined && ('cluster' in context || 'role' in context);
 }
 
-/** The error for a request whose host or page may not use the deployment; null if it may. */
+/** The error for a request whose port, host or page may not use the deployment; null if it may. */
 async function refusal(
   request: Request,
   env: GatewayEnv,
   siteOf: (env: GatewayEnv) => Deployment,
 ): Promise<Response | null> {
+  const port = request.headers.get(PORT_HEADER);
+  const unserved = port === null ? null : rejectAtPort(request, port);
+  if (unserved !== null) return unserved;
   if (env.ETCD_HOST_WHITELIST) {
     const refused = rejectHost(request, env.ETCD_HOST_WHITELIST);
     if (refused !== null) return refused;

@@ -1,8 +1,21 @@
 import { describe, expect, it } from 'vitest';
-import { callContext } from './call_context.ts';
+import { CERTIFICATE_HEADER } from '../api/certificate_token.ts';
+import { callContext, pageContext } from './call_context.ts';
 import { FakeMembers } from './fake_members.ts';
 
 const contextOf = (headers: Record<string, string>) => callContext(new Headers(headers));
+
+it.each([
+  [{}, 'certified'],
+  [{ origin: 'https://m1:2379' }, 'certified'],
+  [{ origin: 'https://other.example' }, null],
+  [{ authorization: 'sent' }, 'sent'],
+  [{ cookie: 'token=sent' }, 'sent'],
+  [{ 'sec-websocket-protocol': 'Bearer, sent' }, 'sent'],
+])('a connection with a certificate and the headers %j has the token %j', (sent, token) => {
+  const headers = { host: 'm1:2379', [CERTIFICATE_HEADER]: 'certified', ...sent };
+  expect(pageContext(new Request('http://m1:2379/v3/watch', { headers }), true).token).toBe(token);
+});
 
 describe('Grpc-Timeout', () => {
   it.each([

@@ -1,4 +1,5 @@
 import type { CallContext } from '../api/call.ts';
+import { certificateTokenOf } from '../api/certificate_token.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { grpcTimeoutMs } from '../api/grpc_timeout.ts';
 import type { Deployment } from './deployment.ts';
@@ -15,11 +16,16 @@ export function callContext(headers: Headers): CallContext {
   };
 }
 
+/** As in etcd, a token that the client sends wins over its certificate. */
+export function tokenOf(headers: Headers): string | null {
+  return sentToken(headers) ?? certificateTokenOf(headers);
+}
+
 /**
  * etcd checks the metadata `token` first and `authorization` second. The header Authorization
  * contains the bare token; like etcd since 3.5.32, the gateway removes the scheme `Bearer`.
  */
-export function tokenOf(headers: Headers): string | null {
+function sentToken(headers: Headers): string | null {
   const token = headers.get('grpc-metadata-token');
   if (token !== null) return token;
   const authorization = headers.get('authorization') ?? headers.get('grpc-metadata-authorization');
@@ -50,12 +56,12 @@ export function admitted(context: CallContext, { admission }: Deployment): CallC
  */
 export function pageContext(request: Request, mayUseCookie: boolean): CallContext {
   const context = callContext(request.headers);
-  if (context.token !== null) return context;
+  if (sentToken(request.headers) !== null) return context;
   const protocols = request.headers.get('sec-websocket-protocol') ?? '';
   const offered = /^\s*Bearer\s*,\s*([^\s,]+)/i.exec(protocols)?.[1];
   const cookies = mayUseCookie ? (request.headers.get('cookie') ?? '') : '';
   const cookie = /(?:^|;\s*)token=([^;\s]+)/.exec(cookies)?.[1];
-  return { ...context, token: offered ?? cookie ?? null };
+  return { ...context, token: offered ?? cookie ?? context.token };
 }
 
 /**

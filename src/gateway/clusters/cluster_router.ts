@@ -62,7 +62,7 @@ export class ClusterRouter {
       const way = 'the variable EDGETCD_CLUSTERS of a deployment enables them';
       throw new EtcdError(Code.notFound, `edgetcd: there are no named clusters here: ${way}`);
     }
-    if (url !== null) return forward(request, url);
+    if (url !== null) return forward(request, url, env.CLUSTERS_HOST);
     if (name === undefined) return this.#list(request, env);
     checkName(name);
     if (operation === undefined) return this.#administer(request, env, name);
@@ -179,9 +179,13 @@ export class ClusterRouter {
  * Passes a request on to the deployment that has the named clusters. The runtime does not report
  * whether a failed request was sent, so its outcome is unknown. @throws EtcdError
  */
-async function forward(request: Request, url: string): Promise<Response> {
+async function forward(
+  request: Request,
+  url: string,
+  host: Pick<Fetcher, 'fetch'> = globalThis,
+): Promise<Response> {
   try {
-    const response = await fetch(url + request.url.slice(startOfPath(request)), request);
+    const response = await host.fetch(url + request.url.slice(startOfPath(request)), request);
     // The gateway adds headers, which a fetched response does not allow.
     return response.status === 101 ? response : new Response(response.body, response);
   } catch {

@@ -10,6 +10,8 @@ import { ConfigError } from '../config_error.ts';
 export interface NamedClusterEnv {
   readonly EDGETCD_CLUSTERS?: string;
   readonly EDGETCD_CLUSTERS_URL?: string;
+  /** Reaches that URL on this machine, where TLS protects the member's ports. */
+  readonly CLUSTERS_HOST?: Pick<Fetcher, 'fetch'>;
   readonly EDGETCD_CLUSTER_KEY?: string;
   readonly EDGETCD_CLUSTER_TEMPLATE?: string;
   readonly EDGETCD_LOOPBACK_ONLY?: string;

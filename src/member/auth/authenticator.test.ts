@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CallContext } from '../../api/call.ts';
+import { CERTIFICATE_KEY, tokenOfName } from '../../api/certificate_token.test-util.ts';
 import { ERRORS } from '../../api/error.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { auth, Guarded, READ, refusalOf } from '../../state/testing/auth.ts';
@@ -26,7 +27,9 @@ function setUp({
   signed?: SignedTokens | null;
 } = {}) {
   const tokens = { kind: 'simple', ttlMs: 1000 } as const;
-  const environment = new FakeEnvironment({ auth: { open, tokens, rootPassword: null } });
+  const environment = new FakeEnvironment({
+    auth: { open, tokens, rootPassword: null, certificateKey: CERTIFICATE_KEY },
+  });
   environment.signedTokens = signed;
   const member = new Guarded();
   const node = new FakeNode(environment, member);
@@ -186,6 +189,25 @@ describe('a signed token', () => {
     expect(access.canRefresh(context)).toBe(false);
     environment.timeMs = 500;
     await expect(callerOf('good')).rejects.toThrow(messageOf('invalidAuthToken'));
+  });
+});
+
+describe('the token of a certificate', () => {
+  it('stands for its common name, and is verified once', async () => {
+    const { access, enable, callerOf } = setUp();
+    enable();
+    expect(await callerOf(tokenOfName('ann'))).toMatchObject({ username: 'ann' });
+    const again = access.authenticate(KV, 'Range', withToken(tokenOfName('ann')));
+    expect(again).not.toBeInstanceOf(Promise);
+  });
+
+  it('is invalid with another key or another name', async () => {
+    const { enable, callerOf } = setUp();
+    enable();
+    const renamed = `${tokenOfName('ann').split('.')[0]}.${tokenOfName('root').split('.')[1]}`;
+    for (const token of [tokenOfName('root', 'a guess'), renamed]) {
+      await expect(callerOf(token)).rejects.toThrow(messageOf('invalidAuthToken'));
+    }
   });
 });
 

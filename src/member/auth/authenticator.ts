@@ -1,5 +1,7 @@
+import { admitAs } from '../../api/admission.ts';
 import type { CallContext, Credential } from '../../api/call.ts';
 import { type Caller, NOBODY } from '../../api/caller.ts';
+import { certifiedName, isCertificateToken } from '../../api/certificate_token.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { toHex } from '../../lib/bytes.ts';
@@ -145,10 +147,11 @@ export class Authenticator {
   #cachedCredential(token: string): Credential | null {
     if (this.#environment.signedTokens !== null) return this.#verified.get(token) ?? null;
     const name = this.simple.known(token);
-    return name === undefined ? null : { kind: 'kept', ...name };
+    return name === undefined ? (this.#verified.get(token) ?? null) : { kind: 'kept', ...name };
   }
 
   async #verify(token: string): Promise<Credential> {
+    if (isCertificateToken(token)) return this.#verifyCertificate(token);
     const { signedTokens } = this.#environment;
     if (signedTokens !== null) {
       const claims = await signedTokens.verify(token, this.#environment.wallClockMs());
@@ -170,6 +173,15 @@ export class Authenticator {
     if (this.#machine.tokens.get(name.digest) === null) return INVALID;
     this.simple.remember(token, name);
     return { kind: 'kept', ...name };
+  }
+
+  /** As in etcd, the name counts even if no such user exists: it then has no permissions. */
+  async #verifyCertificate(token: string): Promise<Credential> {
+    const name = await certifiedName(token, this.#environment.config.auth.certificateKey);
+    if (name === null) return INVALID;
+    const credential: Credential = { kind: 'admitted', ...admitAs(name) };
+    this.#verified.set(token, credential, 0);
+    return credential;
   }
 
   #userOf(digest: Uint8Array, index: number): string | null {

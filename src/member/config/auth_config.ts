@@ -10,6 +10,8 @@ export interface AuthEnv {
   /** A secret. */
   readonly ETCD_ROOT_PASSWORD?: string;
   readonly ALLOW_NONE_AUTHENTICATION?: string;
+  /** A secret. */
+  readonly EDGETCD_CERTIFICATE_KEY?: string;
 }
 
 export interface AuthConfig {
@@ -18,6 +20,8 @@ export interface AuthConfig {
   readonly rootPassword: string | null;
   /** Whether the member serves clients while authentication is disabled. */
   readonly open: boolean;
+  /** Verifies the names of client certificates (api/certificate_token.ts); null: none counts. */
+  readonly certificateKey: string | null;
 }
 
 /**
@@ -27,6 +31,7 @@ export interface AuthConfig {
 export function authConfig(
   read: EnvReader<keyof AuthEnv>,
   variables: { readonly [name: string]: unknown },
+  isNamed = false,
 ): AuthConfig {
   const ttlSeconds = read.number('ETCD_AUTH_TOKEN_TTL', defaults.authTokenTtlSeconds, 1);
   return {
@@ -36,6 +41,8 @@ export function authConfig(
     }),
     rootPassword: rootPassword(read),
     open: read.text('ALLOW_NONE_AUTHENTICATION') === 'yes',
+    // A named cluster has users of its own, which the deployment's certificates do not name.
+    certificateKey: isNamed ? null : read.text('EDGETCD_CERTIFICATE_KEY'),
   };
 }
 

@@ -19,6 +19,8 @@ export interface MemberBindings extends MemberEnv {
   readonly BACKUPS?: BackupBucket;
   /** DNS over HTTPS, served by the local process around the object with the system's resolver. */
   readonly RESOLVER?: Fetcher;
+  /** Reaches peers through the local process around the object, which has the certificates. */
+  readonly PEERS?: Fetcher;
   /** Of a member of a named cluster. */
   readonly definition?: ClusterDefinition;
 }

@@ -114,7 +114,7 @@ export function memberConfig(
     logLevel: logLevelOf(read),
     extensiveMetrics: read.choice('ETCD_METRICS', ['basic', 'extensive'], 'basic') === 'extensive',
   };
-  const auth = read.attempt(() => authConfig(read, { ...env }));
+  const auth = read.attempt(() => authConfig(read, { ...env }, definition !== undefined));
   // Last, because it compares settings, which must be valid on their own first.
   const settings = { ...own, ...clusterConfig(name, read) };
   const peerSecret = read.text('PEER_SECRET') ?? '';

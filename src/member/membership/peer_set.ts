@@ -28,7 +28,7 @@ export interface PeerNamespace {
 export function connectPeer(
   peer: Peer,
   settings: MemberConfig,
-  namespace: PeerNamespace,
+  { MEMBER: namespace, PEERS }: { readonly MEMBER: PeerNamespace; readonly PEERS?: Fetcher },
   after: LinkOptions['after'],
   mayUsePieces = () => false,
 ): PeerLink {
@@ -51,7 +51,7 @@ export function connectPeer(
   if (settings.definition !== null) {
     return { request: () => Promise.reject(EtcdError.of('memberElsewhere')) };
   }
-  const fetcher: Fetcher = { fetch: (target, init) => fetch(target, init) };
+  const fetcher: Fetcher = PEERS ?? { fetch: (target, init) => fetch(target, init) };
   return httpLink(fetcher, peer.url, settings.peerSecret, linkOptions);
 }
 

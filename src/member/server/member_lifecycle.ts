@@ -273,7 +273,7 @@ export class MemberLifecycle implements MemberObject {
       log,
       resolver: boundResolver(this.#bindings.RESOLVER),
       fetch: (url, init) => fetch(url, init),
-      connect: (peer) => connectPeer(peer, settings, this.#bindings.MEMBER, after, mayUsePieces),
+      connect: (peer) => connectPeer(peer, settings, this.#bindings, after, mayUsePieces),
       nowMs: this.#nowMs,
       sleep: (ms) => this.#timers.sleep(ms),
       sync: this.#sync,

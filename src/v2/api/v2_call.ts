@@ -6,7 +6,11 @@ import { encodeV2Error, V2Error } from './v2_error.ts';
 /** The credentials of HTTP Basic, if they are readable. */
 export type BasicCredentials =
   /** Null: the request has no such header and comes from a guest. */
-  null | 'malformed' | { readonly user: string; readonly password: string };
+  | null
+  | 'malformed'
+  | { readonly user: string; readonly password: string }
+  /** The request has no such header, but its connection has a client certificate. */
+  | { readonly certificateToken: string };
 
 /** A request that waits for key events. */
 export interface KeysWait {

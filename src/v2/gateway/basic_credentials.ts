@@ -1,10 +1,14 @@
+import { certificateTokenOf } from '../../api/certificate_token.ts';
 import { textOf } from '../../lib/bytes.ts';
 import type { BasicCredentials } from '../api/v2_call.ts';
 
 /** Reads the name and password of HTTP Basic like Go's BasicAuth. */
 export function basicCredentials(headers: Headers): BasicCredentials {
   const header = headers.get('authorization');
-  if (header === null || header === '') return null;
+  if (header === null || header === '') {
+    const certificateToken = certificateTokenOf(headers);
+    return certificateToken === null ? null : { certificateToken };
+  }
   const [, encoded] = /^Basic (.*)$/i.exec(header) ?? [];
   const text = encoded === undefined ? null : decoded(encoded);
   const colon = text?.indexOf(':') ?? -1;

@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { CERTIFICATE_KEY, tokenOfName } from '../../api/certificate_token.test-util.ts';
 import { V2AuthSwitchSchema, V2UserPutSchema } from '../../api/gen/command_pb.ts';
 import { limits } from '../../config.ts';
 import type { RunningMember } from '../../member/server/running_member.ts';
@@ -27,7 +28,7 @@ function logins(open: boolean): V2Logins {
   };
   return new V2Logins({
     machine: member.machine,
-    environment: { config: { auth: { open } } },
+    environment: { config: { auth: { open, certificateKey: CERTIFICATE_KEY } } },
     authentication: { passwords },
     consensus: { linearizable: async () => behind() },
   } as unknown as RunningMember);
@@ -61,6 +62,15 @@ describe('with authentication off', () => {
       await expect(logins(false).userOf(credentials)).rejects.toThrow(/closed/);
     }
   });
+});
+
+it('the common name of a certificate is the user, if there is such a user', async () => {
+  const userOf = (certificateToken: string) => logins(true).userOf({ certificateToken });
+  expect(await userOf(tokenOfName('bob'))).toBe('');
+  enable();
+  expect(await userOf(tokenOfName('bob'))).toBe('bob');
+  expect(await userOf(tokenOfName('eve'))).toBe('');
+  expect(await userOf(tokenOfName('root', 'a guess'))).toBe('');
 });
 
 it('a member that lags behind first applies the latest users', async () => {

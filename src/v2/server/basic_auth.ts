@@ -1,3 +1,4 @@
+import { certifiedName } from '../../api/certificate_token.ts';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { toHex, utf8 } from '../../lib/bytes.ts';
@@ -8,7 +9,7 @@ import { insufficientCredentials } from '../api/insufficient_credentials.ts';
 import type { BasicCredentials } from '../api/v2_call.ts';
 import { V2_CONTEXT } from './v2_reply.ts';
 
-/** Authenticates the users of v2, by HTTP Basic. */
+/** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
 export class V2Logins {
   readonly #member: RunningMember;
   /** Digests of verified pairs of a password and its hash. */
@@ -32,6 +33,7 @@ export class V2Logins {
       if (credentials === null && this.#member.environment.config.auth.open) return '';
       throw insufficientCredentials();
     }
+    if ('certificateToken' in credentials) return this.#certified(credentials.certificateToken);
     const { user, password } = credentials;
     const hash = this.#hashOf(user);
     if (hash !== undefined && (await this.#fits(password, hash))) return user;
@@ -41,6 +43,15 @@ export class V2Logins {
     if (newest === undefined) return this.#guest();
     if (newest === hash || !(await this.#fits(password, newest))) throw insufficientCredentials();
     return user;
+  }
+
+  /** As in etcd, a common name that is no user counts as a guest. */
+  async #certified(token: string): Promise<string> {
+    const name = await certifiedName(token, this.#member.environment.config.auth.certificateKey);
+    if (name === null || !this.accounts.enabled) return this.userOf(null);
+    // Another member may have applied later changes of users.
+    if (!this.accounts.user(name)) await this.#member.consensus.linearizable(V2_CONTEXT);
+    return this.accounts.user(name) ? name : this.userOf(null);
   }
 
   /** @throws EtcdError if the deployment has no guests */

@@ -1,0 +1,17 @@
+import type { RestrictedPort } from '../api/member_port.ts';
+import { HEALTH_PATHS } from '../metrics/health.ts';
+import { requestPath } from './path.ts';
+import { textError } from './responses.ts';
+
+/** What etcd serves on these ports. Neither checks the certificates of clients. */
+const PATHS: Readonly<Record<RestrictedPort, ReadonlySet<string>>> = {
+  peers: new Set(['/raft', '/members', '/version']),
+  metrics: new Set(['/metrics', ...HEALTH_PATHS]),
+};
+
+/** The error for a path that the port does not serve; null if it does. */
+export function rejectAtPort(request: Request, port: string): Response | null {
+  const isServed =
+    Object.hasOwn(PATHS, port) && PATHS[port as RestrictedPort].has(requestPath(request));
+  return isServed ? null : textError(404, '404 page not found');
+}
