@@ -2,6 +2,7 @@ import type { Calls } from './calls.ts';
 import type { Bytes, EncodedRange, KeyRange } from './key_space.ts';
 import { KeySpace } from './key_space.ts';
 import type { CallOptions } from './options.ts';
+import { withToJson } from './to_json.ts';
 
 /** The operations that a permission allows. */
 export type PermissionKind = 'Read' | 'Write' | 'Readwrite';
@@ -131,11 +132,9 @@ export class Role {
   /** The permissions of the role. */
   async permissions(options?: CallOptions): Promise<readonly RolePermission[]> {
     const { perm } = await this.#calls.unary('/v3/auth/role/get', { role: this.name }, options);
-    return perm.map(({ permType, key, rangeEnd }) => ({
-      permission: KINDS[permType],
-      key,
-      rangeEnd,
-    }));
+    return perm.map(({ permType, key, rangeEnd }) =>
+      withToJson({ permission: KINDS[permType], key, rangeEnd }),
+    );
   }
 
   /** Grants a permission for these keys. */

@@ -1,6 +1,7 @@
 import type { Member } from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { CallOptions } from './options.ts';
+import { withToJson } from './to_json.ts';
 
 /** The membership of the cluster. */
 export class Cluster {
@@ -13,7 +14,7 @@ export class Cluster {
 
   /** All members. */
   async memberList(options?: CallOptions): Promise<readonly Member[]> {
-    return (await this.calls.unary('/v3/cluster/member/list', {}, options)).members;
+    return withToJson(await this.calls.unary('/v3/cluster/member/list', {}, options)).members;
   }
 
   /** Adds a member. Start it afterwards. @returns the member, with its id */
@@ -22,7 +23,7 @@ export class Cluster {
     { isLearner = false, ...options }: CallOptions & { readonly isLearner?: boolean } = {},
   ): Promise<Member | undefined> {
     const request = { peerURLs, isLearner };
-    return (await this.calls.unary('/v3/cluster/member/add', request, options)).member;
+    return withToJson(await this.calls.unary('/v3/cluster/member/add', request, options)).member;
   }
 
   /** Removes a member. It can never rejoin under this id. */

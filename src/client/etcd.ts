@@ -13,6 +13,7 @@ import { Namespace } from './namespace.ts';
 import type { CallOptions, EtcdOptions } from './options.ts';
 import { SessionChannel } from './session_channel.ts';
 import { openPlatformSocket, socketOpenerOf } from './socket.ts';
+import { withToJson } from './to_json.ts';
 import { Tokens } from './tokens.ts';
 
 /** A request through a binding needs a URL, but its host has no meaning. */
@@ -93,7 +94,7 @@ export class Etcd extends Namespace {
     request: Init<UnaryMethods[P]['request']>,
     options?: CallOptions,
   ): Promise<UnaryMethods[P]['response']> {
-    return this.#calls.unary(path, request, options);
+    return this.#calls.unary(path, request, options).then(withToJson);
   }
 
   /** Aborts all pending calls and closes all connections. Leases are not revoked; they expire. */

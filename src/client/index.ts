@@ -33,7 +33,7 @@ export {
 } from './error.ts';
 export { Etcd } from './etcd.ts';
 export type { Bytes, KeyRange, Value } from './key_space.ts';
-export { KeyValue } from './key_value.ts';
+export { KeyValue, type KeyValueJson } from './key_value.ts';
 export { Lease, type LeaseOptions } from './lease.ts';
 export type { LeaseId } from './lease_id.ts';
 export { Lock, LockBuilder } from './lock.ts';
@@ -52,4 +52,11 @@ export {
   type Operation,
   Txn,
 } from './txn.ts';
-export { type WatchBatch, WatchBuilder, type WatchEvent, Watcher } from './watch.ts';
+export { EtcdValueError, type Validator, type ValueIssue } from './typed_value.ts';
+export {
+  type JsonWatchEvent,
+  type WatchBatch,
+  WatchBuilder,
+  type WatchEvent,
+  Watcher,
+} from './watch.ts';

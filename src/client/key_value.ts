@@ -1,6 +1,22 @@
+import { encodeBase64 } from '../api/base64.ts';
 import type * as api from '../api/gen/messages.ts';
-import { textOf } from '../lib/bytes.ts';
+import { textOf, textOrNull } from '../lib/bytes.ts';
 import type { KeySpace } from './key_space.ts';
+import { parseValue, type Validator, validated } from './typed_value.ts';
+
+/** A key in JSON. Bytes that are not UTF-8 are null as text, and are given in base64 instead. */
+export interface KeyValueJson extends Pick<KeyValue, 'createRevision' | 'modRevision' | 'version'> {
+  /** The key as text. */
+  readonly key: string | null;
+  /** Present if the key is not text. */
+  readonly keyBase64?: string;
+  /** The value as text. */
+  readonly value: string | null;
+  /** Present if the value is not text. */
+  readonly valueBase64?: string;
+  /** The id of the lease in decimal digits, as `leaseById` takes it; "0" without a lease. */
+  readonly lease: string;
+}
 
 /** One version of a key. */
 export class KeyValue {
@@ -36,14 +52,34 @@ export class KeyValue {
     return textOf(this.valueBytes);
   }
 
-  /** The value, parsed as JSON. Nothing checks its type. @throws SyntaxError */
-  json<T = unknown>(): T {
-    return JSON.parse(this.string()) as T;
+  /** The value, parsed as JSON. Nothing checks its type. @throws EtcdValueError */
+  json<T = unknown>(): T;
+  /** The value, parsed as JSON, as the validator returns it. @throws EtcdValueError */
+  json<T>(validator: Validator<unknown, T>): Promise<T>;
+  json<T>(validator?: Validator<unknown, T>): unknown {
+    if (validator === undefined) return parseValue(this.key, this.string());
+    return (async () => validated(this.key, this.string(), validator))();
   }
 
   /** The value as a number; NaN if it is not a number. */
   number(): number {
     const text = this.string();
     return text.trim() === '' ? Number.NaN : Number(text);
+  }
+
+  /** What `JSON.stringify` and `Response.json` make of the key. */
+  toJSON(): KeyValueJson {
+    const { keyBytes, valueBytes, createRevision, modRevision, version, lease } = this;
+    const [key, value] = [textOrNull(keyBytes), textOrNull(valueBytes)];
+    return {
+      key,
+      ...(key === null && { keyBase64: encodeBase64(keyBytes) }),
+      value,
+      ...(value === null && { valueBase64: encodeBase64(valueBytes) }),
+      createRevision,
+      modRevision,
+      version,
+      lease: String(lease),
+    };
   }
 }

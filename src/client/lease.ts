@@ -104,7 +104,9 @@ export class Lease {
     key: Bytes,
     ...now: [] | [value: Value, options?: CallOptions | undefined]
   ): PutBuilder | Promise<PutResult> {
-    const put = new PutBuilder(this.#calls, this.#space, key, (limits) => this.grant(limits));
+    const put = new PutBuilder(this.#calls, this.#space, key, {
+      given: async (send, limits) => send(await this.grant(limits)),
+    });
     if (now.length === 0) return put;
     const [value, options = {}] = now;
     return put.value(value).options(options).exec();
@@ -145,6 +147,11 @@ export class Lease {
       if (!(error instanceof EtcdLeaseInvalidError)) throw error;
     }
     this.#end(new EtcdLeaseInvalidError('the lease was revoked'));
+  }
+
+  /** What `JSON.stringify` and `Response.json` make of the lease. `leaseById` takes this id. */
+  toJSON(): { readonly id: string; readonly ttlSeconds: number } {
+    return { id: String(this.id), ttlSeconds: this.#ttlSeconds };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -174,6 +174,11 @@ export class Lock {
     await this.lease.revoke(options);
   }
 
+  /** What `JSON.stringify` and `Response.json` make of the lock. `resume` takes this lease. */
+  toJSON(): { readonly fencingToken: number; readonly lease: string } {
+    return { fencingToken: this.fencingToken, lease: String(this.lease.id) };
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }

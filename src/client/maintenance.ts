@@ -6,6 +6,7 @@ import type {
 } from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { CallOptions } from './options.ts';
+import { withToJson } from './to_json.ts';
 
 /** etcd's Maintenance service, and the compaction of the KV service. */
 export class Maintenance {
@@ -17,7 +18,7 @@ export class Maintenance {
 
   /** The status of the member that responds. */
   status(options?: CallOptions): Promise<StatusResponse> {
-    return this.#calls.unary('/v3/maintenance/status', {}, options);
+    return this.#calls.unary('/v3/maintenance/status', {}, options).then(withToJson);
   }
 
   /**
@@ -30,7 +31,7 @@ export class Maintenance {
 
   /** The active alarms. */
   async alarms(options?: CallOptions): Promise<readonly AlarmMember[]> {
-    return (await this.#calls.unary('/v3/maintenance/alarm', {}, options)).alarms;
+    return withToJson(await this.#calls.unary('/v3/maintenance/alarm', {}, options)).alarms;
   }
 
   /** Deactivates an alarm. */
@@ -56,7 +57,7 @@ export class Maintenance {
 
   /** A checksum over the keys at this revision; 0: the current revision. */
   hashKV(revision = 0, options?: CallOptions): Promise<HashKVResponse> {
-    return this.#calls.unary('/v3/maintenance/hashkv', { revision }, options);
+    return this.#calls.unary('/v3/maintenance/hashkv', { revision }, options).then(withToJson);
   }
 
   /** Transfers the leadership to another member. */

@@ -5,8 +5,8 @@ import type { Bytes, KeySpace, Value } from './key_space.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
-import { PutBuilder } from './put.ts';
-import { type PutOptions, putNow } from './put_now.ts';
+import type { PutBuilder } from './put.ts';
+import { type PutOptions, putBuilder, putNow } from './put_now.ts';
 import { MultiRangeBuilder, SingleRangeBuilder } from './range.ts';
 import type { PutResult } from './result.ts';
 import { type CompareColumn, type CompareOperator, Txn } from './txn.ts';
@@ -46,7 +46,7 @@ export class Namespace {
     key: Bytes,
     ...now: [] | [value: Value, options?: PutOptions | undefined]
   ): PutBuilder | Promise<PutResult> {
-    if (now.length === 0) return new PutBuilder(this.#calls, this.#space, key);
+    if (now.length === 0) return putBuilder(this.#calls, this.#space, key);
     return putNow(this.#calls, this.#space, key, ...now);
   }
 

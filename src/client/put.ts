@@ -1,4 +1,5 @@
 import type { PutRequest, RequestOp } from '../api/gen/messages.ts';
+import { textOf } from '../lib/bytes.ts';
 import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
@@ -7,40 +8,69 @@ import type { Limits } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { Pending } from './pending.ts';
 import { type PutResult, putResult } from './result.ts';
+import { jsonOfValue, type Validator, validated } from './typed_value.ts';
 
 type Request = { -readonly [Name in keyof PutRequest]?: PutRequest[Name] };
+
+/** Sends a put with the id of a lease, which it grants first if necessary. */
+export type WithLease = (
+  put: (lease: bigint) => Promise<PutResult>,
+  limits: Limits,
+) => Promise<PutResult>;
+
+/** Where a put gets a lease from. */
+export interface PutLeases {
+  /** The lease that the put belongs to. */
+  readonly given?: WithLease;
+  /** A new lease for this put alone. */
+  readonly own?: (ttlSeconds: number) => WithLease;
+}
 
 /** Writes one key. */
 export class PutBuilder extends Pending<PutResult> {
   readonly #calls: Calls;
   readonly #space: KeySpace;
   readonly #request: Request;
-  readonly #lease: ((limits: Limits) => Promise<bigint>) | null;
+  readonly #leases: PutLeases;
+  #ttlSeconds: number | null = null;
+  #validate: (() => unknown) | null = null;
   #options: CallOptions = {};
 
-  /** @param lease grants the lease to which the key is attached */
-  constructor(
-    calls: Calls,
-    space: KeySpace,
-    key: Bytes,
-    lease: ((limits: Limits) => Promise<bigint>) | null = null,
-  ) {
+  constructor(calls: Calls, space: KeySpace, key: Bytes, leases: PutLeases) {
     super();
     this.#calls = calls;
     this.#space = space;
     this.#request = { key: space.full(key) };
-    this.#lease = lease;
+    this.#leases = leases;
   }
 
   /** Sets the value: text, bytes, or a number. */
   value(value: Value): this {
     this.#request.value = bytesOf(value);
+    this.#validate = null;
     return this;
   }
 
-  /** Sets the value to the JSON text of any value. */
-  json(value: unknown): this {
-    return this.value(JSON.stringify(value));
+  /**
+   * Sets the value to the JSON text of any value. With a validator, the put is sent only if a read
+   * with that validator would accept this text.
+   */
+  json<T = unknown>(value: NoInfer<T>, validator?: Validator<T, unknown>): this {
+    const key = textOf(this.#space.local(this.#request.key as Uint8Array));
+    const text = jsonOfValue(key, value);
+    this.value(text);
+    if (validator !== undefined) this.#validate = () => validated(key, text, validator);
+    return this;
+  }
+
+  /**
+   * The server deletes the key after this many seconds, or a few more, unless another put replaces
+   * it before.
+   */
+  ttl(seconds: number): this {
+    if (!(seconds > 0)) throw new TypeError(`ttl is ${seconds}: it must be more than 0 seconds`);
+    this.#ttlSeconds = seconds;
+    return this;
   }
 
   /** Attaches the key to this lease. */
@@ -75,6 +105,14 @@ export class PutBuilder extends Pending<PutResult> {
 
   /** The put as an operation of a transaction. The lease must have been granted before. */
   op(): Init<RequestOp> {
+    if (this.#ttlSeconds !== null) {
+      throw new TypeError('a put in a transaction takes lease() instead of ttl()');
+    }
+    const pending = this.#validate?.();
+    if (pending instanceof Promise) {
+      pending.catch(() => {});
+      throw new TypeError('a put in a transaction takes no asynchronous validator');
+    }
     return { requestPut: { ...this.#request } };
   }
 
@@ -82,14 +120,24 @@ export class PutBuilder extends Pending<PutResult> {
    * Sends the request. @throws EtcdError; with the outcome `unknown`, the put may have been done
    */
   override async exec(): Promise<PutResult> {
-    let request = this.#request;
-    let options = this.#options;
-    if (this.#lease !== null) {
-      request = { ...request };
-      options = this.#calls.limits(options);
-      request.lease = await this.#lease(options as Limits);
-    }
-    const response = await this.#calls.unary('/v3/kv/put', request, options);
-    return putResult(response, this.#space);
+    const withLease = this.#withLease();
+    if (!withLease && !this.#validate) return this.#send(this.#request, this.#options);
+    const request = { ...this.#request };
+    const limits = this.#calls.limits(this.#options);
+    const pending = this.#validate?.();
+    if (pending instanceof Promise) await pending;
+    if (!withLease) return this.#send(request, limits);
+    return withLease((lease) => this.#send({ ...request, lease }, limits), limits);
+  }
+
+  #withLease(): WithLease | undefined {
+    const { given, own } = this.#leases;
+    if (this.#ttlSeconds === null) return given;
+    if (own && !this.#request.lease && !this.#request.ignoreLease) return own(this.#ttlSeconds);
+    throw new TypeError('a put takes either ttl or lease, not both');
+  }
+
+  async #send(request: Request, options: CallOptions): Promise<PutResult> {
+    return putResult(await this.#calls.unary('/v3/kv/put', request, options), this.#space);
   }
 }

@@ -19,7 +19,23 @@ export interface PutOptions extends CallOptions {
   readonly lease?: LeaseId | undefined;
 }
 
-/** Puts a key, with a lease of its own if it has a time to live. @throws EtcdError */
+/** A put that can grant a lease of its own, for a time to live. */
+export function putBuilder(calls: Calls, space: KeySpace, key: Bytes): PutBuilder {
+  return new PutBuilder(calls, space, key, {
+    own: (ttlSeconds) => async (put, limits) => {
+      const lease = new Lease(calls, space, ttlSeconds, { keepalive: false });
+      try {
+        return await put(await lease.grant(limits));
+      } catch (error) {
+        // After an unknown outcome the key may exist, and the lease must delete it later.
+        if (error instanceof EtcdError && error.outcome === 'none') await abandon(lease, limits);
+        throw error;
+      }
+    },
+  });
+}
+
+/** Sends a put at once. @throws EtcdError */
 export async function putNow(
   calls: Calls,
   space: KeySpace,
@@ -27,20 +43,8 @@ export async function putNow(
   value: Value,
   { ttl, lease, ...options }: PutOptions = {},
 ): Promise<PutResult> {
-  if (ttl === undefined) {
-    const put = new PutBuilder(calls, space, key).value(value).options(options);
-    if (lease !== undefined) put.lease(lease);
-    return put.exec();
-  }
-  if (!(ttl > 0)) throw new TypeError(`ttl is ${ttl}: it must be more than 0 seconds`);
-  if (lease !== undefined) throw new TypeError('a put takes either ttl or lease, not both');
-  const limits = calls.limits(options);
-  const own = new Lease(calls, space, ttl, { keepalive: false });
-  try {
-    return await own.put(key).value(value).options(limits);
-  } catch (error) {
-    // After an unknown outcome the key may exist, and the lease must delete it later.
-    if (error instanceof EtcdError && error.outcome === 'none') await abandon(own, limits);
-    throw error;
-  }
+  const put = putBuilder(calls, space, key);
+  if (ttl !== undefined) put.ttl(ttl);
+  if (lease !== undefined) put.lease(lease);
+  return put.value(value).options(options).exec();
 }

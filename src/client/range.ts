@@ -6,6 +6,7 @@ import type { KeyValue } from './key_value.ts';
 import type { CallOptions } from './options.ts';
 import { Pending } from './pending.ts';
 import { type RangeResult, rangeResult } from './result.ts';
+import type { Validator } from './typed_value.ts';
 
 type Request = { -readonly [Name in keyof RangeRequest]?: RangeRequest[Name] };
 
@@ -86,9 +87,10 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
     return (await this.kv())?.string() ?? null;
   }
 
-  /** The value, parsed as JSON. Nothing checks its type. @throws SyntaxError */
-  async json<T = unknown>(): Promise<T | null> {
-    return (await this.kv())?.json<T>() ?? null;
+  /** The value, parsed as JSON. Only a validator checks its type. @throws EtcdValueError */
+  async json<T = unknown>(validator?: Validator<unknown, T>): Promise<T | null> {
+    const kv = await this.kv();
+    return kv && (validator === undefined ? kv.json<T>() : kv.json(validator));
   }
 
   /** The value as a number; NaN if it is not a number. */
@@ -204,9 +206,13 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
     return this.#byKey((kv) => kv.valueBytes);
   }
 
-  /** The values, parsed as JSON, by key. @throws SyntaxError */
-  json<T = unknown>(): Promise<Record<string, T>> {
-    return this.#byKey((kv) => kv.json<T>());
+  /**
+   * The values, parsed as JSON, by key. Only a validator checks their type. @throws EtcdValueError
+   */
+  async json<T = unknown>(validator?: Validator<unknown, T>): Promise<Record<string, T>> {
+    if (validator === undefined) return this.#byKey((kv) => kv.json<T>());
+    const pairs = (await this.kvs()).map(async (kv) => [kv.key, await kv.json(validator)] as const);
+    return Object.fromEntries(await Promise.all(pairs));
   }
 
   async #byKey<T>(pick: (kv: KeyValue) => T): Promise<Record<string, T>> {

@@ -15,6 +15,8 @@ import type { Bytes, EncodedRange, KeyRange, KeySpace } from './key_space.ts';
 import { KeyValue } from './key_value.ts';
 import { HangUp, sleep, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
+import { withToJson } from './to_json.ts';
+import type { Validator } from './typed_value.ts';
 
 /** A change of one key. */
 export interface WatchEvent {
@@ -29,6 +31,10 @@ export interface WatchEvent {
   /** The revision of the change. */
   readonly revision: number;
 }
+
+/** A change of one key, with its value parsed as JSON. */
+export type JsonWatchEvent<T> = WatchEvent &
+  ({ readonly type: 'put'; readonly value: T } | { readonly type: 'delete'; readonly value: null });
 
 /** All changes of one or several revisions in the watched range. A revision is never split. */
 export interface WatchBatch {
@@ -122,6 +128,13 @@ export class WatchBuilder implements AsyncIterable<WatchEvent> {
     }
   }
 
+  /** Starts the watch, and yields its events with their values: see `Watcher.json`. */
+  json<T = unknown>(
+    validator?: Validator<unknown, T>,
+  ): AsyncGenerator<JsonWatchEvent<T>, void, void> {
+    return this.#watcher().json(validator);
+  }
+
   [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, void> {
     return this.#watcher()[Symbol.asyncIterator]();
   }
@@ -205,6 +218,20 @@ export class Watcher implements AsyncIterable<WatchEvent> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, void> {
     for await (const { events } of this.batches()) yield* events;
+  }
+
+  /**
+   * The events, with their values parsed as JSON. Only a validator checks their type.
+   * @throws EtcdValueError, which ends the watch
+   */
+  async *json<T = unknown>(
+    validator?: Validator<unknown, T>,
+  ): AsyncGenerator<JsonWatchEvent<T>, void, void> {
+    for await (const event of this) {
+      const { type, kv } = event;
+      if (type === 'delete') yield { ...event, type, value: null };
+      else yield { ...event, type, value: validator ? await kv.json(validator) : kv.json<T>() };
+    }
   }
 
   /** Ends the watch. Its iterations return. */
@@ -292,7 +319,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
     return {
       revision: seen,
       events: fresh.map((event) => this.#event(event)),
-      header: header ?? null,
+      header: withToJson(header ?? null),
     };
   }
 
