@@ -17,7 +17,7 @@ export type CommandFields = MessageInitShape<typeof CommandSchema>;
 /** The request of a command. */
 export type CommandRequest = Command['request'] & {
   /** The request in protobuf, for a write of keys, if the client sent it so. */
-  readonly encoded?: Uint8Array;
+  readonly encoded?: Uint8Array | undefined;
 };
 
 /**

@@ -11,7 +11,7 @@ import { limits } from '../../config.ts';
 import { ownBytes } from '../../lib/bytes.ts';
 import type { RunningMember } from '../server/running_member.ts';
 import { hideStoreCode } from './hide_store_code.ts';
-import { range } from './kv_access.ts';
+import { range } from './kv_service.ts';
 import { ownerRange } from './lock_queue_txns.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
 

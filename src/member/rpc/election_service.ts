@@ -10,7 +10,7 @@ import {
 } from '../../api/gen/election_pb.ts';
 import type { RunningMember } from '../server/running_member.ts';
 import { withoutCode } from './hide_store_code.ts';
-import { range, writeTxn } from './kv_access.ts';
+import { range, writeTxn } from './kv_service.ts';
 import type { LockQueue } from './lock_queue.ts';
 import { ownerRange, releaseTxn, valueTxn } from './lock_queue_txns.ts';
 import { longRunning, type Route, unary } from './service.ts';

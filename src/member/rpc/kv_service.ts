@@ -1,19 +1,30 @@
-import { create } from '@bufbuild/protobuf';
+import { create, type Message } from '@bufbuild/protobuf';
+import type { CallContext } from '../../api/call.ts';
+import type { CommandRequest } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { History } from '../../api/gen/history_pb.ts';
 import {
   CompactionResponseSchema,
-  type DeleteRangeResponse,
   KV,
-  type PutResponse,
+  type RangeRequest,
+  type RangeResponse,
+  type ResponseHeader,
   type TxnRequest,
+  type TxnResponse,
 } from '../../api/gen/rpc_pb.ts';
-import { must } from '../../lib/assert.ts';
-import { validateRange } from '../../state/validate.ts';
+import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
+import {
+  validateDeleteRange,
+  validatePut,
+  validateRange,
+  validateTxn,
+} from '../../state/validate.ts';
 import type { RunningMember } from '../server/running_member.ts';
-import { history, range, readTxn, withHeader, writeTxn } from './kv_access.ts';
-import { commandOf } from './kv_commands.ts';
-import { type Route, unary } from './service.ts';
+import { type Call, frequent, type Route, unary } from './service.ts';
+
+type KvResponse = Message & { header?: ResponseHeader | undefined };
+/** Every response of the KV service has a header. */
+type WithHeader<T> = T & { readonly header: ResponseHeader };
 
 /**
  * etcd's KV service, and the history of keys. As in etcd, requests are validated before they are
@@ -21,30 +32,31 @@ import { type Route, unary } from './service.ts';
  */
 export function kvService(member: RunningMember): Route[] {
   return [
-    unary(KV.method.range, async (request, context) => {
+    frequent(KV.method.range, (request, call) => {
       validateRange(request);
-      if (!request.serializable) await member.consensus.linearizable(context);
-      return member.largeReads.run(() => range(member, request, context));
+      read(member, request.serializable, call, () => range(member, request, call.context));
     }),
-    unary(History.method.list, async (request, context) => {
+    frequent(History.method.list, (request, call) => {
       if (request.key.length === 0) throw EtcdError.of('keyNotProvided');
-      if (!request.serializable) await member.consensus.linearizable(context);
-      return member.largeReads.run(() => history(member, request, context));
+      read(member, request.serializable, call, () =>
+        withHeader(member, member.machine.history(request, member.caller(call.context))),
+      );
     }),
-    unary(KV.method.put, async (request, context) => {
-      const command = must(commandOf(member, request), 'a put is a write');
-      const result = await member.consensus.propose(command, context);
-      return withHeader(result.response as PutResponse, member.header(result.revision));
+    frequent(KV.method.put, (value, call) => {
+      validatePut(value);
+      write(member, { case: 'put', value, encoded: call.encoded }, call);
     }),
-    unary(KV.method.deleteRange, async (request, context) => {
-      const command = must(commandOf(member, request), 'a deletion is a write');
-      const result = await member.consensus.propose(command, context);
-      return withHeader(result.response as DeleteRangeResponse, member.header(result.revision));
+    frequent(KV.method.deleteRange, (value, call) => {
+      validateDeleteRange(value);
+      write(member, { case: 'deleteRange', value, encoded: call.encoded }, call);
     }),
-    unary(KV.method.txn, async (request, context) => {
-      if (commandOf(member, request) !== null) return writeTxn(member, request, context);
-      if (!isSerializableTxn(request)) await member.consensus.linearizable(context);
-      return member.largeReads.run(() => readTxn(member, request, context));
+    frequent(KV.method.txn, (value, call) => {
+      validateTxn(value, member.environment.config.txnOpsMax);
+      if (isReadOnlyTxn(value)) {
+        read(member, isSerializableTxn(value), call, () => readTxn(member, value, call.context));
+      } else {
+        write(member, { case: 'txn', value, encoded: call.encoded }, call);
+      }
     }),
     unary(KV.method.compact, async (request, context) => {
       const result = await member.consensus.propose(
@@ -55,6 +67,64 @@ export function kvService(member: RunningMember): Route[] {
       return create(CompactionResponseSchema, { header: member.header(result.revision) });
     }),
   ];
+}
+
+/**
+ * Executes a transaction that writes. Like the reads below, it has the permissions of the caller,
+ * because locks and elections are clients of the store. @throws EtcdError
+ */
+export async function writeTxn(
+  member: RunningMember,
+  request: TxnRequest,
+  context: CallContext,
+): Promise<WithHeader<TxnResponse>> {
+  const result = await member.consensus.propose({ case: 'txn', value: request }, context);
+  return withHeader(member, result.response as TxnResponse, result.revision);
+}
+
+/** Executes a read-only transaction on this member's current state. @throws EtcdError */
+export function readTxn(
+  member: RunningMember,
+  request: TxnRequest,
+  context: CallContext,
+): WithHeader<TxnResponse> {
+  return withHeader(member, member.machine.readTxn(request, member.caller(context)));
+}
+
+/** Reads keys from this member's current state. @throws EtcdError */
+export function range(
+  member: RunningMember,
+  request: RangeRequest,
+  context: CallContext,
+): WithHeader<RangeResponse> {
+  return withHeader(member, member.machine.range(request, member.caller(context)));
+}
+
+function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {
+  member.requests.propose(command, call.context, ({ result, error }) => {
+    if (error) call.fail(error);
+    else call.respond(withHeader(member, result.response as KvResponse, result.revision));
+  });
+}
+
+function read(
+  member: RunningMember,
+  isSerializable: boolean,
+  call: Call<KvResponse>,
+  state: () => KvResponse,
+): void {
+  if (isSerializable) return call.read(state);
+  member.requests.readBarrier(call.context, (late) => (late ? call.fail(late) : call.read(state)));
+}
+
+/** Sets the header in place, because each response belongs to a single caller. */
+function withHeader<T extends KvResponse>(
+  member: RunningMember,
+  response: T,
+  revision = member.machine.revision,
+): WithHeader<T> {
+  response.header = member.header(revision);
+  return response as WithHeader<T>;
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Message } from '@bufbuild/protobuf';
 import { EtcdError } from '../../api/error.ts';
-import { marshalledSize } from '../../api/protobuf/message_size.ts';
+import { approximateBytes } from '../../api/response_pieces.ts';
 import { limits } from '../../config.ts';
 import { ByteBudget } from '../../lib/byte_budget.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -22,7 +22,7 @@ export class LargeReads {
   /** @param read reads the state. @throws EtcdError if too many reads wait */
   run<T extends Message>(read: () => T): T | Promise<T> {
     const response = read();
-    const bytes = marshalledSize(response);
+    const bytes = approximateBytes(response);
     if (bytes < limits.largeReplyBytes) return response;
     if (!this.#budget.tryReserve(bytes)) return this.#runLater(read, bytes);
     this.#releaseLater(bytes);

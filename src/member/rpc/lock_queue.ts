@@ -5,7 +5,7 @@ import type { ResponseHeader, TxnRequest, TxnResponse } from '../../api/gen/rpc_
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { equalBytes } from '../../lib/bytes.ts';
 import type { RunningMember } from '../server/running_member.ts';
-import { readTxn, writeTxn } from './kv_access.ts';
+import { readTxn, writeTxn } from './kv_service.ts';
 import { grantLease } from './lease_service.ts';
 import { Claims } from './lock_claims.ts';
 import {

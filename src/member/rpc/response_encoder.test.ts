@@ -33,10 +33,10 @@ describe('the response to a unary call', () => {
 
   function read(values: number, context: CallContext = OLD_GATEWAY) {
     const again = () => responseOf(values);
-    return encoder.encode({ method, again, timeoutMs: context.timeoutMs }, again(), context);
+    return encoder.json({ method, again, context }, again());
   }
   const write = (values: number) =>
-    encoder.binary({ method, again: null, timeoutMs: null }, responseOf(values));
+    encoder.binary({ method, again: null, context: OLD_GATEWAY }, responseOf(values));
 
   function outcomeOf(encode: () => unknown): string {
     try {

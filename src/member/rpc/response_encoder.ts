@@ -1,17 +1,14 @@
 import type { Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { ERRORS, EtcdError } from '../../api/error.ts';
-import type { TxnRequest } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json/json.ts';
 import type { Method } from '../../api/methods.ts';
 import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import { encodeBinary } from '../../api/protobuf/protobuf.ts';
-import { isRead } from '../../api/read_methods.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../api/response_pieces.ts';
 import { type MemoryBudget, responseLimits } from '../../config/memory.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { ByteBudget } from '../../lib/byte_budget.ts';
-import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { Pieces } from './pieces.ts';
 
@@ -20,17 +17,11 @@ export interface ServedCall {
   readonly method: Method;
   /** Serves the call once more. Null if it has had an effect. */
   readonly again: (() => Message | Promise<Message>) | null;
-  /** The client's own timeout, if it has one. */
-  readonly timeoutMs: number | null;
+  readonly context: CallContext;
 }
 
 /** A response in one piece, or in several as soon as there is room for it. */
 export type Encoded<Whole> = Whole | Pieces | Promise<Pieces>;
-
-/** Whether serving the request changes nothing. */
-export function changesNothing({ path }: Method, request: Message): boolean {
-  return isRead(path) || (path === '/v3/kv/txn' && isReadOnlyTxn(request as TxnRequest));
-}
 
 /**
  * Encodes the responses of unary calls. One that would take too much memory as a whole is encoded
@@ -50,17 +41,9 @@ export class ResponseEncoder {
     this.#writes = new ByteBudget(this.#memory.responseBytesMax, 0);
   }
 
-  /** For the gateway: JSON, unless it asks for protobuf. @throws EtcdError if it is too large */
-  encode(call: ServedCall, response: Message, context: CallContext): Encoded<string | Uint8Array> {
-    if (context.pieces === 'protobuf') return this.binary(call, response);
-    return this.#json(call, response, context);
-  }
-
-  #json(
-    call: ServedCall,
-    response: Message,
-    { utf8 = false, pieces }: CallContext,
-  ): Encoded<string> {
+  /** @throws EtcdError if the response is too large */
+  json(call: ServedCall, response: Message): Encoded<string> {
+    const { utf8 = false, pieces } = call.context;
     const { output } = call.method;
     const { replyCharsMax } = this.#memory;
     let chars = approximateBytes(response);
@@ -113,7 +96,7 @@ export class ResponseEncoder {
   }
 
   /** @throws EtcdError after the client's timeout, or else the member's own */
-  async #waitForRoom({ timeoutMs }: ServedCall, bytes: number): Promise<void> {
+  async #waitForRoom({ context: { timeoutMs } }: ServedCall, bytes: number): Promise<void> {
     const environment = this.#environment;
     const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
     const deadlineMs = environment.nowMs() + waitMs;

@@ -1,4 +1,4 @@
-import type { DescMessage, DescMethod, MessageShape } from '@bufbuild/protobuf';
+import type { DescMessage, DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 
@@ -13,6 +13,19 @@ export type Serve = (
 export interface Route {
   readonly method: DescMethod;
   readonly serve: Serve;
+  /** The same without a promise, see {@link frequent}. @throws EtcdError instead of `fail` */
+  readonly start?: (request: never, call: Call) => void;
+}
+
+/** A call of a frequent method, which ends it with one of the three functions. None throws. */
+export interface Call<Response extends Message = Message> {
+  readonly context: CallContext;
+  /** The request in protobuf, if the client sent it so. */
+  readonly encoded: Uint8Array | undefined;
+  respond(response: Response): void;
+  /** Responds with a read of the state, which is repeated later if its result finds no room. */
+  read(read: () => Response): void;
+  fail(error: unknown): void;
 }
 
 /**
@@ -118,4 +131,17 @@ export function unary<I extends DescMessage, O extends DescMessage>(
   serve: (request: MessageShape<I>, context: CallContext) => Promise<MessageShape<O>>,
 ): Route {
   return { method, serve: serve as Serve };
+}
+
+/** Creates the route of a unary method that is too frequent for a promise in each call. */
+export function frequent<I extends DescMessage, O extends DescMessage>(
+  method: DescMethod & { readonly input: I; readonly output: O },
+  start: (request: MessageShape<I>, call: Call<MessageShape<O>>) => void,
+): Route {
+  const serve: Serve = (request, context) =>
+    new Promise((respond, fail) => {
+      const read = (state: () => Message) => respond((async () => state())());
+      start(request, { context, encoded: undefined, respond, read, fail });
+    });
+  return { method, serve, start };
 }

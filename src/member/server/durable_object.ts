@@ -6,9 +6,8 @@ import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '.
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import { roleOf } from '../../api/clusters/objects.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
-import { Code, EtcdError } from '../../api/error.ts';
+import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
-import { decodeJson } from '../../api/json/json.ts';
 import { methodOf } from '../../api/methods.ts';
 import { decodeStreamCall } from '../../api/stream_call.ts';
 import { type Activity, ASLEEP } from '../../metrics/activity.ts';
@@ -26,10 +25,7 @@ import { directoryVariables } from '../config/cluster_variables.ts';
 import { tryDecodeFrame } from '../membership/peer_handler.ts';
 import { EventLoopYield } from '../platform/event_loop_yield.ts';
 import { recordedName } from '../platform/object_name.ts';
-import { checkLearnerMayServe, needsAwakeCluster, routeOf } from '../rpc/method_routes.ts';
-import { Pieces } from '../rpc/pieces.ts';
-import { changesNothing } from '../rpc/response_encoder.ts';
-import { checkRequestSize } from '../rpc/size_limits.ts';
+import { unavailableReply } from '../rpc/dispatch.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
 import { ABSENT, type ClusterObject, NamedCluster } from './clusters/named_cluster.ts';
@@ -53,9 +49,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
 
   constructor(ctx: DurableObjectState, env: MemberBindings) {
     super(ctx, env);
-    this.#lifecycle = new MemberLifecycle(ctx, env, (path, body, context, signal) =>
-      this.call(path, body, context, signal),
-    );
+    this.#lifecycle = new MemberLifecycle(ctx, env);
     this.#meter = this.#lifecycle.meter;
     // The platform responds to pings itself, so they do not wake a sleeping object.
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair('ping', 'pong'));
@@ -88,7 +82,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       const { status } = this.#lifecycle;
       return 'server' in status ? status.server : null;
     };
-    const { call } = this.#lifecycle;
+    const call = this.call.bind(this);
     return { sql, storage: this.ctx.storage, bindings: this.env, call, server, nowMs, restart };
   }
 
@@ -146,64 +140,19 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     };
   }
 
-  /**
-   * Serves a unary call. It never throws: an error would lose its type between objects.
-   * @param signal ends a call that arrived in a stream
-   */
-  async call(
-    path: string,
-    body: string,
-    context: CallContext,
-    signal?: AbortSignal,
-  ): Promise<CallReply> {
+  /** Serves a unary call. It never throws: an error would lose its type between objects. */
+  async call(path: string, body: string, context: CallContext): Promise<CallReply> {
     if (!this.#isOpen) await this.#open();
     this.#meter.metrics.edge.calls.inc();
-    let { status } = this.#lifecycle;
-    if (status.kind === 'catchingUp') status = await this.#lifecycle.caughtUp(status, body.length);
+    const status = await this.#lifecycle.settled(body.length);
     if (status.kind !== 'running') return unavailableReply(status);
-    const { server } = status;
-    const startMs = this.#meter.started(path);
-    this.#lifecycle.active.begin();
-    this.#meter.received(body.length);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
-    const eventLoopYield = path === '/v3/kv/range' ? this.#eventLoopYield : null;
+    if (path !== '/v3/kv/range') return status.dispatcher.call(path, body, context);
     try {
-      if (!context.isInternal) server.requestLimit?.count();
-      const event = eventLoopYield?.begin();
-      if (event) await event;
-      const method = methodOf(path);
-      const route = routeOf(server, path);
-      if (!method || !route) throw new EtcdError(Code.unimplemented, `${path} is not served yet`);
-      const request = decodeJson(method.input, body);
-      checkRequestSize(request, body);
-      checkLearnerMayServe(server, path, request);
-      if (needsAwakeCluster(server, path)) await server.wake();
-      const { access } = server.authentication;
-      const admitted = access.authenticate(method.service, method.name, context);
-      // A promise only for a token that is not cached: an await costs a turn of the event loop.
-      const own = admitted instanceof Promise ? await admitted : admitted;
-      const user = context.isInternal ? server.caller(own).username : null;
-      const serve = () => route.serve(request as never, own, signal);
-      const again = changesNothing(method, request) ? serve : null;
-      const served = { method, again, timeoutMs: context.timeoutMs };
-      const encoding = server.responses.encode(served, await serve(), context);
-      const encoded = encoding instanceof Promise ? await encoding : encoding;
-      this.#meter.handled(path, Code.ok, startMs);
-      this.#meter.sent(encoded instanceof Pieces ? encoded.bytes : encoded.length);
-      const { memberHints: hints } = server.membership;
-      // Read after the call, during which another member may have been elected.
-      const { leaderName: leader, machine } = server;
-      const { featureLevel } = machine.version;
-      const reply = successReply(encoded, leader, featureLevel);
-      if (user !== null) return { ...reply, user };
-      return hints === null ? reply : { ...reply, members: hints };
-    } catch (error) {
-      const known = error instanceof EtcdError ? error : this.#lifecycle.unexpected(path, error);
-      this.#meter.handled(path, known.code, startMs);
-      return { ...encodeError(known), leader: server.leaderName, retry: false };
+      await this.#eventLoopYield.begin();
+      return await status.dispatcher.call(path, body, context);
     } finally {
-      this.#lifecycle.active.end();
-      eventLoopYield?.end();
+      this.#eventLoopYield.end();
     }
   }
 
@@ -216,8 +165,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     }
     if (!this.#isOpen) await this.#open();
     this.#meter.metrics.edge.calls.inc();
-    let { status } = this.#lifecycle;
-    if (status.kind === 'catchingUp') status = await this.#lifecycle.caughtUp(status);
+    const status = await this.#lifecycle.settled();
     if (status.kind !== 'running') {
       return { ...unavailableV2(status.reason), isAbsent: status.kind === 'absent' };
     }
@@ -248,8 +196,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       if (isScrape) return serveSleeping(this.#meter);
       await this.#open();
     }
-    let { status } = this.#lifecycle;
-    if (status.kind === 'catchingUp' && !isScrape) status = await this.#lifecycle.caughtUp(status);
+    const status = isScrape ? this.#lifecycle.status : await this.#lifecycle.settled();
     const server = 'server' in status && status.kind !== 'removed' ? status.server : null;
     const reason = 'reason' in status ? status.reason : '';
     if (path === '/root') return checkRoot(server, caller);
@@ -284,9 +231,9 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (call === null) return new Response('Not Found\n', { status: 404 });
     const refusal = call.delivery === 'keys' ? this.#refusal(call.context.admission) : null;
     if (refusal !== null) return new Response(refusal.body, { status: refusal.status });
-    let { status } = this.#lifecycle;
-    if (status.kind === 'catchingUp') status = await this.#lifecycle.caughtUp(status);
+    const status = await this.#lifecycle.settled();
     if (status.kind !== 'running') return unavailableStream(status);
+    if (methodOf(call.path)?.kind === 'unary') this.#meter.metrics.edge.calls.inc();
     return this.#lifecycle.streams.fetch(request, call);
   }
 
@@ -369,26 +316,6 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     }
     return replyBytes;
   }
-}
-
-function successReply(
-  encoded: string | Uint8Array | Pieces,
-  leader: string | null,
-  featureLevel: number,
-): CallReply {
-  const body = typeof encoded === 'string' ? encoded : '';
-  const reply = { status: 200, body, leader, retry: false, featureLevel };
-  if (typeof encoded === 'string') return reply;
-  if (encoded instanceof Uint8Array) {
-    return { ...reply, content: { body: encoded, bytes: encoded.length } };
-  }
-  return { ...reply, content: { body: encoded.stream(), bytes: encoded.bytes } };
-}
-
-/** The response of a member that cannot serve. The gateway may try another one. */
-function unavailableReply({ kind, reason }: { kind: string; reason: string }): CallReply {
-  const error = new EtcdError(Code.unavailable, `etcdserver: ${reason}`);
-  return { ...encodeError(error), leader: null, retry: true, isAbsent: kind === 'absent' };
 }
 
 function variablesOf(

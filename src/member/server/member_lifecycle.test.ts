@@ -15,9 +15,8 @@ it('closes the sockets that an object has kept after its cluster was deleted', a
     deserializeAttachment: () => ({ path: '/v3/watch', context: {}, state: null }),
   };
   const ctx = { storage: { sql: {} }, getWebSockets: () => [socket] };
-  const call = () => Promise.reject(new Error('the object has no member'));
   const platform = ctx as unknown as DurableObjectState;
-  const lifecycle = new MemberLifecycle(platform, {} as MemberBindings, call);
+  const lifecycle = new MemberLifecycle(platform, {} as MemberBindings);
   await lifecycle.open('edgetcd/clusters/room-1/m1', null);
   expect([lifecycle.status.kind, closed]).toEqual(['absent', ['etcdserver: server stopped']]);
 });
@@ -34,8 +33,7 @@ async function endsOfStart(variables: Record<string, string>) {
   const abort = (reason: string) => ends.push(reason);
   const ctx = { storage: { sql: { exec, databaseSize: 0 } }, getWebSockets: () => [], abort };
   const bindings = { ALLOW_NONE_AUTHENTICATION: 'yes', ...variables } as unknown as MemberBindings;
-  const call = () => Promise.reject(new Error('the member does not run'));
-  const lifecycle = new MemberLifecycle(ctx as unknown as DurableObjectState, bindings, call);
+  const lifecycle = new MemberLifecycle(ctx as unknown as DurableObjectState, bindings);
   await lifecycle.open('edgetcd/default', bindings);
   expect([lifecycle.status.kind, ends]).toEqual(['failed', []]);
   vi.advanceTimersByTime(limits.storageRetryMs);

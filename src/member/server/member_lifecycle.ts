@@ -31,7 +31,7 @@ import {
 import { logger } from '../platform/logger.ts';
 import { cryptoRandom, monotonicClock } from '../platform/platform.ts';
 import { Timers } from '../platform/timers.ts';
-import type { MemberObject } from '../streams/member_object.ts';
+import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { StreamEndpoint } from '../streams/stream_endpoint.ts';
 import { ABSENT } from './clusters/named_cluster.ts';
 import { ConditionLog } from './condition_log.ts';
@@ -40,7 +40,7 @@ import { EtcdServer } from './etcd_server.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from './in_place_restore.ts';
 import { instrumented } from './instrumented_disk.ts';
 import { MemberAlarm } from './member_alarm.ts';
-import type { CatchingUp, MemberStatus, SettledStatus } from './member_status.ts';
+import type { MemberStatus, SettledStatus } from './member_status.ts';
 import { MetricsRecorder } from './metrics_recorder.ts';
 
 /** How long an instance that ends on request waits, so that its response can leave. */
@@ -50,11 +50,10 @@ export const RESPONSE_MS = 50;
  * Starts and stops a member in its Durable Object: opens the database, joins the cluster, and runs
  * the server. Storage, sockets and timers meet only here.
  */
-export class MemberLifecycle implements MemberObject {
+export class MemberLifecycle implements Host {
   readonly #nowMs = monotonicClock();
   readonly meter: MetricsRecorder;
   readonly streams: StreamEndpoint;
-  readonly call: MemberObject['call'];
   readonly #ctx: DurableObjectState;
   #bindings: MemberBindings;
   readonly #timers: Timers;
@@ -73,11 +72,9 @@ export class MemberLifecycle implements MemberObject {
   /** The alarm fired while the member was starting. */
   #isWakeDue = false;
 
-  /** @param call serves the unary calls that arrive in streams */
-  constructor(ctx: DurableObjectState, bindings: MemberBindings, call: MemberObject['call']) {
+  constructor(ctx: DurableObjectState, bindings: MemberBindings) {
     this.#ctx = ctx;
     this.#bindings = bindings;
-    this.call = call;
     this.#sync = () => ctx.storage.sync();
     this.#alarm = new MemberAlarm(ctx.storage);
     this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
@@ -92,6 +89,10 @@ export class MemberLifecycle implements MemberObject {
 
   get status(): MemberStatus {
     return this.#status;
+  }
+
+  get unavailable(): Unavailable | null {
+    return 'reason' in this.#status ? this.#status : null;
   }
 
   /**
@@ -137,10 +138,12 @@ export class MemberLifecycle implements MemberObject {
   }
 
   /**
-   * Waits until the member has caught up, or has taken too long.
+   * The status once the member has caught up, or has taken too long.
    * @param chars the size of the request that waits
    */
-  caughtUp({ server }: CatchingUp, chars = 0): Promise<SettledStatus> {
+  settled(chars = 0): SettledStatus | Promise<SettledStatus> {
+    if (this.#status.kind !== 'catchingUp') return this.#status;
+    const { server } = this.#status;
     return new Promise((resolve) => {
       server.readiness.hold((reason) => {
         const status = this.#status;
@@ -348,8 +351,9 @@ export class MemberLifecycle implements MemberObject {
     this.#status = { kind: 'catchingUp', server: started };
     started.readiness.whenReady(() => {
       if (this.#status.kind !== 'catchingUp') return;
-      this.#status = { kind: 'running', server: started };
-      this.streams.start(started, this);
+      const dispatcher = new Dispatcher(started, this);
+      this.#status = { kind: 'running', server: started, dispatcher };
+      this.streams.start(dispatcher, started.v2);
       if (this.#isWakeDue) void started.alarm();
     });
     // A member that is not ready in time closes the sockets that the previous instance left open.

@@ -1,4 +1,5 @@
 import type { MemberState } from '../../api/member_state.ts';
+import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { EtcdServer } from './etcd_server.ts';
 
 /** Whether the member serves clients; otherwise `reason` tells the operator why not. */
@@ -12,7 +13,7 @@ export interface CatchingUp {
 
 export type SettledStatus =
   | { readonly kind: 'starting'; readonly reason: string }
-  | { readonly kind: 'running'; readonly server: EtcdServer }
+  | { readonly kind: 'running'; readonly server: EtcdServer; readonly dispatcher: Dispatcher }
   /** The object belongs to no cluster yet, or to none any more. */
   | { readonly kind: 'absent'; readonly reason: string }
   /** The member may not take part in the cluster, and only an operator can help. */

@@ -18,10 +18,8 @@ import { LeadershipTransfer } from '../membership/leadership_transfer.ts';
 import type { Node } from '../raft_node/node.ts';
 import { RaftRequests } from '../raft_node/raft_requests.ts';
 import { Consensus } from '../rpc/consensus.ts';
-import { LargeReads } from '../rpc/large_reads.ts';
 import { LeaderClient } from '../rpc/leader_client.ts';
 import { RequestLimit } from '../rpc/request_limit.ts';
-import { ResponseEncoder } from '../rpc/response_encoder.ts';
 import { ResponseHeaders } from '../rpc/response_headers.ts';
 import type { ProgressNotifier } from '../streams/watch_progress.ts';
 import { Watching } from '../streams/watching.ts';
@@ -47,8 +45,6 @@ export class RunningMember {
   readonly requests: RaftRequests;
   readonly consensus: Consensus;
   readonly leaderClient: LeaderClient;
-  readonly largeReads: LargeReads;
-  readonly responses: ResponseEncoder;
   readonly watching: Watching;
   readonly quorumCheck: QuorumCheck;
   /** Whatever serves a request of a client counts it here. Null: there is no limit. */
@@ -69,8 +65,6 @@ export class RunningMember {
     this.authentication = new Authentication(environment, node);
     this.requests = new RaftRequests(environment, node, this.authentication, this.maintenance);
     this.consensus = new Consensus(this.requests);
-    this.largeReads = new LargeReads(environment);
-    this.responses = new ResponseEncoder(environment);
     this.login = new Login(environment, node, this.authentication, this.consensus);
     this.#headers = new ResponseHeaders(environment, node);
     this.watching = new Watching(environment, node, this.#headers);

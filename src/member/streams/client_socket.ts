@@ -1,8 +1,9 @@
-import type { CallContext, CallReply } from '../../api/call.ts';
+import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { type Method, methodOf } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
 import { textOf } from '../../lib/bytes.ts';
+import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { ServerStream } from './server_stream.ts';
 import type { SessionRegistry } from './session_registry.ts';
 import type { StreamRegistry } from './stream_registry.ts';
@@ -12,8 +13,8 @@ import { CloseCode, WebSocketSink } from './websocket_sink.ts';
 export interface SocketService {
   readonly streams: StreamRegistry;
   readonly sessions: SessionRegistry;
+  readonly dispatcher: Dispatcher;
   nowMs(): number;
-  call(path: string, body: string, context: CallContext, signal: AbortSignal): Promise<CallReply>;
 }
 
 /** What the member saves with a socket, for the instance that runs after a hibernation. */
@@ -142,7 +143,7 @@ export class ClientSocket implements SocketClient {
     if (service === null || sink === null) return;
     this.#phase = 'open';
     this.#changed();
-    void service
+    void service.dispatcher
       .call(this.#path, text, this.#context, this.#hungUp.signal)
       .then(({ body }) => sink.answer(body));
   }

@@ -54,20 +54,17 @@ class Platform {
     const member = new StreamingMember();
     const sockets = new ClientSockets(this);
     const calls: { body: string; signal: AbortSignal; answer: (reply: string) => void }[] = [];
-    const streams = new StreamRegistry(member, member);
-    const identity = () => ({ clusterId: 1n, memberId: 2n, leaderId: 2n });
-    const start = () =>
-      sockets.start({
-        streams,
-        sessions: new SessionRegistry({ begin: () => {} }, streams, identity),
-        nowMs: () => member.environment.nowMs(),
-        call: (_path, body, _context, signal) =>
-          new Promise<CallReply>((resolve) => {
-            const answer = (text: string) =>
-              resolve({ status: 200, body: text, leader: null, retry: false });
-            calls.push({ body, signal, answer });
-          }),
+    const { dispatcher } = member;
+    const streams = new StreamRegistry(dispatcher);
+    dispatcher.call = (_path, body, _context, signal) =>
+      new Promise<CallReply>((resolve) => {
+        const answer = (text: string) =>
+          resolve({ status: 200, body: text, leader: null, retry: false });
+        calls.push({ body, signal: signal as AbortSignal, answer });
       });
+    const nowMs = () => member.environment.nowMs();
+    const start = () =>
+      sockets.start({ dispatcher, streams, sessions: new SessionRegistry(), nowMs });
     if (running) start();
     return {
       member,

@@ -1,9 +1,9 @@
 import { methodNumber } from '../../api/session/methods.ts';
 import { ClientFrameWriter, type Hello, type Operation } from '../../api/session/request.ts';
 import { decodeServerFrame } from '../../api/session/response.ts';
+import type { OnResponse } from '../rpc/dispatch.ts';
 import { ClientSockets } from './client_sockets.ts';
-import { type ANYBODY, StreamingMember } from './fake_service.ts';
-import type { OnResponse } from './session_calls.ts';
+import { StreamingMember } from './fake_service.ts';
 import { SessionRegistry } from './session_registry.ts';
 import { StreamRegistry } from './stream_registry.ts';
 
@@ -52,7 +52,7 @@ export interface Call {
   readonly signal: AbortSignal | null;
   readonly token: string | null;
   readonly timeoutMs: number | null;
-  readonly done: OnResponse;
+  readonly done: OnResponse<Uint8Array>;
 }
 
 /** The platform, which keeps sockets open from one instance of the member to the next. */
@@ -71,19 +71,17 @@ export class Platform {
   instance() {
     const member = new StreamingMember();
     const calls: Call[] = [];
-    const streams = new StreamRegistry(member, member);
-    const identity = () => ({ clusterId: 1n, memberId: 2n, leaderId: 3n });
-    const begin = (method: { path: string }, request: Uint8Array, ...rest: unknown[]): void => {
-      const [context, signal, done] = rest as [typeof ANYBODY, AbortSignal | null, OnResponse];
-      const { token, timeoutMs } = context;
-      calls.push({ path: method.path, request, signal, token, timeoutMs, done });
+    const streams = new StreamRegistry(member.dispatcher);
+    const { dispatcher } = member;
+    dispatcher.begin = (_codec, path, body, { token, timeoutMs }, signal, onResponse) => {
+      const [request, done] = [body as Uint8Array, onResponse as Call['done']];
+      calls.push({ path, request, signal: signal ?? null, token, timeoutMs, done });
+      return { user: null };
     };
     const sockets = new ClientSockets(this);
-    const sessions = new SessionRegistry({ begin: begin as never }, streams, identity);
-    const start = (): void => {
-      const call = () => Promise.reject(new Error('no session calls like this'));
-      sockets.start({ streams, sessions, nowMs: () => member.environment.nowMs(), call });
-    };
+    const sessions = new SessionRegistry();
+    const nowMs = () => member.environment.nowMs();
+    const start = () => sockets.start({ dispatcher, streams, sessions, nowMs });
     return { member, calls, sockets, sessions, start, service: member.service };
   }
 }

@@ -10,9 +10,10 @@ import { Watch, type WatchRequestSchema, WatchResponseSchema } from '../../api/g
 import { must } from '../../lib/assert.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { ActiveTime } from '../platform/active_time.ts';
+import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
+import { routesOf } from '../rpc/routes.ts';
 import { type ResponseSink, type StreamRoute, stream } from '../rpc/service.ts';
 import { FakeMember } from '../testing/fake_member.ts';
-import type { MemberObject } from './member_object.ts';
 
 type WatchSink = ResponseSink<typeof WatchResponseSchema>;
 
@@ -68,7 +69,7 @@ export class FakeService {
 }
 
 /** A member with those services, for tests. */
-export class StreamingMember extends FakeMember implements MemberObject {
+export class StreamingMember extends FakeMember implements Host {
   readonly service = new FakeService();
   readonly calls: string[] = [];
   readonly streamRoutes = new Map(
@@ -87,13 +88,12 @@ export class StreamingMember extends FakeMember implements MemberObject {
     sent: () => {},
   };
   readonly active = new ActiveTime(() => this.environment.nowMs());
+  readonly routes = routesOf(this);
+  unavailable: Unavailable | null = null;
+  readonly dispatcher = new Dispatcher(this, this);
 
   constructor(config: Partial<MemberConfig> = {}) {
     super({ electionTimeoutMs: 1_000, ...config });
-  }
-
-  call(): Promise<never> {
-    throw new Error('no unary method is served');
   }
 
   unexpected(_path: string, error: unknown): EtcdError {

@@ -6,6 +6,7 @@ import type { Method } from '../../api/methods.ts';
 import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { limits } from '../../config.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
+import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
 import type { StreamSink } from './stream_sink.ts';
 import { requireContent } from './watch_request.ts';
@@ -15,6 +16,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The registry of a member's streams. */
 export interface StreamOwner {
+  readonly dispatcher: Dispatcher;
   /** How much a stream may buffer. */
   readonly bufferBytesMax: number;
   /** The stream has begun, and counts as open. */
@@ -27,15 +29,6 @@ export interface StreamOwner {
   buffered(stream: ServerStream): void;
   /** See {@link WatchTransport.isCrowded}. */
   isCrowded(callback: () => void): boolean;
-  /** Counts a request. @throws EtcdError if there were too many */
-  requested(): void;
-  /** See `confirm` in auth/admissions.ts. */
-  confirmAdmission(context: CallContext): Promise<void> | null;
-  /** Counts what was received from the client, and below, what was sent to it. */
-  received(chars: number): void;
-  sent(chars: number): void;
-  /** Reports a defect, and returns the error for the client. */
-  unexpected(path: string, error: unknown): EtcdError;
 }
 
 /**
@@ -53,6 +46,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   /** The largest message that may be in the buffer. */
   largestBytes = 0;
   readonly #owner: StreamOwner;
+  readonly #dispatcher: Dispatcher;
   #session: StreamSession | null = null;
   #deadline: ReturnType<typeof setTimeout> | null = null;
   /** The number of requests that the session has received. */
@@ -68,6 +62,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     this.context = context;
     this.sink = sink;
     this.#owner = owner;
+    this.#dispatcher = owner.dispatcher;
   }
 
   get over(): boolean {
@@ -75,7 +70,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   }
 
   /** Begins once the client is authenticated, and defers its requests until then. */
-  admitLater(admitted: Promise<CallContext>, begin: () => void): void {
+  admit(admitted: CallContext | Promise<CallContext>, begin: () => void): void {
     const early: (() => void)[] = [];
     this.#early = early;
     const admit = (context: CallContext) => {
@@ -85,7 +80,8 @@ export class ServerStream implements ResponseSink, WatchTransport {
       begin();
       for (const act of early) act();
     };
-    admitted.then(admit, (error: unknown) => this.#failed(error));
+    if (admitted instanceof Promise) admitted.then(admit, (error) => this.#failed(error));
+    else admit(admitted);
   }
 
   open(route: StreamRoute): void {
@@ -102,7 +98,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   /** Receives one or more requests. The text ends where a request ends. */
   receive(text: string): void {
     if (this.#early !== null) return this.#putOff(() => this.receive(text));
-    this.#owner.received(text.length);
+    this.#dispatcher.host.meter.received(text.length);
     if (this.method.kind === 'server_streaming') return this.#receiveOnly(text);
     let offset = 0;
     for (let count = 0; !this.#over; count++) {
@@ -122,7 +118,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   receiveBinary(bytes: Uint8Array): void {
     if (this.#early !== null) return this.#putOff(() => this.receiveBinary(bytes));
     if (this.#over) return;
-    this.#owner.received(bytes.length);
+    this.#dispatcher.host.meter.received(bytes.length);
     const request = this.#decode(() => decodeBinary(this.method.input, bytes));
     if (request !== null) this.#receive(request);
   }
@@ -146,7 +142,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   confirmAdmission(): void {
     if (this.context.admission === undefined || this.#held !== null || this.#over) return;
     this.#guarded(() => {
-      const confirming = this.#owner.confirmAdmission(this.context);
+      const confirming = this.#dispatcher.confirm(this.context);
       if (confirming === null) return;
       const held: (() => void)[] = [];
       this.#held = held;
@@ -211,7 +207,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     }
     const bytes = send();
     this.largestBytes = Math.max(this.largestBytes, bytes);
-    this.#owner.sent(bytes);
+    this.#dispatcher.host.meter.sent(bytes);
     this.#owner.changed(this);
     this.#owner.buffered(this);
     return bytes;
@@ -252,7 +248,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     this.#requests++;
     this.#owner.changed(this);
     this.#guarded(() => {
-      this.#owner.requested();
+      this.#dispatcher.count(this.context);
       this.#session?.receive(request as never);
     });
   }
@@ -262,8 +258,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     try {
       return decode();
     } catch (error) {
-      const known = error instanceof EtcdError;
-      this.#refuse(known ? error : this.#owner.unexpected(this.method.path, error));
+      this.#refuse(this.#dispatcher.known(this.method.path, error));
       return null;
     }
   }
@@ -291,8 +286,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   }
 
   #failed(error: unknown): void {
-    const known = error instanceof EtcdError;
-    this.end(known ? error : this.#owner.unexpected(this.method.path, error));
+    this.end(this.#dispatcher.known(this.method.path, error));
   }
 
   #finish(code: Code): void {

@@ -21,6 +21,7 @@ import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { concatBytes, EMPTY_BYTES, ownBytes } from '../../lib/bytes.ts';
 import { microtask } from '../../lib/microtask.ts';
+import { PROTOBUF_CODEC } from '../rpc/dispatch.ts';
 import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
 import type { ServerStream } from './server_stream.ts';
@@ -65,7 +66,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   /** The identity of the last hello, which applies to all operations after it. */
   #context: CallContext;
   readonly #changed: () => void;
-  #sessions: SessionRegistry | null = null;
+  #service: SocketService | null = null;
   /** Frames that arrived before the member started. */
   #early: (string | ArrayBuffer)[] = [];
   #greeted = false;
@@ -108,13 +109,14 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     return { path: SESSION_PATH, context: this.#opener, phase, session: null };
   }
 
-  start({ sessions }: SocketService, attached: Attachment | null): void {
-    if (!sessions.add(this)) return this.#close(CloseCode.tryAgainLater, 'too many sessions');
-    this.#sessions = sessions;
+  start(service: SocketService, attached: Attachment | null): void {
+    if (!service.sessions.add(this))
+      return this.#close(CloseCode.tryAgainLater, 'too many sessions');
+    this.#service = service;
     // Operations in flight may have taken effect, so the client must learn that their result is
     // lost.
     if (attached?.phase === 'open') return this.stop();
-    if (attached?.phase === 'saved') this.#resume(sessions, attached.session as SavedSession);
+    if (attached?.phase === 'saved') this.#resume(service, attached.session as SavedSession);
     const early = this.#early;
     this.#early = [];
     for (const data of early) this.receive(data);
@@ -122,7 +124,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   receive(data: string | ArrayBuffer): void {
     if (this.#over) return;
-    if (this.#sessions === null) return this.#putOff(data);
+    if (this.#service === null) return this.#putOff(data);
     if (typeof data === 'string') return this.#close(CloseCode.unsupported, 'frames are binary');
     if (data.byteLength > SESSION_FRAME_BYTES_MAX) {
       return this.#close(CloseCode.tooLarge, `a frame of ${data.byteLength} bytes is too large`);
@@ -134,7 +136,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       if (!(error instanceof MalformedFrame)) throw error;
       return this.#close(CloseCode.protocolError, error.message);
     }
-    this.#perform(frame, this.#sessions);
+    this.#perform(frame, this.#service);
     if (this.#unsent.size > 0) this.#sendPieces();
     this.#changed();
   }
@@ -148,7 +150,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   closed(): void {
     if (this.#over) return;
     this.#over = true;
-    this.#sessions?.delete(this);
+    this.#service?.sessions.delete(this);
     const operations = [...this.#operations.values()];
     this.#operations.clear();
     for (const id of this.#unsent.keys()) this.#dropPieces(id);
@@ -182,8 +184,8 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     else this.#close(CloseCode.tryAgainLater, 'etcdserver: too many requests');
   }
 
-  #perform({ sections, receivedBytes }: ClientFrame, sessions: SessionRegistry): void {
-    if (receivedBytes !== null && !this.#took(receivedBytes, sessions)) return;
+  #perform({ sections, receivedBytes }: ClientFrame, service: SocketService): void {
+    if (receivedBytes !== null && !this.#took(receivedBytes, service.sessions)) return;
     // A frame with an unsupported version has no effect besides closing the session.
     const unspoken = sections.find(({ hello }) => hello !== null && !isSpoken(hello))?.hello;
     if (unspoken) {
@@ -194,25 +196,25 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       return this.#close(CloseCode.noHello, 'a session begins with a hello');
     }
     for (const { hello, operations } of sections) {
-      if (hello !== null) this.#greet(hello, sessions);
+      if (hello !== null) this.#greet(hello, service);
       for (const operation of operations) {
         if (this.#over) return;
         if (operation.method === 0) this.#continue(operation);
-        else this.#begin(operation, sessions);
+        else this.#begin(operation, service);
       }
     }
   }
 
-  #greet(hello: Hello, sessions: SessionRegistry): void {
+  #greet(hello: Hello, { dispatcher }: SocketService): void {
     const { version, token, requireLeader, takesPieces = false } = hello;
     this.#greeted = true;
     this.#takesPieces = takesPieces;
     this.#context = { ...this.#opener, token: token ?? this.#opener.token, requireLeader };
-    this.#writer.welcome({ version, ...sessions.identity() });
+    this.#writer.welcome({ version, ...dispatcher.member.sessionIdentity });
     this.#flushSoon();
   }
 
-  #begin(operation: Operation, sessions: SessionRegistry): void {
+  #begin(operation: Operation, service: SocketService): void {
     const { id, action } = operation;
     if (this.#operations.has(id)) {
       return this.#close(CloseCode.protocolError, `operation ${id} is open already`);
@@ -227,9 +229,9 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     if (this.#operations.size >= limits.sessionOperationsMax) {
       this.#refuse(id, EtcdError.of('tooManyOperations'));
     } else if (method.kind === 'unary') {
-      this.#call(method, operation, context, sessions);
+      this.#call(method, operation, context, service);
     } else {
-      this.#open(method, operation, context, sessions);
+      this.#open(method, operation, context, service);
     }
   }
 
@@ -237,7 +239,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     method: Method,
     operation: Operation,
     context: CallContext,
-    { calls }: SessionRegistry,
+    { dispatcher }: SocketService,
   ): void {
     const { id } = operation;
     const hungUp = waits(method.path) ? new AbortController() : null;
@@ -245,17 +247,24 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     const request = hungUp === null ? operation.request : ownBytes(operation.request);
     const open: OpenOperation = { hungUp, stream: null, path: method.path };
     this.#operations.set(id, open);
-    calls.begin(method, request, context, hungUp?.signal ?? null, (response, error) => {
-      if (this.#operations.get(id) !== open) {
-        // The client has cancelled the call or disconnected.
-        if (response instanceof Pieces) response.close();
-      } else if (response instanceof Pieces && this.#takesPieces) {
-        this.#unsent.set(id, response);
-        this.#sendPieces();
-      } else {
-        this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
-      }
-    });
+    dispatcher.begin(
+      PROTOBUF_CODEC,
+      open.path,
+      request,
+      context,
+      hungUp?.signal,
+      (response, error) => {
+        if (this.#operations.get(id) !== open) {
+          // The client has cancelled the call or disconnected.
+          if (response instanceof Pieces) response.close();
+        } else if (response instanceof Pieces && this.#takesPieces) {
+          this.#unsent.set(id, response);
+          this.#sendPieces();
+        } else {
+          this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
+        }
+      },
+    );
   }
 
   #endCall(id: number, result: Uint8Array | EtcdError): void {
@@ -301,7 +310,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     method: Method,
     operation: Operation,
     context: CallContext,
-    { streams }: SessionRegistry,
+    { streams }: SocketService,
   ): void {
     const { id, action, request } = operation;
     const open: OpenOperation = { hungUp: null, stream: null, path: method.path };
@@ -381,7 +390,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       // The socket is closed, and its close event follows.
     }
     this.#changed();
-    this.#sessions?.unread(this, frame.length);
+    this.#service?.sessions.unread(this, frame.length);
   }
 
   #close(code: number, reason: string): void {
@@ -408,7 +417,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   }
 
   #resume(
-    sessions: SessionRegistry,
+    service: SocketService,
     { context, takesPieces = false, sentBytes, takenBytes, streams }: SavedSession,
   ): void {
     this.#greeted = true;
@@ -416,13 +425,13 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     this.#takesPieces = takesPieces;
     this.#sentBytes = sentBytes;
     this.#takenBytes = takenBytes;
-    sessions.unread(this, sentBytes - takenBytes);
+    service.sessions.unread(this, sentBytes - takenBytes);
     for (const { id, path, context: own, saved } of streams) {
       const method = must(methodOf(path), 'a stream that was saved has a method');
       const open: OpenOperation = { hungUp: null, stream: null, path };
       this.#operations.set(id, open);
       const sink = new SessionSink(id, this);
-      open.stream = sessions.streams.resume(method, own, sink, saved, this.#changed);
+      open.stream = service.streams.resume(method, own, sink, saved, this.#changed);
     }
   }
 }

@@ -1,7 +1,4 @@
-import type { Welcome } from '../../api/session/response.ts';
 import { limits } from '../../config.ts';
-import type { UnaryCalls } from './session_calls.ts';
-import type { StreamRegistry } from './stream_registry.ts';
 
 /** The part of a session that the registry needs. */
 export interface Bufferer {
@@ -10,24 +7,10 @@ export interface Bufferer {
   cutOff(): void;
 }
 
-/** The services that all sessions of a member share, and the limit on their unread responses. */
+/** Limits the sessions of a member, and their unread responses. */
 export class SessionRegistry {
-  readonly calls: Pick<UnaryCalls, 'begin'>;
-  readonly streams: StreamRegistry;
-  /** The current ids of the cluster, this member and the leader. */
-  readonly identity: () => Omit<Welcome, 'version'>;
   readonly #open = new Set<Bufferer>();
   #unreadBytes = 0;
-
-  constructor(
-    calls: Pick<UnaryCalls, 'begin'>,
-    streams: StreamRegistry,
-    identity: () => Omit<Welcome, 'version'>,
-  ) {
-    this.calls = calls;
-    this.streams = streams;
-    this.identity = identity;
-  }
 
   get count(): number {
     return this.#open.size;

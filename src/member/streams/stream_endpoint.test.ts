@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { limits } from '../../config.ts';
-import type { EtcdServer } from '../server/etcd_server.ts';
 import { StreamingMember } from './fake_service.ts';
 import { StreamEndpoint } from './stream_endpoint.ts';
 
@@ -32,7 +31,7 @@ it('a superseded instance ignores messages of clients', () => {
   };
   let nowMs = 0;
   const streams = new StreamEndpoint(platform, checkCurrent, () => nowMs);
-  streams.start(member as unknown as EtcdServer, member);
+  streams.start(member.dispatcher, null);
   const { service } = member;
   service.onReceive = () => service.send(3n);
   streams.received(webSocket, '{"cancel_request":{"watch_id":"3"}}');

@@ -1,19 +1,16 @@
+import type { CallReply } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
-import { encodeError } from '../../api/error_body.ts';
 import { methodOf } from '../../api/methods.ts';
 import { EARLY_HEAD, encodeHints, type StreamCall } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { textOf } from '../../lib/bytes.ts';
-import type { KeysWait } from '../../v2/api/v2_call.ts';
-import type { EtcdServer } from '../server/etcd_server.ts';
+import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/dispatch.ts';
 import { ClientSockets, type Hibernation } from './client_sockets.ts';
 import { HttpSink } from './http_sink.ts';
-import type { MemberObject } from './member_object.ts';
 import { MessageCutter } from './message_cutter.ts';
 import { serverSentEvents } from './server_sent_events.ts';
 import type { ServerStream } from './server_stream.ts';
-import { UnaryCalls } from './session_calls.ts';
 import { SessionRegistry } from './session_registry.ts';
 import { type Format, jsonLines } from './stream_format.ts';
 import { StreamRegistry } from './stream_registry.ts';
@@ -24,9 +21,15 @@ const NOT_ADMITTED = 'the credential has ended';
 
 /** The streams of a member that serves clients. */
 interface RunningStreams {
-  readonly server: EtcdServer;
-  readonly object: MemberObject;
+  readonly dispatcher: Dispatcher;
   readonly streams: StreamRegistry;
+  readonly keys: KeysWaiter | null;
+}
+
+/** Serves the requests of the v2 API that wait. */
+export interface KeysWaiter {
+  /** @param hints headers for the gateway */
+  wait(body: string, hints: () => Record<string, string>): StreamingResponse;
 }
 
 /**
@@ -50,17 +53,11 @@ export class StreamEndpoint {
   }
 
   /** The member has started: accepts streams, and continues those of hibernating sockets. */
-  start(server: EtcdServer, object: MemberObject): void {
-    const streams = new StreamRegistry(server, object);
-    const calls = new UnaryCalls(server, object);
-    const sessions = new SessionRegistry(calls, streams, () => server.sessionIdentity);
-    this.#running = { server, object, streams };
-    this.#sockets.start({
-      streams,
-      sessions,
-      nowMs: this.#nowMs,
-      call: (path, body, context, signal) => object.call(path, body, context, signal),
-    });
+  start(dispatcher: Dispatcher, keys: KeysWaiter | null): void {
+    const streams = new StreamRegistry(dispatcher);
+    const sessions = new SessionRegistry();
+    this.#running = { dispatcher, streams, keys };
+    this.#sockets.start({ dispatcher, streams, sessions, nowMs: this.#nowMs });
   }
 
   /** The member stops: ends every stream. */
@@ -129,17 +126,16 @@ export class StreamEndpoint {
 
   /** These requests do not count as streams of v3. They have a limit of their own. */
   async #waitForKeys(
-    { server, streams }: RunningStreams,
+    { dispatcher, streams, keys }: RunningStreams,
     { context }: StreamCall,
     body: string,
     signal: AbortSignal,
   ): Promise<Response> {
-    const hints = () => encodeHints({ leader: server.leaderName, retry: false });
-    const v2 = must(server.v2, 'this build serves v2');
-    const streamingResponse = v2.wait(JSON.parse(body) as KeysWait, hints);
+    const hints = () => encodeHints({ leader: dispatcher.member.leaderName, retry: false });
+    const streamingResponse = must(keys, 'this build serves v2').wait(body, hints);
     whenAborted(signal, () => streamingResponse.hungUp());
     this.#waits.add(streamingResponse);
-    const confirm = async () => streams.confirmAdmission(context);
+    const confirm = async () => dispatcher.confirm(context);
     const beating = {
       sendHeartbeat: (nowMs: number) => {
         streamingResponse.sendHeartbeat(nowMs);
@@ -156,14 +152,14 @@ export class StreamEndpoint {
 
   /** @returns a null stream if the path is not that of a stream; the response then has the error */
   #open(
-    { server, streams }: RunningStreams,
+    { dispatcher, streams }: RunningStreams,
     { path, context }: StreamCall,
     signal: AbortSignal,
     format: Format,
   ): { readonly stream: ServerStream | null; readonly response: Promise<Response> } {
     const headers = () => ({
       'Content-Type': format.contentType,
-      ...encodeHints({ leader: server.leaderName, retry: false }),
+      ...encodeHints({ leader: dispatcher.member.leaderName, retry: false }),
     });
     const streamingResponse = new StreamingResponse(headers, format.blank, this.#nowMs());
     whenAborted(signal, () => streamingResponse.hungUp());
@@ -184,14 +180,13 @@ export class StreamEndpoint {
    * but the platform may lose the cancellation. The heartbeats then fail, which reveals it.
    */
   async #wait(
-    { object, streams }: RunningStreams,
+    { dispatcher, streams }: RunningStreams,
     { path, context }: StreamCall,
     body: string,
     { signal, headers }: Request,
   ): Promise<Response> {
     if (!headers.has(EARLY_HEAD[0])) {
-      const reply = await object.call(path, body, context, signal);
-      return new Response(reply.body, { status: reply.status, headers: encodeHints(reply) });
+      return responseOf(await dispatcher.call(path, body, context, signal));
     }
     const hungUp = new AbortController();
     const streamingResponse = new StreamingResponse(() => [[...EARLY_HEAD]], '\n', this.#nowMs());
@@ -199,7 +194,7 @@ export class StreamEndpoint {
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);
     whenAborted(signal, () => streamingResponse.hungUp());
-    void object.call(path, body, context, hungUp.signal).then((reply) => {
+    void dispatcher.call(path, body, context, hungUp.signal).then((reply) => {
       const text = streamingResponse.begun ? JSON.stringify(reply) : reply.body;
       streamingResponse.finish(reply.status, text, encodeHints(reply));
     });
@@ -236,10 +231,12 @@ async function receiveAll(
 }
 
 /** The response of an object whose member does not run. */
-export function unavailableStream({ kind, reason }: { kind: string; reason: string }): Response {
-  const { status, body } = encodeError(new EtcdError(Code.unavailable, `etcdserver: ${reason}`));
-  const hints = { leader: null, retry: true, isAbsent: kind === 'absent' };
-  return new Response(body, { status, headers: encodeHints(hints) });
+export function unavailableStream(why: Unavailable): Response {
+  return responseOf(unavailableReply(why));
+}
+
+function responseOf(reply: CallReply): Response {
+  return new Response(reply.body, { status: reply.status, headers: encodeHints(reply) });
 }
 
 function notAStream(path: string): EtcdError {

@@ -15,7 +15,7 @@ const CREATE = '{"create_request":{"key":"YQ=="}}';
 
 function setUp(streamsMax = 10, requestsPerSecondMax = Number.POSITIVE_INFINITY) {
   const member = new StreamingMember({ streamsMax, requestsPerSecondMax });
-  const streams = new StreamRegistry(member, member);
+  const streams = new StreamRegistry(member.dispatcher);
   const open = (context: CallContext = ANYBODY, method = WATCH) => {
     const sink = new FakeOutlet();
     const stream = streams.open(method, context, sink);

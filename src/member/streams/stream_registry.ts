@@ -1,25 +1,11 @@
 import type { CallContext } from '../../api/call.ts';
-import { Code, EtcdError } from '../../api/error.ts';
+import { type Code, EtcdError } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
-import { streamRouteOf } from '../rpc/method_routes.ts';
+import type { Dispatcher, ServingMember } from '../rpc/dispatch.ts';
 import type { StreamRoute } from '../rpc/service.ts';
-import type { EtcdServer } from '../server/etcd_server.ts';
-import type { MemberObject } from './member_object.ts';
 import { ServerStream, type StreamOwner } from './server_stream.ts';
 import type { StreamSink } from './stream_sink.ts';
-
-/** The part of the server that streams need. */
-type StreamServer = Pick<
-  EtcdServer,
-  | 'environment'
-  | 'node'
-  | 'quorumCheck'
-  | 'authentication'
-  | 'membership'
-  | 'streamRoutes'
-  | 'requestLimit'
->;
 
 /** How often crowded buffers are counted again: they drain without notice. */
 const CROWDED_CHECK_MS = 20;
@@ -34,8 +20,8 @@ export interface Heartbeat {
  * require a leader when there is none, and sends heartbeats on idle ones.
  */
 export class StreamRegistry implements StreamOwner {
-  readonly #server: StreamServer;
-  readonly #object: MemberObject;
+  readonly dispatcher: Dispatcher;
+  readonly #member: ServingMember;
   readonly #open = new Set<ServerStream>();
   readonly #beating = new Set<Heartbeat>();
   readonly #onChange = new Map<ServerStream, () => void>();
@@ -48,9 +34,9 @@ export class StreamRegistry implements StreamOwner {
   #sweeping: ReturnType<typeof setTimeout> | null = null;
   #leaderless: ReturnType<typeof setTimeout> | null = null;
 
-  constructor(server: StreamServer, object: MemberObject) {
-    this.#server = server;
-    this.#object = object;
+  constructor(dispatcher: Dispatcher) {
+    this.dispatcher = dispatcher;
+    this.#member = dispatcher.member;
     this.leaderChanged();
   }
 
@@ -59,7 +45,7 @@ export class StreamRegistry implements StreamOwner {
   }
 
   get bufferBytesMax(): number {
-    return this.#server.environment.config.memory.streamBufferBytesMax;
+    return this.#member.environment.config.memory.streamBufferBytesMax;
   }
 
   /** Streams and waiting calls that need periodic calls, and so keep the object awake. */
@@ -77,7 +63,7 @@ export class StreamRegistry implements StreamOwner {
     return this.#start(method, context, sink, onChange, false, (stream, route) => {
       if (context.requireLeader) {
         if (!this.#hasLeader) return stream.end(EtcdError.of('noLeader'));
-        this.#server.quorumCheck.checkNow();
+        this.#member.quorumCheck.checkNow();
       }
       stream.open(route);
     });
@@ -113,7 +99,7 @@ export class StreamRegistry implements StreamOwner {
       this.#leaderless = null;
       return;
     }
-    const { electionTimeoutMs } = this.#server.environment.config;
+    const { electionTimeoutMs } = this.#member.environment.config;
     const ms = limits.streamLeaderLossElections * electionTimeoutMs;
     this.#leaderless ??= setTimeout(() => {
       this.#leaderless = null;
@@ -129,7 +115,7 @@ export class StreamRegistry implements StreamOwner {
     if (this.#sweeping === null) return;
     clearTimeout(this.#sweeping);
     this.#sweeping = null;
-    this.#object.active.end();
+    this.dispatcher.host.active.end();
   }
 
   opened(stream: ServerStream): void {
@@ -137,11 +123,11 @@ export class StreamRegistry implements StreamOwner {
     if (stream.sink.sendHeartbeat) this.addHeartbeat(stream.sink as Heartbeat);
     if (!stream.context.requireLeader) return;
     const waiting = stream.sink.sendHeartbeat ? 'request' : 'socket';
-    this.#requiringLeader.set(stream, this.#server.quorumCheck.repeatFor(waiting));
+    this.#requiringLeader.set(stream, this.#member.quorumCheck.repeatFor(waiting));
   }
 
   closed(stream: ServerStream, code: Code): void {
-    this.#object.meter.handled(stream.method.path, code, stream.startMs);
+    this.dispatcher.host.meter.handled(stream.method.path, code, stream.startMs);
     this.#open.delete(stream);
     this.#requiringLeader.get(stream)?.();
     this.#requiringLeader.delete(stream);
@@ -166,7 +152,7 @@ export class StreamRegistry implements StreamOwner {
     );
     if (bufferedBytes > bytesMax) return stream.sink.cutOff();
     this.#count(stream, bufferedBytes);
-    const { streamsBufferBytesMax } = this.#server.environment.config.memory;
+    const { streamsBufferBytesMax } = this.#member.environment.config.memory;
     if (this.#bufferedBytes <= streamsBufferBytesMax) return;
     const largest = this.#recount();
     const excusedBytes = largest?.largestBytes ?? 0;
@@ -182,29 +168,9 @@ export class StreamRegistry implements StreamOwner {
     return true;
   }
 
-  requested(): void {
-    this.#server.requestLimit?.count();
-  }
-
-  confirmAdmission(context: CallContext): Promise<void> | null {
-    return this.#server.authentication.access.admissions.confirm(context, true);
-  }
-
-  received(chars: number): void {
-    this.#object.meter.received(chars);
-  }
-
-  sent(chars: number): void {
-    this.#object.meter.sent(chars);
-  }
-
-  unexpected(path: string, error: unknown): EtcdError {
-    return this.#object.unexpected(path, error);
-  }
-
   /** A sleeping cluster may have no leader before a request wakes it. */
   get #hasLeader(): boolean {
-    const { node } = this.#server;
+    const { node } = this.#member;
     return node.soft.leader !== null || node.isQuiescent;
   }
 
@@ -217,31 +183,18 @@ export class StreamRegistry implements StreamOwner {
     begin: (stream: ServerStream, route: StreamRoute) => void,
   ): ServerStream {
     const stream = new ServerStream(method, context, sink, this);
-    stream.startMs = this.#object.meter.streamStarted(method.path);
+    stream.startMs = this.dispatcher.host.meter.streamStarted(method.path);
     if (onChange) this.#onChange.set(stream, onChange);
-    const route = streamRouteOf(this.#server, method.path);
-    if (route === null) {
-      stream.end(new EtcdError(Code.unimplemented, `${method.path} is not served yet`));
-    } else if (this.#open.size >= this.#server.environment.config.streamsMax) {
-      stream.end(EtcdError.of('tooManyRequests'));
-    } else {
-      this.#admit(stream, isResumed, () => begin(stream, route));
+    try {
+      const route = this.dispatcher.streamRoute(method);
+      const isFull = this.#open.size >= this.#member.environment.config.streamsMax;
+      if (isFull) throw EtcdError.of('tooManyRequests');
+      const admitted = this.dispatcher.admit(method, context, isResumed);
+      stream.admit(admitted, () => begin(stream, route));
+    } catch (error) {
+      stream.end(this.dispatcher.known(method.path, error));
     }
     return stream;
-  }
-
-  #admit(stream: ServerStream, isResumed: boolean, begin: () => void): void {
-    try {
-      const { access } = this.#server.authentication;
-      const { service, name } = stream.method;
-      const admitted = access.authenticate(service, name, stream.context, isResumed);
-      if (admitted instanceof Promise) return stream.admitLater(admitted, begin);
-      stream.context = admitted;
-    } catch (error) {
-      const known = error instanceof EtcdError;
-      return stream.end(known ? error : this.unexpected(stream.method.path, error));
-    }
-    begin();
   }
 
   #count(stream: ServerStream, bytes: number): void {
@@ -262,7 +215,7 @@ export class StreamRegistry implements StreamOwner {
 
   /** The stream with the largest buffer if the buffers are crowded, or null. */
   #crowding(): ServerStream | null {
-    const { streamsBufferBytesMax } = this.#server.environment.config.memory;
+    const { streamsBufferBytesMax } = this.#member.environment.config.memory;
     const bytesMax = streamsBufferBytesMax * limits.watchCrowdedShare;
     const largest = this.#bufferedBytes > bytesMax ? this.#recount() : null;
     return this.#bufferedBytes > bytesMax ? largest : null;
@@ -284,14 +237,14 @@ export class StreamRegistry implements StreamOwner {
 
   #sweepLater(): void {
     if (this.#sweeping !== null) return;
-    this.#object.active.begin();
+    this.dispatcher.host.active.begin();
     this.#sweeping = setTimeout(() => {
       this.#sweeping = null;
-      const nowMs = this.#server.environment.nowMs();
+      const nowMs = this.#member.environment.nowMs();
       for (const each of [...this.#beating]) each.sendHeartbeat(nowMs);
       for (const stream of this.#open) stream.confirmAdmission();
       if (this.#beating.size > 0) this.#sweepLater();
-      this.#object.active.end();
+      this.dispatcher.host.active.end();
     }, limits.streamSweepMs);
   }
 }

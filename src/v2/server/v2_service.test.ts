@@ -18,7 +18,7 @@ it('refuses requests above the limit of the cluster, also those that wait', asyn
     message: 'Raft Internal Error',
     cause: 'edgetcd: too many requests for this cluster: its limit is 2 per second',
   });
-  const waiting = service.wait({ request: get, credentials: null }, () => ({}));
+  const waiting = service.wait(JSON.stringify({ request: get, credentials: null }), () => ({}));
   const response = await waiting.takeResponse();
   expect([response.status, await response.text()]).toEqual([429, refused.body]);
 });

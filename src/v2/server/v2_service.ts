@@ -80,14 +80,14 @@ export class V2Service {
   }
 
   /** Serves a request that waits for events. @param hints headers for the gateway */
-  wait(request: KeysWait, hints: () => Record<string, string>): StreamingResponse {
+  wait(body: string, hints: () => Record<string, string>): StreamingResponse {
     const sink = new V2WaitSink(hints, this.#member.environment.nowMs());
     const refusal = this.#refusal();
     if (refusal !== null) {
       sink.answer(refusal);
       return sink.streamingResponse;
     }
-    const opened = this.waits.open(request, sink);
+    const opened = this.waits.open(JSON.parse(body) as KeysWait, sink);
     sink.streamingResponse.whenOver(() => void opened.then((close) => close()));
     return sink.streamingResponse;
   }
