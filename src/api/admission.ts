@@ -3,15 +3,17 @@ import { CLOSED } from './client_errors.ts';
 import type { ClusterDefinition } from './clusters/definition.ts';
 import { Code, EtcdError } from './error.ts';
 import { httpStatusOf } from './error_body.ts';
+import { subjectOf } from './subject.ts';
 
 /**
  * The rules for credentials of the deployment. The gateway applies them to admit a request, and a
  * member applies them again for as long as the request or its connection lasts.
  */
 
-/** The rights of a role, by the word of the deployment itself. */
-export function admitAs(role: string): Admission {
-  return { role, issuedMs: null, expiresMs: null };
+/** The rights of a role, by the word of the deployment itself. @param sub see subject.ts */
+export function admitAs(role: string, sub?: unknown): Admission {
+  const subject = subjectOf(sub);
+  return { role, issuedMs: null, expiresMs: null, ...(subject && { subject }) };
 }
 
 /** The context in which the deployment itself works in a named cluster. */

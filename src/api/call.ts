@@ -52,6 +52,8 @@ export interface CallContext {
 export interface Admission {
   /** The user as which the request acts, if authentication is enabled in the cluster. */
   readonly role: string;
+  /** See subject.ts. */
+  readonly subject?: string;
   /** When the credential was issued and when it ends. Null: it was valid at this moment. */
   readonly issuedMs: number | null;
   readonly expiresMs: number | null;

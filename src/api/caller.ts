@@ -5,6 +5,8 @@
 export interface Caller {
   /** Empty for an anonymous caller, which has no permissions while authentication is on. */
   readonly username: string;
+  /** The claim `sub` of the token, or empty: see subject.ts. */
+  readonly subject: string;
   /** The revision of users, roles and permissions at which the name was determined. */
   readonly authRevision: bigint;
   /** The member acts on its own behalf. */
@@ -12,7 +14,7 @@ export interface Caller {
 }
 
 /** A client without credentials. */
-export const NOBODY: Caller = { username: '', authRevision: 0n, internal: false };
+export const NOBODY: Caller = { username: '', subject: '', authRevision: 0n, internal: false };
 
 /** A member that acts on its own behalf: it publishes its name or removes what has expired. */
-export const INTERNAL: Caller = { username: '', authRevision: 0n, internal: true };
+export const INTERNAL: Caller = { ...NOBODY, internal: true };

@@ -41,7 +41,10 @@ function generate(outDir) {
 /** Makes every message decode its strings unchanged: see text_encoding.ts. */
 function keepText(path) {
   const source = readFileSync(path, 'utf8');
-  writeFileSync(path, source.replace(/^import /m, 'import "../text_encoding.ts";\nimport '));
+  writeFileSync(
+    path,
+    source.replace(/^import /m, 'import "../protobuf/text_encoding.ts";\nimport '),
+  );
 }
 
 function check() {

@@ -28,6 +28,8 @@ const FEATURES = {
   increment: 3,
   /** A write with an idempotency key takes effect once: see state/idempotency. */
   idempotencyKeys: 3,
+  /** Permissions may name the subject of a token, and the history shows it: see api/subject.ts. */
+  subjects: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -44,7 +44,7 @@ export class Store {
     this.version = new ClusterVersion(store, this.undoLog);
     this.auth = new Auth(store, this.undoLog);
     this.tokens = new Tokens(store, this.undoLog);
-    this.authorizer = new Authorizer(this.auth, this.leases);
+    this.authorizer = new Authorizer(this.auth, this.leases, this.version);
     this.v2 = new V2Store(store, this.undoLog);
   }
 
@@ -81,12 +81,12 @@ export class Store {
    * Keeps the changes of the command as one revision. Returns the changed keys.
    * @param origin the time and the user of the command
    */
-  commit(origin?: Pick<Command, 'timeMs' | 'username'>): readonly Change[] {
+  commit(origin?: Pick<Command, 'timeMs' | 'username' | 'subject'>): readonly Change[] {
     this.undoLog.commit();
     const { mvcc, version } = this;
     const changes = mvcc.commit();
     if (origin && changes.length > 0 && version.supports('revisionInfo')) {
-      const info = { timeMs: Number(origin.timeMs), user: origin.username };
+      const info = { timeMs: Number(origin.timeMs), user: this.#authorOf(origin) };
       mvcc.infos.add(mvcc.revision, info);
     }
     return changes;
@@ -103,5 +103,11 @@ export class Store {
     this.mvcc.flush();
     this.v2.flush();
     for (const table of this.smallTables) table.flush();
+  }
+
+  /** The user in the history. A subject must not pass for a user of the cluster. */
+  #authorOf({ username, subject }: Pick<Command, 'username' | 'subject'>): string {
+    if (subject === '' || !this.version.supports('subjects')) return username;
+    return this.auth.user(subject) === null ? subject : `${username}:${subject}`;
   }
 }

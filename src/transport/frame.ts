@@ -48,6 +48,7 @@ export interface Frame {
 export interface FrameCaller {
   readonly username: string;
   readonly authRevision: number;
+  readonly subject?: string;
 }
 
 /** `removed`: the sender was a member, and its id is never valid again. */
@@ -78,8 +79,10 @@ export function encodeFrame({ sender, body }: Frame): Uint8Array {
     return encodeCbor([...head, body.transferId, body.sequence, body.chunk]);
   }
   if (body.kind === 'call') {
-    const { username, authRevision } = body.caller;
-    return encodeCbor([...head, body.path, body.request, withSpareMark(username), authRevision]);
+    const { username, authRevision, subject } = body.caller;
+    const caller = [withSpareMark(username), authRevision];
+    if (subject) caller.push(withSpareMark(subject));
+    return encodeCbor([...head, body.path, body.request, ...caller]);
   }
   return encodeCbor(head);
 }
@@ -95,13 +98,13 @@ function withSpareMark(text: string): string {
 /** @throws FrameError */
 export function decodeFrame(bytes: Uint8Array): Frame {
   const list = listOf(decodeCbor(bytes));
-  const [, , , , kind, a, b, c, d] = list;
+  const [, , , , kind, a, b, c, d, e] = list;
   const sender = senderOf(list);
   if (kind === 'messages') return { sender, body: { kind, messages: decodeMessages(a) } };
   if (kind === 'hello' || kind === 'members' || kind === 'handOver')
     return { sender, body: { kind } };
   if (kind === 'call' && typeof a === 'string' && b instanceof Uint8Array) {
-    return { sender, body: { kind, path: a, request: b, caller: callerOf(c, d) } };
+    return { sender, body: { kind, path: a, request: b, caller: callerOf(c, d, e) } };
   }
   if (
     kind === 'chunk' &&
@@ -139,11 +142,11 @@ export function decodeReply(bytes: Uint8Array): FrameReply {
 }
 
 /** Null when the frame names no client. */
-function callerOf(username: unknown, authRevision: unknown): FrameCaller {
+function callerOf(username: unknown, authRevision: unknown, subject: unknown): FrameCaller {
   if (typeof username !== 'string' || typeof authRevision !== 'number') {
     return { username: '', authRevision: 0 };
   }
-  return { username, authRevision };
+  return { username, authRevision, ...(typeof subject === 'string' && { subject }) };
 }
 
 function callResultOf([first, message]: unknown[]): CallResult {

@@ -167,7 +167,12 @@ export class Clients {
   callerAt(instance: Instance, username: string): Caller {
     const revision = instance.running ? instance.node.machine.auth.revision : 1;
     const age = chance(this.#prng, 0.1) ? 1 : 0;
-    return { username, authRevision: BigInt(Math.max(1, revision - age)), internal: false };
+    return {
+      username,
+      subject: '',
+      authRevision: BigInt(Math.max(1, revision - age)),
+      internal: false,
+    };
   }
 
   /** Performs one write, and calls `done` with its outcome. */

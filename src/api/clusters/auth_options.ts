@@ -6,6 +6,7 @@ import { type Permission, Permission_Type, PermissionSchema } from '../gen/auth_
 import type { JsonField } from '../json/field.ts';
 import { decodeJson } from '../json/json.ts';
 import { wellFormed } from '../json/text.ts';
+import { subjectProblem } from '../subject.ts';
 import type { InitialRole } from './definition.ts';
 
 /** The user and the role that may do everything. */
@@ -64,6 +65,8 @@ function readPermission(field: JsonField): StoredPermission {
   if (!isOpen && compareBytes(key, rangeEnd) >= 0) {
     throw field.refusal('has a range_end that is not after its key');
   }
+  const problem = subjectProblem({ key, rangeEnd });
+  if (problem !== null) throw field.refusal(problem);
   return { type, key: encodeBase64(key), rangeEnd: encodeBase64(rangeEnd) };
 }
 

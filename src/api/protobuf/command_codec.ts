@@ -43,8 +43,8 @@ export function isPutCommand(command: Command): command is PutCommand {
 }
 
 /** Whether {@link encodeWrite} supports the head. */
-export function isPlainHead({ onlyInTerm, memberId, username }: CommandHead): boolean {
-  return onlyInTerm === 0n && isAscii(memberId) && isAscii(username);
+export function isPlainHead({ onlyInTerm, memberId, username, subject }: CommandHead): boolean {
+  return onlyInTerm === 0n && subject === '' && isAscii(memberId) && isAscii(username);
 }
 
 /**
@@ -153,6 +153,7 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
     timeMs,
     onlyInTerm: 0n,
     username,
+    subject: '',
     authRevision,
     internal,
     request,

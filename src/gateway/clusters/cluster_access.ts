@@ -122,10 +122,11 @@ async function verify(
     const isClaim = error instanceof errors.JWTClaimValidationFailed;
     return isClaim ? `the token has no valid claim ${error.claim}` : null;
   }
-  const { cluster, role, exp, iat } = claims;
+  const { cluster, role, sub, exp, iat } = claims;
   if (typeof role !== 'string' || role === '') return 'the token has no valid claim role';
   if (cluster !== name) return `the token is for the cluster ${cluster}`;
-  return { role, expiresMs: Number(exp) * 1000, issuedMs: iat === undefined ? 0 : iat * 1000 };
+  const issuedMs = iat === undefined ? 0 : iat * 1000;
+  return { ...admitAs(role, sub), expiresMs: Number(exp) * 1000, issuedMs };
 }
 
 function publicKey(pem: string, algorithm: string): ReturnType<typeof importSPKI> {

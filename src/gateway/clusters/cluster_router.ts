@@ -23,9 +23,11 @@ export type ClusterTarget =
       readonly cluster: string;
       /** The user of the cluster as which the request acts, instead of the one of its own token. */
       readonly role?: string;
+      /** With a role: the app's own user, like the claim of a token. */
+      readonly sub?: string;
     }
   /** The deployment's own cluster, even if it is closed to other clients. */
-  | { readonly role: string };
+  | { readonly role: string; readonly sub?: string };
 
 /** Serves a request to the deployment that the env describes. */
 type Serve = (request: Request, env: GatewayEnv) => Response | Promise<Response>;
@@ -79,7 +81,7 @@ export class ClusterRouter {
 
   /** Serves a request that the embedding Worker has authorized. @throws EtcdError */
   async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
-    const admission = target.role === undefined ? null : admitAs(target.role);
+    const admission = target.role === undefined ? null : admitAs(target.role, target.sub);
     // A name that is undefined by mistake must not lead to the deployment's own cluster.
     if ('cluster' in target) {
       return this.#serveNamed(request, env, checkName(target.cluster ?? ''), { admission });

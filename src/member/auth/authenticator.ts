@@ -7,6 +7,7 @@ import { limits, requestTimeoutMs } from '../../config.ts';
 import { toHex } from '../../lib/bytes.ts';
 import { Cache } from '../../state/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
+import type { FrameCaller } from '../../transport/frame.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { Admissions } from './admissions.ts';
@@ -15,6 +16,9 @@ import { SimpleTokens } from './simple_tokens.ts';
 
 /** The expiry of a name that another member has authenticated: it serves a single request. */
 const NEVER_MS = Number.POSITIVE_INFINITY;
+
+/** How often a request looks whether a new cluster has a feature level: about a round trip. */
+const LEVEL_CHECK_MS = 20;
 
 /**
  * Determines the caller of a request. A token becomes a credential once, when the request arrives.
@@ -53,6 +57,9 @@ export class Authenticator {
     }
     const confirming = admission && this.admissions.confirm(context, isOpen);
     if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
+    if (admission?.subject && this.#machine.version.version === null) {
+      return this.#firstLevel().then(() => this.authenticate(service, name, context, isOpen));
+    }
     if (!this.#machine.auth.enabled) {
       if (!this.#environment.config.auth.open && admission === undefined) throw this.#closed();
       return context;
@@ -82,9 +89,10 @@ export class Authenticator {
   /**
    * The caller as of the current state. @throws EtcdError if the token is invalid or has expired
    */
-  caller({ token, credential }: CallContext): Caller {
+  caller({ token, credential, admission }: CallContext): Caller {
     const { auth } = this.#machine;
-    if (!auth.enabled) return NOBODY;
+    if (!auth.enabled)
+      return admission?.subject ? { ...NOBODY, subject: admission.subject } : NOBODY;
     if (credential === undefined) {
       if (token === null) return NOBODY;
       // Authentication was enabled after the request arrived, so its token was never verified.
@@ -99,12 +107,12 @@ export class Authenticator {
       case 'kept': {
         const username = this.#userOf(credential.digest, credential.index);
         if (username === null) break;
-        return { username, authRevision: BigInt(auth.revision), internal: false };
+        return { username, subject: '', authRevision: BigInt(auth.revision), internal: false };
       }
       case 'admitted': {
         this.admissions.check(credential);
-        const { role: username } = credential;
-        return { username, authRevision: BigInt(auth.revision), internal: false };
+        const { role: username, subject = '' } = credential;
+        return { username, subject, authRevision: BigInt(auth.revision), internal: false };
       }
     }
     throw EtcdError.of('invalidAuthToken');
@@ -116,8 +124,9 @@ export class Authenticator {
   }
 
   /** The context of a request whose caller another member has authenticated. */
-  assertedByPeer(context: CallContext, username: string, authRevision: number): CallContext {
-    const caller = { username, authRevision: BigInt(authRevision), internal: false };
+  assertedByPeer(context: CallContext, asserted: FrameCaller): CallContext {
+    const { username, subject = '', authRevision } = asserted;
+    const caller = { username, subject, authRevision: BigInt(authRevision), internal: false };
     return { ...context, credential: { kind: 'vouched', caller, expiresMs: NEVER_MS } };
   }
 
@@ -156,11 +165,11 @@ export class Authenticator {
     if (signedTokens !== null) {
       const claims = await signedTokens.verify(token, this.#environment.wallClockMs());
       if (claims === null) return INVALID;
-      const { username, authRevision, expiresMs } = claims;
+      const { username, subject, authRevision, expiresMs } = claims;
       // The member that issued the token had applied more changes of users than this one.
       const isAhead = authRevision > BigInt(this.#machine.auth.revision);
       if (isAhead) await this.#linearizable();
-      const caller = { username, authRevision, internal: false };
+      const caller = { username, subject, authRevision, internal: false };
       const credential: Credential = { kind: 'vouched', caller, expiresMs };
       this.#verified.set(token, credential, 0);
       return credential;
@@ -212,6 +221,19 @@ export class Authenticator {
     return new Promise((resolve, reject) => {
       this.#node.barrier(this.#timeoutMs, (error) => (error ? reject(error) : resolve()));
     });
+  }
+
+  /**
+   * The request that creates a cluster may arrive before its first leader has set the feature
+   * level, without which a subject has no permissions. @throws EtcdError
+   */
+  async #firstLevel(): Promise<void> {
+    const environment = this.#environment;
+    const deadlineMs = environment.nowMs() + this.#timeoutMs;
+    for (await this.#linearizable(); this.#machine.version.version === null; ) {
+      if (environment.nowMs() >= deadlineMs) throw EtcdError.of('noLeader');
+      await new Promise<void>((resolve) => environment.setTimer(resolve, LEVEL_CHECK_MS));
+    }
   }
 
   get #timeoutMs(): number {

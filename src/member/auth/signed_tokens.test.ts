@@ -34,6 +34,7 @@ describe('signed tokens', () => {
     const token = await tokens.sign('ann', 7, NOW);
     expect(await tokens.verify(token, NOW)).toEqual({
       username: 'ann',
+      subject: '',
       authRevision: 7n,
       expiresMs: NOW + 300_000,
     });

@@ -10,6 +10,7 @@ import {
   SignJWT,
 } from 'jose';
 import { EtcdError } from '../../api/error.ts';
+import { subjectOf } from '../../api/subject.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { messageOf } from '../../lib/error.ts';
 import { SettingsError } from '../config/env_reader.ts';
@@ -21,6 +22,7 @@ type Key = CryptoKey | Uint8Array;
 /** The contents of a token: the user, the revision of users and roles, and the expiry. */
 export interface Claims {
   readonly username: string;
+  readonly subject: string;
   readonly authRevision: bigint;
   readonly expiresMs: number;
 }
@@ -70,12 +72,13 @@ export class SignedTokens {
         requiredClaims: ['exp'],
       };
       const { payload } = await jwtVerify(token, this.#verifyKey, options);
-      const { username, revision, exp } = payload;
+      const { username, revision, exp, sub } = payload;
       if (typeof username !== 'string' || username === '') return null;
       if (typeof revision !== 'number' || !Number.isSafeInteger(revision) || revision < 0) {
         return null;
       }
-      return { username, authRevision: BigInt(revision), expiresMs: Number(exp) * 1000 };
+      const expiresMs = Number(exp) * 1000;
+      return { username, subject: subjectOf(sub), authRevision: BigInt(revision), expiresMs };
     } catch {
       return null;
     }

@@ -24,11 +24,11 @@ export interface CommandParts {
 /** Returns an encoder that adds the sequence number, which may change later. */
 export function commandEncoder(command: CommandParts): (sequence: number) => Uint8Array {
   const { memberId, request } = command;
-  const { username, authRevision, internal } = command.caller;
+  const { username, subject, authRevision, internal } = command.caller;
   const epoch = BigInt(command.epoch);
   const timeMs = BigInt(command.timeMs);
   const onlyInTerm = BigInt(command.onlyInTerm);
-  const head = { memberId, epoch, timeMs, onlyInTerm, username, authRevision, internal };
+  const head = { memberId, epoch, timeMs, onlyInTerm, username, subject, authRevision, internal };
   return (sequence) => encodeCommandOf({ ...head, sequence: BigInt(sequence) }, request);
 }
 

@@ -1,6 +1,6 @@
 import { create, type DescMessage, type DescMethod, type MessageShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
-import { EtcdError } from '../../api/error.ts';
+import { Code, EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import {
   Auth,
@@ -13,6 +13,7 @@ import {
   AuthUserGetResponseSchema,
   AuthUserListResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
+import { subjectProblem } from '../../api/subject.ts';
 import { ROOT, ROOT_PERMISSION } from '../../state/auth/permissions.ts';
 import {
   validatePermission,
@@ -58,6 +59,8 @@ function changes(member: RunningMember): Route[] {
     change(member, method.roleDelete, 'authRoleDelete'),
     change(member, method.roleGrantPermission, 'authRoleGrantPermission', (request) => {
       validatePermission(request);
+      const problem = request.perm && subjectProblem(request.perm);
+      if (problem) throw new EtcdError(Code.invalidArgument, `edgetcd: the permission ${problem}`);
       return request;
     }),
     change(member, method.roleRevokePermission, 'authRoleRevokePermission'),

@@ -127,18 +127,20 @@ describe('forwarding to the leader', () => {
     const { callers, ...rest } = leader();
     const { member, sent } = follower({ callers, ...rest });
     const { revision } = member.machine.auth;
-    const context = member.authentication.access.assertedByPeer(NOBODY, 'ann', revision);
+    const caller = { username: 'ann', subject: 'phone', authRevision: revision };
+    const context = member.authentication.access.assertedByPeer(NOBODY, caller);
     const request = create(LeaseTimeToLiveRequestSchema, { ID: 9n });
     const response = await member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
     expect(response).toMatchObject({ ID: 9n, TTL: 7n, header: { memberId: 1n } });
     expect(callers).toEqual(['ann']);
-    expect(sent).toMatchObject([{ caller: { username: 'ann', authRevision: revision } }]);
+    expect(sent).toMatchObject([{ caller }]);
   });
 
   it('returns the error of the leader', async () => {
     const { member } = follower(leader());
     const { access } = member.authentication;
-    const context = access.assertedByPeer(NOBODY, 'ghost', member.machine.auth.revision);
+    const authRevision = member.machine.auth.revision;
+    const context = access.assertedByPeer(NOBODY, { username: 'ghost', authRevision });
     const request = create(LeaseTimeToLiveRequestSchema, { ID: 9n });
     const asked = member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
     await expect(asked).rejects.toMatchObject({

@@ -66,14 +66,14 @@ export class LeaderClient {
     context: CallContext,
   ): Promise<MessageShape<O>> {
     const { links, identity } = this.#environment;
-    const { username, authRevision } = this.#authentication.access.caller(context);
+    const { username, subject, authRevision } = this.#authentication.access.caller(context);
     const { leader } = this.#node.soft;
     if (leader === null || leader === identity.memberId) throw EtcdError.of('noLeader');
     const body: FrameBody = {
       kind: 'call',
       path: `${method.parent.typeName}/${method.name}`,
       request: toBinary(method.input, request),
-      caller: { username, authRevision: Number(authRevision) },
+      caller: { username, authRevision: Number(authRevision), ...(subject && { subject }) },
     };
     const reply = await links.request(leader, body).catch((): FrameReply => {
       throw EtcdError.of(

@@ -54,8 +54,7 @@ export class PeerCalls {
       const { access } = authentication;
       const context = access.assertedByPeer(
         { token: null, timeoutMs: null, requireLeader: false },
-        caller.username,
-        caller.authRevision,
+        caller,
       );
       // Checked again, because the other member may not have applied the latest permissions.
       if (!OWN.has(path)) access.check(route.method.parent.typeName, route.method.name, context);

@@ -108,7 +108,7 @@ describe('a watch', () => {
   it('is rejected without permission to read its range', () => {
     const watched = new WatchedMember();
     watched.rights.set('ann', 'a');
-    watched.caller = { username: 'ann', authRevision: 1n, internal: false };
+    watched.caller = { username: 'ann', subject: '', authRevision: 1n, internal: false };
     const { session, take } = watched.open();
     session.receive(requests.create('b'));
     session.receive(requests.create('a'));
@@ -127,7 +127,7 @@ describe('a watch', () => {
   it('survives its token, but not the permissions of its user', () => {
     const watched = new WatchedMember();
     watched.rights.set('ann', 'a');
-    watched.caller = { username: 'ann', authRevision: 1n, internal: false };
+    watched.caller = { username: 'ann', subject: '', authRevision: 1n, internal: false };
     const { session, take } = watched.open();
     session.receive(requests.create('a'));
     watched.caller = EtcdError.of('invalidAuthToken');
@@ -147,7 +147,7 @@ describe('a watch', () => {
   it('is canceled when it resumes if its user has lost the permission in the meantime', () => {
     const watched = new WatchedMember();
     watched.rights.set('ann', 'a');
-    watched.caller = { username: 'ann', authRevision: 1n, internal: false };
+    watched.caller = { username: 'ann', subject: '', authRevision: 1n, internal: false };
     const { session } = watched.open();
     session.receive(requests.create('a'));
     const saved = session.save?.();
@@ -173,7 +173,7 @@ describe('a watch', () => {
   it('resumes with its user and revision', () => {
     const watched = new WatchedMember();
     watched.rights.set('ann', 'a');
-    watched.caller = { username: 'ann', authRevision: 1n, internal: false };
+    watched.caller = { username: 'ann', subject: '', authRevision: 1n, internal: false };
     const { session, take } = watched.open();
     session.receive(requests.create('a'));
     watched.put('a');

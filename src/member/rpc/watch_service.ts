@@ -18,6 +18,8 @@ interface SavedSession {
   readonly stream: SavedStream;
   /** Null if the session had no watch yet. */
   readonly username: string | null;
+  /** Earlier releases did not save it. */
+  readonly subject?: string;
 }
 
 /** etcd's Watch service. */
@@ -39,12 +41,14 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
   #hasCreated: boolean;
   /** The user who created the last watch, or null before the first one. */
   #username: string | null;
+  #subject: string;
 
   constructor(member: RunningMember, sink: Sink, context: CallContext, saved: SavedSession | null) {
     this.#member = member;
     this.#sink = sink;
     this.#hasCreated = saved !== null;
     this.#username = saved?.username ?? null;
+    this.#subject = saved?.subject ?? '';
     const options: StreamOptions = {
       hub: member.watches,
       transport: sink,
@@ -55,6 +59,7 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
           const caller = member.caller(context);
           authorizeWatch(member, caller, key, rangeEnd);
           this.#username = caller.username;
+          this.#subject = caller.subject;
         }),
       revoke: (key, rangeEnd) =>
         errorTextOf(() => authorizeWatch(member, this.#watcher(), key, rangeEnd)),
@@ -87,7 +92,7 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
 
   save(): SavedSession | null {
     if (!this.#stream.canSave) return null;
-    return { stream: this.#stream.save(), username: this.#username };
+    return { stream: this.#stream.save(), username: this.#username, subject: this.#subject };
   }
 
   get wantsProgress(): boolean {
@@ -114,7 +119,7 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
   #watcher(): Caller {
     if (this.#username === null) return NOBODY;
     const authRevision = BigInt(this.#member.machine.auth.revision);
-    return { username: this.#username, authRevision, internal: false };
+    return { username: this.#username, subject: this.#subject, authRevision, internal: false };
   }
 }
 

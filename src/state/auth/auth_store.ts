@@ -40,11 +40,9 @@ export class Auth {
   #config: AuthConfig;
   /** A field of its own, because every command reads it. */
   #enabled: boolean;
-  /** Permissions by user, for the current auth revision. Only a cache. */
-  readonly #permissions = new Cache<Permissions>(
-    limits.authPermissionCacheUsersMax,
-    Number.POSITIVE_INFINITY,
-  );
+  /** Permissions for the current auth revision: by user, and by user and subject. */
+  readonly #permissions = permissionCache();
+  readonly #subjectPermissions = permissionCache();
 
   constructor(store: TableStore, undoLog: UndoLog) {
     this.table = new BufferedTable(store, 'auth', BYTES_CODEC, undoLog);
@@ -121,22 +119,32 @@ export class Auth {
     this.#set(roleKey(name), null);
   }
 
-  /** The permissions of a user; null when there is no such user. */
-  permissionsOf(name: string): Permissions | null {
-    const known = this.#permissions.get(name);
+  /**
+   * The permissions of a user; null when there is no such user.
+   * @param subject null: all keys are literal, as in etcd
+   */
+  permissionsOf(name: string, subject: string | null = null): Permissions | null {
+    const cache = subject === null ? this.#permissions : this.#subjectPermissions;
+    const key = subject === null ? name : JSON.stringify([name, subject]);
+    const known = cache.get(key);
     if (known !== undefined) return known;
     const user = this.user(name);
     if (user === null) return null;
-    const permissions = permissionsOf(user, (role) => this.role(role));
-    this.#permissions.set(name, permissions, 0);
+    const permissions = permissionsOf(user, (role) => this.role(role), subject);
+    cache.set(key, permissions, 0);
     return permissions;
   }
 
   #set(key: Uint8Array, row: Uint8Array | null): void {
     const before = this.table.get(key);
-    this.#undoLog.record(() => this.#permissions.clear());
+    this.#undoLog.record(() => this.#forgetPermissions());
     this.table.set(key, row, before && EMPTY_BYTES);
+    this.#forgetPermissions();
+  }
+
+  #forgetPermissions(): void {
     this.#permissions.clear();
+    this.#subjectPermissions.clear();
   }
 
   #configure(config: AuthConfig): void {
@@ -150,4 +158,8 @@ export class Auth {
     this.#config = config;
     this.#enabled = config.enabled;
   }
+}
+
+function permissionCache(): Cache<Permissions> {
+  return new Cache(limits.authPermissionCacheUsersMax, Number.POSITIVE_INFINITY);
 }

@@ -7,7 +7,9 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../api/gen/rpc_pb.ts';
+import { must } from '../../lib/assert.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
+import type { ClusterVersion } from '../cluster_version.ts';
 import type { Leases } from '../lease.ts';
 import { ALL_KEYS, keyRangeOf } from '../mvcc/key_range.ts';
 import type { KeyRange } from '../table_store.ts';
@@ -24,10 +26,12 @@ type Access = 'read' | 'write';
 export class Authorizer {
   readonly #auth: Auth;
   readonly #leases: Leases;
+  readonly #version: ClusterVersion;
 
-  constructor(auth: Auth, leases: Leases) {
+  constructor(auth: Auth, leases: Leases, version: ClusterVersion) {
     this.#auth = auth;
     this.#leases = leases;
+    this.#version = version;
   }
 
   /** Whether authentication is enabled; the only check that other clusters pay for. */
@@ -139,11 +143,12 @@ export class Authorizer {
   }
 
   /** After a change of users or roles, a name must be authenticated again. */
-  #permissions({ username, authRevision }: Caller): Permissions {
+  #permissions({ username, subject, authRevision }: Caller): Permissions {
     if (username === '') throw EtcdError.of('userEmpty');
     if (authRevision < BigInt(this.#auth.revision)) throw EtcdError.of('authOldRevision');
     const permissions = this.#auth.permissionsOf(username);
     if (permissions === null) throw EtcdError.of('permissionDenied');
-    return permissions;
+    if (!permissions.namesSubject || !this.#version.supports('subjects')) return permissions;
+    return must(this.#auth.permissionsOf(username, subject), 'the user exists');
   }
 }

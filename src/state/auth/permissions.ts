@@ -1,8 +1,10 @@
 import { Permission_Type } from '../../api/gen/auth_pb.ts';
+import { namesSubject } from '../../api/subject.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import { keyRangeOf } from '../mvcc/key_range.ts';
 import type { KeyPermission, Role, User } from './auth_records.ts';
 import { RangePermissions } from './range_permissions.ts';
+import { rangesFor } from './subject_ranges.ts';
 
 /** The name of the user and the role that may do everything. */
 export const ROOT = 'root';
@@ -17,22 +19,34 @@ export const ROOT_PERMISSION: KeyPermission = {
 /** The permissions of a user: the union of those of its roles. */
 export interface Permissions {
   readonly isRoot: boolean;
+  /** Whether they differ between subjects. */
+  readonly namesSubject: boolean;
   readonly read: RangePermissions;
   readonly write: RangePermissions;
 }
 
-/** @param roleOf finds a role by name; null for a deleted one, which allows nothing */
-export function permissionsOf(user: User, roleOf: (name: string) => Role | null): Permissions {
+/**
+ * @param roleOf finds a role by name; null for a deleted one, which allows nothing
+ * @param subject null: all keys are literal, as in etcd
+ */
+export function permissionsOf(
+  user: User,
+  roleOf: (name: string) => Role | null,
+  subject: string | null = null,
+): Permissions {
   const granted = user.roles.flatMap((name) => roleOf(name)?.permissions ?? []);
   const reading = granted.filter(({ permType }) => permType !== Permission_Type.WRITE);
   const writing = granted.filter(({ permType }) => permType !== Permission_Type.READ);
   return {
     isRoot: user.roles.includes(ROOT),
-    read: keySetOf(reading),
-    write: keySetOf(writing),
+    namesSubject: granted.some(namesSubject),
+    read: keySetOf(reading, subject),
+    write: keySetOf(writing, subject),
   };
 }
 
-function keySetOf(permissions: readonly KeyPermission[]): RangePermissions {
-  return new RangePermissions(permissions.map(({ key, rangeEnd }) => keyRangeOf(key, rangeEnd)));
+function keySetOf(permissions: readonly KeyPermission[], subject: string | null): RangePermissions {
+  const rangesOf = (each: KeyPermission) =>
+    subject === null ? keyRangeOf(each.key, each.rangeEnd) : rangesFor(subject, each);
+  return new RangePermissions(permissions.flatMap(rangesOf));
 }

@@ -98,16 +98,16 @@ export class Guarded extends Single {
   readonly log: CommittedEntry[] = [];
 
   /** A caller with this name and the current auth revision. */
-  as(username: string): Caller {
+  as(username: string, subject = ''): Caller {
     const authRevision = BigInt(this.machine.auth.revision);
-    return { username, authRevision, internal: false };
+    return { username, subject, authRevision, internal: false };
   }
 
   /** Applies a command of a caller, by default of the member itself. */
   give(request: Command['request'], caller?: Caller, timeMs = 0): ApplyResult {
     const sequence = BigInt(++this.#proposals);
-    const { username = '', authRevision = 0n, internal = true } = caller ?? {};
-    const who = { username, authRevision, internal };
+    const { username = '', subject = '', authRevision = 0n, internal = true } = caller ?? {};
+    const who = { username, subject, authRevision, internal };
     const origin = { memberId: 'guarded', epoch: 1n, sequence, timeMs: BigInt(timeMs) };
     const data = encodeCommand({ ...origin, ...who, request });
     this.log.push({ index: this.machine.appliedIndex + 1, term: 1, data });

@@ -113,7 +113,7 @@ export class Rig {
     const sequence = BigInt(this.#entries.length + 1);
     const origin = { memberId: 'm1', epoch: 1n, sequence, onlyInTerm };
     const info = this.#nextInfo();
-    const author = { timeMs: BigInt(info.timeMs), username: info.user };
+    const author = { timeMs: BigInt(info.timeMs), username: info.user, subject: '' };
     const data = encodeCommand({ ...origin, ...author, request });
     this.#apply(data);
     const model = this.#model.apply(request, onlyInTerm > 1n);
