@@ -24,7 +24,7 @@ async function setUp({ iterations = 1_000, signed, rootPassword }: SetUp = {}) {
   const passwords = new Passwords(iterations);
   const state = new Guarded();
   const tokens = { kind: 'simple', ttlMs: 300_000 } as const;
-  const auth = { tokens, rootPassword: rootPassword ?? null, open: true };
+  const auth = { tokens, rootPassword: rootPassword ?? null, open: true, certificateKey: null };
   const member = new FakeMember({ auth }, state);
   const { environment, fakeNode: node } = member;
   const authentication = new Authentication(environment, node.node, passwords);
