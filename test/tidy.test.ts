@@ -82,7 +82,7 @@ const layers: Readonly<Record<string, Layer>> = {
     values: ['api', 'browse', 'client'],
     packages: ['preact', '@preact/signals', 'lucide-preact', '@codemirror', '@lezer/highlight'],
   },
-  browse: { values: ['api', 'client'] },
+  browse: { values: ['api', 'client'], packages: ['js-yaml'] },
   client: { values: ['api'] },
   // The build adds the Worker.
   testing: { values: ['client'], types: ['api', 'storage'] },

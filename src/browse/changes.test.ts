@@ -111,6 +111,17 @@ describe('write', () => {
     expect(store.keys.get('living')?.lease).toBe(1n);
   });
 
+  it('takes back the lease that a change gave to a key', async () => {
+    const store = new Store();
+    store.leases.add(1n);
+    store.put('a', '1');
+    const undo: Change[] = [];
+    await write(store.etcd as unknown as Etcd, [{ ...store.change('a', '2'), lease: 1n }], undo);
+    expect(store.keys.get('a')?.lease).toBe(1n);
+    await write(store.etcd as unknown as Etcd, undo);
+    expect(store.keys.get('a')).toMatchObject({ value: '1', lease: 0n });
+  });
+
   it('takes back the part before a key that changed meanwhile, and overwrites nobody', async () => {
     const store = new Store();
     const changes = Array.from({ length: 200 }, (_, i) => store.change(`k${i}`, 'new'));

@@ -11,7 +11,7 @@ export interface Change {
   readonly before: messages.KeyValue | null;
   /** null: the key shall not exist. */
   readonly after: Uint8Array | null;
-  /** The lease of a key that is created. The key is left out if the lease has ended. */
+  /** Without it, a key keeps its lease. The key is left out if the lease has ended. */
   readonly lease?: bigint;
 }
 
@@ -39,9 +39,26 @@ const KEYS_PER_READ = 100;
 /** The value that a key should have; null: the key shall not exist. */
 export type Wanted = Pick<Change, 'key'> & { readonly value: Uint8Array | null };
 
+export interface ChangeTo<T extends Wanted> extends Change {
+  readonly wanted: T;
+}
+
+/** Gets the number of keys that are done, after each request. What it throws ends the work. */
+export type Progress = (done: number) => void;
+
+interface Comparing<T> {
+  /** Whether a key needs a change although it has its value. */
+  readonly isForced?: (wanted: T) => boolean;
+  readonly progress?: Progress | undefined;
+}
+
 /** What gives keys these values. Keys that have them already are left out. */
-export async function changesTo(etcd: Etcd, wanted: readonly Wanted[]): Promise<Change[]> {
-  const changes: Change[] = [];
+export async function changesTo<T extends Wanted>(
+  etcd: Etcd,
+  wanted: readonly T[],
+  { isForced, progress }: Comparing<T> = {},
+): Promise<ChangeTo<T>[]> {
+  const changes: ChangeTo<T>[] = [];
   // A transaction may write a key only once.
   const last = [...new Map(wanted.map((each) => [mapKey(each.key), each])).values()];
   const size = new PageSize(KEYS_PER_READ);
@@ -53,12 +70,13 @@ export async function changesTo(etcd: Etcd, wanted: readonly Wanted[]): Promise<
       });
     });
     for (const { responseRange } of responses) {
-      const { key, value } = last[done++] as Wanted;
+      const each = last[done++] as T;
+      const { key, value } = each;
       const before = responseRange?.kvs[0] ?? null;
       const isSame = before && value ? equalBytes(before.value, value) : before === value;
-      if (isSame) continue;
-      changes.push({ key, before, after: value });
+      if (!isSame || isForced?.(each)) changes.push({ key, before, after: value, wanted: each });
     }
+    progress?.(done);
   }
   return changes;
 }
@@ -101,18 +119,18 @@ export class KeysChangedError extends Error {
 
 /** Limits of a transaction in etcd, with room for keys and encoding. */
 const OPERATIONS_MAX = 128;
-const BYTES_MAX = 512 * 1024;
+export const BYTES_MAX = 512 * 1024;
 
 /**
- * Writes the changes in transactions that fail if a key has changed since it was read. A key keeps
- * its lease.
+ * Writes the changes in transactions that fail if a key has changed since it was read.
  * @param undo gets the changes that take back what was written, also if only a part was
  * @returns the last revision @throws KeysChangedError
  */
 export async function write(
   etcd: Etcd,
   changes: readonly Change[],
-  undo: Change[] = [],
+  undo?: Change[],
+  progress?: Progress,
 ): Promise<number> {
   let done = 0;
   let revision = 0;
@@ -126,16 +144,16 @@ export async function write(
         const modRevision = before?.modRevision ?? 0;
         return { key, target: 'MOD', result: 'EQUAL', modRevision } as const;
       }),
-      success: part.map(({ key, before, after: value, lease = 0n }) => {
+      success: part.map(({ key, before, after: value, lease }) => {
         if (value === null) return { requestDeleteRange: { key } };
-        return {
-          requestPut: { key, value, ...(before === null ? { lease } : { ignoreLease: true }) },
-        };
+        const ignoreLease = before !== null && lease === undefined;
+        return { requestPut: { key, value, lease: lease ?? 0n, ignoreLease } };
       }),
     });
     if (!response.succeeded) throw new KeysChangedError(done - next.length, changes.length);
     revision = response.header?.revision ?? 0;
-    for (const change of part) undo.push(reversed(change, revision));
+    undo?.push(...part.map((change) => reversed(change, revision)));
+    progress?.(done);
   }
   return revision;
 }
@@ -152,21 +170,27 @@ async function withoutEnded(etcd: Etcd, part: readonly Change[]): Promise<readon
 /** Takes back a change that was written at this revision. */
 function reversed(change: Change, revision: number): Change {
   const { key, before, after } = change;
-  const { createRevision = revision, version = 0, lease = change.lease ?? 0n } = before ?? {};
+  const { createRevision = revision, version = 0, lease: old = 0n } = before ?? {};
+  const lease = change.lease ?? old;
   const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
   return {
     key,
     before: after === null ? null : { ...written, value: after },
     after: before?.value ?? null,
-    ...(after === null && { lease }),
+    ...((after === null || lease !== old) && { lease: old }),
   };
+}
+
+/** A transaction has each key twice: it compares it, and writes it. */
+export function sizeOf({ key, after }: Change): number {
+  return 2 * key.length + (after?.length ?? 0);
 }
 
 function nextPart(changes: readonly Change[], from: number): readonly Change[] {
   let bytes = 0;
   let to = from;
   while (to < changes.length && to - from < OPERATIONS_MAX) {
-    bytes += changes[to]?.after?.length ?? 0;
+    bytes += sizeOf(changes[to] as Change);
     if (bytes > BYTES_MAX && to > from) break;
     to++;
   }

@@ -1,4 +1,4 @@
-import { type Change, KeysChangedError, write } from '../browse/changes.ts';
+import { type Change, KeysChangedError, type Progress, write } from '../browse/changes.ts';
 import { withoutPause } from './activity.ts';
 import { problemOf, usedClient } from './connection.ts';
 import { notify } from './ui/notices.tsx';
@@ -12,6 +12,7 @@ import { counted } from './ui/text.tsx';
 export async function writeWithUndo(
   changes: readonly Change[],
   done: string,
+  progress?: Progress,
 ): Promise<string | null> {
   const undo: Change[] = [];
   const action = {
@@ -19,7 +20,7 @@ export async function writeWithUndo(
     run: () => void writeOrNotify(undo.toReversed(), `${counted(undo.length, 'key')} as before`),
   };
   try {
-    await withoutPause(() => write(usedClient(), changes, undo));
+    await withoutPause(() => write(usedClient(), changes, undo, progress));
     notify(done, action);
     return null;
   } catch (error) {

@@ -143,6 +143,32 @@ describe.each(['ours', 'etcd'] as const)('with the cluster of %s', (name) => {
     },
   );
 
+  it.skipIf(isSkipped)(
+    'import gives a key that expires a lease, also one that exists',
+    async () => {
+      const url = urls[name];
+      await put(url, 'timed', 'same');
+      await said(
+        url,
+        'import',
+        JSON.stringify([{ key: 'timed', value: 'same', expiration_ttl: 600 }]),
+      );
+      const [, id = '0'] = /"lease":(\d+)/.exec(await said(url, 'get timed -w json')) ?? [];
+      expect(await said(url, `lease timetolive ${BigInt(id).toString(16)}`)).toContain('TTL(600s)');
+    },
+  );
+
+  it.skipIf(isSkipped)('import writes nothing if a key is too large, and names it', async () => {
+    const lines = Array.from(
+      { length: 200 },
+      (_, i) => `large/${i}=${'x'.repeat(i === 180 ? 1.6e6 : 1)}`,
+    );
+    const { code, errors } = await runEdgetcd(urls[name], ['import'], { input: lines.join('\n') });
+    expect(code).not.toBe(0);
+    expect(errors).toMatch(/"large\/180" in line 181 .*\n0 of 200 keys are written/);
+    expect(await said(urls[name], 'get --prefix large/')).toBe('');
+  });
+
   it.skipIf(isSkipped)('put --if-rev overwrites nobody', async () => {
     const url = urls[name];
     const revision = await put(url, 'guarded', '1');

@@ -6,7 +6,9 @@ import { goTo, linkTo } from '../route.ts';
 import { lazy } from '../ui/lazy.tsx';
 import { type Folder, folderOf } from './folder.ts';
 
-const transfer = () => import('./transfer.ts');
+const exporter = () => import('./export_keys.ts');
+
+const ImportFile = lazy(async () => (await import('./import_file.tsx')).ImportFile);
 
 const NewKey = lazy(async () => (await import('./new_key.tsx')).NewKey);
 
@@ -14,7 +16,7 @@ const DeleteFolder = lazy(async () => (await import('./delete_folder.tsx')).Dele
 
 /** What can be done with a folder. */
 export function FolderTools({ folder }: { readonly folder: Folder }) {
-  const [dialog, setDialog] = useState<'new' | 'delete' | null>(null);
+  const [dialog, setDialog] = useState<'new' | 'delete' | File | null>(null);
   const { prefix } = folder;
   const close = (): void => setDialog(null);
   return (
@@ -25,7 +27,7 @@ export function FolderTools({ folder }: { readonly folder: Folder }) {
       <button
         type="button"
         title="Export"
-        onClick={() => void transfer().then(({ exportKeys }) => exportKeys(keysWith(prefix)))}
+        onClick={() => void exporter().then(({ exportKeys }) => exportKeys(keysWith(prefix)))}
       >
         <Download size={16} aria-label="Export" />
       </button>
@@ -37,8 +39,7 @@ export function FolderTools({ folder }: { readonly folder: Folder }) {
               type="file"
               class="hidden"
               onChange={({ currentTarget: input }) => {
-                const file = input.files?.[0];
-                if (file !== undefined) void transfer().then(({ importKeys }) => importKeys(file));
+                setDialog(input.files?.[0] ?? null);
                 input.value = '';
               }}
             />
@@ -58,6 +59,7 @@ export function FolderTools({ folder }: { readonly folder: Folder }) {
           create={(key) => goTo('keys', { prefix: folderOf(key), key, edit: 1 })}
         />
       )}
+      {dialog instanceof File && <ImportFile file={dialog} prefix={prefix} close={close} />}
       {dialog === 'delete' && <DeleteFolder folder={folder} close={close} />}
     </>
   );

@@ -36,7 +36,6 @@ const wrangler = () => import('./local/wrangler_commands.ts');
 const clusters = () => import('./client/cluster_commands.ts');
 const keys = () => import('./client/key_commands.ts');
 const history = () => import('./client/history_commands.ts');
-const transfer = () => import('./client/transfer_commands.ts');
 const logins = () => import('./client/login_commands.ts');
 const leases = () => import('./client/lease_commands.ts');
 const locks = () => import('./client/lock_commands.ts');
@@ -135,8 +134,8 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     log: ['list past changes', history],
     diff: ['compare two revisions', history],
     'restore --rev': ['return keys to a revision', history, { selectedBy: ['rev'] }],
-    export: ['print keys as lines of JSON', transfer],
-    import: ['write keys from lines of JSON', transfer],
+    export: ['print keys as lines of JSON', () => import('./client/export_command.ts')],
+    import: ['write the keys of a file', () => import('./client/import_command.ts')],
     login: ['save a profile, or switch to one', logins],
     logout: ['delete a profile', logins],
     profiles: ['list profiles', logins],

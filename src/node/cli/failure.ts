@@ -1,5 +1,4 @@
 import { KeysChangedError } from '../../browse/changes.ts';
-import { KeyLineError } from '../../browse/key_lines.ts';
 import { Code, EtcdError } from '../../client/index.ts';
 import { CommandError } from '../../lib/command.ts';
 import { StartError } from '../common/start_error.ts';
@@ -76,7 +75,6 @@ export function failureOf(error: EtcdError, hasWritten = false): Failure {
 export function asFailure(error: unknown, hasWritten = false): Failure | null {
   if (error instanceof Failure) return error;
   if (error instanceof EtcdError) return failureOf(error, hasWritten);
-  if (error instanceof KeyLineError) return new Failure(error.message, Exit.input);
   if (error instanceof KeysChangedError) return new Failure(error.message, Exit.changed);
   if (error instanceof StartError || error instanceof CommandError)
     return new Failure(error.message);

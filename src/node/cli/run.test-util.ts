@@ -12,7 +12,7 @@ import { streamsOf } from './terminal.ts';
 
 export interface RunOptions {
   /** The standard input, or what the user types. */
-  readonly input?: string;
+  readonly input?: string | Uint8Array;
   /** The streams are those of a terminal. */
   readonly isTTY?: boolean;
   readonly environment?: Environment;

@@ -105,10 +105,10 @@ export function unquoted(text: string): Uint8Array | null {
   for (const match of inner.matchAll(ESCAPE)) {
     const bytes = unescaped(match[1] ?? '');
     if (bytes === null) return null;
-    parts.push(utf8(inner.slice(from, match.index)), bytes);
+    parts.push(argumentBytes(inner.slice(from, match.index)), bytes);
     from = match.index + match[0].length;
   }
-  return concatBytes([...parts, utf8(inner.slice(from))]);
+  return concatBytes([...parts, argumentBytes(inner.slice(from))]);
 }
 
 function unescaped(code: string): Uint8Array | null {
@@ -122,7 +122,7 @@ function unescaped(code: string): Uint8Array | null {
 
 /** The words of a line, of which some may be in quotes: see {@link argumentBytes}. */
 export function words(line: string): string[] {
-  const found = line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g) ?? [];
+  const found = line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|[^'" \t\r\n\f][^ \t\r\n\f]*/g) ?? [];
   return found.map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     const bytes = word.startsWith('"') ? unquoted(word) : null;

@@ -1,18 +1,17 @@
-import { type Change, differences, write } from '../../../browse/changes.ts';
+import { differences } from '../../../browse/changes.ts';
 import { pagesOf } from '../../../browse/history.ts';
 import type { HistoryPage } from '../../../browse/history_page.ts';
 import { jsonField } from '../../../browse/key_lines.ts';
 import { type Keys, keysAt } from '../../../browse/keys.ts';
 import type { messages } from '../../../client/index.ts';
 import type { Commands } from '../command.ts';
-import { badArguments, Failure } from '../failure.ts';
+import { badArguments } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
-import { hasTerminal, isConfirmed } from '../terminal.ts';
 import { brief, printChanges } from './changes.ts';
-import { counted } from './go_text.ts';
 import { selectedKeys } from './key_requests.ts';
+import { isAgreed, writeAll } from './write_changes.ts';
 
 const KEYS: readonly ClientFlag[] = [
   { flag: 'prefix', meaning: 'All keys with the prefix' },
@@ -130,28 +129,5 @@ async function restore(task: Task): Promise<void> {
   const keys = keysOf(task, 'restore');
   const etcd = await task.etcd();
   const changes = await differences(keysAt(etcd, keys), keysAt(etcd, keys, revision));
-  await writeAsked(task, changes, 'Restore');
-}
-
-/** Shows the changes, and writes them unless the user declines or only wanted to see them. */
-export async function writeAsked(
-  task: Task,
-  changes: readonly Change[],
-  verb: string,
-): Promise<void> {
-  const { out, err, line } = task;
-  const isDry = line.isOn('dry-run');
-  if (isDry || (hasTerminal(task) && !line.isOn('yes'))) {
-    printChanges(isDry ? out : err, changes);
-    out.flush();
-    err.flush();
-  }
-  if (isDry) return;
-  const mustAsk = changes.length > 0 && hasTerminal(task) && !line.isOn('yes');
-  const question = `${task.target.urls}: ${verb} ${counted(changes.length, 'key')}?`;
-  if (mustAsk && !(await isConfirmed(task, question))) {
-    throw new Failure('nothing was written');
-  }
-  const last = await write(await task.etcd(), changes);
-  err.line(`${counted(changes.length, 'key')} written${last === 0 ? '' : ` at revision ${last}`}`);
+  if (await isAgreed(task, changes, 'Restore')) await writeAll(task, changes);
 }

@@ -83,6 +83,11 @@ async function get(task: Task): Promise<number> {
 }
 
 async function put(task: Task): Promise<void> {
+  // Node, and npm before it, put this character in place of such bytes in an argument.
+  if (task.args.some((arg) => arg.includes('\ufffd'))) {
+    const ways = 'pass a value on the standard input, or a key to txn as "\\xe4"';
+    throw new Failure(`an argument is not UTF-8, or has U+FFFD: ${ways}`, Exit.input);
+  }
   const request = await putRequest(task, () => readInput(task));
   const etcd = await task.etcd();
   const response = task.line.has('if-rev')

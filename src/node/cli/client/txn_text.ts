@@ -1,10 +1,10 @@
-import { createInterface } from 'node:readline';
+import { encodingOf } from '../../../browse/import/decode.ts';
 import type { messages } from '../../../client/index.ts';
 import { CommandError } from '../../../lib/command.ts';
 import { parse } from '../command.ts';
 import { Exit, Failure } from '../failure.ts';
 import type { ClientFlag } from '../spelling.ts';
-import { unquoted, words } from './go_text.ts';
+import { argumentText, unquoted, words } from './go_text.ts';
 import {
   DEL_FLAGS,
   delRequest,
@@ -32,21 +32,40 @@ export async function readTxn(
   input: NodeJS.ReadableStream,
   prompt: (text: string) => void,
 ): Promise<TxnText> {
-  const lines = createInterface({ input })[Symbol.asyncIterator]();
+  const lines = linesOf(input);
   const part = async <T>(title: string, read: (line: string) => Promise<T>): Promise<T[]> => {
     prompt(title);
     const found: T[] = [];
     for (;;) {
       const { done, value } = await lines.next();
       if (done) throw invalid('EOF: a blank line ends each part of a transaction');
-      if (value.trim() === '') return found;
-      found.push(await read(value.trim()));
+      if (value === '') return found;
+      found.push(await read(value));
     }
   };
   const compare = await part('compares:', async (line) => comparisonOf(line));
   const success = await part('success requests (get, put, del):', operationOf);
   const failure = await part('failure requests (get, put, del):', operationOf);
   return { compare, success, failure };
+}
+
+/** The lines without the space around them. They keep bytes that are not UTF-8, as etcdctl does. */
+async function* linesOf(input: NodeJS.ReadableStream): AsyncGenerator<string, void> {
+  const lineOf = (bytes: Buffer): string => argumentText(bytes).trim();
+  let rest = Buffer.alloc(0);
+  let isFirst = true;
+  for await (const chunk of input) {
+    rest = Buffer.concat([rest, Buffer.from(chunk)]);
+    if (isFirst && encodingOf(rest) !== 'utf-8') {
+      throw invalid(`line 1: the text is ${encodingOf(rest).toUpperCase()}: save it as UTF-8`);
+    }
+    isFirst = false;
+    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n')) {
+      yield lineOf(rest.subarray(0, end));
+      rest = rest.subarray(end + 1);
+    }
+  }
+  if (rest.length > 0) yield lineOf(rest);
 }
 
 function invalid(message: string): Failure {

@@ -1,0 +1,61 @@
+import type { Etcd } from '../../client/index.ts';
+import { BYTES_MAX, type ChangeTo, changesTo, type Progress, sizeOf } from '../changes.ts';
+import type { Entry, Expiry } from './source.ts';
+
+/** From the keys of a file to the changes that a cluster needs. */
+
+type Planned = ChangeTo<Entry>;
+
+/** The keys that differ, and all that expire: those need their lease. */
+export function plan(
+  etcd: Etcd,
+  entries: readonly Entry[],
+  progress?: Progress,
+): Promise<Planned[]> {
+  return changesTo(etcd, entries, { isForced: ({ expiry }) => expiry !== undefined, progress });
+}
+
+/**
+ * With more different times than this, keys share a lease if their times differ by up to
+ * {@link SHARED_RATIO}: a lease for each of many keys would take minutes, and the leader's memory.
+ */
+const EXACT_TIMES_MAX = 1_000;
+const SHARED_RATIO = 1.01;
+
+/**
+ * Grants the leases of the keys that expire.
+ * @returns the changes in the order in which to write them
+ */
+export async function withLeases(etcd: Etcd, planned: readonly Planned[]): Promise<Planned[]> {
+  const startMs = Date.now();
+  const timed = planned
+    .flatMap((change) => {
+      const { expiry } = change.wanted;
+      return expiry === undefined ? [] : [{ change, seconds: secondsOf(expiry, startMs) }];
+    })
+    .sort((a, b) => b.seconds - a.seconds);
+  const isExact = new Set(timed.map(({ seconds }) => seconds)).size <= EXACT_TIMES_MAX;
+  const leased: Planned[] = [];
+  let [lease, longest] = [0n, Number.POSITIVE_INFINITY];
+  for (const { change, seconds } of timed) {
+    if (seconds * (isExact ? 1 : SHARED_RATIO) < longest) {
+      longest = seconds;
+      lease = (await etcd.call('/v3/lease/grant', { TTL: seconds })).ID;
+    }
+    leased.push({ ...change, lease });
+  }
+  // The shortest lease comes first, and the keys of one lease stay together.
+  const lasting = planned.filter(({ wanted }) => wanted.expiry === undefined);
+  return largestFirst([...leased.reverse(), ...lasting]);
+}
+
+function secondsOf(expiry: Expiry, nowMs: number): number {
+  return 'ttl' in expiry ? expiry.ttl : Math.max(1, Math.ceil(expiry.time - nowMs / 1_000));
+}
+
+/** Each cluster has its own limit for a request. If a key is above it, nothing gets written. */
+function largestFirst(changes: Planned[]): Planned[] {
+  const large = changes.filter((change) => sizeOf(change) > BYTES_MAX);
+  const others = changes.filter((change) => sizeOf(change) <= BYTES_MAX);
+  return [...large.sort((a, b) => sizeOf(b) - sizeOf(a)), ...others];
+}

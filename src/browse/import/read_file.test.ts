@@ -1,0 +1,178 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { textOrNull, toHex, utf8 } from '../../lib/bytes.ts';
+import { keyLine } from '../key_lines.ts';
+import { readKeyFile } from './read_file.ts';
+import { ImportError, type ImportOptions } from './source.ts';
+
+const NOW = 1_800_000_000;
+
+function read(file: string | Uint8Array, options: ImportOptions = {}, name = '-') {
+  return readKeyFile(typeof file === 'string' ? utf8(file) : file, name, options, NOW * 1_000);
+}
+
+async function keysOf(...args: Parameters<typeof read>): Promise<Record<string, string>> {
+  const shown = (bytes: Uint8Array): string => textOrNull(bytes) ?? `0x${toHex(bytes)}`;
+  const { entries } = await read(...args);
+  return Object.fromEntries(entries.map(({ key, value }) => [shown(key), shown(value)]));
+}
+
+/** The message, and the options that would decide. */
+async function refusalOf(...args: Parameters<typeof read>): Promise<string> {
+  const error = await read(...args).catch((thrown: unknown) => thrown);
+  if (!(error instanceof ImportError)) throw new Error('the file was read', { cause: error });
+  return [error.message, ...error.choices.map((way) => `--${way.option} ${way.value}`)].join(' ');
+}
+
+/** Each has the keys a = "é" and b = "". */
+const SAMPLES = [
+  ['export', '{"key":"a","value":"é"}\n\n{"key_base64":"Yg","value":""}\n'],
+  ['etcdctl', '{"header":{"revision":3},"kvs":[{"key":"YQ==","value":"w6k="},{"key":"Yg=="}]}'],
+  ['etcdctl', '{"key":"YQ==","mod_revision":"2","value":"w6k="}\n{"key":"Yg==","mod_revision":3}'],
+  ['consul', '[\n\t{"key":"a","flags":0,"value":"w6k="},\n\t{"key":"b","flags":0,"value":""}\n]'],
+  ['consul', '[{"Key":"a","Flags":0,"Value":"w6k="},{"Key":"b","LockIndex":7,"Value":null}]'],
+  ['kv', '[{"key":"a","value":"w6k=","base64":true},{"key":"b","value":""}]'],
+  ['kv', '- key: a\n  value: é\n- key: b\n  value: ""\n'],
+  ['json', '// settings\n{\n  "a": "\\u00e9",\n  "b": "",\n}\n'],
+  ['yaml', '# settings\n---\na: é\nb:\n'],
+  ['env', '# settings\nexport a = é # one\nb=\n'],
+] as const;
+
+describe.each(SAMPLES)('a file of the format %s', (format, text) => {
+  const utf16 = (content: string): Buffer => Buffer.from(content, 'utf16le');
+  it('has the same keys however it was saved', async () => {
+    const saved = [
+      text,
+      `\ufeff${text.replaceAll('\n', '\r\n')}`,
+      text.replaceAll('\n', '\r'),
+      utf16(text),
+      utf16(`\ufeff${text}`),
+      utf16(`\ufeff${text}`).swap16(),
+    ];
+    for (const file of saved) {
+      expect(await keysOf(file)).toEqual({ a: 'é', b: '' });
+      expect(await read(file)).toMatchObject({ format, notes: [] });
+    }
+  });
+});
+
+it('reads back any key that an export has', async () => {
+  const text = fc.oneof(fc.string({ unit: 'binary' }), fc.constant('a\u2028b\u0085\ufeff'));
+  const bytes = fc.oneof(fc.uint8Array(), text.map(utf8));
+  const property = fc.asyncProperty(bytes, bytes, async (key, value) => {
+    fc.pre(key.length > 0);
+    expect((await read(keyLine({ key, value }))).entries).toMatchObject([{ key, value }]);
+  });
+  await fc.assert(property);
+});
+
+it.each<[string, Record<string, string>, ImportOptions?]>([
+  ['', {}],
+  ['# nothing\n', {}],
+  ['{"header":{"cluster_id":1,"revision":2}}', {}],
+  ['{"header":"Shop","kvs":"2"}', { header: 'Shop', kvs: '2' }],
+  [
+    '{"n":12345678901234567890,"v":1.10,"t":true}',
+    { n: '12345678901234567890', v: '1.10', t: 'true' },
+  ],
+  ['{"__proto__":"1"}', { ['__proto__']: '1' }],
+  [
+    'a: 007\nb: no\nc: 1:30\nNULL: ~\n1.0: 0x1F',
+    { a: '007', b: 'no', c: '1:30', NULL: 'null', '1.0': '0x1F' },
+  ],
+  [
+    'a: |\r\n  1\r\n  2\r\nb: >-\r\n  1\r\n  2\r\nc: !!binary /wA=',
+    { a: '1\n2\n', b: '1 2', c: '0xff00' },
+  ],
+  ['url: http://a/?b=c', { url: 'http://a/?b=c' }],
+  [
+    'a: &x {p: 1, q: 2}\nb: {q: 3, <<: *x}',
+    { 'a/p': '1', 'a/q': '2', 'b/p': '1', 'b/q': '3' },
+    { nested: 'keys' },
+  ],
+  ['{"a":{"b":[1.0, "x"],"c":{}}}', { 'a/b': '[1.0,"x"]', 'a/c': '{}' }, { nested: 'keys' }],
+  [
+    'a: {b: True, c: "1", d: x, e: 1.2.3, f: }',
+    { a: '{"b":true,"c":"1","d":"x","e":"1.2.3","f":null}' },
+    { nested: 'json' },
+  ],
+  ['{"key":"a","value":"b"}', { key: 'a', value: 'b' }, { format: 'json' }],
+  ['{"a":{"value":"1"},"key":{"value":"2"}}', { a: '1', key: '2' }, { format: 'kv' }],
+  ['[{"key":"a","value":"test"}]', { a: 'test' }],
+  ['{"key":"a","value":"aGk="}', { a: 'aGk=' }],
+  ['[{"key":"a","value":"aGk="}]', { a: 'hi' }, { format: 'consul' }],
+  ['A="1\r\n# 2\r\nB=3" # c\r\nC=\'x\ny\'', { A: '1\n# 2\nB=3', C: 'x\ny' }],
+  [String.raw`A="\n\"\\\$B\d"`, { A: '\n"\\$B\\d' }],
+  ["A='$B\\n'\nB='it\\'s'\nC='D:\\'\nD=`'\"`", { A: '$B\\n', B: "it's", C: 'D:\\', D: '\'"' }],
+  ['A=a#b=c d\nB= # none\nC=5$', { A: 'a#b=c d', B: '', C: '5$' }],
+  ['A=1\nB="$A-$$"', { A: '1', B: '1-$' }, { variables: 'expand' }],
+  ['B=$A', { B: '$A' }, { variables: 'keep' }],
+  ['A=1', { 'app/A': '1' }, { prefix: utf8('app/') }],
+])('reads %j', async (text, keys, options) => {
+  expect(await keysOf(text, options)).toEqual(keys);
+});
+
+it.each<[string | Uint8Array, RegExp, ImportOptions?]>([
+  [Buffer.from('A=1\r\nB=é\nC=ü', 'latin1'), /^line 2: the text is not UTF-8/],
+  [utf8('A=1\nB=é').subarray(0, -1), /^line 2: the text is not UTF-8/],
+  [Uint8Array.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0), /UTF-32/],
+  ['{"key":"a","value":"\\ud83d"}', /surrogate/],
+  ['{"key":"a","value":"1"}\n{"key":"b","val', /^line 2: this is not JSON/],
+  ['[{"key":"a","value":"1"},\n', /^line 2: .* the file ends/],
+  ['['.repeat(100_000), /nested over/],
+  ['{a: 1}', /--format yaml/],
+  ['{"a":1,\n"b":{"c":2}}', /^line 2: .* --nested keys --nested json$/],
+  ['[{"key":"a","value":"aGk="}]', /--format consul --format kv/],
+  [
+    '{"key":"a","flags":0,"value":"aGk="}\n{"key":"b","value":"aGk="}',
+    /^line 2: .* --format consul/,
+  ],
+  ['{"key":"a","flags":0,"value":"hi!"}', /must be base64 --format export/],
+  ['{"header":{"revision":1},"kvs":[{"key":"YQ=="}]}', /keys-only.* --format etcdctl/],
+  ['{"key":"a","valeu":"1"}', /no "value" --format json/],
+  ['key: a\nvalue: b\nother: c', /--format export --format yaml/],
+  ['{"a":1}\n{"a":2}', /several maps/],
+  ['[{"name":"a"}]', /needs "key"/],
+  ['{"key":"a","value":"1","value":"2"}', /"value" is there twice/],
+  ['{"key":"","value":"1"}', /key is empty/],
+  ['{"key":"a","value":"1","expiration":1800000000000}', /number of seconds/],
+  ['a: 1\nb: 2\na: 3', /^line 3: YAML forbids a second "a"/],
+  ['a: 1\nb: !secret x', /^line 2: the tag "!secret"/],
+  ['a: 1\n b: [', /^line 2: this is not YAML/],
+  ['a: &a [*a]', /no earlier value/],
+  ['a:\n  zip: 01234', /^line 2: readers of YAML disagree/, { nested: 'json' }],
+  ['name,value\na,1', /none of these/],
+  ['A=1\nB=pa$word', /^line 2: .* --variables keep --variables expand/],
+  ['B=$HOME', /no earlier line sets "\$HOME"/, { variables: 'expand' }],
+  ['A="1\nB=2', /^line 1: the quote has no end/],
+  ['A=first\nsecond line', /^line 2: .* needs quotes/],
+])('refuses file %#', async (file, reason, options) => {
+  expect(await refusalOf(file, options)).toMatch(reason);
+});
+
+it('refuses aliases that multiply', async () => {
+  const level = (i: number): string => `k${i + 1}: &k${i + 1} [${`*k${i},`.repeat(9)}]`;
+  const text = ['k0: &k0 x', ...Array.from({ length: 9 }, (_, i) => level(i))].join('\n');
+  expect(await refusalOf(text, { nested: 'json' })).toMatch(/aliases repeat too many/);
+});
+
+it('keeps expiries, and names what it does not keep', async () => {
+  const lines = [
+    { key: 'a', value: '1', expiration_ttl: 60, expiration: NOW + 5, metadata: { by: 'ann' } },
+    { key: 'b', value: '1', expiration: NOW + 90, metadata: 1 },
+    { key: 'c', value: '1', expiration: NOW },
+    { key: 'd', value: '1' },
+    { key: 'd', value: '2', metadata: null },
+  ];
+  const { entries, notes } = await read(lines.map((line) => JSON.stringify(line)).join('\n'));
+  expect(entries.map(({ expiry }) => expiry)).toEqual([{ ttl: 60 }, { time: NOW + 90 }, undefined]);
+  expect(entries[2]?.value).toEqual(utf8('2'));
+  expect(notes).toEqual([
+    'line 1 and 1 more: the field "metadata" is not kept',
+    'line 3: the key has expired, and is left out',
+    'line 5: an earlier line has another value for this key: the last one counts',
+  ]);
+  const kvs = [{ key: 'YQ==', value: 'YQ==', version: 2, lease: 7 }];
+  const partial = await read(JSON.stringify({ header: { revision: 1 }, kvs, more: true }));
+  expect(partial.notes.join()).toMatch(/"lease" is not kept.*more keys than the file/);
+});

@@ -1,0 +1,132 @@
+import { Base64Error, decodeBase64 } from '../../api/base64.ts';
+import { utf8 } from '../../lib/bytes.ts';
+
+/** The ways to read a file. Without an option the file decides, or is refused. */
+export const OPTIONS = {
+  format: {
+    export: 'an export of edgetcd',
+    etcdctl: 'the JSON of etcdctl get',
+    consul: 'an export of Consul',
+    kv: 'a bulk file of Workers KV',
+    json: 'a JSON map',
+    yaml: 'a YAML map',
+    env: 'a .env file',
+  },
+  nested: {
+    keys: 'a key for each inner value, such as a/b',
+    json: 'one key with JSON as its value',
+  },
+  variables: {
+    keep: 'the text as it stands',
+    expand: 'the value that an earlier line sets',
+  },
+} as const;
+
+export type Option = keyof typeof OPTIONS;
+export type Format = keyof typeof OPTIONS.format;
+export type ImportOptions = { readonly [Name in Option]?: keyof (typeof OPTIONS)[Name] } & {
+  /** Stands in front of each key. */
+  readonly prefix?: Uint8Array;
+};
+
+/** A value of an option that would decide how to read a file. */
+export interface Choice {
+  readonly option: Option;
+  readonly value: string;
+  readonly meaning: string;
+}
+
+export function choices<Name extends Option>(
+  option: Name,
+  ...values: readonly (keyof (typeof OPTIONS)[Name] & string)[]
+): Choice[] {
+  return values.map((value) => ({ option, value, meaning: String(OPTIONS[option][value]) }));
+}
+
+/** A file cannot be read, or has several meanings. */
+export class ImportError extends Error {
+  override readonly name = 'ImportError';
+  readonly choices: readonly Choice[];
+
+  constructor(line: number, reason: string, choices: readonly Choice[] = []) {
+    super(`line ${line}: ${reason}`);
+    this.choices = choices;
+  }
+}
+
+/** A key of a file. */
+export interface Entry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** Its offset in the text. */
+  readonly at: number;
+  readonly expiry?: Expiry;
+}
+
+/** In seconds: from the write on, or since 1970. */
+export type Expiry = { readonly ttl: number } | { readonly time: number };
+
+/** The text of a file, and what its readers have to say about places in it. */
+export class Source {
+  readonly text: string;
+  readonly options: ImportOptions;
+  readonly #notes = new Map<string, { readonly at: number; count: number }>();
+
+  constructor(text: string, options: ImportOptions) {
+    this.text = text;
+    this.options = options;
+  }
+
+  lineAt(at: number): number {
+    return lineAt(this.text, at);
+  }
+
+  error(at: number, reason: string, ways?: readonly Choice[]): ImportError {
+    return new ImportError(this.lineAt(at), reason, ways);
+  }
+
+  /** Records something that the cluster will not have as the file has it. */
+  note(at: number, text: string): void {
+    const note = this.#notes.get(text) ?? { at, count: 0 };
+    note.count++;
+    this.#notes.set(text, note);
+  }
+
+  get notes(): string[] {
+    const all = [...this.#notes].sort(([, a], [, b]) => a.at - b.at);
+    const shown = all.slice(0, NOTES_MAX).map(([text, { at, count }]) => {
+      const more = count === 1 ? '' : ` and ${(count - 1).toLocaleString('en')} more`;
+      return `line ${this.lineAt(at)}${more}: ${text}`;
+    });
+    return all.length > NOTES_MAX ? [...shown, `${all.length - NOTES_MAX} more notes`] : shown;
+  }
+
+  /** @throws ImportError where an encoder would write a replacement character */
+  utf8(at: number, text: string): Uint8Array {
+    if (!/\p{Surrogate}/u.test(text)) return utf8(text);
+    throw this.error(at, 'the text has half of a surrogate pair, which UTF-8 cannot hold');
+  }
+
+  /** Accepts it without its padding, too. @throws ImportError */
+  base64(at: number, text: string, what: string, ways?: readonly Choice[]): Uint8Array {
+    const digits = text.replace(/\s/g, '');
+    try {
+      return decodeBase64(digits.padEnd(4 * Math.ceil(digits.length / 4), '='));
+    } catch (error) {
+      if (error instanceof Base64Error) throw this.error(at, `${what} must be base64`, ways);
+      throw error;
+    }
+  }
+}
+
+/** A file in which each key has fields of its own would fill the screen. */
+const NOTES_MAX = 20;
+
+export function lineAt(text: string, at: number): number {
+  return 1 + (text.slice(0, at).match(/\r\n?|\n/g)?.length ?? 0);
+}
+
+/** A part of a file for a message. */
+export function cited(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}

@@ -1,0 +1,19 @@
+import { keyLine } from '../../browse/key_lines.ts';
+import { type Keys, keysAt } from '../../browse/keys.ts';
+import { withoutPause } from '../activity.ts';
+import { problemOf, usedClient } from '../connection.ts';
+import { download } from '../ui/download.ts';
+import { notify } from '../ui/notices.tsx';
+
+/** Downloads keys in the format of `edgetcd export`. */
+export async function exportKeys(keys: Keys): Promise<void> {
+  try {
+    const lines: string[] = [];
+    await withoutPause(async () => {
+      for await (const kv of keysAt(usedClient(), keys)) lines.push(`${keyLine(kv)}\n`);
+    });
+    download('keys.jsonl', new Blob(lines));
+  } catch (error) {
+    notify(problemOf(error) ?? 'Nothing was exported.', null, true);
+  }
+}

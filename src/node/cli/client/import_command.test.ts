@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { recordingServer, runHere } from '../run.test-util.ts';
+
+it('import sends no request for a file with several meanings, and names the flags', async () => {
+  const { url, requests } = await recordingServer();
+  const { code, errors } = await runHere(['import', '--endpoints', url], { input: 'a:\n  b: 1' });
+  expect([code, requests]).toEqual([3, []]);
+  expect(errors).toMatch(
+    /line 2: .*nothing was written\n.*\n {2}--nested keys: .*\n {2}--nested json/,
+  );
+});
+
+describe('text that is not UTF-8', () => {
+  it('stays as it is in a transaction', async () => {
+    const { url, requests } = await recordingServer();
+    const input = Buffer.concat([
+      Buffer.from('\ufeffvalue("'),
+      Buffer.from('\xe4") = "\xf6"\r\n\r\nput \xe4 "\xfc\\n"\r\n', 'latin1'),
+      Buffer.from('put a b\u2028c\r\n\r\n\r\n'),
+    ]);
+    expect((await runHere(['txn', '--endpoints', url], { input })).code).toBe(0);
+    expect(JSON.parse(requests.at(-1)?.body ?? '')).toMatchObject({
+      compare: [{ key: btoa('\xe4'), value: btoa('\xf6') }],
+      success: [
+        { request_put: { key: btoa('\xe4'), value: btoa('\xfc\n') } },
+        { request_put: { value: Buffer.from('b\u2028c').toString('base64') } },
+      ],
+    });
+  });
+
+  it.each([
+    [['txn'], Buffer.from('\ufeff\nput a 1\n\n\n', 'utf16le'), /UTF-16/],
+    [['put', 'a', 'caf\ufffd'], '', /not UTF-8/],
+  ])('is refused by %j', async (args, input, reason) => {
+    const { url, requests } = await recordingServer();
+    const { code, errors } = await runHere([...args, '--endpoints', url], { input });
+    expect([code, requests]).toEqual([3, []]);
+    expect(errors).toMatch(reason);
+  });
+});

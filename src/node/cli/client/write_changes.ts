@@ -1,0 +1,81 @@
+import { type Change, KeysChangedError, type Progress, write } from '../../../browse/changes.ts';
+import { asFailure, Exit, Failure } from '../failure.ts';
+import type { Task } from '../task.ts';
+import { hasTerminal, isConfirmed } from '../terminal.ts';
+import { printChanges } from './changes.ts';
+import { counted, quoted } from './go_text.ts';
+
+/** Writes many keys for a user: it asks first, shows progress, and says how far it has come. */
+
+/** Shows the changes. @returns false if the user only wanted to see them @throws Failure */
+export async function isAgreed(
+  task: Task,
+  changes: readonly Change[],
+  verb: string,
+): Promise<boolean> {
+  const { out, err, line } = task;
+  if (line.isOn('dry-run')) {
+    printChanges(out, changes);
+    return false;
+  }
+  if (changes.length === 0 || !hasTerminal(task) || line.isOn('yes')) return true;
+  printChanges(err, changes);
+  const question = `${task.target.urls}: ${verb} ${counted(changes.length, 'key')}?`;
+  if (await isConfirmed(task, question)) return true;
+  throw new Failure('nothing was written');
+}
+
+const PROGRESS_MS = 2_000;
+
+/** Prints a line from time to time, so short work prints none. */
+export function progressOf({ err }: Task, all: number, verb: string): Progress {
+  let shownMs = Date.now();
+  return (done) => {
+    if (Date.now() - shownMs < PROGRESS_MS || done === all) return;
+    shownMs = Date.now();
+    err.line(`${done.toLocaleString('en')} of ${counted(all, 'key')} ${verb}`);
+  };
+}
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+
+/** @param placeOf says where a change comes from @throws Failure */
+export async function writeAll<T extends Change>(
+  task: Task,
+  changes: readonly T[],
+  placeOf: (change: T) => string = () => '',
+): Promise<void> {
+  const show = progressOf(task, changes.length, 'written');
+  let [done, isInterrupted] = [0, false];
+  // The request in progress ends first, so that the count is exact. A second signal does not wait.
+  const interrupt = (): void => {
+    isInterrupted = true;
+  };
+  for (const signal of SIGNALS) process.once(signal, interrupt);
+  try {
+    const last = await write(await task.etcd(), changes, undefined, (count) => {
+      done = count;
+      if (isInterrupted && done < changes.length)
+        throw new Failure('interrupted', Exit.interrupted);
+      show(done);
+    });
+    const revision = last === 0 ? '' : ` at revision ${last}`;
+    task.err.line(`${counted(changes.length, 'key')} written${revision}`);
+  } catch (error) {
+    const failure = asFailure(error, task.hasWritten);
+    const next = changes[done];
+    if (failure === null || next === undefined || error instanceof KeysChangedError) {
+      throw error;
+    }
+    const rest = failure.exit === Exit.unknown ? ', and perhaps those of that request' : '';
+    const lines = [
+      failure.message,
+      `The request that begins with the key ${quoted(next.key)}${placeOf(next)} was next.`,
+      `${done.toLocaleString('en')} of ${counted(changes.length, 'key')} are written${rest}.`,
+      'Remove the cause and repeat the command: it continues with the keys that still differ.',
+    ];
+    throw new Failure(lines.join('\n'), failure.exit);
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+  }
+}
