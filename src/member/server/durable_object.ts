@@ -29,7 +29,7 @@ import { unavailableReply } from '../rpc/dispatch.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
 import { ABSENT, type ClusterObject, NamedCluster } from './clusters/named_cluster.ts';
-import { MemberLifecycle, RESPONSE_MS } from './member_lifecycle.ts';
+import { MemberLifecycle } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
@@ -49,7 +49,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
 
   constructor(ctx: DurableObjectState, env: MemberBindings) {
     super(ctx, env);
-    this.#lifecycle = new MemberLifecycle(ctx, env);
+    this.#lifecycle = new MemberLifecycle(ctx);
     this.#meter = this.#lifecycle.meter;
     // The platform responds to pings itself, so they do not wake a sleeping object.
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair('ping', 'pong'));
@@ -61,7 +61,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
    */
   #open(): Promise<void> {
     this.#opening ??= this.ctx.blockConcurrencyWhile(async () => {
-      const name = this.ctx.id.name ?? recordedName(this.#lifecycle.sql);
+      const name = this.ctx.id.name ?? recordedName(this.#lifecycle.platform.sql);
       this.#cluster ??= NamedCluster.of(name, this.#clusterObject);
       const cluster = this.#cluster;
       this.#lifecycle.named = cluster;
@@ -74,14 +74,11 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   get #clusterObject(): ClusterObject {
     const restart = (reason: string): void => {
       this.#lifecycle.streams.stop();
-      setTimeout(() => this.ctx.abort(reason), RESPONSE_MS);
+      this.#lifecycle.platform.restart(reason);
     };
-    const { sql } = this.#lifecycle;
+    const { sql } = this.#lifecycle.platform;
     const nowMs = () => Date.now();
-    const server = () => {
-      const { status } = this.#lifecycle;
-      return 'server' in status ? status.server : null;
-    };
+    const server = () => this.#lifecycle.server;
     const call = this.call.bind(this);
     return { sql, storage: this.ctx.storage, bindings: this.env, call, server, nowMs, restart };
   }
@@ -94,7 +91,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   }
 
   async #change(cluster: NamedCluster, request: ClusterRequest): Promise<ClusterReply> {
-    const reply = await cluster.handle(request, this.#lifecycle.memberNames);
+    const names = (this.#lifecycle.directory?.members ?? []).map(({ name }) => name);
+    const reply = await cluster.handle(request, names);
     if (reply.outcome === 'created') {
       this.#opening = null;
       await this.#open();
@@ -123,7 +121,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
 
   /** Reads the rows of a member without starting it. */
   #describe(): ClusterReply {
-    const { sql } = this.#lifecycle;
+    const { sql } = this.#lifecycle.platform;
     const definition = this.#definition;
     if (definition === null) return { outcome: 'absent' };
     const { usage } = this.#meter;
@@ -243,13 +241,13 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
    */
   async restore(chunk: Uint8Array | null, bumpRevision?: number): Promise<string | null> {
     if (!this.#isOpen) await this.#open();
-    return this.#lifecycle.restore(chunk, bumpRevision);
+    return this.#lifecycle.data.restore(chunk, bumpRevision);
   }
 
   /** Takes a step of a restore in place, which the gateway has authorized. */
   async restoreInPlace(step: RestoreStep): Promise<RestoreStatus> {
     if (!this.#isOpen) await this.#open();
-    return this.#lifecycle.restoreInPlace(step);
+    return this.#lifecycle.data.restoreInPlace(step);
   }
 
   /** A message on a client's WebSocket, which the platform keeps open while the object sleeps. */

@@ -1,0 +1,152 @@
+import { microtask } from '../../lib/microtask.ts';
+import { Sql, type SqlBackend } from '../../storage/sql.ts';
+import type { SqlDisk } from '../../storage/sql_disk.ts';
+import type { SignedTokens } from '../auth/signed_tokens.ts';
+import { boundResolver } from '../bootstrap/resolver.ts';
+import type { MemberBindings } from '../config/bindings.ts';
+import type { MemberConfig } from '../config/member_config.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { JoinedMember } from '../membership/join.ts';
+import type { JoinEnvironment } from '../membership/join_environment.ts';
+import { connectPeer } from '../membership/peer_set.ts';
+import { databaseClock } from '../platform/database_clock.ts';
+import { logger } from '../platform/logger.ts';
+import { cryptoRandom, monotonicClock } from '../platform/platform.ts';
+import { Timers } from '../platform/timers.ts';
+import { ConditionLog } from './condition_log.ts';
+import type { EtcdServer } from './etcd_server.ts';
+import { instrumented } from './instrumented_disk.ts';
+import { MemberAlarm } from './member_alarm.ts';
+import { MetricsRecorder } from './metrics_recorder.ts';
+
+/** How long an instance that ends on request waits, so that its response can leave. */
+const RESPONSE_MS = 50;
+
+/** What a member starts with. */
+export interface OpenData {
+  readonly settings: MemberConfig;
+  readonly bindings: MemberBindings;
+  readonly disk: SqlDisk;
+  readonly signedTokens: SignedTokens | null;
+}
+
+/** The member of this instance of the object, as timers and peers reach it. */
+export interface Instance {
+  /** Null before the member takes part in the cluster, and after it has stopped. */
+  readonly server: EtcdServer | null;
+  readonly named: MemberEnvironment['named'] | null;
+  wait(reason: string): void;
+  fail(reason: string, isRemoved?: boolean): void;
+  stopServing(): void;
+  removalReported(): void;
+  stop(error: Error): void;
+}
+
+/** The storage, timers, alarm and links of a Durable Object, in the forms that a member uses. */
+export class ObjectPlatform {
+  readonly ctx: DurableObjectState;
+  readonly nowMs = monotonicClock();
+  readonly sql: Sql;
+  readonly meter: MetricsRecorder;
+  readonly after = (callback: () => void, ms: number) => this.#timers.after(callback, ms);
+  /** Resolves when everything written so far is durable. */
+  readonly sync = () => this.ctx.storage.sync();
+  readonly #timers: Timers;
+  readonly #alarm: MemberAlarm;
+
+  constructor(ctx: DurableObjectState) {
+    this.ctx = ctx;
+    this.#alarm = new MemberAlarm(ctx.storage);
+    this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
+    this.meter = new MetricsRecorder(this.sql, this.nowMs);
+    this.#timers = new Timers(this.nowMs, this.meter.usage.active);
+  }
+
+  /** Ends this instance, by default once the response is sent. The platform starts the next one. */
+  restart(reason: string, afterMs = RESPONSE_MS): void {
+    this.after(() => this.ctx.abort(reason), afterMs);
+  }
+
+  /** What a member uses before it runs. */
+  joinEnvironment(
+    { settings, bindings, disk: { meta, state } }: OpenData,
+    member: Instance,
+  ): JoinEnvironment {
+    const log = logger(settings, (line) => this.meter.usage.logged(line));
+    const conditions = new ConditionLog(log, this.nowMs);
+    const { after } = this;
+    const mayUsePieces = () => member.server?.machine.supports('framePieces') ?? false;
+    return {
+      settings,
+      meta,
+      state,
+      log,
+      resolver: boundResolver(bindings.RESOLVER),
+      fetch: (url, init) => fetch(url, init),
+      connect: (peer) => connectPeer(peer, settings, bindings, after, mayUsePieces),
+      nowMs: this.nowMs,
+      sleep: (ms) => this.#timers.sleep(ms),
+      sync: this.sync,
+      onIdentity: (identity) => this.meter.configure(settings, identity, log),
+      reportWaiting: (reason) => {
+        if (member.server !== null) return;
+        member.wait(reason);
+        conditions.report(reason);
+      },
+      reportFailure: (reason, isRemoved) => member.fail(reason, isRemoved),
+      restart: (reason) => this.ctx.abort(reason),
+      peerEvents: {
+        after,
+        received: (messages) => member.server?.node.receiveReplies(messages),
+        unreachable: (peer, withProposals) => member.server?.node.unreachable(peer, withProposals),
+        snapshotStatus: (to, { transferId, meta: { index, term } }, ok) => {
+          if (ok) log('info', `a snapshot of index ${index} has reached ${to}`);
+          member.server?.node.snapshotStatus(to, transferId, index, term, ok);
+        },
+        exchanged: (peer, sent, got, ms) => this.meter.exchanged(peer, sent, got, ms),
+        failed: (peer, reason, isRefusal) => {
+          this.meter.exchangeFailed(peer);
+          if (isRefusal) conditions.report(`peer ${peer}: ${reason}`);
+          else log('debug', `peer ${peer}: ${reason}`);
+        },
+        removed: () => member.removalReported(),
+      },
+    };
+  }
+
+  /** What a running member uses. */
+  memberEnvironment(
+    { settings, bindings, disk, signedTokens }: OpenData,
+    { identity, peers }: JoinedMember,
+    log: JoinEnvironment['log'],
+    member: Instance,
+  ): MemberEnvironment {
+    return {
+      config: settings,
+      identity,
+      disk: instrumented(disk, this.meter.metrics.disk, this.meter.installing, this.nowMs),
+      links: peers.links,
+      peers,
+      left: () => member.stopServing(),
+      ...(member.named && { named: member.named }),
+      nowMs: this.nowMs,
+      wallClockMs: () => Date.now(),
+      databaseClockMs: databaseClock(this.sql),
+      prng: cryptoRandom(),
+      peerStats: this.meter.peerStats,
+      signedTokens,
+      backupBucket: this.meter.usage.metered(bindings.BACKUPS),
+      setAlarm: (atMs) =>
+        this.#timers.set(atMs, () => {
+          if (atMs !== null) this.meter.rang(atMs);
+          member.server?.node.tick();
+        }),
+      setTimer: this.after,
+      setWakeup: (atMs) => void this.#alarm.set(atMs),
+      soon: microtask,
+      defer: (callback) => this.#timers.defer(callback),
+      log,
+      fatal: (error) => member.stop(error),
+    };
+  }
+}
