@@ -143,9 +143,9 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/member/rpc/lock_queue.ts',
-        find: 'await this.#waitUntilDeleted(position.key, context, waitLimits);',
+        find: 'await this.#waitUntilDeleted(position.key, waitLimits);',
         replace:
-          'await this.#waitUntilDeleted(position.key, context, waitLimits);\n' +
+          'await this.#waitUntilDeleted(position.key, waitLimits);\n' +
           '      if (MUTATED) return this.#member.header(this.#member.machine.revision);',
       },
     ],

@@ -84,19 +84,20 @@ export class LockQueue {
   ): Promise<Victory | null> {
     const { timeoutMs } = context;
     const deadlineMs = timeoutMs === null ? null : this.#member.environment.nowMs() + timeoutMs;
-    const waitLimits: WaitLimits = { signal, deadlineMs, leaderLossMs: null };
     // The deadline ends the wait for a write, but not the write, because its outcome matters.
     const inTime = { ...context, timeoutMs: null };
+    const waitLimits: WaitLimits = { context: inTime, signal, deadlineMs, leaderLossMs: null };
     const lease = given || (await this.#waiters.wait(this.leaseOf(0n, inTime), waitLimits));
     for (;;) {
-      const entry = await this.#enqueue({ name, lease, value }, inTime, waitLimits);
+      const entry = await this.#enqueue({ name, lease, value }, waitLimits);
       const { waiter, position, header: entered } = entry;
       if (position?.kind === 'out') return null;
       try {
-        if (!(await this.#claim(entry, value, inTime, waitLimits))) continue;
+        if (!(await this.#claim(entry, value, waitLimits))) continue;
         const isOwner = position?.kind === 'owner';
-        const owned = isOwner ? entered : await this.#waitUntilHeld(waiter, inTime, waitLimits);
+        const owned = isOwner ? entered : await this.#waitUntilHeld(waiter, waitLimits);
         if (owned === null) return null;
+        if (context.admission) await this.#waiters.confirm(context);
         if (signal.aborted) throw EtcdError.of('canceled');
         this.#claims.own(waiter);
         return { waiter, entered, owned };
@@ -117,13 +118,12 @@ export class LockQueue {
 
   async #enqueue(
     { name, lease, value }: Candidacy,
-    context: CallContext,
     waitLimits: WaitLimits,
   ): Promise<Enqueued & { header: ResponseHeader }> {
     if (this.#waiters.count >= limits.contestWaitersMax) throw EtcdError.of('tooManyRequests');
     if (waitLimits.signal.aborted) throw EtcdError.of('canceled');
     const { revision } = this.#member.machine;
-    const writing = writeTxn(this.#member, enqueueTxn(name, lease, value), context);
+    const writing = writeTxn(this.#member, enqueueTxn(name, lease, value), waitLimits.context);
     const enqueuing = writing.then((response) => {
       const entry = { ...enqueuedOf(name, lease, response), header: response.header };
       if (entry.before === null) this.#claims.add(entry.waiter);
@@ -154,41 +154,32 @@ export class LockQueue {
   async #claim(
     { waiter, before, isRewritten }: Enqueued,
     value: Uint8Array,
-    context: CallContext,
     waitLimits: WaitLimits,
   ): Promise<boolean> {
     if (before === null) return true;
     const isSafe = this.#claims.join(waiter) || isRewritten;
     if (isSafe && equalBytes(before, value)) return true;
-    const writing = writeTxn(this.#member, valueTxn(waiter, value), context);
+    const writing = writeTxn(this.#member, valueTxn(waiter, value), waitLimits.context);
     return (await this.#waiters.wait(writing, waitLimits)).succeeded;
   }
 
   /** Returns the header of the revision at which the key is the oldest. Null if it was deleted. */
-  async #waitUntilHeld(
-    waiter: LockWaiter,
-    context: CallContext,
-    waitLimits: WaitLimits,
-  ): Promise<ResponseHeader | null> {
+  async #waitUntilHeld(waiter: LockWaiter, waitLimits: WaitLimits): Promise<ResponseHeader | null> {
     for (;;) {
-      await this.#waiters.wait(this.#member.consensus.linearizable(context), waitLimits);
-      const response = readTxn(this.#member, positionTxn(waiter), context);
+      await this.#waiters.wait(this.#member.consensus.linearizable(waitLimits.context), waitLimits);
+      const response = readTxn(this.#member, positionTxn(waiter), waitLimits.context);
       const position = positionOf(waiter, response);
       if (position.kind === 'owner') return response.header;
       if (position.kind === 'out') return null;
-      await this.#waitUntilDeleted(position.key, context, waitLimits);
+      await this.#waitUntilDeleted(position.key, waitLimits);
     }
   }
 
   /** Waits until a key that exists in this member's current state may have been deleted. */
-  async #waitUntilDeleted(
-    key: Uint8Array,
-    context: CallContext,
-    waitLimits: WaitLimits,
-  ): Promise<void> {
+  async #waitUntilDeleted(key: Uint8Array, waitLimits: WaitLimits): Promise<void> {
     const { watches, environment } = this.#member;
     const { electionTimeoutMs } = environment.config;
-    const leaderLossMs = context.requireLeader
+    const leaderLossMs = waitLimits.context.requireLeader
       ? limits.streamLeaderLossElections * electionTimeoutMs
       : requestTimeoutMs(electionTimeoutMs);
     let stop = () => {};

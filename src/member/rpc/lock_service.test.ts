@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { admitAs } from '../../api/admission.ts';
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import {
@@ -94,6 +95,44 @@ describe('a lock', () => {
     expect(third.answer).toBe('L/2');
     expect(queue.waiting).toBe(0);
     expect(member.watches.stats.watchers).toBe(0);
+  });
+
+  describe('for a client that the deployment has admitted', () => {
+    const REFUSED = 'etcdserver: invalid auth token';
+    const sponsor = { token: 't', user: 'ann', members: [], checkedMs: 0 };
+    const admission = { ...admitAs('root'), sponsor };
+    let isPermitted: boolean;
+
+    beforeEach(async () => {
+      isPermitted = true;
+      Object.assign(member.environment, { named: { isPermitted: async () => isPermitted } });
+      await lock(1n);
+    });
+
+    it.each([
+      ['its credential has expired', { ...admitAs('root'), expiresMs: 100 }],
+      ['its user has lost the permission', admission],
+    ])('leaves the queue when %s', async (_, own) => {
+      const waiting = await lock(2n, { admission: own });
+      isPermitted = false;
+      await member.pass(limits.clusterAccessMs + limits.contestSweepMs);
+      expect([waiting.error?.message, member.keys()]).toEqual([REFUSED, ['L/1=']]);
+    });
+
+    it('goes to the next one if the admission has ended since the last check', async () => {
+      const waiting = await lock(2n, { admission: { ...admitAs('root'), expiresMs: 1 } });
+      const next = await lock(3n);
+      await member.pass(1);
+      await unlock('L/1');
+      expect([waiting.error?.message, next.answer]).toEqual([REFUSED, 'L/3']);
+    });
+
+    it('is granted after a long wait while the permission holds', async () => {
+      const waiting = await lock(2n, { admission });
+      await member.pass(limits.clusterAccessMs + limits.contestSweepMs);
+      await unlock('L/1');
+      expect(waiting.answer).toBe('L/2');
+    });
   });
 
   it('is returned to its owner again without a write', async () => {

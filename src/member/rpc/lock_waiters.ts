@@ -1,9 +1,12 @@
+import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import type { RunningMember } from '../server/running_member.ts';
 
 /** The conditions that end the wait of a call early. */
 export interface WaitLimits {
+  /** Its admission may end while the call waits. */
+  readonly context: CallContext;
   /** Fires when the client has cancelled the call or disconnected. */
   readonly signal: AbortSignal;
   /** On the member's environment. Null if the client set no deadline. */
@@ -64,6 +67,11 @@ export class Waiters {
     }
   }
 
+  /** @throws EtcdError if the admission of a call has ended */
+  async confirm(context: CallContext): Promise<void> {
+    await this.#member.authentication.access.admissions.confirm(context, true);
+  }
+
   #sweepLater(): void {
     if (this.#sweeping) return;
     this.#sweeping = true;
@@ -80,13 +88,14 @@ export class Waiters {
     environment.setTimer(sweep, limits.contestSweepMs);
   }
 
-  /** Cancels the calls whose deadline has passed, or that have lacked a leader for too long. */
+  /** Cancels the calls whose deadline or admission has ended, or that lack a leader for long. */
   #sweep(nowMs: number): void {
     if (this.#member.node.soft.leader !== null) this.#leaderSeenMs = nowMs;
     const lostMs = nowMs - this.#leaderSeenMs;
-    for (const { deadlineMs, leaderLossMs, fail } of [...this.#waiters]) {
+    for (const { context, deadlineMs, leaderLossMs, fail } of [...this.#waiters]) {
       if (deadlineMs !== null && nowMs >= deadlineMs) fail(EtcdError.of('deadlineExceeded'));
       else if (leaderLossMs !== null && lostMs >= leaderLossMs) fail(EtcdError.of('noLeader'));
+      else if (context.admission) this.confirm(context).catch(fail);
     }
   }
 }
