@@ -214,6 +214,7 @@ export class Calls {
       for await (const answer of endpoint.channel.stream(path, encoded, context)) {
         if (late) clearTimeout(late);
         if (this.closed.aborted) throw this.closed.reason;
+        if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();
         this.#note(answer.header);
         yield answer;
       }
@@ -250,7 +251,7 @@ export class Calls {
 
   /**
    * Handles a rejected token, by default the current one.
-   * @returns the error to throw: a resumable one if the client can get another token for a password
+   * @returns the error to throw: a resumable one if the client can get another token
    */
   refused(error: EtcdError, token: string | null = this.#tokens.current ?? null): EtcdError {
     return this.#forget(token) ? connectionLost(true, error) : error;
@@ -345,6 +346,7 @@ export class Calls {
       try {
         const answer = await once(endpoint, context);
         endpoint.settled(true);
+        this.#tokens.accepted();
         this.#lastError = null;
         return answer;
       } catch (error) {

@@ -44,16 +44,28 @@ export interface Answered {
 
 /** A session with the deadlines, tokens and errors of this client. */
 export class ClientSession extends SessionConnection {
+  /** The token with which the socket was opened. */
+  readonly token: string | null;
+  /** Whether the server has accepted the session. */
+  readonly isWelcome: Promise<boolean>;
   readonly #url: string;
 
   constructor(url: string, socket: SocketLike, token: string | null, requireLeader: boolean) {
+    let settle = (_isWelcome: boolean): void => {};
+    const isWelcome = new Promise<boolean>((resolve) => {
+      settle = resolve;
+    });
     super({
+      welcomed: () => settle(true),
+      ended: () => settle(false),
       identity: { token, requireLeader },
       open: (connection) => attach(socket, connection),
       afterTurn,
       welcomeMs: CONNECT_MS_MAX,
       idleMs: IDLE_MS,
     });
+    this.token = token;
+    this.isWelcome = isWelcome;
     this.#url = url;
   }
 

@@ -6,6 +6,7 @@ import type { Channel, Fetcher, Init, UnaryPath } from './channel.ts';
 import { platformClock } from './clock.ts';
 import { Cluster } from './cluster.ts';
 import { Clusters, clusterPath } from './clusters.ts';
+import { DefaultChannel } from './default_channel.ts';
 import { HttpChannel } from './http_channel.ts';
 import { KeySpace } from './key_space.ts';
 import { Maintenance } from './maintenance.ts';
@@ -140,11 +141,16 @@ function channelOf(url: string, { transport, binding, fetch, webSocket }: EtcdOp
   const fetcher: Fetcher = binding ?? {
     fetch: (input, init) => (fetch ? fetch(input, init) : globalThis.fetch(input, init)),
   };
-  const http = new HttpChannel(url.replace(/^ws/, 'http'), fetcher);
-  if (transport !== 'session') return http;
+  const httpUrl = url.replace(/^ws/, 'http');
+  const newHttp = () => new HttpChannel(httpUrl, fetcher);
+  // The platform's WebSocket would bypass whatever the caller's fetch adds, such as a certificate.
+  if (transport === 'fetch' || (!transport && fetch && !webSocket)) return newHttp();
   const open = webSocket ?? (binding ? socketOpenerOf(binding) : openPlatformSocket);
   // The fetch of a binding takes an http URL; a WebSocket takes a ws URL.
   const target = binding ? url : url.replace(/^http/, 'ws');
+  const newSession = () => new SessionChannel(target, open, isClusterUrl(url) ? newHttp() : null);
+  if (!transport) return new DefaultChannel(httpUrl, fetcher, newSession);
+  const http = newHttp();
   const session = new SessionChannel(target, open, isClusterUrl(url) ? http : null);
   session.json = http.json.bind(http);
   return session;

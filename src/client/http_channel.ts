@@ -102,7 +102,9 @@ export class HttpChannel implements Channel {
     }
     if (requireLeader) headers['grpc-metadata-hasleader'] = 'true';
     const init = { method, headers, body: body as string, signal };
-    return this.#fetcher.fetch(this.#url + path, init);
+    // A browser completes such a request after its page has closed, as for `revoke` on `pagehide`.
+    const outlasts = path === '/v3/lease/revoke' && { keepalive: true };
+    return this.#fetcher.fetch(this.#url + path, { ...init, ...outlasts });
   }
 
   /** @throws EtcdError when the text is not JSON, and so not from an etcd server */

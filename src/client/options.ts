@@ -8,8 +8,11 @@ export interface AuthOptions {
   readonly username?: string;
   /** The password of the user. */
   readonly password?: string;
-  /** The first token. Without a username it is the only one. */
-  readonly token?: string;
+  /**
+   * The first token. Without a username it is the only one. Or a function that returns a new token:
+   * the client calls it at its first use, and whenever the server rejects the last token.
+   */
+  readonly token?: string | (() => string | Promise<string>);
 }
 
 /** How a client connects to its cluster. */
@@ -26,15 +29,15 @@ export interface EtcdOptions {
   /** Without credentials the calls are anonymous. */
   readonly auth?: AuthOptions;
   /**
-   * `fetch`, the default: a request for each call. `session`: one WebSocket for all calls, with
-   * many calls in a frame, for clients with many calls.
+   * By default each call is a request, and all watches share one WebSocket where one can be had.
+   * `fetch`: only requests. `session`: one WebSocket for everything, with many calls in a frame.
    */
   readonly transport?: 'fetch' | 'session';
   /** The default timeout of a call, including retries. 10 seconds if not set. */
   readonly timeoutMs?: number;
   /** Calls fail at once while their member knows no leader. */
   readonly requireLeader?: boolean;
-  /** Replaces the platform's fetch. */
+  /** Replaces the platform's fetch. Watches then use it too, unless `webSocket` is set. */
   readonly fetch?: Fetcher['fetch'];
   /** Opens the WebSocket of a session, if the platform has none: `(url) => new WebSocket(url)`. */
   readonly webSocket?: OpenSocket;

@@ -27,6 +27,8 @@ export class SessionChannel implements Channel {
   /** That of the same endpoint over HTTP. */
   json: Channel['json'];
   #connection: ClientSession | null = null;
+  /** Connections with an earlier token, which finish their operations. */
+  #replaced: ClientSession[] = [];
   #connecting: Promise<ClientSession> | null = null;
   readonly #writer = new WireWriter();
   #closed = false;
@@ -51,7 +53,7 @@ export class SessionChannel implements Channel {
     request: Encoded,
     context: CallContext,
   ): Promise<UnaryMethods[P]['response']> {
-    const connection = this.#live ?? (await this.#connect(context));
+    const connection = this.#liveFor(context) ?? (await this.#connect(context));
     const response = await answerOf(connection, path, request as Uint8Array, context);
     return decodeBinary(responseSchema(path), response) as UnaryMethods[P]['response'];
   }
@@ -61,7 +63,7 @@ export class SessionChannel implements Channel {
     request: Encoded,
     context: CallContext,
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
-    const connection = this.#live ?? (await this.#connect(context));
+    const connection = this.#liveFor(context) ?? (await this.#connect(context));
     const answers = new AnswerQueue();
     const lasting = { ...context, deadlineMs: Infinity };
     const id = connection.call(path, request as Uint8Array, lasting, answers, true);
@@ -78,8 +80,19 @@ export class SessionChannel implements Channel {
     }
   }
 
+  /** Whether the server accepts a session within the limits of the call. */
+  async opens(context: CallContext): Promise<boolean> {
+    try {
+      const connection = this.#liveFor(context) ?? (await this.#connect(context));
+      return await within(connection.isWelcome, context);
+    } catch {
+      return false;
+    }
+  }
+
   close(): void {
     this.#closed = true;
+    for (const each of this.#replaced) each.close();
     this.#connection?.close();
     this.#http?.close();
   }
@@ -93,6 +106,12 @@ export class SessionChannel implements Channel {
 
   get #live(): ClientSession | null {
     return this.#connection?.over === false ? this.#connection : null;
+  }
+
+  /** A named cluster gives a connection the rights of the token with which it was opened. */
+  #liveFor({ token }: CallContext): ClientSession | null {
+    const live = this.#live;
+    return this.#http === null || live?.token === token ? live : null;
   }
 
   /** Concurrent calls share one attempt to connect. Each waits within its own limits. */
@@ -112,6 +131,8 @@ export class SessionChannel implements Channel {
     const opening = Promise.resolve(this.#open(this.#url, isSent ? ['Bearer', token] : []));
     try {
       const socket = await within(opening, { deadlineMs: nowMs() + CONNECT_MS_MAX });
+      if (this.#connection) this.#replaced.push(this.#connection);
+      this.#replaced = this.#replaced.filter(({ over }) => !over);
       this.#connection = new ClientSession(this.#url, socket, token, requireLeader);
       if (this.#closed) this.#connection.close();
       return this.#connection;

@@ -1,6 +1,12 @@
-import { EtcdError, isAuthOff } from './error.ts';
-import { type Limits, Shared } from './limits.ts';
+import { connectionLost, EtcdError, isAuthOff } from './error.ts';
+import { type Limits, nowMs, Shared, within } from './limits.ts';
 import type { AuthOptions } from './options.ts';
+
+/** How many tokens of the caller's function may fail in a row before a watch gives up. */
+const REJECTIONS_MAX = 4;
+
+/** How long that function may take: a watch has no deadline of its own. */
+const RENEWAL_MS_MAX = 10_000;
 
 /** Requests a token from the cluster, until the signal fires. */
 export type LogIn = (
@@ -9,8 +15,8 @@ export type LogIn = (
 ) => Promise<{ readonly token: string | null }>;
 
 /**
- * The token of a client: given by the caller, or requested for the password at the first use and
- * after each rejection.
+ * The token of a client: given by the caller, or requested at the first use and after each
+ * rejection, for the password or from the caller's function.
  */
 export class Tokens {
   /** Named clusters of the deployment accept its tokens, and no others. */
@@ -18,11 +24,13 @@ export class Tokens {
   readonly #auth: AuthOptions | null;
   /** undefined: the client must request a token. null: the client is anonymous. */
   #token: string | null | undefined;
+  #rejections = 0;
   readonly #asking = new Shared<string | null>();
 
   constructor(auth: AuthOptions | null) {
     this.#auth = auth;
-    this.#token = auth === null ? null : auth.token;
+    const token = auth === null ? null : auth.token;
+    this.#token = typeof token === 'function' ? undefined : token;
   }
 
   /** undefined: the client must request a token first, see {@link ask}. */
@@ -40,19 +48,44 @@ export class Tokens {
 
   /** Discards an invalid token. @returns whether the client can request another one */
   forget(token: string | null): boolean {
-    if (this.#auth?.username === undefined) return false;
-    if (this.#token === token) this.#token = undefined;
-    return true;
+    const isRenewed = typeof this.#auth?.token === 'function';
+    if (!isRenewed && this.#auth?.username === undefined) return false;
+    if (this.#token === token) {
+      this.#token = undefined;
+      this.#rejections++;
+    }
+    return !isRenewed || this.#rejections <= REJECTIONS_MAX;
+  }
+
+  /** A server has accepted a token. */
+  accepted(): void {
+    this.#rejections = 0;
   }
 
   async #ask(logIn: LogIn, signal: AbortSignal): Promise<string | null> {
-    const { username: name = '', password = '' } = this.#auth ?? {};
+    const { username: name = '', password = '', token } = this.#auth ?? {};
     try {
-      this.#token = (await logIn({ name, password }, signal)).token;
+      this.#token =
+        typeof token === 'function'
+          ? await renewed(token, signal)
+          : (await logIn({ name, password }, signal)).token;
     } catch (error) {
       if (!(error instanceof EtcdError && isAuthOff(error))) throw error;
       this.#token = null;
     }
     return this.#token;
   }
+}
+
+/** A failure counts as a lost connection, so that watches and leases outlast it. */
+async function renewed(renew: () => unknown, signal: AbortSignal): Promise<string> {
+  let token: unknown;
+  try {
+    const limits = { signal, deadlineMs: nowMs() + RENEWAL_MS_MAX };
+    token = await within(Promise.resolve(renew()), limits);
+  } catch (error) {
+    throw connectionLost(false, error);
+  }
+  if (typeof token === 'string') return token;
+  throw new TypeError('the function auth.token must return the token as text');
 }

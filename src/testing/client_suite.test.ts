@@ -14,7 +14,8 @@ for (const transport of ['fetch', 'session'] as const) {
   });
   clientSuite(`a cluster in the process, by ${transport}`, () => cluster.client({ transport }));
   clientSuite(`a named cluster in the process, by ${transport}`, () => {
-    return cluster.client({ transport }).cluster('suite');
+    // By default, calls are requests as well, and watches share a WebSocket.
+    return cluster.client(transport === 'fetch' ? {} : { transport }).cluster('suite');
   });
 
   // Earlier releases, which also pass the suite, do not have these.

@@ -64,7 +64,7 @@ async function runConsole(task: Task): Promise<void> {
 /** A new token of the user, or the given token, or null. @throws EtcdError */
 async function logIn({ target, timeoutMs }: Task): Promise<string | null> {
   const { username: name, password = '', token = null } = (await target.auth()) ?? {};
-  if (name === undefined) return token;
+  if (name === undefined) return typeof token === 'function' ? token() : token;
   using etcd = new Etcd({ endpoints: target.urls, fetch: target.fetch, timeoutMs });
   try {
     return (await etcd.call('/v3/auth/authenticate', { name, password })).token;

@@ -1,0 +1,84 @@
+import type { StreamMethods } from '../api/gen/messages.ts';
+import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
+import { HttpChannel } from './http_channel.ts';
+import { fromJson } from './json.ts';
+import { HangUp, nowMs } from './limits.ts';
+import { requestSchema } from './schema.ts';
+import type { SessionChannel } from './session_channel.ts';
+
+/** How long a watch waits for the WebSocket before it begins over HTTP. */
+const PATIENCE_MS = 2_000;
+
+/** The reason with which a watch over HTTP ends when the WebSocket has opened. */
+const MOVED = Symbol('moved');
+
+/** A session, and the number of streams that use it. */
+interface Shared {
+  readonly session: SessionChannel;
+  streams: number;
+}
+
+/**
+ * Sends each call as a request, and all watches over one WebSocket: a stream over HTTP keeps its
+ * member awake, and takes one of the six connections that a browser has for a server. Where no
+ * WebSocket opens, as at etcd or behind some proxies, watches use HTTP.
+ */
+export class DefaultChannel extends HttpChannel {
+  readonly #newSession: () => SessionChannel;
+  #shared: Shared | null = null;
+  /** The server responds over HTTP, but the last WebSocket has not opened. */
+  #isBlocked = false;
+
+  constructor(url: string, fetcher: Fetcher, newSession: () => SessionChannel) {
+    super(url, fetcher);
+    this.#newSession = newSession;
+  }
+
+  override async *stream<P extends StreamPath>(
+    path: P,
+    request: Encoded,
+    context: CallContext,
+  ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
+    if (path !== '/v3/watch') return yield* super.stream(path, request, context);
+    const shared = this.#shared ?? { session: this.#newSession(), streams: 0 };
+    // In a Worker, a socket belongs to the request that has opened it.
+    if (!('WebSocketPair' in globalThis)) this.#shared = shared;
+    const { session } = shared;
+    const moved = new HangUp(Infinity, context.signal);
+    shared.streams++;
+    try {
+      const deadlineMs = nowMs() + PATIENCE_MS;
+      if (!this.#isBlocked && (await session.opens({ ...context, deadlineMs }))) {
+        const message = fromJson(requestSchema(path), JSON.parse(request as string));
+        return yield* session.stream(path, session.encode(path, message), context);
+      }
+      let isFirst = true;
+      const untilMoved = { ...context, signal: moved.signal };
+      for await (const answer of super.stream(path, request, untilMoved)) {
+        if (isFirst) void this.#tryAgain(shared, context, moved);
+        isFirst = false;
+        yield answer;
+      }
+    } catch (error) {
+      if (error !== MOVED) throw error;
+    } finally {
+      moved.done();
+      // The watch that moves returns at once. Otherwise the session closes when it is idle.
+      if (--shared.streams === 0 && moved.signal.reason !== MOVED) {
+        this.#shared = null;
+        session.close();
+      }
+    }
+  }
+
+  override close(): void {
+    super.close();
+    this.#shared?.session.close();
+  }
+
+  /** The socket may only have been slow, or the network may have returned just after it failed. */
+  async #tryAgain(shared: Shared, context: CallContext, moved: HangUp): Promise<void> {
+    this.#isBlocked = !(await shared.session.opens(context));
+    if (!this.#isBlocked && shared === this.#shared) moved.abort(MOVED);
+  }
+}
