@@ -26,8 +26,13 @@ interface Layer {
 
 const node = 'node:';
 const protobuf = '@bufbuild/protobuf';
-/** The folders of a member may import each other's types, but values only as listed below. */
-const member = { types: ['member', 'raft', 'state', 'storage', 'transport', 'v2', 'watch'] };
+/** The parts around the Raft node may import each other's types, but values only as listed. */
+const parts = [
+  ...['member/auth', 'member/bootstrap', 'member/config', 'member/environment', 'member/identity'],
+  ...['member/lease', 'member/maintenance', 'member/membership', 'member/platform'],
+  'member/raft_node',
+];
+const member = { types: [...parts, 'raft', 'state', 'storage', 'transport', 'watch'] };
 const layers: Readonly<Record<string, Layer>> = {
   index: { values: ['gateway', 'worker'] },
   package: { values: ['console', 'node/tools'], packages: [node, 'cloudflare:workers'] },
@@ -87,41 +92,45 @@ const layers: Readonly<Record<string, Layer>> = {
   // The build adds the Worker.
   testing: { values: ['client'], types: ['api', 'storage'] },
   gateway: {
-    values: ['api', 'config', 'metrics', 'v2/api', 'v2/gateway'],
-    types: ['member'],
+    values: ['api', 'config', 'metrics', 'v2/gateway'],
     packages: ['hono', 'jose'],
   },
-  'v2/gateway': { values: ['api', 'config', 'gateway', 'v2/api'], types: ['member'] },
+  'v2/gateway': { values: ['api', 'config', 'gateway'] },
   'v2/server': {
-    types: member.types,
+    types: [...member.types, 'member/rpc'],
     values: [
-      ...['api', 'config', 'state', 'v2/api'],
+      ...['api', 'config', 'state'],
       ...['member/identity', 'member/platform', 'member/streams'],
     ],
     packages: [protobuf],
   },
-  'v2/api': { values: ['api', 'config'], packages: [protobuf] },
   'member/server': {
     values: ['api', 'config', 'member', 'metrics', 'raft', 'state', 'storage', 'transport', 'v2'],
     types: ['watch'],
     packages: [protobuf, 'cloudflare:workers'],
   },
+  'member/clusters': {
+    types: [...member.types, 'member/rpc'],
+    values: ['api', 'config', 'state', 'storage', 'member/auth', 'member/platform'],
+  },
   'member/streams': {
     ...member,
-    values: ['api', 'config', 'state', 'watch', 'member/rpc'],
+    values: ['api', 'config', 'member/rpc'],
     packages: [protobuf],
   },
   'member/rpc': {
     ...member,
     values: [
       ...['api', 'config', 'metrics', 'state', 'watch'],
-      ...['member/auth', 'member/identity', 'member/membership'],
+      ...['member/auth', 'member/identity', 'member/lease', 'member/maintenance'],
+      ...['member/membership', 'member/raft_node'],
     ],
     packages: [protobuf],
   },
   'member/raft_node': {
     ...member,
     values: ['api', 'config', 'raft', 'state', 'member/auth', 'member/identity'],
+    packages: [protobuf],
   },
   'member/membership': {
     ...member,
@@ -154,9 +163,9 @@ const layers: Readonly<Record<string, Layer>> = {
   transport: { values: ['config'], types: ['raft'], packages: ['cbor-x'] },
   storage: { values: ['config'], types: ['raft', 'state'] },
   metrics: { values: ['api', 'config'] },
-  state: { values: ['api', 'config', 'v2/api'], packages: [protobuf] },
+  state: { values: ['api', 'config'], packages: [protobuf] },
   raft: { values: ['config'] },
-  api: { values: ['config'], types: ['v2/api'], packages: [protobuf] },
+  api: { values: ['config'], packages: [protobuf] },
   config: { values: [] },
   lib: { values: [] },
 };

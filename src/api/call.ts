@@ -1,10 +1,10 @@
-import type { BasicCredentials, V2Call, V2Reply } from '../v2/api/v2_call.ts';
 import type { RestoreStatus, RestoreStep } from './backup/restore_step.ts';
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
 import type { MemberState } from './member_state.ts';
 import type { MemberHint } from './placement/member_hint.ts';
+import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
 
 /**
  * The interface between the gateway and a member: RPC methods of the Durable Object. They pass

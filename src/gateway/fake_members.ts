@@ -3,8 +3,8 @@ import type { CallContext, CallReply, MemberRpc, PlainReply } from '../api/call.
 import type { ClusterReply } from '../api/clusters/request.ts';
 import type { Location } from '../api/placement/location.ts';
 import { type Delivery, decodeStreamCall, encodeHints } from '../api/stream_call.ts';
+import type { BasicCredentials, V2Call } from '../api/v2/v2_call.ts';
 import { textOf, utf8 } from '../lib/bytes.ts';
-import type { BasicCredentials, V2Call } from '../v2/api/v2_call.ts';
 import { createGateway, type GatewayOptions } from './app.ts';
 import type { GatewayEnv } from './gateway_config.ts';
 

@@ -7,8 +7,8 @@ import type { SignedTokens } from './auth/signed_tokens.ts';
 import type { MemberConfig } from './config/member_config.ts';
 import type { ClusterIdentity } from './identity.ts';
 import type { PeerSet } from './membership/peer_set.ts';
+import type { PeerStats } from './platform/peer_stats.ts';
 import type { NodeEnvironment } from './raft_node/node_environment.ts';
-import type { PeerStats } from './server/peer_stats.ts';
 
 /**
  * Everything that the parts of a running member use besides each other: its configuration, clocks,

@@ -156,7 +156,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a restarted member answers before it has applied its log',
     edits: [
       {
-        file: 'src/member/server/readiness.ts',
+        file: 'src/member/raft_node/readiness.ts',
         find: 'if (environment.config.quiesceAfterMs > 0 && this.#isLogCommitted)',
         replace:
           'if (MUTATED) this.#isReady = true;\n' +

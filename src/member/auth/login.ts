@@ -5,8 +5,8 @@ import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { User } from '../../state/auth/auth_records.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import type { Consensus } from '../raft_node/consensus.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { Consensus } from '../rpc/consensus.ts';
 import { type Authentication, isOldRevision } from './authentication.ts';
 
 /** How often a login is tried if the user changes during the password check. */

@@ -4,9 +4,9 @@ import { EtcdError } from '../../api/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import type { Consensus } from '../raft_node/consensus.ts';
+import type { LeaderClient } from '../raft_node/leader_client.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { Consensus } from '../rpc/consensus.ts';
-import type { LeaderClient } from '../rpc/leader_client.ts';
 import type { Lessor } from './lessor.ts';
 
 /** The context of a request that many clients share. */

@@ -1,24 +1,19 @@
-import { EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
-import type { SnapshotResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { limits } from '../../config.ts';
 import type { KvHash } from '../../state/mvcc/kv_hash.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { ResponseSink } from '../rpc/service.ts';
 import { AutoCompactor } from './auto_compaction.ts';
 import { BackupTask } from './backup_task.ts';
 import type { CompactionTask } from './compaction_task.ts';
 import { ChecksumResponder, CorruptionChecker } from './corruption_checker.ts';
 import { Quota } from './quota.ts';
-import { SnapshotStream } from './snapshot_rpc.ts';
 import { CHECKSUM_PATH, decodeChecksumRequest, encodeChecksum } from './state_checksum.ts';
 import { hashKeys, hashTables } from './state_hash.ts';
 import { encodeFeatureLevel, FEATURE_LEVEL_PATH, VersionMonitor } from './version_monitor.ts';
 
 /**
- * Maintains the database of one member: enforces the quota, compacts old versions, compares the
- * content with that of other members, and sends snapshots to clients.
+ * Maintains the database of one member: enforces the quota, compacts old versions, and compares
+ * the content with that of other members.
  */
 export class Maintenance {
   readonly #environment: MemberEnvironment;
@@ -29,7 +24,6 @@ export class Maintenance {
   readonly tasks: readonly TimedTask[];
   readonly #versionMonitor: VersionMonitor;
   readonly #checksums: ChecksumResponder;
-  readonly #snapshots = new Set<SnapshotStream>();
 
   constructor(environment: MemberEnvironment, node: Node, compaction: CompactionTask) {
     this.#environment = environment;
@@ -86,17 +80,6 @@ export class Maintenance {
   async defragment(): Promise<void> {
     this.#node.guard(() => this.#node.machine.flush());
     await this.#compaction.run();
-  }
-
-  /** Starts to send a snapshot of the state. @throws EtcdError */
-  openSnapshot(sink: ResponseSink<typeof SnapshotResponseSchema>): SnapshotStream {
-    for (const snapshot of this.#snapshots) {
-      if (snapshot.isOver) this.#snapshots.delete(snapshot);
-    }
-    if (this.#snapshots.size >= limits.clientSnapshotsMax) throw EtcdError.of('tooManyRequests');
-    const snapshot = new SnapshotStream(this.#environment, this.#node, sink);
-    this.#snapshots.add(snapshot);
-    return snapshot;
   }
 
   /** Responds to a peer's call, or returns null if the call is not about maintenance. */

@@ -8,7 +8,6 @@ import { Sha256 } from '../../lib/sha256.ts';
 import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { ResponseSink } from '../rpc/service.ts';
 
 /** Receives all pieces of a file, for the SHA-256 that follows them. */
 interface FileHash {
@@ -74,6 +73,14 @@ export function openSnapshotFile(
   return opened;
 }
 
+/** The client's stream: see `ResponseSink` in rpc/service.ts. */
+interface SnapshotSink {
+  readonly bufferedBytes: number;
+  send(message: SnapshotResponse): void;
+  end(error?: EtcdError): void;
+  drained(callback: () => void): void;
+}
+
 /**
  * Sends a snapshot of the state to a client, as fast as the client reads it. Until the end, the
  * removal of compacted rows pauses.
@@ -81,7 +88,7 @@ export function openSnapshotFile(
 export class SnapshotStream {
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
-  readonly #sink: ResponseSink<typeof SnapshotResponseSchema>;
+  readonly #sink: SnapshotSink;
   readonly #machine: StateMachine;
   readonly #snapshot: OpenSnapshot;
   readonly #file: SnapshotFile;
@@ -91,11 +98,7 @@ export class SnapshotStream {
   #remainingBytes: number;
   #over = false;
 
-  constructor(
-    environment: MemberEnvironment,
-    node: Node,
-    sink: ResponseSink<typeof SnapshotResponseSchema>,
-  ) {
+  constructor(environment: MemberEnvironment, node: Node, sink: SnapshotSink) {
     this.#environment = environment;
     this.#node = node;
     this.#sink = sink;

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { type AlarmMember, AlarmMemberSchema, AlarmType } from '../../api/gen/rpc_pb.ts';
 import { idToUint64 } from '../identity.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 
 /**
  * The active alarms, and CORRUPT for each member that is known to have lost its data. The latter is

@@ -21,7 +21,7 @@ import {
   validateUserAdd,
 } from '../../state/auth/validate_auth.ts';
 import { isPasswordHash } from '../auth/passwords.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { type Route, unary } from './service.ts';
 
 /** etcd's Auth service. */

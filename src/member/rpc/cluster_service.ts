@@ -27,7 +27,7 @@ import {
   checkRemove,
   transferTarget,
 } from '../membership/reconfig_check.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { type Route, unary } from './service.ts';
 
 /** How often a member checks whether it has applied a change that the leader has made. */

@@ -11,10 +11,10 @@ import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { limits } from '../../config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
+import type { RunningMember } from './running_member.ts';
 import type { Call, Route, StreamRoute } from './service.ts';
 
 /** A member with its methods, by full gRPC name. */

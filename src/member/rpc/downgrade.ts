@@ -7,7 +7,7 @@ import {
   type DowngradeResponse,
   DowngradeResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 
 /** etcd's format: major, minor, and an optional patch with a suffix, both of which are ignored. */
 const VERSION = /^(\d+)\.(\d+)(?:\.\d+(?:[-+][\w.+-]*)?)?$/;

@@ -9,10 +9,10 @@ import {
 } from '../../api/gen/election_pb.ts';
 import { limits } from '../../config.ts';
 import { ownBytes } from '../../lib/bytes.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { hideStoreCode } from './hide_store_code.ts';
 import { range } from './kv_service.ts';
 import { ownerRange } from './lock_queue_txns.ts';
+import type { RunningMember } from './running_member.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
 
 /** etcd's Election.Observe: the current leader, then each new leader and each new value. */

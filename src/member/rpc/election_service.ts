@@ -8,11 +8,11 @@ import {
   ProclaimResponseSchema,
   ResignResponseSchema,
 } from '../../api/gen/election_pb.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { withoutCode } from './hide_store_code.ts';
 import { range, writeTxn } from './kv_service.ts';
 import type { LockQueue } from './lock_queue.ts';
 import { ownerRange, releaseTxn, valueTxn } from './lock_queue_txns.ts';
+import type { RunningMember } from './running_member.ts';
 import { longRunning, type Route, unary } from './service.ts';
 
 /** etcd's Election service except Observe. The keys of the queue contain the proclaimed values. */

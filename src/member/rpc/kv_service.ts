@@ -19,7 +19,7 @@ import {
   validateRange,
   validateTxn,
 } from '../../state/validate.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { type Call, frequent, type Route, unary } from './service.ts';
 
 type KvResponse = Message & { header?: ResponseHeader | undefined };

@@ -8,7 +8,7 @@ import {
   LeaseKeepAliveResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
 
 /** etcd's LeaseKeepAlive: each request renews a lease, and the responses keep the order. */

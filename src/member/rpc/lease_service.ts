@@ -13,7 +13,7 @@ import {
 } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { type Route, unary } from './service.ts';
 
 /**

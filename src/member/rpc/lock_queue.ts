@@ -4,7 +4,6 @@ import { Code, EtcdError } from '../../api/error.ts';
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { equalBytes } from '../../lib/bytes.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { readTxn, writeTxn } from './kv_service.ts';
 import { grantLease } from './lease_service.ts';
 import { Claims } from './lock_claims.ts';
@@ -22,6 +21,7 @@ import {
   withdrawTxn,
 } from './lock_queue_txns.ts';
 import { Waiters, type WaitLimits } from './lock_waiters.ts';
+import type { RunningMember } from './running_member.ts';
 
 /** The TTL of the lease that the member grants to a call without one, as in etcd. */
 const OWN_LEASE_TTL_SECONDS = 60n;

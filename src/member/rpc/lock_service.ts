@@ -4,9 +4,9 @@ import { Lock, LockResponseSchema, UnlockResponseSchema } from '../../api/gen/lo
 import { DeleteRangeRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import { validateDeleteRange } from '../../state/validate.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { withoutCode } from './hide_store_code.ts';
 import type { LockQueue } from './lock_queue.ts';
+import type { RunningMember } from './running_member.ts';
 import { longRunning, type Route, unary } from './service.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 
 /** The conditions that end the wait of a call early. */
 export interface WaitLimits {

@@ -11,11 +11,13 @@ import {
   Maintenance,
   MoveLeaderResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
+import { limits } from '../../config.ts';
 import { isNoAlarm } from '../../state/validate.ts';
 import { idFromUint64 } from '../identity.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import { SnapshotStream } from '../maintenance/snapshot_rpc.ts';
 import { alarmsOf } from './alarms.ts';
 import { downgrade } from './downgrade.ts';
+import type { RunningMember } from './running_member.ts';
 import { type Route, type StreamRoute, stream, unary } from './service.ts';
 import { statusOf } from './status.ts';
 
@@ -78,23 +80,19 @@ export function maintenanceService(member: RunningMember): Route[] {
 }
 
 /** The Snapshot method, which streams a copy of this member's state. */
-export function maintenanceStreams(member: RunningMember): StreamRoute[] {
-  return [
-    stream(Maintenance.method.snapshot, (sink) => {
-      const snapshot = member.maintenance.openSnapshot(sink);
-      let isRequested = false;
-      return {
-        receive: () => {
-          if (!isRequested) snapshot.pump();
-          isRequested = true;
-        },
-        // The request has no fields, so an empty body is also a request.
-        halfClosed: () => {
-          if (!isRequested) snapshot.pump();
-          isRequested = true;
-        },
-        closed: () => snapshot.close(),
-      };
-    }),
-  ];
+export function snapshotService({ environment, node }: RunningMember): StreamRoute {
+  let open: SnapshotStream[] = [];
+  return stream(Maintenance.method.snapshot, (sink) => {
+    open = open.filter(({ isOver }) => !isOver);
+    if (open.length >= limits.clientSnapshotsMax) throw EtcdError.of('tooManyRequests');
+    const snapshot = new SnapshotStream(environment, node, sink);
+    open.push(snapshot);
+    let isRequested = false;
+    const begin = () => {
+      if (!isRequested) snapshot.pump();
+      isRequested = true;
+    };
+    // The request has no fields, so an empty body is also a request.
+    return { receive: begin, halfClosed: begin, closed: () => snapshot.close() };
+  });
 }

@@ -1,8 +1,8 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { EtcdError } from '../../api/error.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
-import type { Readiness } from '../server/readiness.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { Readiness } from '../raft_node/readiness.ts';
+import type { RunningMember } from './running_member.ts';
 import type { Route } from './service.ts';
 import { encodeStatus, STATUS_PATH } from './status.ts';
 

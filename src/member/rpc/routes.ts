@@ -1,4 +1,3 @@
-import type { RunningMember } from '../server/running_member.ts';
 import { authService } from './auth_service.ts';
 import { clusterService } from './cluster_service.ts';
 import { observeElection } from './election_observe.ts';
@@ -8,7 +7,8 @@ import { leaseKeepAlive } from './lease_keep_alive.ts';
 import { leaseService } from './lease_service.ts';
 import { LockQueue } from './lock_queue.ts';
 import { lockService } from './lock_service.ts';
-import { maintenanceService, maintenanceStreams } from './maintenance_service.ts';
+import { maintenanceService, snapshotService } from './maintenance_service.ts';
+import type { RunningMember } from './running_member.ts';
 import type { Route, StreamRoute } from './service.ts';
 import { watchService } from './watch_service.ts';
 
@@ -35,7 +35,7 @@ export function streamRoutesOf(member: RunningMember): ReadonlyMap<string, Strea
     watchService(member),
     leaseKeepAlive(member),
     observeElection(member),
-    ...maintenanceStreams(member),
+    snapshotService(member),
   ];
   return new Map(
     routes.map((route) => [`${route.method.parent.typeName}/${route.method.name}`, route]),

@@ -3,7 +3,7 @@ import type { Etcd, messages } from '../../client/index.ts';
 import { must } from '../../lib/assert.ts';
 import { builtModule } from '../../testing/build.test-util.ts';
 import type { Cluster } from '../../testing/index.ts';
-import type { RunningMember } from '../server/running_member.ts';
+import type { RunningMember } from './running_member.ts';
 import { statusOf } from './status.ts';
 
 const { createCluster } = await builtModule();

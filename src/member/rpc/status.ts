@@ -3,8 +3,8 @@ import { EtcdError } from '../../api/error.ts';
 import { AlarmType, type StatusResponse, StatusResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { idFromUint64, idToUint64 } from '../identity.ts';
-import type { RunningMember } from '../server/running_member.ts';
 import { alarmsOf } from './alarms.ts';
+import type { RunningMember } from './running_member.ts';
 
 /** The path of a peer's call for the status. A member serves it in every state. */
 export const STATUS_PATH = 'etcdserverpb.Maintenance/Status';

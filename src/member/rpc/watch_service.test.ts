@@ -8,12 +8,12 @@ import { textOf } from '../../lib/bytes.ts';
 import { put } from '../../state/testing/single.ts';
 import { requests } from '../../watch/testing/client.ts';
 import { Member } from '../../watch/testing/member.ts';
-import type { RunningMember } from '../server/running_member.ts';
-import { ProgressNotifier } from '../streams/watch_progress.ts';
+import { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { FakeEnvironment } from '../testing/fake_environment.ts';
 import { FakeNode } from '../testing/fake_node.ts';
-import { ResponseHeaders } from './response_headers.ts';
+import type { RunningMember } from './running_member.ts';
 import type { StreamSession } from './service.ts';
+import { ProgressNotifier } from './watch_progress.ts';
 import { watchService } from './watch_service.ts';
 
 const CONTEXT: CallContext = { token: 'token', timeoutMs: null, requireLeader: false };

@@ -6,9 +6,9 @@ import { limits } from '../../config.ts';
 import { codeName } from '../../metrics/calls.ts';
 import type { SavedStream } from '../../watch/stream_state.ts';
 import { type StreamOptions, WatchStream, type WatchTransport } from '../../watch/watch_stream.ts';
-import type { RunningMember } from '../server/running_member.ts';
-import type { OpenWatchStream } from '../streams/watch_progress.ts';
+import type { RunningMember } from './running_member.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
+import type { OpenWatchStream } from './watch_progress.ts';
 
 /** The sink of a watch stream can also send a response in parts. */
 type Sink = ResponseSink<typeof WatchResponseSchema> & WatchTransport;

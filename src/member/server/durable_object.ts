@@ -10,28 +10,28 @@ import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { methodOf } from '../../api/methods.ts';
 import { decodeStreamCall } from '../../api/stream_call.ts';
-import { type Activity, ASLEEP } from '../../metrics/activity.ts';
-import { encodeReply } from '../../transport/frame.ts';
-import { PEER_PATH } from '../../transport/peer_link.ts';
-import { serveSocket } from '../../transport/peer_socket.ts';
 import {
   type BasicCredentials,
   unavailableV2,
   type V2Call,
   type V2Reply,
-} from '../../v2/api/v2_call.ts';
+} from '../../api/v2/v2_call.ts';
+import { type Activity, ASLEEP } from '../../metrics/activity.ts';
+import { encodeReply } from '../../transport/frame.ts';
+import { PEER_PATH } from '../../transport/peer_link.ts';
+import { serveSocket } from '../../transport/peer_socket.ts';
+import { directoryVariables } from '../clusters/cluster_variables.ts';
+import { ABSENT, type ClusterObject, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
-import { directoryVariables } from '../config/cluster_variables.ts';
-import { tryDecodeFrame } from '../membership/peer_handler.ts';
 import { EventLoopYield } from '../platform/event_loop_yield.ts';
 import { recordedName } from '../platform/object_name.ts';
 import { unavailableReply } from '../rpc/dispatch.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
 import { activityOf } from './activity.ts';
-import { ABSENT, type ClusterObject, NamedCluster } from './clusters/named_cluster.ts';
 import { MemberLifecycle } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
+import { tryDecodeFrame } from './peer_handler.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
 
 /**

@@ -11,11 +11,11 @@ import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
 import { Node } from '../raft_node/node.ts';
 import type { NodeOptions } from '../raft_node/node_options.ts';
+import { Readiness } from '../raft_node/readiness.ts';
 import { PeerCalls } from '../rpc/peer_calls.ts';
 import { routesOf, streamRoutesOf } from '../rpc/routes.ts';
+import { RunningMember } from '../rpc/running_member.ts';
 import type { Route, StreamRoute } from '../rpc/service.ts';
-import { Readiness } from './readiness.ts';
-import { RunningMember } from './running_member.ts';
 import { TaskSchedule } from './task_schedule.ts';
 
 /** `wrangler deploy --define EDGETCD_V2:false` leaves the v2 API out of a build. */

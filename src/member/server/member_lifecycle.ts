@@ -3,13 +3,13 @@ import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { StorageLossError } from '../../raft/storage_loss.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
+import { ABSENT } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { checkInitialHash } from '../maintenance/initial_corruption_check.ts';
 import { ClusterJoin, type JoinedMember } from '../membership/join.ts';
 import type { JoinEnvironment } from '../membership/join_environment.ts';
 import type { MemberDirectory } from '../membership/member_directory.ts';
-import { handlePeerFrame } from '../membership/peer_handler.ts';
 import { REMOVED } from '../membership/peer_identity.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import {
@@ -20,12 +20,12 @@ import {
 } from '../platform/database_damage.ts';
 import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { StreamEndpoint } from '../streams/stream_endpoint.ts';
-import { ABSENT } from './clusters/named_cluster.ts';
 import { EtcdServer } from './etcd_server.ts';
 import { MemberData } from './member_data.ts';
 import type { MemberStatus, SettledStatus } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
 import { type Instance, ObjectPlatform, type OpenData } from './object_platform.ts';
+import { handlePeerFrame } from './peer_handler.ts';
 
 const STARTING = 'the member is starting';
 

@@ -10,9 +10,9 @@ import type { Sql } from '../../storage/sql.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, idToUint64 } from '../identity.ts';
 import type { Log } from '../platform/logger.ts';
+import { PeerStats } from '../platform/peer_stats.ts';
 import { countOperations } from '../rpc/txn_op_counts.ts';
 import type { EtcdServer } from './etcd_server.ts';
-import { PeerStats } from './peer_stats.ts';
 import { UsageRecorder } from './usage_recorder.ts';
 
 /** The configuration that the recorder needs. */

@@ -5,7 +5,7 @@ import { type MemberConfig, memberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { ClusterIdentity } from '../identity.ts';
 import { MemberDirectory } from '../membership/member_directory.ts';
-import { PeerStats } from '../server/peer_stats.ts';
+import { PeerStats } from '../platform/peer_stats.ts';
 
 interface Timer {
   readonly atMs: number;

@@ -4,7 +4,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import { Single } from '../../state/testing/single.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
-import { RunningMember } from '../server/running_member.ts';
+import { RunningMember } from '../rpc/running_member.ts';
 import { TaskSchedule } from '../server/task_schedule.ts';
 import { FakeEnvironment } from './fake_environment.ts';
 import { FakeNode } from './fake_node.ts';

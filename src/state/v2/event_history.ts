@@ -1,8 +1,8 @@
+import { V2_ACTIONS, type V2Event, type V2Node } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
 import { assert, must } from '../../lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
-import { V2_ACTIONS, type V2Event, type V2Node } from '../../v2/api/v2_event.ts';
 import type { BufferedTable } from '../buffered_table.ts';
 import type { TableStore } from '../table_store.ts';
 import { eventKey, INDEX_KEY } from './node_rows.ts';

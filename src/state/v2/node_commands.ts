@@ -1,7 +1,7 @@
 import { type V2Change, V2Method } from '../../api/gen/command_pb.ts';
+import { insufficientCredentials } from '../../api/v2/v2_error.ts';
+import type { V2Action, V2Event, V2Node } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
-import { insufficientCredentials } from '../../v2/api/insufficient_credentials.ts';
-import type { V2Action, V2Event, V2Node } from '../../v2/api/v2_event.ts';
 import { ancestorsOf, KEYS_ROOT } from './node_path.ts';
 import { type StoredNode, shown } from './stored_node.ts';
 import type { V2Store } from './v2_store.ts';

@@ -1,5 +1,5 @@
+import { ttlSecondsAt, type V2Node } from '../../api/v2/v2_event.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
-import { ttlSecondsAt, type V2Node } from '../../v2/api/v2_event.ts';
 
 /** A file or directory as its row stores it. */
 export interface StoredNode {

@@ -1,7 +1,7 @@
+import { V2Error, type V2ErrorCode } from '../../api/v2/v2_error.ts';
+import type { V2Action, V2Event, V2Node } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
 import { crc32c } from '../../lib/crc32c.ts';
-import { V2Error, type V2ErrorCode } from '../../v2/api/v2_error.ts';
-import type { V2Action, V2Event, V2Node } from '../../v2/api/v2_event.ts';
 import { BufferedTable } from '../buffered_table.ts';
 import { BYTES_CODEC } from '../row_codec.ts';
 import type { TableStore } from '../table_store.ts';

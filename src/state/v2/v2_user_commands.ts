@@ -6,8 +6,8 @@ import type {
   V2UserDelete,
   V2UserPut,
 } from '../../api/gen/command_pb.ts';
-import { insufficientCredentials } from '../../v2/api/insufficient_credentials.ts';
-import { V2AuthError } from '../../v2/api/v2_auth_error.ts';
+import { V2AuthError } from '../../api/v2/v2_auth_error.ts';
+import { insufficientCredentials } from '../../api/v2/v2_error.ts';
 import { AUTH_ROOT } from './node_path.ts';
 import type { V2Store } from './v2_store.ts';
 import {

@@ -1,6 +1,6 @@
 import { certificateTokenOf } from '../../api/certificate_token.ts';
+import type { BasicCredentials } from '../../api/v2/v2_call.ts';
 import { textOf } from '../../lib/bytes.ts';
-import type { BasicCredentials } from '../api/v2_call.ts';
 
 /** Reads the name and password of HTTP Basic like Go's BasicAuth. */
 export function basicCredentials(headers: Headers): BasicCredentials {

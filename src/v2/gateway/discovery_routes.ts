@@ -1,3 +1,5 @@
+import { isRefusal, type KeysMethod, parseKeysRequest } from '../../api/v2/keys_request.ts';
+import type { DiscoveryTarget } from '../../api/v2/v2_call.ts';
 import { defaults } from '../../config.ts';
 import type { BodyBounds } from '../../gateway/body.ts';
 import { CORS_HEADERS } from '../../gateway/cors.ts';
@@ -8,8 +10,6 @@ import { cleanPath, requestQuery } from '../../gateway/path.ts';
 import { textError } from '../../gateway/responses.ts';
 import { must } from '../../lib/assert.ts';
 import { toHex } from '../../lib/bytes.ts';
-import { isRefusal, type KeysMethod, parseKeysRequest } from '../api/keys_request.ts';
-import type { DiscoveryTarget } from '../api/v2_call.ts';
 import { deliverCall, keysForm, openLongPoll, rejectMethod } from './v2_member_call.ts';
 
 /**

@@ -1,6 +1,8 @@
 import type { MemberRpc } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeStreamCall } from '../../api/stream_call.ts';
+import type { KeysWait, V2Call } from '../../api/v2/v2_call.ts';
+import { encodeV2Error, V2Error } from '../../api/v2/v2_error.ts';
 import { type BodyBounds, readBuffer } from '../../gateway/body.ts';
 import { ANONYMOUS, admitted } from '../../gateway/call_context.ts';
 import { CORS_HEADERS } from '../../gateway/cors.ts';
@@ -9,8 +11,6 @@ import { callWithFailover, destinationOf, type RoutingHints } from '../../gatewa
 import { askForStream, OPEN_ENDED } from '../../gateway/open_stream.ts';
 import { textError } from '../../gateway/responses.ts';
 import { textOf } from '../../lib/bytes.ts';
-import type { KeysWait, V2Call } from '../api/v2_call.ts';
-import { encodeV2Error, V2Error } from '../api/v2_error.ts';
 import { basicCredentials } from './basic_credentials.ts';
 
 const FORM = 'application/x-www-form-urlencoded';

@@ -1,10 +1,10 @@
+import { isRefusal, type KeysMethod, parseKeysRequest } from '../../api/v2/keys_request.ts';
+import type { V2Call } from '../../api/v2/v2_call.ts';
 import type { BodyBounds } from '../../gateway/body.ts';
 import type { Deployment } from '../../gateway/deployment.ts';
 import { unrouted } from '../../gateway/not_found.ts';
 import { cleanPath, requestQuery } from '../../gateway/path.ts';
 import { textError } from '../../gateway/responses.ts';
-import { isRefusal, type KeysMethod, parseKeysRequest } from '../api/keys_request.ts';
-import type { V2Call } from '../api/v2_call.ts';
 import { basicCredentials } from './basic_credentials.ts';
 import { answerDiscovery, discoveryTarget } from './discovery_routes.ts';
 import { deliverCall, keysForm, openLongPoll, readBody, rejectMethod } from './v2_member_call.ts';

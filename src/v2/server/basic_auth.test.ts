@@ -2,10 +2,10 @@ import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CERTIFICATE_KEY, tokenOfName } from '../../api/certificate_token.test-util.ts';
 import { V2AuthSwitchSchema, V2UserPutSchema } from '../../api/gen/command_pb.ts';
+import type { BasicCredentials } from '../../api/v2/v2_call.ts';
 import { limits } from '../../config.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import { Single } from '../../state/testing/single.ts';
-import type { BasicCredentials } from '../api/v2_call.ts';
 import { V2Logins } from './basic_auth.ts';
 
 let member: Single;

@@ -1,12 +1,12 @@
 import { certifiedName } from '../../api/certificate_token.ts';
 import { EtcdError } from '../../api/error.ts';
+import type { BasicCredentials } from '../../api/v2/v2_call.ts';
+import { insufficientCredentials } from '../../api/v2/v2_error.ts';
 import { limits } from '../../config.ts';
 import { toHex, utf8 } from '../../lib/bytes.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import { Cache } from '../../state/lru_cache.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
-import { insufficientCredentials } from '../api/insufficient_credentials.ts';
-import type { BasicCredentials } from '../api/v2_call.ts';
 import { V2_CONTEXT } from './v2_reply.ts';
 
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */

@@ -9,11 +9,11 @@ import {
   V2UserDeleteSchema,
   V2UserPutSchema,
 } from '../../api/gen/command_pb.ts';
+import { V2AuthError } from '../../api/v2/v2_auth_error.ts';
+import type { V2AdminRequest } from '../../api/v2/v2_call.ts';
 import { limits } from '../../config.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { V2Accounts, V2Role, V2User } from '../../state/v2/v2_users.ts';
-import { V2AuthError } from '../api/v2_auth_error.ts';
-import type { V2AdminRequest } from '../api/v2_call.ts';
 import type { V2Logins } from './basic_auth.ts';
 import { type JsonObject, objectOf, stringsOf } from './members_body.ts';
 import { clusterHeader, message, V2_CONTEXT, type V2Answer, v2Json } from './v2_reply.ts';

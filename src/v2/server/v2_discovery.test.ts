@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { type KeysRequest, parseKeysRequest } from '../../api/v2/keys_request.ts';
+import type { DiscoveryTarget } from '../../api/v2/v2_call.ts';
+import { V2Error } from '../../api/v2/v2_error.ts';
 import { limits } from '../../config.ts';
-import { type KeysRequest, parseKeysRequest } from '../api/keys_request.ts';
-import type { DiscoveryTarget } from '../api/v2_call.ts';
-import { V2Error } from '../api/v2_error.ts';
 import { V2Discovery } from './v2_discovery.ts';
 
 const TOKEN = '0123456789abcdef0123456789abcdef';

@@ -1,10 +1,10 @@
 import { EtcdError } from '../../api/error.ts';
 import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
+import { isRefusal, type KeysRequest } from '../../api/v2/keys_request.ts';
+import type { DiscoveryRequest, DiscoveryTarget } from '../../api/v2/v2_call.ts';
+import { V2Error } from '../../api/v2/v2_error.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { isRefusal, type KeysRequest } from '../api/keys_request.ts';
-import type { DiscoveryRequest, DiscoveryTarget } from '../api/v2_call.ts';
-import { V2Error } from '../api/v2_error.ts';
 import type { V2Keys, V2Read } from './v2_keys.ts';
 import type { V2Answer } from './v2_reply.ts';
 

@@ -2,23 +2,22 @@ import { create } from '@bufbuild/protobuf';
 import { ERRORS, type EtcdError } from '../../api/error.ts';
 import { type Command, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
 import { marshalledSize } from '../../api/protobuf/message_size.ts';
-import { limits } from '../../config.ts';
-import { utf8 } from '../../lib/bytes.ts';
-import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
-import type { ApplyResult } from '../../state/apply_result.ts';
-import { KEYS_ROOT } from '../../state/v2/node_path.ts';
-import { V2Accounts } from '../../state/v2/v2_users.ts';
-import { insufficientCredentials } from '../api/insufficient_credentials.ts';
-import type { KeysRequest } from '../api/keys_request.ts';
-import { V2Error } from '../api/v2_error.ts';
+import type { KeysRequest } from '../../api/v2/keys_request.ts';
+import { insufficientCredentials, V2Error } from '../../api/v2/v2_error.ts';
 import {
   encodeBareV2Event,
   encodeV2Event,
   isCreation,
   type V2Event,
   type V2Node,
-} from '../api/v2_event.ts';
+} from '../../api/v2/v2_event.ts';
+import { limits } from '../../config.ts';
+import { utf8 } from '../../lib/bytes.ts';
+import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
+import { KEYS_ROOT } from '../../state/v2/node_path.ts';
+import { V2Accounts } from '../../state/v2/v2_users.ts';
 import type { StoreStats } from './store_stats.ts';
 import { clusterHeader, V2_CONTEXT, type V2Answer, v2Json } from './v2_reply.ts';
 

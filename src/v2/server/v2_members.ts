@@ -3,12 +3,12 @@ import { create } from '@bufbuild/protobuf';
 import { ERRORS, type ErrorName, EtcdError } from '../../api/error.ts';
 import { Cluster } from '../../api/gen/rpc_pb.ts';
 import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
+import type { V2AdminRequest } from '../../api/v2/v2_call.ts';
 import { must } from '../../lib/assert.ts';
 import { idFromUint64 } from '../../member/identity.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { Route } from '../../member/rpc/service.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
 import type { MemberInfo } from '../../state/member_table.ts';
-import type { V2AdminRequest } from '../api/v2_call.ts';
 import { complaintAbout, objectOf, stringsOf } from './members_body.ts';
 import {
   clusterHeader,

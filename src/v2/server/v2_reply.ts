@@ -2,10 +2,9 @@ import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 import { httpStatusOf } from '../../api/error_body.ts';
 import { jsonString } from '../../api/json/text.ts';
+import { V2AuthError } from '../../api/v2/v2_auth_error.ts';
+import { encodeV2Error, insufficientCredentials, V2Error } from '../../api/v2/v2_error.ts';
 import type { MemberId } from '../../raft/message.ts';
-import { insufficientCredentials } from '../api/insufficient_credentials.ts';
-import { V2AuthError } from '../api/v2_auth_error.ts';
-import { encodeV2Error, V2Error } from '../api/v2_error.ts';
 
 /** Requests of v2 have no tokens and no deadlines. */
 export const V2_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };

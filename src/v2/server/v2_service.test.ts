@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { parseKeysRequest } from '../../api/v2/keys_request.ts';
 import { FakeMember } from '../../member/testing/fake_member.ts';
-import { parseKeysRequest } from '../api/keys_request.ts';
 import { V2Service } from './v2_service.ts';
 
 it('refuses requests above the limit of the cluster, also those that wait', async () => {

@@ -1,12 +1,12 @@
 import { EtcdError } from '../../api/error.ts';
+import { isRefusal, type KeysRefusal, type KeysRequest } from '../../api/v2/keys_request.ts';
+import type { BasicCredentials, KeysWait, V2AdminRequest, V2Call } from '../../api/v2/v2_call.ts';
+import { V2Error } from '../../api/v2/v2_error.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { Route } from '../../member/rpc/service.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
 import type { StreamingResponse } from '../../member/streams/streaming_response.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
-import { isRefusal, type KeysRefusal, type KeysRequest } from '../api/keys_request.ts';
-import type { BasicCredentials, KeysWait, V2AdminRequest, V2Call } from '../api/v2_call.ts';
-import { V2Error } from '../api/v2_error.ts';
 import { V2Logins } from './basic_auth.ts';
 import { StoreStats } from './store_stats.ts';
 import { V2Expirer } from './ttl_expirer.ts';

@@ -1,6 +1,6 @@
-import type { RunningMember } from '../../member/server/running_member.ts';
+import { rfc3339 } from '../../api/v2/v2_event.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { Role, SoftState } from '../../raft/ready.ts';
-import { rfc3339 } from '../api/v2_event.ts';
 import type { StoreStats } from './store_stats.ts';
 import { message, type V2Answer, v2Id, v2Json } from './v2_reply.ts';
 

@@ -1,11 +1,11 @@
 import { EtcdError } from '../../api/error.ts';
+import type { KeysRequest } from '../../api/v2/keys_request.ts';
+import type { KeysWait } from '../../api/v2/v2_call.ts';
+import { insufficientCredentials } from '../../api/v2/v2_error.ts';
+import { encodeV2Event } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
-import type { RunningMember } from '../../member/server/running_member.ts';
+import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { PastEvent } from '../../state/v2/event_history.ts';
-import { insufficientCredentials } from '../api/insufficient_credentials.ts';
-import type { KeysRequest } from '../api/keys_request.ts';
-import type { KeysWait } from '../api/v2_call.ts';
-import { encodeV2Event } from '../api/v2_event.ts';
 import type { V2Logins } from './basic_auth.ts';
 import { DISCOVERY_USER } from './v2_discovery.ts';
 import { checkReadable, indexHeaders, shownToClients, treePath } from './v2_keys.ts';

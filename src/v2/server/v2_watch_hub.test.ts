@@ -1,8 +1,8 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
+import { V2Error } from '../../api/v2/v2_error.ts';
 import { Single } from '../../state/testing/single.ts';
-import { V2Error } from '../api/v2_error.ts';
 import { V2Hub, type V2WatchSpec } from './v2_watch_hub.ts';
 
 let member: Single;

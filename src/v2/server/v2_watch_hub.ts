@@ -1,7 +1,7 @@
+import { V2Error } from '../../api/v2/v2_error.ts';
 import type { PastEvent } from '../../state/v2/event_history.ts';
 import { isHiddenFrom } from '../../state/v2/node_path.ts';
 import type { V2Change, V2Reader } from '../../state/v2/v2_store.ts';
-import { V2Error } from '../api/v2_error.ts';
 
 /** The events that a client waits for. */
 export interface V2WatchSpec {

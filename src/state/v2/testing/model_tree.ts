@@ -1,6 +1,6 @@
 import { type V2Change, V2Method } from '../../../api/gen/command_pb.ts';
-import type { V2ErrorCode } from '../../../v2/api/v2_error.ts';
-import type { V2Action } from '../../../v2/api/v2_event.ts';
+import type { V2ErrorCode } from '../../../api/v2/v2_error.ts';
+import type { V2Action } from '../../../api/v2/v2_event.ts';
 
 /** A node of the model: a directory with children, or a file with a value. */
 interface Leaf {

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import { defaults } from '../../config.ts';
-import type { MemberBindings } from './bindings.ts';
+import type { MemberBindings } from '../config/bindings.ts';
+import { type MemberConfig, memberConfig } from '../config/member_config.ts';
 import { clusterVariables, directoryVariables } from './cluster_variables.ts';
-import { type MemberConfig, memberConfig } from './member_config.ts';
 
 const DEFINITION: ClusterDefinition = {
   name: 'room-1',

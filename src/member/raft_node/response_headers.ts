@@ -1,7 +1,7 @@
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { Node } from './node.ts';
 
 /** Creates the headers of responses, which name the cluster, this member and the term. */
 export class ResponseHeaders {

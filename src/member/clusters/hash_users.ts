@@ -1,6 +1,6 @@
 import type { AuthPlan } from '../../api/clusters/auth_options.ts';
 import type { InitialAuth, InitialUser } from '../../api/clusters/definition.ts';
-import { Passwords } from './passwords.ts';
+import { Passwords } from '../auth/passwords.ts';
 
 /**
  * Replaces the passwords of a new cluster's users with hashes, one after the other, so that few

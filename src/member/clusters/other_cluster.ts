@@ -1,9 +1,9 @@
-import { admitAs, type Call, permittedUser } from '../../../api/admission.ts';
-import type { CallReply, Sponsor } from '../../../api/call.ts';
-import { EtcdError } from '../../../api/error.ts';
-import { type Jurisdiction, objectsIn } from '../../../api/placement/jurisdiction.ts';
-import type { MemberBindings } from '../../config/bindings.ts';
-import { jurisdictionOf } from '../../config/cluster_variables.ts';
+import { admitAs, type Call, permittedUser } from '../../api/admission.ts';
+import type { CallReply, Sponsor } from '../../api/call.ts';
+import { EtcdError } from '../../api/error.ts';
+import { type Jurisdiction, objectsIn } from '../../api/placement/jurisdiction.ts';
+import type { MemberBindings } from '../config/bindings.ts';
+import { jurisdictionOf } from './cluster_variables.ts';
 
 /** The objects of a cluster of the same deployment. */
 export interface OtherCluster {

@@ -10,8 +10,8 @@ import { Code, EtcdError } from '../../api/error.ts';
 import type { FrameBody, FrameReply } from '../../transport/frame.ts';
 import { type Authentication, isOldRevision } from '../auth/authentication.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
 import type { Consensus } from './consensus.ts';
+import type { Node } from './node.ts';
 import type { ResponseHeaders } from './response_headers.ts';
 
 /** How often a request is forwarded while the leader knows later changes of users. */

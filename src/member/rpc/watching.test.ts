@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { put, Single } from '../../state/testing/single.ts';
 import type { Node } from '../raft_node/node.ts';
-import { ResponseHeaders } from '../rpc/response_headers.ts';
+import { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { FakeEnvironment } from '../testing/fake_environment.ts';
 import { Watching } from './watching.ts';
 

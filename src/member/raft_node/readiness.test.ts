@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { EtcdError } from '../../api/error.ts';
-import type { Node } from '../raft_node/node.ts';
 import { FakeEnvironment, settled } from '../testing/fake_environment.ts';
+import type { Node } from './node.ts';
 import { Readiness } from './readiness.ts';
 
 /** A node with just the status that readiness depends on. */

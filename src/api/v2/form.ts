@@ -1,5 +1,5 @@
-import { goQuote } from '../../api/json/text.ts';
 import { textOf } from '../../lib/bytes.ts';
+import { goQuote } from '../json/text.ts';
 
 /** A malformed query or form, with Go's error text. */
 export class FormError extends Error {

@@ -6,8 +6,8 @@ import {
   type FrameReply,
   type PeerIdentity,
 } from '../../transport/frame.ts';
-import type { EtcdServer } from '../server/etcd_server.ts';
-import type { PeerSet } from './peer_set.ts';
+import type { PeerSet } from '../membership/peer_set.ts';
+import type { EtcdServer } from './etcd_server.ts';
 
 const UNKNOWN: PeerIdentity = { clusterId: '', memberId: '', databaseId: '' };
 

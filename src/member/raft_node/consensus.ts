@@ -3,7 +3,7 @@ import type { EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
-import type { ProposalCallback, RaftRequests, ReadKind } from '../raft_node/raft_requests.ts';
+import type { ProposalCallback, RaftRequests, ReadKind } from './raft_requests.ts';
 
 /** Writes and linearizable reads with promises, on top of the callbacks of {@link RaftRequests}. */
 export class Consensus {

@@ -1,6 +1,6 @@
 import { restartLimits } from '../../config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { Node } from './node.ts';
 
 const NO_LEADER =
   'the member has restarted and finds no leader, without which it cannot tell ' +

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Call } from '../../../api/admission.ts';
+import type { Call } from '../../api/admission.ts';
 import { KeyCopy, LEAST_KEY } from './key_copy.ts';
 
 const SOURCE = { name: 'old', clusterId: '7', revision: '9', members: ['m1'] };

@@ -15,9 +15,9 @@ import {
 } from '../../api/gen/rpc_pb.ts';
 import { Guarded } from '../../state/testing/auth.ts';
 import type { FrameBody, FrameReply } from '../../transport/frame.ts';
+import { PeerCalls } from '../rpc/peer_calls.ts';
+import { unary } from '../rpc/service.ts';
 import { FakeMember } from '../testing/fake_member.ts';
-import { PeerCalls } from './peer_calls.ts';
-import { unary } from './service.ts';
 
 const NOBODY: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 const PEER = { clusterId: 'c', memberId: 'm2', databaseId: 'd' };

@@ -1,7 +1,7 @@
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { Node } from './node.ts';
 
 /** How a client waits. Unlike a request, a WebSocket lets the platform evict its member. */
 export type Waiting = 'request' | 'socket';

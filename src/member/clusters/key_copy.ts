@@ -1,7 +1,7 @@
-import { AS_ROOT, type Call } from '../../../api/admission.ts';
-import type { CopySource } from '../../../api/clusters/definition.ts';
-import { Code, EtcdError } from '../../../api/error.ts';
-import { limits } from '../../../config.ts';
+import { AS_ROOT, type Call } from '../../api/admission.ts';
+import type { CopySource } from '../../api/clusters/definition.ts';
+import { Code, EtcdError } from '../../api/error.ts';
+import { limits } from '../../config.ts';
 
 /** The first of all keys, and the end of a range without one. */
 export const LEAST_KEY = 'AA==';

@@ -1,4 +1,4 @@
-import { Code, EtcdError } from '../../api/error.ts';
+import { Code, EtcdError } from '../error.ts';
 
 /** The errors of requests about v2 users and roles: the HTTP status and etcd's text. */
 export const V2_AUTH_ERRORS = {

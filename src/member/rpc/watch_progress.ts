@@ -2,7 +2,7 @@ import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { ResponseHeaders } from '../rpc/response_headers.ts';
+import type { ResponseHeaders } from '../raft_node/response_headers.ts';
 
 /** A pending timer keeps the object awake after the cluster has fallen asleep. */
 const TICK_MS_MAX = 2_000;

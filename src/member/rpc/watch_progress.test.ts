@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ResponseHeaders } from '../rpc/response_headers.ts';
+import { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { FakeEnvironment } from '../testing/fake_environment.ts';
 import { FakeNode } from '../testing/fake_node.ts';
 import { ProgressNotifier } from './watch_progress.ts';

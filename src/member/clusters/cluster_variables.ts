@@ -1,7 +1,7 @@
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import { bucketIn, type Jurisdiction } from '../../api/placement/jurisdiction.ts';
-import type { MemberBindings } from './bindings.ts';
-import type { MemberEnv } from './member_config.ts';
+import type { MemberBindings } from '../config/bindings.ts';
+import type { MemberEnv } from '../config/member_config.ts';
 
 /**
  * The variables of the deployment that apply to its named clusters. The root of such a cluster may

@@ -1,4 +1,4 @@
-import { jsonString } from '../../api/json/text.ts';
+import { jsonString } from '../json/text.ts';
 
 export const V2_ACTIONS = [
   'get',

@@ -15,15 +15,15 @@ import { LargeValuesTask } from '../maintenance/large_values_task.ts';
 import { Maintenance } from '../maintenance/maintenance.ts';
 import { ClusterMembership } from '../membership/cluster_membership.ts';
 import { LeadershipTransfer } from '../membership/leadership_transfer.ts';
+import { Consensus } from '../raft_node/consensus.ts';
+import { LeaderClient } from '../raft_node/leader_client.ts';
 import type { Node } from '../raft_node/node.ts';
+import { QuorumCheck } from '../raft_node/quorum_check.ts';
 import { RaftRequests } from '../raft_node/raft_requests.ts';
-import { Consensus } from '../rpc/consensus.ts';
-import { LeaderClient } from '../rpc/leader_client.ts';
-import { RequestLimit } from '../rpc/request_limit.ts';
-import { ResponseHeaders } from '../rpc/response_headers.ts';
-import type { ProgressNotifier } from '../streams/watch_progress.ts';
-import { Watching } from '../streams/watching.ts';
-import { QuorumCheck } from './quorum_check.ts';
+import { ResponseHeaders } from '../raft_node/response_headers.ts';
+import { RequestLimit } from './request_limit.ts';
+import type { ProgressNotifier } from './watch_progress.ts';
+import { Watching } from './watching.ts';
 
 const OWN_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 

@@ -4,7 +4,7 @@ import type { StateMachine } from '../../state/state_machine.ts';
 import { WatchHub } from '../../watch/watch_hub.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { ResponseHeaders } from '../rpc/response_headers.ts';
+import type { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { ProgressNotifier } from './watch_progress.ts';
 
 /** How often a delayed compaction checks whether the watches still need its rows. */

@@ -1,6 +1,6 @@
-import type { Call } from '../../../api/admission.ts';
-import type { MemberRpc, Sponsor } from '../../../api/call.ts';
-import type { ClusterDefinition, FoundingMember } from '../../../api/clusters/definition.ts';
+import type { Call } from '../../api/admission.ts';
+import type { MemberRpc, Sponsor } from '../../api/call.ts';
+import type { ClusterDefinition, FoundingMember } from '../../api/clusters/definition.ts';
 import {
   callDirectory,
   type DirectoryRequest,
@@ -12,28 +12,28 @@ import {
   registerRequest,
   removeRequest,
   updateRequest,
-} from '../../../api/clusters/directory.ts';
+} from '../../api/clusters/directory.ts';
 import {
   clusterPath,
   directoryObject,
   FIRST_MEMBER,
   type ObjectRole,
   roleOf,
-} from '../../../api/clusters/objects.ts';
-import { changeLimits } from '../../../api/clusters/options.ts';
-import type { ClusterReply, ClusterRequest } from '../../../api/clusters/request.ts';
-import { objectsIn } from '../../../api/placement/jurisdiction.ts';
-import { limits } from '../../../config.ts';
-import { messageOf } from '../../../lib/error.ts';
-import { currentAuth } from '../../../state/auth/initial_auth.ts';
-import { MetaTable } from '../../../storage/meta_table.ts';
-import type { Sql } from '../../../storage/sql.ts';
-import { hashUsers } from '../../auth/hash_users.ts';
-import type { MemberBindings } from '../../config/bindings.ts';
-import { clusterVariables, jurisdictionOf } from '../../config/cluster_variables.ts';
-import type { NamedEnvironment } from '../../environment.ts';
-import { DEFINITION_ROW, hasDatabase, recordName } from '../../platform/object_name.ts';
-import type { RunningMember } from '../running_member.ts';
+} from '../../api/clusters/objects.ts';
+import { changeLimits } from '../../api/clusters/options.ts';
+import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
+import { objectsIn } from '../../api/placement/jurisdiction.ts';
+import { limits } from '../../config.ts';
+import { messageOf } from '../../lib/error.ts';
+import { currentAuth } from '../../state/auth/initial_auth.ts';
+import { MetaTable } from '../../storage/meta_table.ts';
+import type { Sql } from '../../storage/sql.ts';
+import type { MemberBindings } from '../config/bindings.ts';
+import type { NamedEnvironment } from '../environment.ts';
+import { DEFINITION_ROW, hasDatabase, recordName } from '../platform/object_name.ts';
+import type { RunningMember } from '../rpc/running_member.ts';
+import { clusterVariables, jurisdictionOf } from './cluster_variables.ts';
+import { hashUsers } from './hash_users.ts';
 import { KeyCopy, LEAST_KEY } from './key_copy.ts';
 import { callOther, isPermitted } from './other_cluster.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { FrameBody, FrameReply, PeerIdentity } from '../../transport/frame.ts';
+import { REMOVED, type Rejection } from '../membership/peer_identity.ts';
 import { type FrameReceiver, handlePeerFrame } from './peer_handler.ts';
-import { REMOVED, type Rejection } from './peer_identity.ts';
 
 const self: PeerIdentity = { clusterId: 'c1', memberId: '1', databaseId: 'd1' };
 const sender: PeerIdentity = { clusterId: 'c1', memberId: '2', databaseId: 'd2' };

@@ -1,5 +1,5 @@
-import { Code, EtcdError } from '../../api/error.ts';
-import { jsonString } from '../../api/json/text.ts';
+import { Code, EtcdError } from '../error.ts';
+import { jsonString } from '../json/text.ts';
 
 /** The errors of etcd's v2 API by number: the HTTP status and etcd's text. */
 export const V2_ERRORS = {
@@ -65,4 +65,9 @@ export class V2Error extends EtcdError {
 export function encodeV2Error({ errorCode, message, reason, index }: V2Error): string {
   const cause = reason === '' ? '' : `,"cause":${jsonString(reason)}`;
   return `{"errorCode":${errorCode},"message":${jsonString(message)}${cause},"index":${index}}\n`;
+}
+
+/** The response to a client without the required permission or without credentials. */
+export function insufficientCredentials(): V2Error {
+  return new V2Error(110, 'Insufficient credentials', 0);
 }

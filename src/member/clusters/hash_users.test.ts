@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { mergeOptions, parseClusterOptions } from '../../api/clusters/options.ts';
 import { must } from '../../lib/assert.ts';
+import { Passwords } from '../auth/passwords.ts';
 import { hashUsers } from './hash_users.ts';
-import { Passwords } from './passwords.ts';
 
 it('hashes the passwords of a new cluster, and leaves users without one', async () => {
   const passwords = new Passwords(1_000);
