@@ -4,7 +4,8 @@ import { defineConfig } from 'vitest/config';
 const root = new URL('..', import.meta.url).pathname;
 export const shared = { root, testTimeout: 60_000, setupFiles: ['test/property_seed.ts'] };
 
-const IN_NODE = /^(src\/.*|test\/((self_hosting|scenarios|sim|system)\/.*|[^/]*))\.test\.ts$/;
+const IN_NODE =
+  /^(src\/.*|test\/((self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
 /** A file that changes modules, globals or the runtime must not pass the change on to the next. */
 const CHANGES_GLOBALS =
   /vi\.(mock|doMock|stub|useFake|spyOn)|globalThis|process\.(env|on)|setFlagsFromString/;

@@ -44,7 +44,7 @@ export const watchByGrpc: WatchTransport = async function* (target, options) {
   }
 };
 
-function connect({ grpc }: Target): Client {
+export function connect({ grpc }: Target): Client {
   return new Client(must(grpc, 'the run has gRPC'), credentials.createInsecure(), {
     'grpc.max_receive_message_length': -1,
     'grpc.use_local_subchannel_pool': 1,
@@ -61,7 +61,7 @@ function codecOf({ parent, name, input, output }: DescMethod) {
   ] as const;
 }
 
-function metadataOf({ token, cluster }: Target, requireLeader: boolean): Metadata {
+export function metadataOf({ token, cluster }: Target, requireLeader: boolean): Metadata {
   const metadata = new Metadata();
   if (token !== null) metadata.set('token', token);
   if (cluster !== null) metadata.set('edgetcd-cluster', cluster);

@@ -107,7 +107,7 @@ function watchResponse(text: string) {
 }
 
 /** The lines that are not blank. A last line without its end counts only in a complete body. */
-async function* linesOf({ body }: Response): AsyncGenerator<string> {
+export async function* linesOf({ body }: Response): AsyncGenerator<string> {
   let line = '';
   for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
     const [first = '', ...others] = text.split('\n');

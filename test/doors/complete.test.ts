@@ -1,0 +1,57 @@
+import { SmartRouter } from 'hono/router/smart-router';
+import { expect, it, vi } from 'vitest';
+import { METHODS } from '../../src/api/methods.ts';
+import { SESSION_METHODS } from '../../src/api/session/methods.ts';
+import { createGateway } from '../../src/gateway/app.ts';
+import { HEALTH_PATHS } from '../../src/metrics/health.ts';
+import { DOORS } from './doors.ts';
+import { METHOD_CALLS } from './methods.ts';
+
+/** A method or a route that is missing from the table of doors fails these tests. */
+
+const visitor = {
+  url: '',
+  grpc: '127.0.0.1:1',
+  cluster: null,
+  member: null,
+  token: null,
+  login: null,
+};
+
+function callsOf(door: string): string[] {
+  const { calls = [], close } = DOORS[door]?.open(visitor) ?? {};
+  close?.();
+  return calls.map(({ name }) => name);
+}
+
+/** The doors behind each route of the gateway, or the test that covers a route without rules. */
+const ROUTES: Record<string, readonly string[] | string> = {
+  'POST /v3/*': ['Hono JSON', 'Node fast path'],
+  'GET /v3/*': ['WebSocket', 'server-sent events', 'session', 'gRPC'],
+  'ALL /v2/*': ['v2'],
+  'ALL /backups': ['operator routes'],
+  'ALL /restore': ['operator routes'],
+  'ALL /clusters': ['operator routes'],
+  'ALL /clusters/*': ['operator routes'],
+  'GET /raft': 'only for peers: gateway/peer_route.test.ts',
+  'POST /raft': 'only for peers: gateway/peer_route.test.ts',
+  'ALL /members': 'only for peers: gateway/members_page.test.ts',
+  'GET /metrics': 'has a secret of its own: workerd/metrics.test.ts',
+  'POST /metrics': 'has a secret of its own: workerd/metrics.test.ts',
+  'OPTIONS *': 'reaches no member',
+  ...Object.fromEntries(['/version', ...HEALTH_PATHS].map((path) => [`GET ${path}`, 'public'])),
+};
+
+it('has a request for every method', () => {
+  expect(Object.keys(METHOD_CALLS).sort()).toEqual(SESSION_METHODS.filter(Boolean).sort());
+  expect(callsOf('Hono JSON')).toEqual(METHODS.map(({ path }) => path));
+});
+
+it('has a door for every route of the gateway', () => {
+  const add = vi.spyOn(SmartRouter.prototype, 'add');
+  createGateway();
+  const routes = add.mock.calls.map(([method, path]) => `${method} ${path.replace(/^\/\*$/, '*')}`);
+  expect(routes.sort()).toEqual(Object.keys(ROUTES).sort());
+  const doors = Object.values(ROUTES).filter(Array.isArray).flat();
+  expect(doors.filter((door) => callsOf(door).length === 0)).toEqual([]);
+});

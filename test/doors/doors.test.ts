@@ -1,0 +1,147 @@
+import { create } from '@bufbuild/protobuf';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { WatchCreateRequestSchema, type WatchResponse } from '../../src/api/gen/rpc_pb.ts';
+import { freeFirstPort } from '../e2e/cluster.ts';
+import type { WatchTransport } from '../system/doors/door.ts';
+import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';
+import { prefixRange } from '../system/keys.ts';
+import { type Call, USUAL, type Visitor } from './call.ts';
+import { DOORS } from './doors.ts';
+import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
+import { OPERATOR_TOKEN, Site } from './site.ts';
+
+/** Sends every rule through every door: docs/DEVELOPMENT.md. */
+
+const sites: Site[] = [];
+const ending = new AbortController();
+
+beforeAll(async () => {
+  for (const name of ['deployed', 'start'] as const) {
+    const site = new Site(name, await freeFirstPort());
+    sites.push(site);
+    await site.start();
+    await site.addCluster('other');
+  }
+}, 120_000);
+
+afterAll(async () => {
+  ending.abort();
+  await Promise.all(sites.map((site) => site.stop()));
+});
+
+const rowsOf = (rules: typeof CALLER_RULES) =>
+  Object.entries(rules).flatMap(([rule, cases]) =>
+    Object.entries(cases).map(([where, arrange]) => ({ name: `${rule}: ${where}`, arrange })),
+  );
+
+for (const [rules, concurrent] of [
+  [CALLER_RULES, true],
+  [LIMIT_RULES, false],
+] as const) {
+  describe(concurrent ? 'the caller' : 'the limits', { concurrent }, () => {
+    it.for(rowsOf(rules))('$name', async ({ arrange }) => {
+      const faults = await Promise.all(
+        sites.map(async (site) => check(site, await arrange(site), !concurrent)),
+      );
+      expect(faults.flat()).toEqual([]);
+    });
+  });
+}
+
+/** @returns what the doors of the site do wrong */
+async function check(site: Site, situation: Situation, isLimit: boolean): Promise<string[]> {
+  const { visitor, revoke } = situation;
+  const doors = Object.entries(DOORS)
+    .filter(([name, { shape }]) => shape === site.name && (name !== 'gRPC' || visitor.grpc))
+    .map(([name, { open, needsOperator }]) => {
+      const token = isLimit && needsOperator?.(visitor) ? OPERATOR_TOKEN : visitor.token;
+      return { name, ...open({ ...visitor, token }) };
+    });
+  const faults: string[] = [];
+  if (revoke !== undefined) {
+    for (const { calls } of doors) await calls[0]?.send(USUAL);
+    faults.push(...(await checkRevocation(site, situation)));
+  }
+  if (situation.history) faults.push(...(await checkHistory(site, situation)));
+  for (const { name, calls, close } of doors) {
+    for (const call of calls) {
+      const fault = await faultOf(call, situation);
+      if (fault !== null) faults.push(`${name}, ${call.name}: ${fault}`);
+    }
+    close();
+  }
+  return faults;
+}
+
+/** A call that no rule refuses may fail for reasons of its own, but not by a fault of the door. */
+const BROKEN = /^(13|14|internal|unavailable|HTTP 5\d\d|threw|closed) /;
+
+async function faultOf(call: Call, { refuses, refusal, input, isBurst }: Situation) {
+  const send = () =>
+    call.send({ ...USUAL, ...input }).catch((error) => `threw ${error}: ${error.cause}`);
+  const isRefusal = (outcome: string) => refusal.test(outcome);
+  const outcomes = [await send()];
+  // A busy machine may take so long for some calls that they keep the limit.
+  while (isBurst && refuses(call) && !outcomes.some(isRefusal) && outcomes.length < 20) {
+    outcomes.push(...(await Promise.all([send(), send(), send()])));
+  }
+  const [first = ''] = outcomes;
+  if (refuses(call)) return outcomes.some(isRefusal) ? null : `must be refused, but: ${first}`;
+  return isRefusal(first) || BROKEN.test(first) ? `must not fail, but: ${first}` : null;
+}
+
+function transportsOf(site: Site): [string, WatchTransport][] {
+  const { grpc, client: _, ...others } = WATCH_TRANSPORTS;
+  return Object.entries(site.name === 'start' ? { grpc, 'gRPC again': grpc } : others);
+}
+
+/** Opens a watch by each transport, revokes the right, and writes a key that they watch. */
+async function checkRevocation(site: Site, { visitor, revoke, watchesGoOn }: Situation) {
+  const key = `app/watched/${crypto.randomUUID()}`;
+  // The front shares equal watches of gRPC: the visitor must not live on the one of root.
+  if (site.name === 'start') await watch(WATCH_TRANSPORTS.grpc, site.rootOf(visitor), key);
+  const watches = await Promise.all(
+    transportsOf(site).map(async ([name, open]) => {
+      return { name, responses: await watch(open, visitor, key) };
+    }),
+  );
+  await revoke?.();
+  await site.v3(visitor, 'kv/put', { key_utf8: key });
+  const faults: string[] = [];
+  for (const { name, responses } of watches) {
+    const isServed = (await nextEvents(responses)) > 0;
+    if (isServed === (watchesGoOn === true)) continue;
+    faults.push(`${name}: the open watch ${isServed ? 'gets an event' : 'ends'}`);
+  }
+  return faults;
+}
+
+async function checkHistory(site: Site, { visitor, input, history = 0 }: Situation) {
+  const faults: string[] = [];
+  for (const [name, open] of transportsOf(site)) {
+    const responses = await watch(open, visitor, input?.prefix ?? USUAL.prefix, 1n);
+    const sizes: number[] = [];
+    const count = () => sizes.reduce((sum, size) => sum + size, 0);
+    while (count() < history && sizes.at(-1) !== 0) sizes.push(await nextEvents(responses));
+    await responses.return?.();
+    if (count() !== history || sizes.length < 2) faults.push(`${name}: the watch gets ${sizes}`);
+  }
+  return faults;
+}
+
+/** @returns the responses after the one that confirms the watch */
+async function watch(open: WatchTransport, visitor: Visitor, prefix: string, startRevision = 0n) {
+  const request = create(WatchCreateRequestSchema, { ...prefixRange(prefix), startRevision });
+  const options = { request, requireLeader: false, signal: ending.signal };
+  const responses = open(visitor, options)[Symbol.asyncIterator]();
+  expect((await responses.next()).value).toMatchObject({ created: true, canceled: false });
+  return responses;
+}
+
+/** The number of events in the next response; 0 if the watch ends in any way. */
+function nextEvents(responses: AsyncIterator<WatchResponse>): Promise<number> {
+  return responses.next().then(
+    ({ done, value }) => (done ? 0 : value.events.length),
+    () => 0,
+  );
+}
