@@ -74,6 +74,10 @@ const layers: Readonly<Record<string, Layer>> = {
     values: ['api', 'client', 'config', 'metrics', 'node/common', 'node/console'],
     packages: [node, 'ws'],
   },
+  'node/tls': {
+    values: ['api', 'config', 'node/common'],
+    packages: [node, '@peculiar/x509', 'reflect-metadata'],
+  },
   'node/console': { values: ['node/common', 'node/tools'], packages: [node] },
   'node/grpc': {
     values: ['api', 'client', 'config', 'metrics', 'node/backend', 'node/common', 'node/front'],

@@ -1,37 +1,120 @@
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const hasOpenssl = spawnSync('openssl', ['version']).error === undefined;
+
+/** The paths of a certificate and of its key. */
+export interface Issued {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface IssueOptions {
+  /** By default the name of the files. Empty: none. */
+  readonly commonName?: string;
+  /** The alternative names, as OpenSSL writes them. Empty: none. */
+  readonly hosts?: string;
+  readonly isExpired?: boolean;
+}
+
+const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+
+const AUTHORITY = `
+[ca]
+default_ca = own
+[own]
+database = index
+serial = serial
+new_certs_dir = .
+certificate = ca.crt
+private_key = ca.key
+default_md = sha256
+default_crl_days = 2
+unique_subject = no
+policy = any
+[any]
+organizationName = optional
+commonName = optional
+`;
 
 /** The files of a small certificate authority and of its certificates. */
 export class Certificates {
   readonly ca: string;
   readonly #directory: string;
 
-  constructor(directory: string) {
+  /** @param parent signs this authority, which is then an intermediate one */
+  constructor(directory: string, parent?: Certificates) {
     this.#directory = directory;
     this.ca = join(directory, 'ca.crt');
-    const key = join(directory, 'ca.key');
-    this.#openssl(['req', '-x509', ...NEW_KEY, '-keyout', key, '-out', this.ca, '-subj', '/CN=ca']);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, 'ca.cnf'), AUTHORITY);
+    writeFileSync(join(directory, 'index'), '');
+    const signer = parent ? ['-CA', parent.ca, '-CAkey', join(parent.#directory, 'ca.key')] : [];
+    const subject = ['-subj', `/CN=ca ${crypto.randomUUID()}`];
+    this.#openssl(
+      'req',
+      '-x509',
+      ...NEW_KEY,
+      '-keyout',
+      'ca.key',
+      '-out',
+      this.ca,
+      ...subject,
+      ...signer,
+    );
   }
 
-  issue(name: string): { readonly cert: string; readonly key: string } {
-    const [cert, key, asked, names] = ['crt', 'key', 'csr', 'ext'].map((end) =>
-      join(this.#directory, `${name}.${end}`),
-    ) as [string, string, string, string];
-    writeFileSync(names, 'subjectAltName=IP:127.0.0.1,DNS:localhost\n');
-    this.#openssl(['req', ...NEW_KEY, '-keyout', key, '-out', asked, '-subj', `/CN=${name}`]);
-    const authority = ['-CA', this.ca, '-CAkey', join(this.#directory, 'ca.key')];
-    const signed = ['-CAcreateserial', '-days', '2', '-extfile', names, '-out', cert];
-    this.#openssl(['x509', '-req', '-in', asked, ...authority, ...signed]);
+  /** Issues a certificate for servers and clients, or renews the one of this name. */
+  issue(name: string, options: IssueOptions = {}): Issued {
+    const { commonName = name, hosts = 'IP:127.0.0.1,DNS:localhost', isExpired } = options;
+    const names = hosts === '' ? '' : `subjectAltName=${hosts}\n`;
+    writeFileSync(
+      join(this.#directory, 'new.ext'),
+      `extendedKeyUsage=serverAuth,clientAuth\n${names}`,
+    );
+    const subject = `/O=tests${commonName === '' ? '' : `/CN=${commonName}`}`;
+    this.#openssl('req', ...NEW_KEY, '-keyout', 'new.key', '-out', 'new.csr', '-subj', subject);
+    const life = isExpired
+      ? ['-startdate', '200101000000Z', '-enddate', '200102000000Z']
+      : ['-days', '2'];
+    const files = ['-in', 'new.csr', '-extfile', 'new.ext', '-out', 'new.crt'];
+    this.#openssl(
+      'ca',
+      '-config',
+      'ca.cnf',
+      '-batch',
+      '-notext',
+      '-rand_serial',
+      ...files,
+      ...life,
+    );
+    const [cert = '', key = ''] = ['crt', 'key'].map((end) => {
+      const path = join(this.#directory, `${name}.${end}`);
+      renameSync(join(this.#directory, `new.${end}`), path);
+      return path;
+    });
     return { cert, key };
   }
 
-  #openssl(args: readonly string[]): void {
-    const { status, stderr } = spawnSync('openssl', args, { encoding: 'utf8' });
+  /** @returns the path of the revocation list */
+  revoke({ cert }: Issued): string {
+    this.#openssl('ca', '-config', 'ca.cnf', '-revoke', cert);
+    this.#openssl('ca', '-config', 'ca.cnf', '-gencrl', '-out', 'ca.crl');
+    return join(this.#directory, 'ca.crl');
+  }
+
+  /** The options of Node for a client that trusts this authority. */
+  clientOptions(own?: Issued): { ca: Buffer; cert?: Buffer; key?: Buffer } {
+    const ca = readFileSync(this.ca);
+    return own ? { ca, cert: readFileSync(own.cert), key: readFileSync(own.key) } : { ca };
+  }
+
+  #openssl(...args: readonly string[]): void {
+    const { status, stderr } = spawnSync('openssl', args, {
+      cwd: this.#directory,
+      encoding: 'utf8',
+    });
     if (status !== 0) throw new Error(`openssl ${args.join(' ')}: ${stderr}`);
   }
 }
-
-const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
