@@ -63,8 +63,10 @@ export class Page {
       const response = await room.gateway.fetch(pathOf(url), init);
       const { webSocket } = response as { webSocket?: unknown };
       if (webSocket) this.sockets.push(webSocket as SocketEnd);
-      if (!isUpgrade) this.requests.push(pathOf(url).replace('/clusters/room', ''));
-      return response;
+      if (isUpgrade) return response;
+      this.requests.push(pathOf(url).replace('/clusters/room', ''));
+      const abortable = init.signal ? { signal: init.signal } : {};
+      return new Response(response.body?.pipeThrough(new TransformStream(), abortable), response);
     };
     const token = () => {
       this.tokens++;
