@@ -2,6 +2,7 @@ import type { RestoreStatus, RestoreStep } from './backup/restore_step.ts';
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
+import type { IdempotencyKey } from './idempotency.ts';
 import type { MemberState } from './member_state.ts';
 import type { MemberHint } from './placement/member_hint.ts';
 import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
@@ -34,6 +35,8 @@ export interface CallContext {
   readonly timeoutMs: number | null;
   /** Grpc-Metadata-Hasleader: the call fails at once if there is no leader. */
   readonly requireLeader: boolean;
+  /** For a write that must take effect only once. Members of earlier releases ignore it. */
+  readonly idempotency?: IdempotencyKey | undefined;
   /** `?utf8=true`: the response also contains bytes as text, where they are valid UTF-8. */
   readonly utf8?: boolean;
   /**

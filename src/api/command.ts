@@ -1,6 +1,12 @@
-import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import {
+  create,
+  fromBinary,
+  type Message,
+  type MessageInitShape,
+  toBinary,
+} from '@bufbuild/protobuf';
 import { limits } from '../config.ts';
-import { type Command, CommandSchema } from './gen/command_pb.ts';
+import { type Command, CommandSchema, type Idempotency } from './gen/command_pb.ts';
 import {
   type CommandHead,
   decodeWrite,
@@ -8,8 +14,10 @@ import {
   encodeWrite,
   isPlainHead,
   isPutCommand,
+  levelMark,
 } from './protobuf/command_codec.ts';
 import { marshalledSize } from './protobuf/message_size.ts';
+import { hasOperation } from './txn_operations.ts';
 
 /** A command, or the argument of `create(CommandSchema, …)`: absent fields are zero. */
 export type CommandFields = MessageInitShape<typeof CommandSchema>;
@@ -18,7 +26,23 @@ export type CommandFields = MessageInitShape<typeof CommandSchema>;
 export type CommandRequest = Command['request'] & {
   /** The request in protobuf, for a write of keys, if the client sent it so. */
   readonly encoded?: Uint8Array | undefined;
+  readonly idempotency?: Idempotency | undefined;
 };
+
+/** A request as its client has sent it, before a member has completed it to a command. */
+export type SentRequest = Message;
+
+/** Whether the request is an increment, or a transaction with one. */
+export function hasIncrement(request: Command['request']): boolean {
+  if (request.case === 'txn') return hasOperation(request.value, 'requestIncrement');
+  return request.case === 'increment';
+}
+
+/** The value of `only_in_term` for a command that needs a feature, or 0: see command.proto. */
+export function levelMarkOf(request: CommandRequest): bigint {
+  if (request.idempotency) return levelMark('idempotencyKeys');
+  return hasIncrement(request) ? levelMark('increment') : 0n;
+}
 
 /**
  * Encodes the data of an entry. The format is protobuf, so that old logs stay readable when

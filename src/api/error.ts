@@ -26,6 +26,44 @@ export const ERRORS = {
   noSpace: [Code.resourceExhausted, 'etcdserver: mvcc: database space exceeded'],
   corrupt: [Code.dataLoss, 'etcdserver: corrupt cluster'],
 
+  // Counters.
+  notACounter: [
+    Code.failedPrecondition,
+    'edgetcd: the value of the key is not a decimal integer of 64 bits: put one, or delete the key',
+  ],
+  counterOverflow: [Code.outOfRange, 'edgetcd: the counter would not fit in 64 bits'],
+  counterBelowMin: [Code.outOfRange, 'edgetcd: the counter would be below its min'],
+  counterAboveMax: [Code.outOfRange, 'edgetcd: the counter would be above its max'],
+  crossedBounds: [Code.invalidArgument, 'edgetcd: the min of the increment is above its max'],
+  negativeTtl: [Code.invalidArgument, 'edgetcd: the ttl of the increment is negative'],
+  incrementUnsupported: [
+    Code.unimplemented,
+    'edgetcd: not all members know increments: finish the upgrade, or cancel the downgrade',
+  ],
+
+  // Idempotency keys.
+  invalidIdempotencyKey: [
+    Code.invalidArgument,
+    'edgetcd: an Idempotency-Key has 1 to 255 printable ASCII characters, such as a UUID',
+  ],
+  invalidIdempotencySince: [
+    Code.invalidArgument,
+    'edgetcd: a repeat needs an Idempotency-Key, and as Idempotency-Since a revision of at least 1',
+  ],
+  idempotencyKeyReused: [
+    Code.invalidArgument,
+    'edgetcd: the idempotency key belongs to another request: use a new key for each write',
+  ],
+  idempotencyKeyForgotten: [
+    Code.unknown,
+    'edgetcd: the cluster cannot tell whether the first attempt of this write was done, and has ' +
+      'not repeated it: read the keys',
+  ],
+  idempotentResultLost: [
+    Code.unknown,
+    'edgetcd: the request was done, and only its response is lost: it was too large to keep',
+  ],
+
   // Leases.
   leaseTtlTooLarge: [Code.outOfRange, 'etcdserver: too large lease TTL'],
 

@@ -52,7 +52,9 @@ class Vocabulary {
     if (known) return known;
     if (!integers.includes(field.scalar)) throw new Error(`${field.name}: a type that is new here`);
     const isId = idName.test(field.name) && field.name !== 'watch_id';
-    if (!isId) return ['n', 'number'];
+    // So do those of a counter.
+    const isCounted = field.parent.name.startsWith('Increment') && field.name !== 'ttl';
+    if (!isId && !isCounted) return ['n', 'number'];
     return [field.scalar === ScalarType.UINT64 ? 'u' : 'i', 'bigint'];
   }
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { Counter } from './gen/counter_pb.ts';
 import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
@@ -16,7 +17,18 @@ import { METHODS, methodOf } from './methods.ts';
 
 describe('methodOf', () => {
   test('has a path for every method of every service', () => {
-    const services = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, History];
+    const services = [
+      KV,
+      Watch,
+      Lease,
+      Cluster,
+      Maintenance,
+      Auth,
+      Lock,
+      Election,
+      History,
+      Counter,
+    ];
     const declared = services.flatMap((service) =>
       service.methods.map((method) => `${service.typeName}/${method.name}`),
     );

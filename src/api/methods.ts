@@ -1,5 +1,6 @@
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
 import { assert } from '../lib/assert.ts';
+import { Counter } from './gen/counter_pb.ts';
 import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
@@ -80,8 +81,9 @@ const ROUTES: readonly (readonly [path: string, method: DescMethod])[] = [
   ['/v3/election/leader', Election.method.leader],
   ['/v3/election/observe', Election.method.observe],
   ['/v3/election/resign', Election.method.resign],
-  // Only edgetcd has it.
+  // Only edgetcd has these.
   ['/v3/kv/history', History.method.list],
+  ['/v3/kv/increment', Counter.method.increment],
 ];
 
 /** The methods of the gateway, aliases included, in the order of etcd's documentation. */

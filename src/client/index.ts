@@ -32,6 +32,7 @@ export {
   type Outcome,
 } from './error.ts';
 export { Etcd } from './etcd.ts';
+export { Increment, type IncrementOptions } from './increment.ts';
 export type { Bytes, KeyRange, Value } from './key_space.ts';
 export { KeyValue, type KeyValueJson } from './key_value.ts';
 export { Lease, type LeaseOptions } from './lease.ts';
@@ -43,7 +44,14 @@ export type { AuthOptions, CallOptions, EtcdOptions } from './options.ts';
 export { PutBuilder } from './put.ts';
 export type { PutOptions } from './put_now.ts';
 export { MultiRangeBuilder, SingleRangeBuilder, type SortOrder, type SortTarget } from './range.ts';
-export type { DeleteResult, OperationResult, PutResult, RangeResult, TxnResult } from './result.ts';
+export type {
+  DeleteResult,
+  IncrementResult,
+  OperationResult,
+  PutResult,
+  RangeResult,
+  TxnResult,
+} from './result.ts';
 export type { OpenSocket, SocketEvent, SocketLike } from './socket.ts';
 export {
   type CompareColumn,
@@ -53,6 +61,7 @@ export {
   Txn,
 } from './txn.ts';
 export { EtcdValueError, type Validator, type ValueIssue } from './typed_value.ts';
+export type { Updater } from './update.ts';
 export {
   type JsonWatchEvent,
   type WatchBatch,

@@ -1,15 +1,19 @@
 import type { Calls } from './calls.ts';
 import { DeleteBuilder } from './delete.ts';
 import { Election } from './election.ts';
+import { Increment, type IncrementOptions } from './increment.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
+import type { KeyValue } from './key_value.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
+import type { CallOptions } from './options.ts';
 import type { PutBuilder } from './put.ts';
 import { type PutOptions, putBuilder, putNow } from './put_now.ts';
 import { MultiRangeBuilder, SingleRangeBuilder } from './range.ts';
 import type { PutResult } from './result.ts';
 import { type CompareColumn, type CompareOperator, Txn } from './txn.ts';
+import { type Updater, update } from './update.ts';
 import { WatchBuilder } from './watch.ts';
 
 /** How long the leadership survives a leader that has crashed, in seconds. */
@@ -48,6 +52,23 @@ export class Namespace {
   ): PutBuilder | Promise<PutResult> {
     if (now.length === 0) return putBuilder(this.#calls, this.#space, key);
     return putNow(this.#calls, this.#space, key, ...now);
+  }
+
+  /**
+   * Adds to a counter, which begins at 0: `const { value } = await etcd.increment('visits')`.
+   * Nothing is sent before the await. Only edgetcd has it.
+   */
+  increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions = {}): Increment {
+    return new Increment(this.#calls, this.#space.full(key), by, options);
+  }
+
+  /**
+   * Changes a key atomically: `await etcd.update('a', (kv) => `${kv?.string() ?? ''}!`)`. If
+   * another client changes the key meanwhile, the function runs again after a pause. The key keeps
+   * its lease. @returns the key afterwards @throws EtcdError, or what the function throws
+   */
+  update(key: Bytes, updater: Updater, options: CallOptions = {}): Promise<KeyValue | null> {
+    return update(this.#calls, this.#space, key, updater, options);
   }
 
   /** Deletes keys: `await etcd.delete().prefix('a/')`. */

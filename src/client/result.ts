@@ -10,6 +10,16 @@ export interface PutResult {
   readonly previous: KeyValue | null;
 }
 
+/** The result of an increment. */
+export interface IncrementResult {
+  /** The revision of the store after the increment. */
+  readonly revision: number;
+  /** The new value. Beyond 2^53 it is rounded. */
+  readonly value: number;
+  /** The new value exactly, in decimal digits. */
+  readonly text: string;
+}
+
 /** The result of a range request. */
 export interface RangeResult {
   /** The revision of the store that responded. */
@@ -47,6 +57,7 @@ export interface TxnResult {
 /** The result of one operation of a transaction. Its type says which operation it was. */
 export type OperationResult =
   | ({ readonly type: 'put' } & PutResult)
+  | ({ readonly type: 'increment' } & IncrementResult)
   | ({ readonly type: 'range' } & RangeResult)
   | ({ readonly type: 'delete' } & DeleteResult)
   | ({ readonly type: 'txn' } & TxnResult);
@@ -58,6 +69,11 @@ export function putResult(response: api.PutResponse, space: KeySpace, whole?: He
   const { header = whole, prevKv } = response;
   const previous = prevKv === undefined ? null : new KeyValue(prevKv, space);
   return { revision: header?.revision ?? 0, previous };
+}
+
+export function incrementResult(response: api.IncrementResponse, whole?: Header): IncrementResult {
+  const { header = whole, value } = response;
+  return { revision: header?.revision ?? 0, value: Number(value), text: `${value}` };
 }
 
 export function rangeResult(
@@ -91,7 +107,9 @@ function operationResult(
   space: KeySpace,
   whole: Header,
 ): OperationResult {
-  const { responseRange, responsePut, responseDeleteRange, responseTxn } = response;
+  const { responseRange, responsePut, responseDeleteRange, responseIncrement, responseTxn } =
+    response;
+  if (responseIncrement) return { type: 'increment', ...incrementResult(responseIncrement, whole) };
   if (responsePut) return { type: 'put', ...putResult(responsePut, space, whole) };
   if (responseRange) return { type: 'range', ...rangeResult(responseRange, space, whole) };
   if (responseDeleteRange) {

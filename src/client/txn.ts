@@ -10,7 +10,7 @@ export type CompareColumn = 'Value' | 'Version' | 'Create' | 'Mod' | 'Lease';
 /** The operator of a comparison. */
 export type CompareOperator = '==' | '===' | '!=' | '!==' | '<' | '>';
 
-/** An operation of a transaction: a get, a put, a delete, or a nested transaction. */
+/** An operation of a transaction: a get, put, increment, delete or nested transaction. */
 export interface Operation {
   /** The operation as a message of the API. */
   op(): Init<api.RequestOp>;

@@ -29,12 +29,13 @@ export function logBudget(quotaBytes: number): LogBudget {
   return { bytesMax, transferBytesMax: bytesMax + quotaBytes, segmentBytes: bytesMax / 8 };
 }
 
-/** Lowers the limits on what waits in memory for the disk, so that it is small beside the quota. */
+/** Lowers the limits on what goes from memory to the disk, so that it is small beside the quota. */
 export function withinQuota(memory: MemoryBudget, quotaBytes: number): MemoryBudget {
   const flushBytes = Math.max(Math.ceil(quotaBytes / 16), FLUSH_BYTES_MIN);
   return {
     ...memory,
     overlayBytesMax: Math.min(memory.overlayBytesMax, flushBytes),
+    idempotencyBytesMax: Math.min(memory.idempotencyBytesMax, Math.ceil(quotaBytes / 32)),
     uncommittedBytesMax: Math.min(memory.uncommittedBytesMax, uncommittedBytesMax(quotaBytes)),
   };
 }

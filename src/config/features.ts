@@ -45,6 +45,10 @@ export function levelBefore(level: number): number {
   return RELEASED_LEVELS.findLast((released) => released < level) ?? 0;
 }
 
+export function levelOf(feature: Feature): number {
+  return FEATURES[feature];
+}
+
 /** Whether members may use the feature in a cluster of that level. */
 export function isEnabled(feature: Feature, level: number): boolean {
   return level >= FEATURES[feature];

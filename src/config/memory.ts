@@ -21,6 +21,11 @@ export interface MemoryBudget {
   readonly historyCacheBytesMax: number;
   /** Changes that are applied and not written to state rows yet. */
   readonly overlayBytesMax: number;
+  /**
+   * The record of idempotency keys, 20,000 keys for each MiB. Every member holds all of it, and a
+   * hash table of up to half its size. A command carries this limit of its proposer.
+   */
+  readonly idempotencyBytesMax: number;
   /** Writes of the member's own clients that are not applied yet. */
   readonly pendingProposalBytesMax: number;
   /**
@@ -68,6 +73,7 @@ export const loneMemory: MemoryBudget = {
   versionIndexBytesMax: 8 * MiB,
   historyCacheBytesMax: 8 * MiB,
   overlayBytesMax: 4 * MiB,
+  idempotencyBytesMax: 4 * MiB,
   pendingProposalBytesMax: 32 * MiB,
   uncommittedBytesMax: 64 * MiB,
   streamsMax: 8_192,
@@ -80,7 +86,7 @@ export const loneMemory: MemoryBudget = {
 };
 
 /**
- * What members that share an isolate have together: 70 MiB, if everything is full. The code takes
+ * What members that share an isolate have together: 74 MiB, if everything is full. The code takes
  * 10, 100,000 leases and 10,000 watches 20, and a large response the rest.
  */
 const together = {
@@ -90,6 +96,7 @@ const together = {
   versionIndexBytesMax: 6 * MiB,
   historyCacheBytesMax: 3 * MiB,
   overlayBytesMax: 6 * MiB,
+  idempotencyBytesMax: 3 * MiB,
   /** Each of seven members has room for the largest request. */
   pendingProposalBytesMax: 12 * MiB,
   streamsMax: 12_288,
@@ -101,8 +108,8 @@ const together = {
 /**
  * A member of a named cluster, one below /clusters/. Hundreds of them may be awake in one isolate,
  * nearly all with a few keys and no load. So these limits do not divide the isolate: they bound
- * what one busy cluster takes from its neighbours, to 1 MiB of caches and unflushed changes. What
- * is large only for a moment has room for the largest request, or its event.
+ * what one busy cluster takes from its neighbours, to 1.5 MiB of caches, keys and unflushed
+ * changes. What is large only for a moment has room for the largest request, or its event.
  */
 export const namedMemory: MemoryBudget = {
   /** Only for a follower that lags. A cluster of one member has none. */
@@ -114,6 +121,8 @@ export const namedMemory: MemoryBudget = {
   historyCacheBytesMax: 128 * KiB,
   /** Some hundred puts: a flush writes one row for each key that changed, and some of history. */
   overlayBytesMax: 512 * KiB,
+  /** Reached only at more than eight writes a second. */
+  idempotencyBytesMax: 256 * KiB,
   /** The largest request, and some small ones beside it. */
   pendingProposalBytesMax: 2 * MiB,
   uncommittedBytesMax: 4 * MiB,

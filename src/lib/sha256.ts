@@ -21,17 +21,19 @@ const K = Int32Array.from(
   (word) => Number.parseInt(word, 16),
 );
 
+const INITIAL_STATE = Int32Array.of(
+  0x6a09e667,
+  0xbb67ae85,
+  0x3c6ef372,
+  0xa54ff53a,
+  0x510e527f,
+  0x9b05688c,
+  0x1f83d9ab,
+  0x5be0cd19,
+);
+
 export class Sha256 {
-  readonly #state = Int32Array.of(
-    0x6a09e667,
-    0xbb67ae85,
-    0x3c6ef372,
-    0xa54ff53a,
-    0x510e527f,
-    0x9b05688c,
-    0x1f83d9ab,
-    0x5be0cd19,
-  );
+  readonly #state = INITIAL_STATE.slice();
   readonly #words = new Int32Array(64);
   /** Bytes that do not fill a block yet. */
   readonly #rest = new Uint8Array(BLOCK_BYTES);
@@ -55,28 +57,31 @@ export class Sha256 {
     return this;
   }
 
-  /** Returns the 32 bytes. No bytes may be added afterwards. */
-  digest(): Uint8Array {
-    const bits = this.#bytes * 8;
-    const padded = new Uint8Array(this.#restBytes < 56 ? BLOCK_BYTES : 2 * BLOCK_BYTES);
-    padded.set(this.#rest.subarray(0, this.#restBytes));
-    padded[this.#restBytes] = 0x80;
-    const view = new DataView(padded.buffer);
-    view.setUint32(padded.length - 8, Math.floor(bits / 2 ** 32));
-    view.setUint32(padded.length - 4, bits >>> 0);
-    for (let at = 0; at < padded.length; at += BLOCK_BYTES) this.#block(padded, at);
-    const digest = new Uint8Array(32);
-    const out = new DataView(digest.buffer);
-    this.#state.forEach((word, i) => {
-      out.setInt32(4 * i, word);
-    });
+  /** Returns the first bytes of the 32, and begins anew: that is cheaper than a new instance. */
+  digest(length = 32): Uint8Array {
+    const rest = this.#rest.fill(0, this.#restBytes);
+    rest[this.#restBytes] = 0x80;
+    if (this.#restBytes >= BLOCK_BYTES - 8) {
+      this.#block(rest, 0);
+      rest.fill(0);
+    }
+    for (let at = BLOCK_BYTES - 1, bits = 8 * this.#bytes; bits > 0; at--) {
+      rest[at] = bits % 256;
+      bits = Math.floor(bits / 256);
+    }
+    this.#block(rest, 0);
+    const digest = new Uint8Array(length);
+    for (let i = 0; i < length; i++)
+      digest[i] = (this.#state[i >> 2] as number) >> (24 - 8 * (i & 3));
+    this.#state.set(INITIAL_STATE);
+    this.#restBytes = 0;
+    this.#bytes = 0;
     return digest;
   }
 
   #block(bytes: Uint8Array, at: number): void {
     const w = this.#words;
-    const view = new DataView(bytes.buffer, bytes.byteOffset + at, BLOCK_BYTES);
-    for (let i = 0; i < 16; i++) w[i] = view.getInt32(4 * i);
+    for (let i = 0; i < 16; i++) w[i] = wordAt(bytes, at + 4 * i);
     for (let i = 16; i < 64; i++) {
       const early = w[i - 15] as number;
       const late = w[i - 2] as number;
@@ -125,4 +130,10 @@ export class Sha256 {
 
 function rotate(word: number, bits: number): number {
   return (word >>> bits) | (word << (32 - bits));
+}
+
+/** A DataView would move short bytes out of the heap, which takes longer than their hash. */
+function wordAt(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
+  return high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number);
 }

@@ -3,6 +3,7 @@ import type { Command } from '../api/gen/command_pb.ts';
 import type { Event } from '../api/gen/kv_pb.ts';
 import type { ApplyResult, ProposalId, Response } from './apply_result.ts';
 import type { CommandResult } from './commands.ts';
+import type { Lease } from './lease.ts';
 import type { Change } from './mvcc/change.ts';
 import { eventOf } from './mvcc/event.ts';
 import { fullVersion } from './mvcc/key_index.ts';
@@ -19,8 +20,10 @@ export class Applied implements ApplyResult {
   readonly response: Response | null;
   readonly error: EtcdError | null;
   readonly revision: number;
+  readonly firstRevision: number | null;
   readonly v2Changes: readonly V2Change[] | null;
   readonly changes: readonly Change[];
+  readonly granted: readonly Lease[];
   #events: readonly Event[] | null = null;
 
   constructor(
@@ -34,10 +37,12 @@ export class Applied implements ApplyResult {
     this.origin = origin;
     this.command = command;
     this.revision = revision;
+    this.firstRevision = outcome.firstRevision ?? null;
     this.response = outcome.response;
     this.error = outcome.error;
     this.v2Changes = outcome.v2?.changes ?? null;
     this.changes = outcome.changes;
+    this.granted = outcome.granted;
   }
 
   get events(): readonly Event[] {

@@ -24,10 +24,17 @@ export interface ApplyResult {
   readonly error: EtcdError | null;
   /** The revision of the store afterwards. */
   readonly revision: number;
+  /**
+   * Null unless the command repeats an earlier one with the same idempotency key. It then has no
+   * effect, and has the response of that command, whose header has this revision.
+   */
+  readonly firstRevision: number | null;
   /** The changes in order, all of one revision, for watches. */
   readonly changes: readonly Change[];
   /** The same as events, with the previous versions that the command has kept. */
   readonly events: readonly Event[];
+  /** The leases that the command has granted: by a grant, or for a key with a time to live. */
+  readonly granted: readonly { readonly id: bigint; readonly ttlSeconds: bigint }[];
   /** The changes of the v2 tree in order, or null. */
   readonly v2Changes: readonly V2Change[] | null;
 }

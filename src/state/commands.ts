@@ -26,8 +26,10 @@ import { bootstrap, disable, enable } from './auth/auth_toggle.ts';
 import { authorize } from './auth/command_rules.ts';
 import { login, type Place, renewToken } from './auth/login.ts';
 import { StorageError } from './guarded_store.ts';
-import { expireLease, grantLease, revokeLease } from './lease.ts';
+import { timeOf } from './idempotency/packed_log.ts';
+import { expireLease, grantLease, type Lease, NO_LEASES, revokeLease } from './lease.ts';
 import type { Change } from './mvcc/change.ts';
+import { evaluateIncrement } from './mvcc/increment.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
 import { checkPut, evaluateDeleteRange, evaluatePut } from './mvcc/put.ts';
 import { evaluateTxn, hasPut, isReadOnlyTxn } from './mvcc/txn.ts';
@@ -41,7 +43,13 @@ import {
   putUser,
   switchAuth,
 } from './v2/v2_user_commands.ts';
-import { validateDeleteRange, validateLeaseGrant, validatePut, validateTxn } from './validate.ts';
+import {
+  validateDeleteRange,
+  validateIncrement,
+  validateLeaseGrant,
+  validatePut,
+  validateTxn,
+} from './validate.ts';
 
 type Request = Command['request'];
 type Case = NonNullable<Request['case']>;
@@ -76,6 +84,12 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     validateDeleteRange(request);
     return evaluateDeleteRange(mvcc, leases, request);
   },
+  increment: ({ mvcc, leases, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    refuseWhenFull(alarms);
+    validateIncrement(request);
+    return evaluateIncrement(mvcc, leases, request);
+  },
   txn: ({ mvcc, leases, alarms, version }, request) => {
     if (!isReadOnlyTxn(request)) refuseWhenCorrupt(alarms);
     if (hasPut(request)) refuseWhenFull(alarms);
@@ -103,12 +117,17 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     return expireLease(leases, mvcc, request);
   },
   alarm: ({ alarms }, request) => evaluateAlarm(alarms, request),
-  clusterVersionSet: ({ version }, request) => {
+  clusterVersionSet: (parts, request, origin) => {
+    const { version } = parts;
+    // A member of a new cluster takes no write with a key before this command.
+    const hadUnrecorded = version.info.version !== null && !version.supports('idempotencyKeys');
     version.agree(request);
+    if (hadUnrecorded) forgetEarlierWrites(parts, origin);
     return {};
   },
-  downgradeInfoSet: ({ version }, request) => {
+  downgradeInfoSet: ({ version, idempotency }, request) => {
     version.setDowngrade(request);
+    if (!version.supports('idempotencyKeys')) idempotency.clear();
     return {};
   },
   memberPublish: ({ members }, request) => {
@@ -132,7 +151,12 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     return {};
   },
   authEnable: ({ auth }) => enable(auth),
-  authDisable: ({ auth, tokens }) => disable(auth, tokens),
+  authDisable: (parts, _request, origin) => {
+    const response = disable(parts.auth, parts.tokens);
+    // The keys belong to users, and a repeat would have none.
+    forgetEarlierWrites(parts, origin);
+    return response;
+  },
   authUserAdd: ({ auth }, request) => addUser(auth, request),
   authUserDelete: ({ auth, tokens }, request) => deleteUser(auth, tokens, request),
   authUserChangePassword: ({ auth, tokens }, request) => changePassword(auth, tokens, request),
@@ -177,6 +201,12 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
   },
 };
 
+/** From now on, the repeat of a write that may have been applied so far is not applied. */
+function forgetEarlierWrites({ version, idempotency, mvcc }: Store, origin: CommandOrigin): void {
+  if (!version.supports('idempotencyKeys')) return;
+  idempotency.forget({ timeMs: timeOf(origin), revision: mvcc.revision + 1 });
+}
+
 function placeOf({ timeMs }: CommandOrigin, index: number): Place {
   return { index, timeMs: Number(timeMs) };
 }
@@ -188,6 +218,15 @@ export interface CommandResult {
   readonly changes: readonly Change[];
   /** Null when the command did not change the v2 tree. */
   readonly v2: V2Changes | null;
+  readonly granted: readonly Lease[];
+  /** For the response of an earlier command with the same idempotency key: its revision. */
+  readonly firstRevision?: number;
+}
+
+export const NO_CHANGES = { changes: [], v2: null, granted: NO_LEASES } as const;
+
+export function failure(error: EtcdError): CommandResult {
+  return { response: null, error, ...NO_CHANGES };
 }
 
 /**
@@ -203,14 +242,15 @@ export function execute(
 ): CommandResult {
   try {
     const response = evaluate(parts, request, origin, index);
-    return { response, error: null, changes: parts.commit(origin), v2: parts.v2.commit() };
+    const granted = parts.leases.takeGranted();
+    return { response, error: null, changes: parts.commit(origin), v2: parts.v2.commit(), granted };
   } catch (error) {
     // These errors do not concern the command: the member stops and restarts from its rows.
     if (error instanceof StorageError || error instanceof InvariantError) throw error;
     // An unexpected error of a handler is the same on every member.
     const told = error instanceof EtcdError ? error : EtcdError.of('internal');
     parts.rollback();
-    return { response: null, error: told, changes: [], v2: null };
+    return failure(told);
   }
 }
 

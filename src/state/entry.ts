@@ -1,9 +1,10 @@
 import { decodeCommand } from '../api/command.ts';
 import { EtcdError } from '../api/error.ts';
 import type { Command } from '../api/gen/command_pb.ts';
+import { LEVEL_MARK } from '../api/protobuf/command_codec.ts';
 import type { ProposalId } from './apply_result.ts';
 import type { ClusterVersion } from './cluster_version.ts';
-import type { CommandResult } from './commands.ts';
+import { type CommandResult, failure } from './commands.ts';
 import { isMembershipChange } from './member_commands.ts';
 
 /** A committed entry of the log. */
@@ -18,22 +19,24 @@ export interface CommittedEntry {
 export const NO_ORIGIN: ProposalId = { memberId: '', epoch: 0, sequence: 0 };
 
 /**
- * Whether the command has no effect: it is bound to the leader of another term
- * (proto/command.proto), or it changes the membership without the core's configuration. Both must
- * change together.
+ * Whether the command has no effect: it is bound to the leader of another term or to a higher
+ * feature level (proto/command.proto), or it changes the membership without the core's
+ * configuration. Both must change together.
  */
-export function isStaleTerm(command: Command | null, term: number, confChange: boolean): boolean {
+export function isStaleTerm(
+  command: Command | null,
+  term: number,
+  confChange: boolean,
+  version: ClusterVersion,
+): boolean {
   if (command === null) return false;
-  if (command.onlyInTerm !== 0n && command.onlyInTerm !== BigInt(term)) return true;
+  const { onlyInTerm } = command;
+  if (onlyInTerm >= LEVEL_MARK) return Number(onlyInTerm - LEVEL_MARK) > version.info.featureLevel;
+  if (onlyInTerm !== 0n && onlyInTerm !== BigInt(term)) return true;
   return isMembershipChange(command.request) !== confChange;
 }
 
-export const STALE_TERM: CommandResult = {
-  response: null,
-  error: EtcdError.of('notLeader'),
-  changes: [],
-  v2: null,
-};
+export const STALE_TERM: CommandResult = failure(EtcdError.of('notLeader'));
 
 /** Null when the bytes are no command. @param likelyMemberId the proposer of the command before */
 export function decodeEntry(

@@ -10,6 +10,7 @@ import {
   type LeaseRevokeResponse,
   LeaseRevokeResponseSchema,
 } from '../api/gen/rpc_pb.ts';
+import { limits } from '../config.ts';
 import { BinaryReader, BinaryWriter } from '../lib/binary.ts';
 import { EMPTY_BYTES } from '../lib/bytes.ts';
 import { BufferedTable } from './buffered_table.ts';
@@ -45,9 +46,15 @@ interface Totals {
   readonly generation: number;
 }
 
+/** The ids of leases that the state grants itself begin here, below those that members choose. */
+const OWN_IDS = 1n << 47n;
+
+export const NO_LEASES: readonly Lease[] = [];
+
 /** The leases and the keys attached to them. */
 export class Leases {
   readonly table: BufferedTable<Uint8Array>;
+  #granted = NO_LEASES;
 
   constructor(store: TableStore, undoLog: UndoLog) {
     this.table = new BufferedTable(store, 'lease', BYTES_CODEC, undoLog);
@@ -92,6 +99,21 @@ export class Leases {
     const lease = { id, ttlSeconds, grantedTtlSeconds: ttlSeconds, generation: generation + 1 };
     const { key, value } = leaseRow(lease);
     this.table.set(key, value, null);
+    this.#granted = [...this.#granted, lease];
+  }
+
+  /** An id that no lease has, and that all members choose alike. */
+  unusedId(): bigint {
+    let id = OWN_IDS + BigInt(this.#totals.generation);
+    while (this.get(id) !== null) id++;
+    return id;
+  }
+
+  /** The leases that were added since the last call. */
+  takeGranted(): readonly Lease[] {
+    const granted = this.#granted;
+    this.#granted = NO_LEASES;
+    return granted;
   }
 
   /** Removes a lease whose keys are gone. */
@@ -129,6 +151,14 @@ export function grantLease(leases: Leases, request: LeaseGrantRequest): LeaseGra
   if (leases.get(ID) !== null) throw EtcdError.of('leaseExists');
   leases.add(ID, TTL);
   return create(LeaseGrantResponseSchema, { ID, TTL });
+}
+
+/** Grants the lease of a key with a time to live. @returns its id @throws EtcdError */
+export function grantOwnLease(leases: Leases, ttlSeconds: bigint): bigint {
+  if (leases.count >= limits.leasesMax) throw EtcdError.of('tooManyRequests');
+  const id = leases.unusedId();
+  leases.add(id, ttlSeconds);
+  return id;
 }
 
 /** Deletes the lease and its keys, in key order and in one revision. */

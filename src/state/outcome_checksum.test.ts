@@ -9,6 +9,7 @@ import { put, Single } from './testing/single.ts';
 const outcome = (text: string): CommandResult => ({
   response: {},
   error: null,
+  granted: [],
   changes: [
     {
       version: { checksum: (seed: number) => crc32c(utf8(text), seed) },

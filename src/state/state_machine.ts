@@ -31,6 +31,7 @@ import {
   STALE_TERM,
 } from './entry.ts';
 import { GuardedStore } from './guarded_store.ts';
+import { executeOnce } from './idempotency/execute_once.ts';
 import type { Lease } from './lease.ts';
 import { membershipError } from './member_commands.ts';
 import type { MemberInfo, Membership } from './member_table.ts';
@@ -163,10 +164,13 @@ export class StateMachine {
     // A leader proposes a configuration change only once, with a sequence of its own.
     if (command !== null && !confChange && !this.#origins.isNew(origin)) return null;
     const request = command?.request ?? { case: undefined };
-    this.#replayRows += request.case === 'put' ? PUT_ROWS : Number.POSITIVE_INFINITY;
-    const outcome = isStaleTerm(command, term, confChange)
+    const isPut = request.case === 'put' || request.case === 'increment';
+    this.#replayRows += isPut ? PUT_ROWS : Number.POSITIVE_INFINITY;
+    const outcome = isStaleTerm(command, term, confChange, this.#parts.version)
       ? STALE_TERM
-      : execute(this.#parts, request, command ?? undefined, index);
+      : command?.idempotency
+        ? executeOnce(this.#parts, command, command.idempotency, index)
+        : execute(this.#parts, request, command ?? undefined, index);
     this.#chain.extend(this.revision, this.#parts.auth.revision, outcome);
     if (confChange && !outcome.error) this.#parts.members.confIndex = index;
     // After an upgrade, the checksums of all members must start again at the same entry.

@@ -4,6 +4,7 @@ import { Auth } from './auth/auth_store.ts';
 import { Authorizer } from './auth/authorizer.ts';
 import { Tokens } from './auth/tokens.ts';
 import { ClusterVersion } from './cluster_version.ts';
+import { IdempotencyRecord } from './idempotency/record.ts';
 import { Leases } from './lease.ts';
 import { MemberTable } from './member_table.ts';
 import type { Meta } from './meta.ts';
@@ -32,6 +33,7 @@ export class Store {
   readonly tokens: Tokens;
   readonly authorizer: Authorizer;
   readonly v2: V2Store;
+  readonly idempotency: IdempotencyRecord;
 
   constructor(store: TableStore, meta: Meta, options = DEFAULT_OPTIONS) {
     const { hasLargeValues } = meta;
@@ -46,6 +48,7 @@ export class Store {
     this.tokens = new Tokens(store, this.undoLog);
     this.authorizer = new Authorizer(this.auth, this.leases, this.version);
     this.v2 = new V2Store(store, this.undoLog);
+    this.idempotency = new IdempotencyRecord(store);
   }
 
   /** Small tables: a snapshot copies them when it is opened. */
@@ -55,7 +58,8 @@ export class Store {
   }
 
   get unflushedBytes(): number {
-    let bytes = this.mvcc.unflushedBytes + this.v2.table.dirtyBytes;
+    let bytes =
+      this.mvcc.unflushedBytes + this.v2.table.dirtyBytes + this.idempotency.unflushedBytes;
     for (const table of this.smallTables) bytes += table.dirtyBytes;
     return bytes;
   }
@@ -70,11 +74,12 @@ export class Store {
     return this.members.table.dirtyBytes > 0 || this.version.table.dirtyBytes > 0;
   }
 
-  /** The rows of the small tables, with unflushed changes. */
+  /** The rows of the small tables and of the idempotency keys, with unflushed changes. */
   get smallRows(): (readonly [TableName, Row])[] {
-    return this.smallTables.flatMap((table) =>
+    const rows = this.smallTables.flatMap((table) =>
       [...table.rows(ALL_KEYS)].map((row) => [table.name, row] as const),
     );
+    return [...rows, ...this.idempotency.rows().map((row) => ['idempotency', row] as const)];
   }
 
   /**
@@ -96,12 +101,14 @@ export class Store {
   rollback(): void {
     this.mvcc.rollback();
     this.v2.rollback();
+    this.leases.takeGranted();
     this.undoLog.rollback();
   }
 
   flush(): void {
     this.mvcc.flush();
     this.v2.flush();
+    this.idempotency.flush();
     for (const table of this.smallTables) table.flush();
   }
 

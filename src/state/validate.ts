@@ -3,6 +3,7 @@ import {
   type AlarmRequest,
   AlarmType,
   type DeleteRangeRequest,
+  type IncrementRequest,
   type LeaseGrantRequest,
   type PutRequest,
   type RangeRequest,
@@ -36,6 +37,13 @@ export function validatePut(request: PutRequest): void {
 
 export function validateDeleteRange(request: DeleteRangeRequest): void {
   refuse(request.key.length === 0, 'keyNotProvided');
+}
+
+export function validateIncrement({ key, lowerBound, upperBound, ttl }: IncrementRequest): void {
+  refuse(key.length === 0, 'keyNotProvided');
+  refuse((lowerBound.value ?? -Infinity) > (upperBound.value ?? Infinity), 'crossedBounds');
+  refuse(ttl < 0n, 'negativeTtl');
+  refuse(ttl > BigInt(limits.leaseTtlSecondsMax), 'leaseTtlTooLarge');
 }
 
 export function validateLeaseGrant(request: LeaseGrantRequest): void {
@@ -72,6 +80,8 @@ function validateOp({ request }: RequestOp, maxTxnOps: number): void {
       return validatePut(request.value);
     case 'requestDeleteRange':
       return validateDeleteRange(request.value);
+    case 'requestIncrement':
+      return validateIncrement(request.value);
     case 'requestTxn':
       return validateTxnOps(request.value, maxTxnOps);
     case undefined:
@@ -86,8 +96,8 @@ interface Writes {
 }
 
 /**
- * A branch may put a key only once, and not within a range that it deletes. Deletions may overlap.
- * The two branches of a nested transaction exclude each other.
+ * A branch may put or increment a key only once, and not within a range that it deletes. Deletions
+ * may overlap. The two branches of a nested transaction exclude each other.
  */
 function checkOverlaps(ops: readonly RequestOp[]): Writes {
   const writes: Writes = { puts: new Set(), deletes: deletesOf(ops) };
@@ -100,7 +110,8 @@ function checkOverlaps(ops: readonly RequestOp[]): Writes {
     writes.deletes.push(...success.deletes, ...failure.deletes);
   }
   for (const { request } of ops) {
-    if (request.case === 'requestPut') addPut(writes, mapKey(request.value.key));
+    const isPut = request.case === 'requestPut' || request.case === 'requestIncrement';
+    if (isPut) addPut(writes, mapKey(request.value.key));
   }
   return writes;
 }

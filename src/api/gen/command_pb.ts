@@ -8,7 +8,7 @@
 import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { AlarmRequest, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, TxnRequest } from "./rpc_pb.ts";
+import type { AlarmRequest, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, CompactionRequest, DeleteRangeRequest, IncrementRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, TxnRequest } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file command.proto.
  */
 export const file_command: GenFile = /*@__PURE__*/
-  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIqgRCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSJwoDcHV0GAogASgLMhguZXRjZHNlcnZlcnBiLlB1dFJlcXVlc3RIABI4CgxkZWxldGVfcmFuZ2UYCyABKAsyIC5ldGNkc2VydmVycGIuRGVsZXRlUmFuZ2VSZXF1ZXN0SAASJwoDdHhuGAwgASgLMhguZXRjZHNlcnZlcnBiLlR4blJlcXVlc3RIABI1Cgpjb21wYWN0aW9uGA0gASgLMh8uZXRjZHNlcnZlcnBiLkNvbXBhY3Rpb25SZXF1ZXN0SAASNgoLbGVhc2VfZ3JhbnQYDiABKAsyHy5ldGNkc2VydmVycGIuTGVhc2VHcmFudFJlcXVlc3RIABI4CgxsZWFzZV9yZXZva2UYDyABKAsyIC5ldGNkc2VydmVycGIuTGVhc2VSZXZva2VSZXF1ZXN0SAASKwoFYWxhcm0YECABKAsyGi5ldGNkc2VydmVycGIuQWxhcm1SZXF1ZXN0SAASMAoObWVtYmVyX3B1Ymxpc2gYESABKAsyFi5lZGdldGNkLk1lbWJlclB1Ymxpc2hIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEigKCm1lbWJlcl9hZGQYPCABKAsyEi5lZGdldGNkLk1lbWJlckFkZEgAEi4KDW1lbWJlcl9yZW1vdmUYPSABKAsyFS5lZGdldGNkLk1lbWJlclJlbW92ZUgAEjAKDm1lbWJlcl9wcm9tb3RlGD4gASgLMhYuZWRnZXRjZC5NZW1iZXJQcm9tb3RlSAASLgoNbWVtYmVyX3VwZGF0ZRg/IAEoCzIVLmVkZ2V0Y2QuTWVtYmVyVXBkYXRlSAASJgoJdjJfY2hhbmdlGEYgASgLMhEuZWRnZXRjZC5WMkNoYW5nZUgAEiYKCXYyX2V4cGlyZRhHIAEoCzIRLmVkZ2V0Y2QuVjJFeHBpcmVIABIpCgt2Ml91c2VyX3B1dBhIIAEoCzISLmVkZ2V0Y2QuVjJVc2VyUHV0SAASLwoOdjJfdXNlcl9kZWxldGUYSSABKAsyFS5lZGdldGNkLlYyVXNlckRlbGV0ZUgAEikKC3YyX3JvbGVfcHV0GEogASgLMhIuZWRnZXRjZC5WMlJvbGVQdXRIABIvCg52Ml9yb2xlX2RlbGV0ZRhLIAEoCzIVLmVkZ2V0Y2QuVjJSb2xlRGVsZXRlSAASLwoOdjJfYXV0aF9zd2l0Y2gYTCABKAsyFS5lZGdldGNkLlYyQXV0aFN3aXRjaEgAQgkKB3JlcXVlc3QiOwoRQ2x1c3RlclZlcnNpb25TZXQSDwoHdmVyc2lvbhgBIAEoCRIVCg1mZWF0dXJlX2xldmVsGAIgASgNIjsKEERvd25ncmFkZUluZm9TZXQSDwoHZW5hYmxlZBgBIAEoCBIWCg50YXJnZXRfdmVyc2lvbhgCIAEoCSJYCg1NZW1iZXJQdWJsaXNoEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEhMKC2NsaWVudF91cmxzGAMgAygJEhEKCXBlZXJfdXJscxgEIAMoCSJxCglBdXRoTG9naW4SDAoEbmFtZRgBIAEoCRIZChFwYXNzd29yZF9yZXZpc2lvbhgCIAEoBBIVCg11cGdyYWRlZF9oYXNoGAMgASgJEhQKDHRva2VuX2RpZ2VzdBgEIAEoDBIOCgZ0dGxfbXMYBSABKAMiNgoOQXV0aFRva2VuUmVuZXcSFAoMdG9rZW5fZGlnZXN0GAEgASgMEg4KBnR0bF9tcxgCIAEoAyISChBBdXRoVG9rZW5zRXhwaXJlIiIKDUF1dGhCb290c3RyYXASEQoJcm9vdF9oYXNoGAEgASgJIkUKCU1lbWJlckFkZBIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJEhIKCmlzX2xlYXJuZXIYAyABKAgiIQoMTWVtYmVyUmVtb3ZlEhEKCW1lbWJlcl9pZBgBIAEoBCIiCg1NZW1iZXJQcm9tb3RlEhEKCW1lbWJlcl9pZBgBIAEoBCI0CgxNZW1iZXJVcGRhdGUSEQoJbWVtYmVyX2lkGAEgASgEEhEKCXBlZXJfdXJscxgCIAMoCSIzCgtMZWFzZUV4cGlyZRIQCghsZWFzZV9pZBgBIAEoAxISCgpnZW5lcmF0aW9uGAIgASgEIvABCghWMkNoYW5nZRIhCgZtZXRob2QYASABKA4yES5lZGdldGNkLlYyTWV0aG9kEgwKBHBhdGgYAiABKAkSDQoFdmFsdWUYAyABKAkSCwoDZGlyGAQgASgIEhEKCXJlY3Vyc2l2ZRgFIAEoCBISCgpwcmV2X3ZhbHVlGAYgASgJEhIKCnByZXZfaW5kZXgYByABKAQSFwoKcHJldl9leGlzdBgIIAEoCEgAiAEBEhUKDWV4cGlyYXRpb25fbXMYCSABKAMSDwoHcmVmcmVzaBgKIAEoCBIMCgR1c2VyGAsgASgJQg0KC19wcmV2X2V4aXN0Ih0KCFYyRXhwaXJlEhEKCWNvdW50X21heBgBIAEoDSIsCg1WMlBlcm1pc3Npb25zEgwKBHJlYWQYASADKAkSDQoFd3JpdGUYAiADKAkibQoJVjJVc2VyUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSFQoNcGFzc3dvcmRfaGFzaBgDIAEoCRINCgVyb2xlcxgEIAMoCRINCgVncmFudBgFIAMoCRIOCgZyZXZva2UYBiADKAkiKwoMVjJVc2VyRGVsZXRlEg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkipAEKCVYyUm9sZVB1dBINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJEisKC3Blcm1pc3Npb25zGAMgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zEiUKBWdyYW50GAQgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zEiYKBnJldm9rZRgFIAEoCzIWLmVkZ2V0Y2QuVjJQZXJtaXNzaW9ucyIrCgxWMlJvbGVEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSIuCgxWMkF1dGhTd2l0Y2gSDQoFYXNrZXIYASABKAkSDwoHZW5hYmxlZBgCIAEoCCInChJSZW5ld0xlYXNlc1JlcXVlc3QSEQoJbGVhc2VfaWRzGAEgAygDIiMKE1JlbmV3TGVhc2VzUmVzcG9uc2USDAoEdHRscxgBIAMoAypHCghWMk1ldGhvZBIRCg1WMl9NRVRIT0RfUFVUEAASEgoOVjJfTUVUSE9EX1BPU1QQARIUChBWMl9NRVRIT0RfREVMRVRFEAIyUgoGTGVhZGVyEkgKC1JlbmV3TGVhc2VzEhsuZWRnZXRjZC5SZW5ld0xlYXNlc1JlcXVlc3QaHC5lZGdldGNkLlJlbmV3TGVhc2VzUmVzcG9uc2ViBnByb3RvMw", [file_rpc]);
+  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIogSCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSKQoLaWRlbXBvdGVuY3kYEyABKAsyFC5lZGdldGNkLklkZW1wb3RlbmN5EicKA3B1dBgKIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5QdXRSZXF1ZXN0SAASOAoMZGVsZXRlX3JhbmdlGAsgASgLMiAuZXRjZHNlcnZlcnBiLkRlbGV0ZVJhbmdlUmVxdWVzdEgAEicKA3R4bhgMIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5UeG5SZXF1ZXN0SAASNQoKY29tcGFjdGlvbhgNIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5Db21wYWN0aW9uUmVxdWVzdEgAEjYKC2xlYXNlX2dyYW50GA4gASgLMh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0SAASOAoMbGVhc2VfcmV2b2tlGA8gASgLMiAuZXRjZHNlcnZlcnBiLkxlYXNlUmV2b2tlUmVxdWVzdEgAEisKBWFsYXJtGBAgASgLMhouZXRjZHNlcnZlcnBiLkFsYXJtUmVxdWVzdEgAEjAKDm1lbWJlcl9wdWJsaXNoGBEgASgLMhYuZWRnZXRjZC5NZW1iZXJQdWJsaXNoSAASMwoJaW5jcmVtZW50GBIgASgLMh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3RIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEigKCm1lbWJlcl9hZGQYPCABKAsyEi5lZGdldGNkLk1lbWJlckFkZEgAEi4KDW1lbWJlcl9yZW1vdmUYPSABKAsyFS5lZGdldGNkLk1lbWJlclJlbW92ZUgAEjAKDm1lbWJlcl9wcm9tb3RlGD4gASgLMhYuZWRnZXRjZC5NZW1iZXJQcm9tb3RlSAASLgoNbWVtYmVyX3VwZGF0ZRg/IAEoCzIVLmVkZ2V0Y2QuTWVtYmVyVXBkYXRlSAASJgoJdjJfY2hhbmdlGEYgASgLMhEuZWRnZXRjZC5WMkNoYW5nZUgAEiYKCXYyX2V4cGlyZRhHIAEoCzIRLmVkZ2V0Y2QuVjJFeHBpcmVIABIpCgt2Ml91c2VyX3B1dBhIIAEoCzISLmVkZ2V0Y2QuVjJVc2VyUHV0SAASLwoOdjJfdXNlcl9kZWxldGUYSSABKAsyFS5lZGdldGNkLlYyVXNlckRlbGV0ZUgAEikKC3YyX3JvbGVfcHV0GEogASgLMhIuZWRnZXRjZC5WMlJvbGVQdXRIABIvCg52Ml9yb2xlX2RlbGV0ZRhLIAEoCzIVLmVkZ2V0Y2QuVjJSb2xlRGVsZXRlSAASLwoOdjJfYXV0aF9zd2l0Y2gYTCABKAsyFS5lZGdldGNkLlYyQXV0aFN3aXRjaEgAQgkKB3JlcXVlc3QiVAoLSWRlbXBvdGVuY3kSDgoGZGlnZXN0GAEgASgMEhMKC2ZpbmdlcnByaW50GAIgASgMEg0KBXNpbmNlGAMgASgEEhEKCWJ5dGVzX21heBgEIAEoDSI7ChFDbHVzdGVyVmVyc2lvblNldBIPCgd2ZXJzaW9uGAEgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAiABKA0iOwoQRG93bmdyYWRlSW5mb1NldBIPCgdlbmFibGVkGAEgASgIEhYKDnRhcmdldF92ZXJzaW9uGAIgASgJIlgKDU1lbWJlclB1Ymxpc2gSEQoJbWVtYmVyX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSEwoLY2xpZW50X3VybHMYAyADKAkSEQoJcGVlcl91cmxzGAQgAygJInEKCUF1dGhMb2dpbhIMCgRuYW1lGAEgASgJEhkKEXBhc3N3b3JkX3JldmlzaW9uGAIgASgEEhUKDXVwZ3JhZGVkX2hhc2gYAyABKAkSFAoMdG9rZW5fZGlnZXN0GAQgASgMEg4KBnR0bF9tcxgFIAEoAyI2Cg5BdXRoVG9rZW5SZW5ldxIUCgx0b2tlbl9kaWdlc3QYASABKAwSDgoGdHRsX21zGAIgASgDIhIKEEF1dGhUb2tlbnNFeHBpcmUiIgoNQXV0aEJvb3RzdHJhcBIRCglyb290X2hhc2gYASABKAkiRQoJTWVtYmVyQWRkEhEKCW1lbWJlcl9pZBgBIAEoBBIRCglwZWVyX3VybHMYAiADKAkSEgoKaXNfbGVhcm5lchgDIAEoCCIhCgxNZW1iZXJSZW1vdmUSEQoJbWVtYmVyX2lkGAEgASgEIiIKDU1lbWJlclByb21vdGUSEQoJbWVtYmVyX2lkGAEgASgEIjQKDE1lbWJlclVwZGF0ZRIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJIjMKC0xlYXNlRXhwaXJlEhAKCGxlYXNlX2lkGAEgASgDEhIKCmdlbmVyYXRpb24YAiABKAQi8AEKCFYyQ2hhbmdlEiEKBm1ldGhvZBgBIAEoDjIRLmVkZ2V0Y2QuVjJNZXRob2QSDAoEcGF0aBgCIAEoCRINCgV2YWx1ZRgDIAEoCRILCgNkaXIYBCABKAgSEQoJcmVjdXJzaXZlGAUgASgIEhIKCnByZXZfdmFsdWUYBiABKAkSEgoKcHJldl9pbmRleBgHIAEoBBIXCgpwcmV2X2V4aXN0GAggASgISACIAQESFQoNZXhwaXJhdGlvbl9tcxgJIAEoAxIPCgdyZWZyZXNoGAogASgIEgwKBHVzZXIYCyABKAlCDQoLX3ByZXZfZXhpc3QiHQoIVjJFeHBpcmUSEQoJY291bnRfbWF4GAEgASgNIiwKDVYyUGVybWlzc2lvbnMSDAoEcmVhZBgBIAMoCRINCgV3cml0ZRgCIAMoCSJtCglWMlVzZXJQdXQSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCRIVCg1wYXNzd29yZF9oYXNoGAMgASgJEg0KBXJvbGVzGAQgAygJEg0KBWdyYW50GAUgAygJEg4KBnJldm9rZRgGIAMoCSIrCgxWMlVzZXJEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSKkAQoJVjJSb2xlUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSKwoLcGVybWlzc2lvbnMYAyABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJQoFZ3JhbnQYBCABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJgoGcmV2b2tlGAUgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zIisKDFYyUm9sZURlbGV0ZRINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJIi4KDFYyQXV0aFN3aXRjaBINCgVhc2tlchgBIAEoCRIPCgdlbmFibGVkGAIgASgIIicKElJlbmV3TGVhc2VzUmVxdWVzdBIRCglsZWFzZV9pZHMYASADKAMiIwoTUmVuZXdMZWFzZXNSZXNwb25zZRIMCgR0dGxzGAEgAygDKkcKCFYyTWV0aG9kEhEKDVYyX01FVEhPRF9QVVQQABISCg5WMl9NRVRIT0RfUE9TVBABEhQKEFYyX01FVEhPRF9ERUxFVEUQAjJSCgZMZWFkZXISSAoLUmVuZXdMZWFzZXMSGy5lZGdldGNkLlJlbmV3TGVhc2VzUmVxdWVzdBocLmVkZ2V0Y2QuUmVuZXdMZWFzZXNSZXNwb25zZWIGcHJvdG8z", [file_rpc]);
 
 /**
  * @generated from message edgetcd.Command
@@ -51,6 +51,10 @@ export type Command = Message<"edgetcd.Command"> & {
    * The command has no effect unless its entry has this term; 0: any term. For decisions that only
    * the leader may make: a deposed leader may still propose, and its proposal may be forwarded.
    *
+   * No term reaches 2^53. A larger value is 2^53 plus the feature level that the command needs: it
+   * has no effect below that level, also in a release that does not know the level. A command may
+   * land just behind a downgrade, where the previous release applies it again.
+   *
    * @generated from field: uint64 only_in_term = 5;
    */
   onlyInTerm: bigint;
@@ -82,6 +86,13 @@ export type Command = Message<"edgetcd.Command"> & {
    * @generated from field: string subject = 9;
    */
   subject: string;
+
+  /**
+   * For a put, deletion, transaction, increment or lease grant that must take effect only once.
+   *
+   * @generated from field: edgetcd.Idempotency idempotency = 19;
+   */
+  idempotency?: Idempotency | undefined;
 
   /**
    * @generated from oneof edgetcd.Command.request
@@ -134,6 +145,12 @@ export type Command = Message<"edgetcd.Command"> & {
      */
     value: MemberPublish;
     case: "memberPublish";
+  } | {
+    /**
+     * @generated from field: etcdserverpb.IncrementRequest increment = 18;
+     */
+    value: IncrementRequest;
+    case: "increment";
   } | {
     /**
      * Users, roles and permissions. The log never contains a password, only its hash.
@@ -327,6 +344,48 @@ export const CommandSchema: GenMessage<Command> = /*@__PURE__*/
   messageDesc(file_command, 0);
 
 /**
+ * The idempotency key of a write: see src/state/idempotency.
+ *
+ * @generated from message edgetcd.Idempotency
+ */
+export type Idempotency = Message<"edgetcd.Idempotency"> & {
+  /**
+   * Of the user, the subject and the key.
+   *
+   * @generated from field: bytes digest = 1;
+   */
+  digest: Uint8Array;
+
+  /**
+   * Of the request as the client sent it.
+   *
+   * @generated from field: bytes fingerprint = 2;
+   */
+  fingerprint: Uint8Array;
+
+  /**
+   * 0 for a first attempt. For a repeat, a revision from before the first attempt.
+   *
+   * @generated from field: uint64 since = 3;
+   */
+  since: bigint;
+
+  /**
+   * The size to which the command cuts the record, by the memory and the quota of its proposer.
+   *
+   * @generated from field: uint32 bytes_max = 4;
+   */
+  bytesMax: number;
+};
+
+/**
+ * Describes the message edgetcd.Idempotency.
+ * Use `create(IdempotencySchema)` to create a new message.
+ */
+export const IdempotencySchema: GenMessage<Idempotency> = /*@__PURE__*/
+  messageDesc(file_command, 1);
+
+/**
  * The versions that every member supports.
  *
  * @generated from message edgetcd.ClusterVersionSet
@@ -352,7 +411,7 @@ export type ClusterVersionSet = Message<"edgetcd.ClusterVersionSet"> & {
  * Use `create(ClusterVersionSetSchema)` to create a new message.
  */
 export const ClusterVersionSetSchema: GenMessage<ClusterVersionSet> = /*@__PURE__*/
-  messageDesc(file_command, 1);
+  messageDesc(file_command, 2);
 
 /**
  * Enables a downgrade to the previous version, or cancels it. Enabling it also lowers the feature
@@ -377,7 +436,7 @@ export type DowngradeInfoSet = Message<"edgetcd.DowngradeInfoSet"> & {
  * Use `create(DowngradeInfoSetSchema)` to create a new message.
  */
 export const DowngradeInfoSetSchema: GenMessage<DowngradeInfoSet> = /*@__PURE__*/
-  messageDesc(file_command, 2);
+  messageDesc(file_command, 3);
 
 /**
  * A member publishes its name and its client URLs.
@@ -411,7 +470,7 @@ export type MemberPublish = Message<"edgetcd.MemberPublish"> & {
  * Use `create(MemberPublishSchema)` to create a new message.
  */
 export const MemberPublishSchema: GenMessage<MemberPublish> = /*@__PURE__*/
-  messageDesc(file_command, 3);
+  messageDesc(file_command, 4);
 
 /**
  * A member has verified a user's password, and issues a token.
@@ -456,7 +515,7 @@ export type AuthLogin = Message<"edgetcd.AuthLogin"> & {
  * Use `create(AuthLoginSchema)` to create a new message.
  */
 export const AuthLoginSchema: GenMessage<AuthLogin> = /*@__PURE__*/
-  messageDesc(file_command, 4);
+  messageDesc(file_command, 5);
 
 /**
  * Extends a token that is in use, from the time of this command.
@@ -480,7 +539,7 @@ export type AuthTokenRenew = Message<"edgetcd.AuthTokenRenew"> & {
  * Use `create(AuthTokenRenewSchema)` to create a new message.
  */
 export const AuthTokenRenewSchema: GenMessage<AuthTokenRenew> = /*@__PURE__*/
-  messageDesc(file_command, 5);
+  messageDesc(file_command, 6);
 
 /**
  * Removes the tokens that had expired by the time of this command.
@@ -495,7 +554,7 @@ export type AuthTokensExpire = Message<"edgetcd.AuthTokensExpire"> & {
  * Use `create(AuthTokensExpireSchema)` to create a new message.
  */
 export const AuthTokensExpireSchema: GenMessage<AuthTokensExpire> = /*@__PURE__*/
-  messageDesc(file_command, 6);
+  messageDesc(file_command, 7);
 
 /**
  * Gives the first access to a closed deployment: creates the root user and turns authentication on,
@@ -515,7 +574,7 @@ export type AuthBootstrap = Message<"edgetcd.AuthBootstrap"> & {
  * Use `create(AuthBootstrapSchema)` to create a new message.
  */
 export const AuthBootstrapSchema: GenMessage<AuthBootstrap> = /*@__PURE__*/
-  messageDesc(file_command, 7);
+  messageDesc(file_command, 8);
 
 /**
  * Adds a member. From this entry on the leader sends it the log, and a voter counts in the quorum.
@@ -546,7 +605,7 @@ export type MemberAdd = Message<"edgetcd.MemberAdd"> & {
  * Use `create(MemberAddSchema)` to create a new message.
  */
 export const MemberAddSchema: GenMessage<MemberAdd> = /*@__PURE__*/
-  messageDesc(file_command, 8);
+  messageDesc(file_command, 9);
 
 /**
  * Removes a member permanently.
@@ -565,7 +624,7 @@ export type MemberRemove = Message<"edgetcd.MemberRemove"> & {
  * Use `create(MemberRemoveSchema)` to create a new message.
  */
 export const MemberRemoveSchema: GenMessage<MemberRemove> = /*@__PURE__*/
-  messageDesc(file_command, 9);
+  messageDesc(file_command, 10);
 
 /**
  * Promotes a learner to a voter.
@@ -584,7 +643,7 @@ export type MemberPromote = Message<"edgetcd.MemberPromote"> & {
  * Use `create(MemberPromoteSchema)` to create a new message.
  */
 export const MemberPromoteSchema: GenMessage<MemberPromote> = /*@__PURE__*/
-  messageDesc(file_command, 10);
+  messageDesc(file_command, 11);
 
 /**
  * Changes the peer URLs of a member.
@@ -608,7 +667,7 @@ export type MemberUpdate = Message<"edgetcd.MemberUpdate"> & {
  * Use `create(MemberUpdateSchema)` to create a new message.
  */
 export const MemberUpdateSchema: GenMessage<MemberUpdate> = /*@__PURE__*/
-  messageDesc(file_command, 11);
+  messageDesc(file_command, 12);
 
 /**
  * The leader has determined that a lease has expired. The command has no effect on a lease other
@@ -633,7 +692,7 @@ export type LeaseExpire = Message<"edgetcd.LeaseExpire"> & {
  * Use `create(LeaseExpireSchema)` to create a new message.
  */
 export const LeaseExpireSchema: GenMessage<LeaseExpire> = /*@__PURE__*/
-  messageDesc(file_command, 12);
+  messageDesc(file_command, 13);
 
 /**
  * A change of one node of the v2 tree, like the request of that name in etcd's own log.
@@ -710,7 +769,7 @@ export type V2Change = Message<"edgetcd.V2Change"> & {
  * Use `create(V2ChangeSchema)` to create a new message.
  */
 export const V2ChangeSchema: GenMessage<V2Change> = /*@__PURE__*/
-  messageDesc(file_command, 13);
+  messageDesc(file_command, 14);
 
 /**
  * Removes the nodes that had expired by the time of this command, the earliest first, up to this
@@ -730,7 +789,7 @@ export type V2Expire = Message<"edgetcd.V2Expire"> & {
  * Use `create(V2ExpireSchema)` to create a new message.
  */
 export const V2ExpireSchema: GenMessage<V2Expire> = /*@__PURE__*/
-  messageDesc(file_command, 14);
+  messageDesc(file_command, 15);
 
 /**
  * The paths that a v2 role may read and write; a path with * at its end is a prefix.
@@ -754,7 +813,7 @@ export type V2Permissions = Message<"edgetcd.V2Permissions"> & {
  * Use `create(V2PermissionsSchema)` to create a new message.
  */
 export const V2PermissionsSchema: GenMessage<V2Permissions> = /*@__PURE__*/
-  messageDesc(file_command, 15);
+  messageDesc(file_command, 16);
 
 /**
  * Creates or changes a v2 user. The log contains only the hash of the password.
@@ -802,7 +861,7 @@ export type V2UserPut = Message<"edgetcd.V2UserPut"> & {
  * Use `create(V2UserPutSchema)` to create a new message.
  */
 export const V2UserPutSchema: GenMessage<V2UserPut> = /*@__PURE__*/
-  messageDesc(file_command, 16);
+  messageDesc(file_command, 17);
 
 /**
  * @generated from message edgetcd.V2UserDelete
@@ -824,7 +883,7 @@ export type V2UserDelete = Message<"edgetcd.V2UserDelete"> & {
  * Use `create(V2UserDeleteSchema)` to create a new message.
  */
 export const V2UserDeleteSchema: GenMessage<V2UserDelete> = /*@__PURE__*/
-  messageDesc(file_command, 17);
+  messageDesc(file_command, 18);
 
 /**
  * Creates a v2 role; with grant or revoke, changes an existing one.
@@ -863,7 +922,7 @@ export type V2RolePut = Message<"edgetcd.V2RolePut"> & {
  * Use `create(V2RolePutSchema)` to create a new message.
  */
 export const V2RolePutSchema: GenMessage<V2RolePut> = /*@__PURE__*/
-  messageDesc(file_command, 18);
+  messageDesc(file_command, 19);
 
 /**
  * @generated from message edgetcd.V2RoleDelete
@@ -885,7 +944,7 @@ export type V2RoleDelete = Message<"edgetcd.V2RoleDelete"> & {
  * Use `create(V2RoleDeleteSchema)` to create a new message.
  */
 export const V2RoleDeleteSchema: GenMessage<V2RoleDelete> = /*@__PURE__*/
-  messageDesc(file_command, 19);
+  messageDesc(file_command, 20);
 
 /**
  * @generated from message edgetcd.V2AuthSwitch
@@ -907,7 +966,7 @@ export type V2AuthSwitch = Message<"edgetcd.V2AuthSwitch"> & {
  * Use `create(V2AuthSwitchSchema)` to create a new message.
  */
 export const V2AuthSwitchSchema: GenMessage<V2AuthSwitch> = /*@__PURE__*/
-  messageDesc(file_command, 20);
+  messageDesc(file_command, 21);
 
 /**
  * @generated from message edgetcd.RenewLeasesRequest
@@ -924,7 +983,7 @@ export type RenewLeasesRequest = Message<"edgetcd.RenewLeasesRequest"> & {
  * Use `create(RenewLeasesRequestSchema)` to create a new message.
  */
 export const RenewLeasesRequestSchema: GenMessage<RenewLeasesRequest> = /*@__PURE__*/
-  messageDesc(file_command, 21);
+  messageDesc(file_command, 22);
 
 /**
  * @generated from message edgetcd.RenewLeasesResponse
@@ -943,7 +1002,7 @@ export type RenewLeasesResponse = Message<"edgetcd.RenewLeasesResponse"> & {
  * Use `create(RenewLeasesResponseSchema)` to create a new message.
  */
 export const RenewLeasesResponseSchema: GenMessage<RenewLeasesResponse> = /*@__PURE__*/
-  messageDesc(file_command, 22);
+  messageDesc(file_command, 23);
 
 /**
  * @generated from enum edgetcd.V2Method

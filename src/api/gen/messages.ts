@@ -89,6 +89,15 @@ export interface RequestOp {
   readonly requestPut?: PutRequest;
   readonly requestDeleteRange?: DeleteRangeRequest;
   readonly requestTxn?: TxnRequest;
+  readonly requestIncrement?: IncrementRequest;
+}
+/** etcdserverpb.IncrementRequest */
+export interface IncrementRequest {
+  readonly key: Uint8Array;
+  readonly by?: bigint;
+  readonly min?: bigint;
+  readonly max?: bigint;
+  readonly ttl: number;
 }
 /** etcdserverpb.TxnResponse */
 export interface TxnResponse {
@@ -102,6 +111,12 @@ export interface ResponseOp {
   readonly responsePut?: PutResponse;
   readonly responseDeleteRange?: DeleteRangeResponse;
   readonly responseTxn?: TxnResponse;
+  readonly responseIncrement?: IncrementResponse;
+}
+/** etcdserverpb.IncrementResponse */
+export interface IncrementResponse {
+  readonly header?: ResponseHeader;
+  readonly value: bigint;
 }
 /** etcdserverpb.CompactionRequest */
 export interface CompactionRequest {
@@ -675,6 +690,7 @@ export interface UnaryMethods {
   readonly '/v3/election/leader': { readonly request: LeaderRequest; readonly response: LeaderResponse };
   readonly '/v3/election/resign': { readonly request: ResignRequest; readonly response: ResignResponse };
   readonly '/v3/kv/history': { readonly request: HistoryRequest; readonly response: HistoryResponse };
+  readonly '/v3/kv/increment': { readonly request: IncrementRequest; readonly response: IncrementResponse };
 }
 /** A stream of answers. */
 export interface StreamMethods {
@@ -734,6 +750,7 @@ export const METHOD_MESSAGES = {
   '/v3/election/observe': 'Leader',
   '/v3/election/resign': 'Resign',
   '/v3/kv/history': 'History',
+  '/v3/kv/increment': 'Increment',
 } as const;
 /** Message by message: name=number and kind; see src/client/schema.ts. */
 export const MESSAGES = `
@@ -747,9 +764,11 @@ DeleteRangeRequest key=1b range_end=2b prev_kv=3t
 DeleteRangeResponse header=1?@ResponseHeader deleted=2n prev_kvs=3*@KeyValue
 TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp
 Compare result=1#CompareCompareResult target=2#CompareCompareTarget key=3b version=4?n create_revision=5?n mod_revision=6?n value=7?b lease=8?i range_end=64b
-RequestOp request_range=1?@RangeRequest request_put=2?@PutRequest request_delete_range=3?@DeleteRangeRequest request_txn=4?@TxnRequest
+RequestOp request_range=1?@RangeRequest request_put=2?@PutRequest request_delete_range=3?@DeleteRangeRequest request_txn=4?@TxnRequest request_increment=15?@IncrementRequest
+IncrementRequest key=1b by=2?i min=3?i max=4?i ttl=5n
 TxnResponse header=1?@ResponseHeader succeeded=2t responses=3*@ResponseOp
-ResponseOp response_range=1?@RangeResponse response_put=2?@PutResponse response_delete_range=3?@DeleteRangeResponse response_txn=4?@TxnResponse
+ResponseOp response_range=1?@RangeResponse response_put=2?@PutResponse response_delete_range=3?@DeleteRangeResponse response_txn=4?@TxnResponse response_increment=15?@IncrementResponse
+IncrementResponse header=1?@ResponseHeader value=2i
 CompactionRequest revision=1n physical=2t
 CompactionResponse header=1?@ResponseHeader
 WatchRequest create_request=1?@WatchCreateRequest cancel_request=2?@WatchCancelRequest progress_request=3?@WatchProgressRequest

@@ -1,11 +1,15 @@
-import { mapKey } from '../../lib/bytes.ts';
-import type { Command } from '../gen/command_pb.ts';
+import { type Feature, levelOf } from '../../config/features.ts';
+import { EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
+import type { Command, Idempotency } from '../gen/command_pb.ts';
 import { putSize } from './message_size.ts';
 import { decodeDeleteRange, decodePut, decodeTxn, readMessage, writePut } from './request_codec.ts';
 import {
+  bytesSize,
+  integerSize,
   messageSize,
   varint64Size,
   WireReader,
+  writeBytes,
   writeFlag,
   writeHead,
   writeInteger,
@@ -21,11 +25,22 @@ const COMMAND = {
   epoch: 16,
   sequence: 24,
   timeMs: 32,
+  onlyInTerm: 40,
   username: 50,
   authRevision: 56,
   internal: 64,
 } as const;
 const REQUEST = { put: 82, deleteRange: 90, txn: 98 } as const;
+/** The field has a tag of two bytes, of which this is the first. The second is 1. */
+const IDEMPOTENCY_TAG = 154;
+const IDEMPOTENCY = { digest: 10, fingerprint: 18, since: 24, bytesMax: 32 } as const;
+
+/** From this value on, `only_in_term` names a feature level: see proto/command.proto. */
+export const LEVEL_MARK = 1n << 53n;
+
+export function levelMark(feature: Feature): bigint {
+  return LEVEL_MARK + BigInt(levelOf(feature));
+}
 
 /** Everything in a command but its request. */
 export type CommandHead = Omit<Command, '$typeName' | '$unknown' | 'request'>;
@@ -43,8 +58,8 @@ export function isPutCommand(command: Command): command is PutCommand {
 }
 
 /** Whether {@link encodeWrite} supports the head. */
-export function isPlainHead({ onlyInTerm, memberId, username, subject }: CommandHead): boolean {
-  return onlyInTerm === 0n && subject === '' && isAscii(memberId) && isAscii(username);
+export function isPlainHead({ memberId, username, subject }: CommandHead): boolean {
+  return subject === '' && isAscii(memberId) && isAscii(username);
 }
 
 /**
@@ -55,7 +70,9 @@ export function encodePutCommand(command: PutCommand): Uint8Array {
   const put = command.request.value;
   const putBytes = putSize(put);
   const bytes = new Uint8Array(headSize(command) + messageSize(putBytes));
-  writePut(bytes, writeHead(bytes, writeFields(bytes, command), REQUEST.put, putBytes), put);
+  const start = writeHead(bytes, writeFields(bytes, command), REQUEST.put, putBytes);
+  writePut(bytes, start, put);
+  if (command.idempotency) writeIdempotency(bytes, start + putBytes, command.idempotency);
   return bytes;
 }
 
@@ -66,7 +83,9 @@ export function encodeWrite(
   request: Uint8Array,
 ): Uint8Array {
   const bytes = new Uint8Array(headSize(head) + messageSize(request.length));
-  bytes.set(request, writeHead(bytes, writeFields(bytes, head), REQUEST[kind], request.length));
+  const start = writeHead(bytes, writeFields(bytes, head), REQUEST[kind], request.length);
+  bytes.set(request, start);
+  if (head.idempotency) writeIdempotency(bytes, start + request.length, head.idempotency);
   return bytes;
 }
 
@@ -77,6 +96,8 @@ function headSize(head: CommandHead): number {
   if (epoch !== 0n) size += 1 + varint64Size(epoch);
   if (sequence !== 0n) size += 1 + varint64Size(sequence);
   if (timeMs !== 0n) size += 1 + varint64Size(timeMs);
+  if (head.onlyInTerm !== 0n) size += 1 + varint64Size(head.onlyInTerm);
+  if (head.idempotency) size += 1 + messageSize(idempotencySize(head.idempotency));
   if (username !== '') size += messageSize(username.length);
   if (authRevision !== 0n) size += 1 + varint64Size(authRevision);
   return size;
@@ -88,9 +109,25 @@ function writeFields(bytes: Uint8Array, head: CommandHead): number {
   at = writeInteger(bytes, at, COMMAND.epoch, head.epoch);
   at = writeInteger(bytes, at, COMMAND.sequence, head.sequence);
   at = writeInteger(bytes, at, COMMAND.timeMs, head.timeMs);
+  at = writeInteger(bytes, at, COMMAND.onlyInTerm, head.onlyInTerm);
   at = writeAscii(bytes, at, COMMAND.username, head.username);
   at = writeInteger(bytes, at, COMMAND.authRevision, head.authRevision);
   return writeFlag(bytes, at, COMMAND.internal, head.internal);
+}
+
+function idempotencySize({ digest, fingerprint, since, bytesMax }: Idempotency): number {
+  const numbers = integerSize(since) + integerSize(BigInt(bytesMax));
+  return bytesSize(digest.length) + bytesSize(fingerprint.length) + numbers;
+}
+
+/** It follows the request, in the order of the fields. */
+function writeIdempotency(bytes: Uint8Array, offset: number, key: Idempotency): void {
+  bytes[offset] = IDEMPOTENCY_TAG;
+  let at = writeHead(bytes, offset + 1, 1, idempotencySize(key));
+  at = writeBytes(bytes, at, IDEMPOTENCY.digest, key.digest);
+  at = writeBytes(bytes, at, IDEMPOTENCY.fingerprint, key.fingerprint);
+  at = writeInteger(bytes, at, IDEMPOTENCY.since, key.since);
+  writeInteger(bytes, at, IDEMPOTENCY.bytesMax, BigInt(key.bytesMax));
 }
 
 function writeAscii(bytes: Uint8Array, at: number, tag: number, text: string): number {
@@ -116,6 +153,8 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
   let epoch = 0n;
   let sequence = 0n;
   let timeMs = 0n;
+  let onlyInTerm = 0n;
+  let idempotency: Idempotency | null = null;
   let username = '';
   let authRevision = 0n;
   let internal = false;
@@ -127,6 +166,9 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
       if (request !== null) return null;
       request = readRequest(reader, tag);
       if (request === null) return null;
+    } else if (tag === IDEMPOTENCY_TAG) {
+      idempotency = idempotency ? null : readIdempotency(reader);
+      if (idempotency === null) return null;
     } else if (tag === COMMAND.memberId || tag === COMMAND.username) {
       const isMemberId = tag === COMMAND.memberId;
       const text = readAscii(reader, isMemberId ? likelyMemberId : '');
@@ -139,6 +181,7 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
       if (tag === COMMAND.epoch) epoch = value;
       else if (tag === COMMAND.sequence) sequence = value;
       else if (tag === COMMAND.timeMs) timeMs = BigInt.asIntN(64, value);
+      else if (tag === COMMAND.onlyInTerm) onlyInTerm = value;
       else if (tag === COMMAND.authRevision) authRevision = value;
       else if (tag === COMMAND.internal) internal = value !== 0n;
       else return null;
@@ -151,11 +194,12 @@ export function decodeWrite(bytes: Uint8Array, likelyMemberId = ''): Command | n
     epoch,
     sequence,
     timeMs,
-    onlyInTerm: 0n,
+    onlyInTerm,
     username,
     subject: '',
     authRevision,
     internal,
+    idempotency: idempotency ?? undefined,
     request,
   };
 }
@@ -187,6 +231,33 @@ function readRequest(outer: WireReader, tag: number): Command['request'] | null 
   }
   const value = decodeDeleteRange(reader);
   return value && { case: 'deleteRange', value };
+}
+
+function readIdempotency(outer: WireReader): Idempotency | null {
+  const reader = outer.bytes[outer.offset++] === 1 ? readMessage(outer) : null;
+  if (reader === null) return null;
+  const key: Idempotency = {
+    $typeName: 'edgetcd.Idempotency',
+    digest: EMPTY_BYTES,
+    fingerprint: EMPTY_BYTES,
+    since: 0n,
+    bytesMax: 0,
+  };
+  while (!reader.done) {
+    const tag = reader.bytes[reader.offset++];
+    if (tag === IDEMPOTENCY.digest || tag === IDEMPOTENCY.fingerprint) {
+      const view = reader.view();
+      if (view === null) return null;
+      key[tag === IDEMPOTENCY.digest ? 'digest' : 'fingerprint'] = view;
+      continue;
+    }
+    const value = reader.varint();
+    if (value < 0) return null;
+    if (tag === IDEMPOTENCY.since) key.since = BigInt(value);
+    else if (tag === IDEMPOTENCY.bytesMax && value < 2 ** 32) key.bytesMax = value;
+    else return null;
+  }
+  return key;
 }
 
 function readAscii(reader: WireReader, likely: string): string | null {

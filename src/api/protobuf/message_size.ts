@@ -37,7 +37,7 @@ function messageSize(plan: MessagePlan, message: Message): number {
 }
 
 /** The value to encode; undefined if the field is not set. */
-function setValue(field: FieldPlan, message: Readonly<Record<string, unknown>>): unknown {
+export function setValue(field: FieldPlan, message: Readonly<Record<string, unknown>>): unknown {
   if (field.oneof !== null) {
     const group = message[field.oneof] as { readonly case?: string; readonly value?: unknown };
     return group.case === field.localName ? group.value : undefined;

@@ -8,6 +8,8 @@ import {
   DeleteRangeRequestSchema,
   type DeleteRangeResponse,
   DeleteRangeResponseSchema,
+  type IncrementResponse,
+  IncrementResponseSchema,
   PutRequestSchema,
   type PutResponse,
   PutResponseSchema,
@@ -62,6 +64,7 @@ const ENCODERS = new Map<string, (message: never) => Uint8Array>([
   [PutResponseSchema.typeName, encodePut],
   [RangeResponseSchema.typeName, encodeRange],
   [DeleteRangeResponseSchema.typeName, encodeDelete],
+  [IncrementResponseSchema.typeName, encodeIncrement],
   [TxnResponseSchema.typeName, encodeTxn],
   [WatchResponseSchema.typeName, encodeWatch],
   [KeyValueSchema.typeName, encodeKeyValue],
@@ -103,6 +106,13 @@ function encodeDelete({ header, deleted, prevKvs }: DeleteRangeResponse): Uint8A
   return writer.written;
 }
 
+function encodeIncrement({ header, value }: IncrementResponse): Uint8Array {
+  const writer = new WireWriter(fieldSize(header, headerSize) + integerSize(value));
+  if (header !== undefined) writeHeader(writer, header);
+  writer.integer(16, value);
+  return writer.written;
+}
+
 function encodeTxn({ header, succeeded, responses }: TxnResponse): Uint8Array {
   const parts = responses.map(encodeOp);
   let size = fieldSize(header, headerSize) + (succeeded ? 2 : 0);
@@ -128,6 +138,8 @@ function encodeOp({ response }: ResponseOp): { tag: number; bytes: Uint8Array } 
       return { tag: 26, bytes: encodeDelete(response.value) };
     case 'responseTxn':
       return { tag: 34, bytes: encodeTxn(response.value) };
+    case 'responseIncrement':
+      return { tag: 122, bytes: encodeIncrement(response.value) };
     case undefined:
       return null;
   }

@@ -70,6 +70,7 @@ export const SESSION_METHODS = [
   '/v3/election/observe',
   '/v3/election/resign',
   '/v3/kv/history',
+  '/v3/kv/increment',
 ] as const;
 
 /** A gateway path that a session can call. */

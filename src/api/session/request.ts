@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import type { IdempotencyKey } from '../idempotency.ts';
 import { bytesSize, numberSize, WireReader, WireWriter } from '../protobuf/wire.ts';
 import { MalformedFrame, readBytes, readMessage, readNumber, skipField } from './wire.ts';
 
@@ -8,7 +9,7 @@ import { MalformedFrame, readBytes, readMessage, readNumber, skipField } from '.
  */
 
 /** The action of an operation: see proto/session.proto. */
-export const Action = { send: 0, finish: 1, cancel: 2 } as const;
+export const Action = { send: 0, finish: 1, cancel: 2, repeat: 3 } as const;
 
 /** The first message of a client. */
 export interface Hello {
@@ -30,6 +31,7 @@ export interface Operation {
   readonly timeoutMs: number;
   /** One of {@link Action}, or an unknown number. */
   readonly action: number;
+  readonly idempotency?: IdempotencyKey | undefined;
 }
 
 /** Consecutive operations that run on behalf of the preceding hello. */
@@ -49,7 +51,15 @@ export interface ClientFrame {
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { hello: 10, operation: 18, received: 24 } as const;
 const HELLO = { version: 8, token: 18, requireLeader: 24, takesPieces: 32 } as const;
-const OPERATION = { id: 8, method: 16, request: 26, timeout: 32, action: 40 } as const;
+const OPERATION = {
+  id: 8,
+  method: 16,
+  request: 26,
+  timeout: 32,
+  action: 40,
+  key: 50,
+  since: 56,
+} as const;
 
 /** Decodes a complete frame. @throws MalformedFrame */
 export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
@@ -92,6 +102,8 @@ function readOperation(reader: WireReader): Operation {
   let request: Uint8Array = EMPTY_BYTES;
   let timeoutMs = 0;
   let action = 0;
+  let key = '';
+  let since = 0;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === OPERATION.id) id = readNumber(reader);
@@ -99,10 +111,13 @@ function readOperation(reader: WireReader): Operation {
     else if (tag === OPERATION.request) request = readBytes(reader);
     else if (tag === OPERATION.timeout) timeoutMs = readNumber(reader);
     else if (tag === OPERATION.action) action = readNumber(reader);
+    else if (tag === OPERATION.key) key = textOf(readBytes(reader));
+    else if (tag === OPERATION.since) since = readNumber(reader);
     else skipField(reader, tag);
   }
   if (id === 0) throw new MalformedFrame('an operation has no id');
-  return { id, method, request, timeoutMs, action };
+  const idempotency = key === '' && since === 0 ? undefined : { key, since };
+  return { id, method, request, timeoutMs, action, idempotency };
 }
 
 /** Packs operations into frames: operations that are issued at the same time share a frame. */
@@ -116,19 +131,25 @@ export class ClientFrameWriter extends WireWriter {
     this.message(FRAME.hello, inside.written);
   }
 
-  operation({ id, method, request, timeoutMs, action }: Operation): void {
+  operation({ id, method, request, timeoutMs, action, idempotency }: Operation): void {
+    const key = idempotency ? utf8(idempotency.key) : EMPTY_BYTES;
+    const since = idempotency?.since ?? 0;
     const size =
       numberSize(id) +
       numberSize(method) +
       bytesSize(request.length) +
       numberSize(timeoutMs) +
-      numberSize(action);
+      numberSize(action) +
+      bytesSize(key.length) +
+      numberSize(since);
     this.head(FRAME.operation, size);
     this.number(OPERATION.id, id);
     this.number(OPERATION.method, method);
     this.bytes(OPERATION.request, request);
     this.number(OPERATION.timeout, timeoutMs);
     this.number(OPERATION.action, action);
+    this.bytes(OPERATION.key, key);
+    this.number(OPERATION.since, since);
   }
 
   received(bytes: number): void {

@@ -8,6 +8,7 @@ import { toHex } from '../../lib/bytes.ts';
 import { Cache } from '../../state/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { FrameCaller } from '../../transport/frame.ts';
+import { awaitVersion } from '../await_version.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { Admissions } from './admissions.ts';
@@ -16,9 +17,6 @@ import { SimpleTokens } from './simple_tokens.ts';
 
 /** The expiry of a name that another member has authenticated: it serves a single request. */
 const NEVER_MS = Number.POSITIVE_INFINITY;
-
-/** How often a request looks whether a new cluster has a feature level: about a round trip. */
-const LEVEL_CHECK_MS = 20;
 
 /**
  * Determines the caller of a request. A token becomes a credential once, when the request arrives.
@@ -58,7 +56,9 @@ export class Authenticator {
     const confirming = admission && this.admissions.confirm(context, isOpen);
     if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
     if (admission?.subject && this.#machine.version.version === null) {
-      return this.#firstLevel().then(() => this.authenticate(service, name, context, isOpen));
+      // Without a feature level a subject has no permissions.
+      const known = awaitVersion(this.#environment, this.#node);
+      return known.then(() => this.authenticate(service, name, context, isOpen));
     }
     if (!this.#machine.auth.enabled) {
       if (!this.#environment.config.auth.open && admission === undefined) throw this.#closed();
@@ -221,19 +221,6 @@ export class Authenticator {
     return new Promise((resolve, reject) => {
       this.#node.barrier(this.#timeoutMs, (error) => (error ? reject(error) : resolve()));
     });
-  }
-
-  /**
-   * The request that creates a cluster may arrive before its first leader has set the feature
-   * level, without which a subject has no permissions. @throws EtcdError
-   */
-  async #firstLevel(): Promise<void> {
-    const environment = this.#environment;
-    const deadlineMs = environment.nowMs() + this.#timeoutMs;
-    for (await this.#linearizable(); this.#machine.version.version === null; ) {
-      if (environment.nowMs() >= deadlineMs) throw EtcdError.of('noLeader');
-      await new Promise<void>((resolve) => environment.setTimer(resolve, LEVEL_CHECK_MS));
-    }
   }
 
   get #timeoutMs(): number {

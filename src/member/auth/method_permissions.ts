@@ -69,6 +69,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, MethodRule>>>> = {
     RoleGrantPermission: 'admin',
     RoleRevokePermission: 'admin',
   },
+  'edgetcd.Counter': { Increment: 'later' }, // READ and WRITE on the key
   'edgetcd.History': { List: 'later' }, // READ on the keys
   // These services are built on KV and leases, whose permissions apply.
   'v3lockpb.Lock': { Lock: 'later', Unlock: 'later' },

@@ -105,14 +105,14 @@ export class Lessor implements TimedTask {
   }
 
   /** A command has been applied: grants, revocations and expiries change the tracked leases. */
-  applied({ command: { request }, error }: ApplyResult): void {
+  applied({ command: { request }, error, granted }: ApplyResult): void {
     if (error) return;
-    if (request.case === 'leaseGrant')
-      this.#shortestTtl.granted(request.value.ID, request.value.TTL);
+    for (const { id, ttlSeconds } of granted) {
+      this.#shortestTtl.granted(id, ttlSeconds);
+      this.#find(id);
+    }
     if (this.#tracked === null) return;
-    if (request.case === 'leaseGrant') {
-      this.#find(request.value.ID);
-    } else if (request.case === 'leaseRevoke') {
+    if (request.case === 'leaseRevoke') {
       this.#forget(request.value.ID);
     } else if (request.case === 'leaseExpire') {
       this.#expiries++;

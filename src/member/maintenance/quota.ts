@@ -1,6 +1,11 @@
 import { EtcdError } from '../../api/error.ts';
 import type { Command, V2Change } from '../../api/gen/command_pb.ts';
-import { AlarmType, type PutRequest, type TxnRequest } from '../../api/gen/rpc_pb.ts';
+import {
+  AlarmType,
+  type IncrementRequest,
+  type PutRequest,
+  type TxnRequest,
+} from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
@@ -16,6 +21,8 @@ export function costBytes(request: Command['request']): number {
   switch (request.case) {
     case 'put':
       return costOfPut(request.value);
+    case 'increment':
+      return costOfIncrement(request.value);
     case 'txn':
       return costOfTxn(request.value);
     case 'leaseGrant':
@@ -29,6 +36,10 @@ export function costBytes(request: Command['request']): number {
 
 function costOfPut({ key, value }: PutRequest): number {
   return KEY_OVERHEAD_BYTES + key.length + value.length;
+}
+
+function costOfIncrement({ key }: IncrementRequest): number {
+  return KEY_OVERHEAD_BYTES + key.length;
 }
 
 /** A deletion, or a change without a value, is never rejected: it may free space. */
@@ -45,6 +56,7 @@ function costOfAll(ops: TxnRequest['success']): number {
   let cost = 0;
   for (const { request } of ops) {
     if (request.case === 'requestPut') cost += costOfPut(request.value);
+    else if (request.case === 'requestIncrement') cost += costOfIncrement(request.value);
     else if (request.case === 'requestTxn') cost += costOfTxn(request.value);
   }
   return cost;

@@ -1,3 +1,4 @@
+import type { Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
@@ -17,6 +18,13 @@ export class Consensus {
   propose(request: Command['request'], context: CallContext): Promise<ApplyResult> {
     return new Promise((resolve, reject) => {
       this.#requests.propose(request, context, settling(resolve, reject));
+    });
+  }
+
+  /** Like `propose`, under the idempotency key of the call: see {@link RaftRequests.write}. */
+  write(request: Command['request'], sent: Message, context: CallContext): Promise<ApplyResult> {
+    return new Promise((resolve, reject) => {
+      this.#requests.write(request, sent, context, settling(resolve, reject));
     });
   }
 

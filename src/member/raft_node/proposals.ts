@@ -1,5 +1,5 @@
 import type { Caller } from '../../api/caller.ts';
-import { type CommandRequest, encodeCommandOf } from '../../api/command.ts';
+import { type CommandRequest, encodeCommandOf, levelMarkOf } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { timeoutsToCarry } from '../../config/peer_link.ts';
 import { limits } from '../../config.ts';
@@ -27,8 +27,19 @@ export function commandEncoder(command: CommandParts): (sequence: number) => Uin
   const { username, subject, authRevision, internal } = command.caller;
   const epoch = BigInt(command.epoch);
   const timeMs = BigInt(command.timeMs);
-  const onlyInTerm = BigInt(command.onlyInTerm);
-  const head = { memberId, epoch, timeMs, onlyInTerm, username, subject, authRevision, internal };
+  const onlyInTerm = BigInt(command.onlyInTerm) || levelMarkOf(request);
+  const { idempotency } = request;
+  const head = {
+    memberId,
+    epoch,
+    timeMs,
+    onlyInTerm,
+    username,
+    subject,
+    authRevision,
+    internal,
+    idempotency,
+  };
   return (sequence) => encodeCommandOf({ ...head, sequence: BigInt(sequence) }, request);
 }
 

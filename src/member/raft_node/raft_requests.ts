@@ -1,11 +1,22 @@
 import type { CallContext } from '../../api/call.ts';
 import { type Caller, INTERNAL } from '../../api/caller.ts';
-import { type CommandRequest, isLarger } from '../../api/command.ts';
+import {
+  type CommandRequest,
+  hasIncrement,
+  isLarger,
+  type SentRequest,
+} from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
+import { withinQuota } from '../../config/disk.ts';
+import { isEnabled } from '../../config/features.ts';
 import { requestTimeoutMs } from '../../config.ts';
+import type { VersionInfo } from '../../state/cluster_version.ts';
+import { STALE_TERM } from '../../state/entry.ts';
+import { IdempotencyDigests } from '../../state/idempotency/digests.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { Authentication } from '../auth/authentication.ts';
 import { isOldRevision } from '../auth/authentication.ts';
+import { awaitVersion } from '../await_version.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Maintenance } from '../maintenance/maintenance.ts';
@@ -32,10 +43,11 @@ export class RaftRequests {
   /** When this member last had a request of each kind, which restarts the idle time. */
   readonly lastMs = { write: NEVER_MS, read: NEVER_MS, keepalive: NEVER_MS, login: NEVER_MS };
   readonly #config: MemberConfig;
-  readonly #environment: Pick<MemberEnvironment, 'nowMs'>;
+  readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #authentication: Authentication;
   readonly #maintenance: Maintenance;
+  #digests: IdempotencyDigests | null = null;
 
   constructor(
     environment: MemberEnvironment,
@@ -61,6 +73,27 @@ export class RaftRequests {
       return this.#proposeAs(caller, request, context, done, 1);
     }
     this.#maintenance.refuse(request).catch((error: EtcdError) => done({ error }));
+  }
+
+  /**
+   * Like `propose`, for the one write that a call consists of, which may have an idempotency key.
+   * @param sent the request as the client sent it
+   */
+  write(
+    request: CommandRequest,
+    sent: SentRequest,
+    context: CallContext,
+    done: ProposalCallback,
+  ): void {
+    const isIncrement = hasIncrement(request);
+    if (!isIncrement && !context.idempotency) return this.propose(request, context, done);
+    const isSettled = ({ version, featureLevel, downgradeTarget }: VersionInfo) =>
+      version !== null &&
+      (!isIncrement || isEnabled('increment', featureLevel) || downgradeTarget !== null);
+    if (isSettled(this.#node.machine.version)) return this.#write(request, sent, context, done);
+    awaitVersion(this.#environment, this.#node, isSettled)
+      .then(() => this.#write(request, sent, context, done))
+      .catch((error: EtcdError) => done({ error }));
   }
 
   /** Proposes a command of the member itself, without the checks for clients. */
@@ -93,6 +126,34 @@ export class RaftRequests {
     this.#node.barrier(this.#timeoutMs(context), (error) =>
       done(error && this.#timedOut(context, error)),
     );
+  }
+
+  #write(
+    request: CommandRequest,
+    sent: SentRequest,
+    context: CallContext,
+    done: ProposalCallback,
+  ): void {
+    const { machine } = this.#node;
+    const key = context.idempotency;
+    if (!machine.supports('increment') && hasIncrement(request)) {
+      throw EtcdError.of('incrementUnsupported');
+    }
+    const caller = this.#authentication.access.caller(context);
+    this.#digests ??= new IdempotencyDigests(
+      withinQuota(this.#config.memory, this.#config.quotaBackendBytes).idempotencyBytesMax,
+    );
+    const idempotency = key && this.#digests.of(key, caller, sent);
+    if (key && !machine.supports('idempotencyKeys')) {
+      if (key.since > 0) throw EtcdError.of('idempotencyKeyForgotten');
+      // As a member of an earlier release would.
+      return this.propose(request, context, done);
+    }
+    this.propose({ ...request, idempotency }, context, (outcome) => {
+      // A downgrade has overtaken the command, which had no effect.
+      const isOvertaken = outcome.error === STALE_TERM.error;
+      done(isOvertaken ? { error: EtcdError.of('notCapable') } : outcome);
+    });
   }
 
   #proposeAs(

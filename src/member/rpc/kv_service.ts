@@ -2,6 +2,7 @@ import { create, type Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { CommandRequest } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
+import { Counter } from '../../api/gen/counter_pb.ts';
 import { History } from '../../api/gen/history_pb.ts';
 import {
   CompactionResponseSchema,
@@ -15,6 +16,7 @@ import {
 import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
 import {
   validateDeleteRange,
+  validateIncrement,
   validatePut,
   validateRange,
   validateTxn,
@@ -27,8 +29,8 @@ type KvResponse = Message & { header?: ResponseHeader | undefined };
 type WithHeader<T> = T & { readonly header: ResponseHeader };
 
 /**
- * etcd's KV service, and the history of keys. As in etcd, requests are validated before they are
- * proposed, so that invalid ones never reach the log.
+ * etcd's KV service, counters, and the history of keys. As in etcd, requests are validated before
+ * they are proposed, so that invalid ones never reach the log.
  */
 export function kvService(member: RunningMember): Route[] {
   return [
@@ -49,6 +51,10 @@ export function kvService(member: RunningMember): Route[] {
     frequent(KV.method.deleteRange, (value, call) => {
       validateDeleteRange(value);
       write(member, { case: 'deleteRange', value, encoded: call.encoded }, call);
+    }),
+    frequent(Counter.method.increment, (value, call) => {
+      validateIncrement(value);
+      write(member, { case: 'increment', value }, call);
     }),
     frequent(KV.method.txn, (value, call) => {
       validateTxn(value, member.environment.config.txnOpsMax);
@@ -101,9 +107,10 @@ export function range(
 }
 
 function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {
-  member.requests.propose(command, call.context, ({ result, error }) => {
-    if (error) call.fail(error);
-    else call.respond(withHeader(member, result.response as KvResponse, result.revision));
+  member.requests.write(command, command.value as Message, call.context, ({ result, error }) => {
+    if (error) return call.fail(error);
+    const revision = result.firstRevision ?? result.revision;
+    call.respond(withHeader(member, result.response as KvResponse, revision));
   });
 }
 

@@ -6,7 +6,6 @@ import {
   Lease,
   LeaseGrantRequestSchema,
   type LeaseGrantResponse,
-  LeaseGrantResponseSchema,
   LeaseLeasesResponseSchema,
   LeaseRevokeResponseSchema,
   LeaseTimeToLiveResponseSchema,
@@ -76,9 +75,12 @@ export async function grantLease(
   validateLeaseGrant(grant);
   const ID = id === 0n ? member.leaseIds.next(member.machine) : id;
   const TTL = member.lessor.grantedTtl(ttlSeconds);
-  const result = await member.consensus.propose(
-    { case: 'leaseGrant', value: { ...grant, ID, TTL } },
+  const request = { case: 'leaseGrant', value: { ...grant, ID, TTL } } as const;
+  const { response, firstRevision, revision } = await member.consensus.write(
+    request,
+    grant,
     context,
   );
-  return create(LeaseGrantResponseSchema, { header: member.header(result.revision), ID, TTL });
+  // A repeat gets the id that the first attempt has chosen.
+  return { ...(response as LeaseGrantResponse), header: member.header(firstRevision ?? revision) };
 }

@@ -112,7 +112,9 @@ export class LockQueue {
   /** Returns the given lease, or grants a new one for 0. */
   async leaseOf(lease: bigint, context: CallContext): Promise<bigint> {
     if (lease !== 0n) return lease;
-    const { ID } = await grantLease(this.#member, 0n, OWN_LEASE_TTL_SECONDS, context);
+    // An idempotency key does not cover the other steps of a lock.
+    const unkeyed = { ...context, idempotency: undefined };
+    const { ID } = await grantLease(this.#member, 0n, OWN_LEASE_TTL_SECONDS, unkeyed);
     return ID;
   }
 

@@ -16,7 +16,7 @@ export function countOperations(response: TxnResponse): Operations {
 
 function count({ responses }: TxnResponse, into: Operations): void {
   for (const { response } of responses) {
-    if (response.case === 'responsePut') into.puts++;
+    if (response.case === 'responsePut' || response.case === 'responseIncrement') into.puts++;
     else if (response.case === 'responseDeleteRange') into.deletes++;
     else if (response.case === 'responseRange') into.ranges++;
     else if (response.case === 'responseTxn') count(response.value, into);

@@ -1,4 +1,3 @@
-import type { CommandRequest } from '../../api/command.ts';
 import { logBudget, withinQuota } from '../../config/disk.ts';
 import { limits } from '../../config.ts';
 import { membersOf } from '../../raft/configuration.ts';
@@ -85,7 +84,7 @@ export class EtcdServer extends RunningMember {
     this.maintenance.applied(command.request);
     const { case: kind } = command.request;
     // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
-    if (beginsTtl(command.request)) this.#schedule.setWatchdog();
+    if (beginsTtl(result)) this.#schedule.setWatchdog();
     if (kind === 'compaction') void this.compaction.run();
     if (kind === 'clusterVersionSet' || kind === 'downgradeInfoSet') this.largeValues.run();
   }
@@ -116,9 +115,9 @@ export class EtcdServer extends RunningMember {
   }
 }
 
-function beginsTtl(request: CommandRequest): boolean {
+function beginsTtl({ command: { request }, granted }: ApplyResult): boolean {
   if (request.case === 'v2Change') return request.value.expirationMs !== 0n;
-  return request.case === 'leaseGrant';
+  return granted.length > 0;
 }
 
 /** @param server returns the server, which exists before the node calls back */

@@ -103,12 +103,13 @@ export class MetricsRecorder {
     this.metrics.clients.sentBytes.value += chars;
   }
 
-  applied({ command: { request }, response, error }: ApplyResult): void {
+  applied({ command: { request }, response, error, granted, firstRevision }: ApplyResult): void {
+    if (firstRevision !== null) return;
     const { mvcc, debugging } = this.metrics;
-    if (request.case === 'put') mvcc.puts.inc();
+    if (request.case === 'put' || request.case === 'increment') mvcc.puts.inc();
     if (request.case === 'deleteRange') mvcc.deletes.inc();
     if (request.case === 'memberPromote' && !error) this.#promoted();
-    if (request.case === 'leaseGrant' && !error) debugging.leasesGranted.inc();
+    if (granted.length > 0) debugging.leasesGranted.inc(granted.length);
     const endsLease = request.case === 'leaseRevoke' || request.case === 'leaseExpire';
     if (endsLease && !error) debugging.leasesRevoked.inc();
     if (request.case !== 'txn' || response === null) return;

@@ -221,11 +221,16 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
     const method = methodOf(methodPath(operation.method) ?? '');
     if (method === undefined) return this.#refuse(id, EtcdError.of('unknownMethod'));
-    if (action !== Action.send && action !== Action.finish) {
+    const { timeoutMs, idempotency } = operation;
+    if (action === Action.repeat) {
+      if (!idempotency?.since) return this.#refuse(id, EtcdError.of('invalidIdempotencySince'));
+    } else if (action !== Action.send && action !== Action.finish) {
       return this.#refuse(id, EtcdError.of('unknownAction'));
     }
-    const { timeoutMs } = operation;
-    const context = timeoutMs === 0 ? this.#context : { ...this.#context, timeoutMs };
+    const isPlain = timeoutMs === 0 && idempotency === undefined;
+    const context = isPlain
+      ? this.#context
+      : { ...this.#context, timeoutMs: timeoutMs || this.#context.timeoutMs, idempotency };
     if (this.#operations.size >= limits.sessionOperationsMax) {
       this.#refuse(id, EtcdError.of('tooManyOperations'));
     } else if (method.kind === 'unary') {

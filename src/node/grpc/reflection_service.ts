@@ -8,6 +8,7 @@ import {
 } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { Code, EtcdError } from '../../api/error.ts';
+import { file_counter } from '../../api/gen/counter_pb.ts';
 import { file_election } from '../../api/gen/election_pb.ts';
 import { file_health } from '../../api/gen/health_pb.ts';
 import { file_history } from '../../api/gen/history_pb.ts';
@@ -26,7 +27,15 @@ import type { Service } from './server_call.ts';
 type Answer = MessageInitShape<typeof ServerReflectionResponseSchema>['messageResponse'];
 
 /** The files with the registered services. Clients can also request the files that they import. */
-const FILES = [file_rpc, file_lock, file_election, file_history, file_health, file_reflection];
+const FILES = [
+  file_rpc,
+  file_lock,
+  file_election,
+  file_history,
+  file_counter,
+  file_health,
+  file_reflection,
+];
 
 /** Tools from before 2023 use the first name. The messages are the same. */
 const NAMES = ['grpc.reflection.v1alpha.ServerReflection', 'grpc.reflection.v1.ServerReflection'];

@@ -2,6 +2,7 @@ import type { Caller } from '../../api/caller.ts';
 import { EtcdError } from '../../api/error.ts';
 import type {
   DeleteRangeRequest,
+  IncrementRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
@@ -102,6 +103,12 @@ export class Authorizer {
     if (prevKv) this.checkRead(caller, key, rangeEnd);
   }
 
+  /** The response shows the value. */
+  checkIncrement(caller: Caller, { key }: IncrementRequest): void {
+    this.#checkKeys(caller, 'write', keyRangeOf(key, EMPTY_BYTES));
+    this.checkRead(caller, key);
+  }
+
   /** Checks comparisons and both branches, including nested transactions. */
   checkTxn(caller: Caller, { compare, success, failure }: TxnRequest): void {
     if (this.#isExempt(caller)) return;
@@ -119,6 +126,8 @@ export class Authorizer {
         return this.checkPut(caller, request.value);
       case 'requestDeleteRange':
         return this.checkDeleteRange(caller, request.value);
+      case 'requestIncrement':
+        return this.checkIncrement(caller, request.value);
       case 'requestTxn':
         return this.checkTxn(caller, request.value);
       case undefined:

@@ -27,6 +27,7 @@ const member: AnyRule = () => {
 const RULES: { readonly [C in Case]: Rule<C> } = {
   put: (authorizer, caller, request) => authorizer.checkPut(caller, request),
   deleteRange: (authorizer, caller, request) => authorizer.checkDeleteRange(caller, request),
+  increment: (authorizer, caller, request) => authorizer.checkIncrement(caller, request),
   txn: (authorizer, caller, request) => authorizer.checkTxn(caller, request),
   compaction: admin,
 

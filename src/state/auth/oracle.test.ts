@@ -86,6 +86,10 @@ function permits(oracle: Oracle, request: Command['request'], keysOf: (id: bigin
           oracle.allows('write', reach) && (!each.value.prevKv || oracle.allows('read', reach))
         );
       }
+      case 'requestIncrement': {
+        const key = mapKey(each.value.key);
+        return oracle.allowsKey('read', key) && oracle.allowsKey('write', key);
+      }
       case 'requestTxn':
         return (
           each.value.compare.every((one) => oracle.allows('read', reachOf(one))) &&

@@ -8,8 +8,10 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../api/gen/rpc_pb.ts';
+import { hasOperation } from '../../api/txn_operations.ts';
 import { must } from '../../lib/assert.ts';
 import type { Leases } from '../lease.ts';
+import { evaluateIncrement } from './increment.ts';
 import type { Mvcc } from './mvcc.ts';
 import { checkPut, evaluateDeleteRange, evaluatePut } from './put.ts';
 import { evaluateRange } from './range.ts';
@@ -58,12 +60,9 @@ export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
   });
 }
 
-/** Whether any branch contains a put, which needs space. */
-export function hasPut({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].some(({ request }) => {
-    if (request.case === 'requestTxn') return hasPut(request.value);
-    return request.case === 'requestPut';
-  });
+/** Whether any branch contains a put or an increment, which need space. */
+export function hasPut(request: TxnRequest): boolean {
+  return hasOperation(request, 'requestPut') || hasOperation(request, 'requestIncrement');
 }
 
 function choosePath(mvcc: Mvcc, { compare, success, failure }: TxnRequest): Path {
@@ -129,6 +128,11 @@ function executeOp(
       const value = evaluateDeleteRange(mvcc, leases, request.value, room);
       value.header = revisionHeader(mvcc.currentRevision);
       return responseOp({ case: 'responseDeleteRange', value });
+    }
+    case 'requestIncrement': {
+      const value = evaluateIncrement(mvcc, leases, request.value);
+      value.header = revisionHeader(mvcc.currentRevision);
+      return responseOp({ case: 'responseIncrement', value });
     }
     case 'requestTxn': {
       const nested = must(path.nested.get(op), 'no path of a nested txn');

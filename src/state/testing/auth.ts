@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import type { Caller } from '../../api/caller.ts';
-import { encodeCommand } from '../../api/command.ts';
+import { type CommandRequest, encodeCommand, levelMarkOf } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { Permission_Type } from '../../api/gen/auth_pb.ts';
 import { AuthLoginSchema, type Command } from '../../api/gen/command_pb.ts';
@@ -104,12 +104,13 @@ export class Guarded extends Single {
   }
 
   /** Applies a command of a caller, by default of the member itself. */
-  give(request: Command['request'], caller?: Caller, timeMs = 0): ApplyResult {
+  give(request: CommandRequest, caller?: Caller, timeMs = 0): ApplyResult {
     const sequence = BigInt(++this.#proposals);
     const { username = '', subject = '', authRevision = 0n, internal = true } = caller ?? {};
     const who = { username, subject, authRevision, internal };
     const origin = { memberId: 'guarded', epoch: 1n, sequence, timeMs: BigInt(timeMs) };
-    const data = encodeCommand({ ...origin, ...who, request });
+    const once = { idempotency: request.idempotency, onlyInTerm: levelMarkOf(request) };
+    const data = encodeCommand({ ...origin, ...who, ...once, request });
     this.log.push({ index: this.machine.appliedIndex + 1, term: 1, data });
     return must(this.applyData(data), 'no result');
   }

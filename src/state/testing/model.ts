@@ -289,6 +289,8 @@ export class Model {
         value.header = create(ResponseHeaderSchema);
         return { case: 'responseTxn', value };
       }
+      // The model is etcd's, which knows no increment.
+      case 'requestIncrement':
       case undefined:
         throw EtcdError.of('keyNotFound');
     }

@@ -7,6 +7,7 @@ import {
   CompactionRequestSchema,
   type CompareSchema,
   DeleteRangeRequestSchema,
+  IncrementRequestSchema,
   LeaseGrantRequestSchema,
   LeaseRevokeRequestSchema,
   PutRequestSchema,
@@ -29,6 +30,7 @@ type RangeFields = Omit<
   MessageInitShape<typeof RangeRequestSchema>,
   'key' | 'rangeEnd' | '$typeName'
 >;
+type IncrementFields = Partial<Record<'by' | 'min' | 'max' | 'ttl', bigint>>;
 type TxnFields = MessageInitShape<typeof TxnRequestSchema>;
 export type CompareFields = MessageInitShape<typeof CompareSchema>;
 
@@ -39,6 +41,13 @@ export const range = (key: string, rangeEnd = '', fields: RangeFields = {}) =>
   create(RangeRequestSchema, { ...fields, key: utf8(key), rangeEnd: utf8(rangeEnd) });
 export const deleteRange = (key: string, rangeEnd = '', prevKv = false) =>
   create(DeleteRangeRequestSchema, { key: utf8(key), rangeEnd: utf8(rangeEnd), prevKv });
+export const increment = (key: string, { by, min, max, ttl = 0n }: IncrementFields = {}) =>
+  create(IncrementRequestSchema, {
+    ...{ key: utf8(key), ttl },
+    ...(by !== undefined && { step: { case: 'by', value: by } }),
+    ...(min !== undefined && { lowerBound: { case: 'min', value: min } }),
+    ...(max !== undefined && { upperBound: { case: 'max', value: max } }),
+  });
 export const txn = (fields: TxnFields) => create(TxnRequestSchema, fields);
 
 /** Operations of a transaction. */
@@ -48,6 +57,8 @@ export const ops = {
     op({ case: 'requestRange', value: range(...of) }),
   delete: (...of: Parameters<typeof deleteRange>): RequestOp =>
     op({ case: 'requestDeleteRange', value: deleteRange(...of) }),
+  increment: (...of: Parameters<typeof increment>): RequestOp =>
+    op({ case: 'requestIncrement', value: increment(...of) }),
   txn: (fields: TxnFields): RequestOp => op({ case: 'requestTxn', value: txn(fields) }),
 };
 

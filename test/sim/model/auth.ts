@@ -46,6 +46,7 @@ export function refusal(
   switch (request.case) {
     case 'put':
     case 'deleteRange':
+    case 'increment':
     case 'txn':
       return check.operation(request);
     case 'leaseGrant':
@@ -71,7 +72,8 @@ export function readRefusal(
 }
 
 type Operation =
-  Extract<Command['request'], { case: 'put' | 'deleteRange' | 'txn' }> | RequestOp['request'];
+  | Extract<Command['request'], { case: 'put' | 'deleteRange' | 'increment' | 'txn' }>
+  | RequestOp['request'];
 
 /** One request, checked against the rights at one time. */
 class Check {
@@ -127,6 +129,11 @@ class Check {
         const { key, rangeEnd, prevKv } = request.value;
         const reads = prevKv ? this.keys('read', key, rangeEnd) : null;
         return this.keys('write', key, rangeEnd) ?? reads;
+      }
+      case 'increment':
+      case 'requestIncrement': {
+        const { key } = request.value;
+        return this.keys('write', key, NONE) ?? this.keys('read', key, NONE);
       }
       case 'requestRange':
         return this.keys('read', request.value.key, request.value.rangeEnd);

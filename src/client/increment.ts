@@ -1,0 +1,60 @@
+import type { IncrementRequest, RequestOp } from '../api/gen/messages.ts';
+import type { Calls } from './calls.ts';
+import type { Init } from './channel.ts';
+import type { CallOptions } from './options.ts';
+import { Pending } from './pending.ts';
+import { type IncrementResult, incrementResult } from './result.ts';
+
+/** The options of an increment. */
+export interface IncrementOptions extends CallOptions {
+  /** The increment fails with `Code.outOfRange` if the new value would be below this. */
+  readonly min?: number | bigint | undefined;
+  /** The increment fails with `Code.outOfRange` if the new value would be above this. */
+  readonly max?: number | bigint | undefined;
+  /** If the increment creates the key, the server deletes it after this many seconds. */
+  readonly ttl?: number | undefined;
+}
+
+/** Adds to the number in one key. */
+export class Increment extends Pending<IncrementResult> {
+  readonly #calls: Calls;
+  readonly #request: Init<IncrementRequest>;
+  readonly #options: CallOptions;
+
+  /** @param key with the prefix of its namespace @throws TypeError */
+  constructor(calls: Calls, key: Uint8Array, by: number | bigint, options: IncrementOptions) {
+    super();
+    const { min, max, ttl } = options;
+    if (ttl !== undefined && !(ttl > 0 && ttl < 2 ** 53)) {
+      throw new TypeError(`ttl is ${ttl}: it must be more than 0 seconds`);
+    }
+    this.#calls = calls;
+    this.#request = {
+      key,
+      by: integerOf('by', by),
+      min: integerOf('min', min),
+      max: integerOf('max', max),
+      ttl: Math.ceil(ttl ?? 0),
+    };
+    this.#options = options;
+  }
+
+  /** The increment as an operation of a transaction, which fails completely if it fails. */
+  op(): Init<RequestOp> {
+    return { requestIncrement: this.#request };
+  }
+
+  /** Sends the request. @throws EtcdError */
+  override async exec(): Promise<IncrementResult> {
+    return incrementResult(
+      await this.#calls.unary('/v3/kv/increment', this.#request, this.#options),
+    );
+  }
+}
+
+function integerOf(name: string, value: number | bigint | undefined): bigint | undefined {
+  if (value === undefined) return value;
+  const isExact = typeof value === 'bigint' || Number.isSafeInteger(value);
+  if (isExact && BigInt.asIntN(64, BigInt(value)) === BigInt(value)) return BigInt(value);
+  throw new TypeError(`${name} is ${value}: it must be an integer of 64 bits`);
+}
