@@ -61,12 +61,7 @@ export interface Codec<In extends Body, Out extends Body> {
 
 /** Requests in JSON. The gateway may ask for the response in protobuf. */
 export const JSON_CODEC: Codec<string, Body> = {
-  decode(input, body) {
-    const request = decodeJson(input, body);
-    // A character becomes at most three bytes, so a short body needs no exact measurement.
-    if (3 * body.length > limits.messageBytesMax) checkSize(marshalledSize(request));
-    return request;
-  },
+  decode: (input, body) => measured(decodeJson(input, body), body.length),
   encode: (responses, call, response) =>
     call.context.pieces === 'protobuf'
       ? responses.binary(call, response)
@@ -94,8 +89,8 @@ export type OnResponse<Out> = (response: Out | Pieces | null, error: EtcdError |
  *  5. in the method: permissions for keys, and for writes the quota (raft_node/raft_requests.ts);
  *  6. the memory for the response.
  *
- * A stream passes 3 and 4 when it opens, and 1 with each request. The dispatcher uses callbacks,
- * because calls of a session arrive by the hundred in a frame and end by the hundred in a turn.
+ * A stream passes 1, 3 and 4 when it opens, and 1 and 2 with its requests. The dispatcher uses
+ * callbacks, because the calls of a session arrive and end by the hundred.
  */
 export class Dispatcher {
   readonly member: ServingMember;
@@ -335,6 +330,13 @@ function contentOf(response: Body | Pieces): Pick<CallReply, 'body' | 'content'>
     return { body: '', content: { body: response.stream(), bytes: response.bytes } };
   }
   return { body: '', content: { body: response, bytes: response.length } };
+}
+
+/** Checks the size of a request that had this many characters in JSON. @throws EtcdError */
+export function measured(request: Message, chars: number): Message {
+  // A character becomes at most three bytes, so a short text needs no exact measurement.
+  if (3 * chars > limits.messageBytesMax) checkSize(marshalledSize(request));
+  return request;
 }
 
 function checkSize(bytes: number): void {

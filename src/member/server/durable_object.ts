@@ -171,7 +171,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (!server.v2) return unavailableV2('this build has no v2 API', false);
     try {
       await server.wake();
-      const reply = await server.v2.call(call, credentials);
+      const reply = await server.v2.call(call, credentials, admission);
       this.#meter.sent(reply.body.length);
       return { ...reply, leader: server.leaderName, retry: false };
     } catch (error) {

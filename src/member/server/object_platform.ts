@@ -64,7 +64,8 @@ export class ObjectPlatform {
 
   /** Ends this instance, by default once the response is sent. The platform starts the next one. */
   restart(reason: string, afterMs = RESPONSE_MS): void {
-    this.after(() => this.ctx.abort(reason), afterMs);
+    // Not a timer that counts as active time, whose end would write to the storage afterwards.
+    setTimeout(() => this.ctx.abort(reason), afterMs);
   }
 
   /** What a member uses before it runs. */

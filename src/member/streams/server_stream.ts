@@ -1,15 +1,14 @@
+import type { Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError, UnclearRequest } from '../../api/error.ts';
-import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
-import { decodeJson, decodeJsonNext } from '../../api/json/json.ts';
+import type { WatchRequest, WatchResponse } from '../../api/gen/rpc_pb.ts';
+import { decodeJsonNext } from '../../api/json/json.ts';
 import type { Method } from '../../api/methods.ts';
-import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { limits } from '../../config.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
-import type { Dispatcher } from '../rpc/dispatch.ts';
+import { type Dispatcher, JSON_CODEC, measured, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
 import type { StreamSink } from './stream_sink.ts';
-import { requireContent } from './watch_request.ts';
 
 /** With a longer delay, setTimeout fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -105,7 +104,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
       if (count === limits.streamRequestsMax) return this.end(tooManyRequests());
       const next = this.#decode(() => {
         const decoded = decodeJsonNext(this.method.input, text, offset);
-        if (decoded !== null) requireContent(decoded.message);
+        if (decoded !== null) requireContent(measured(decoded.message, decoded.end - offset));
         return decoded;
       });
       if (next === null) return;
@@ -119,7 +118,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     if (this.#early !== null) return this.#putOff(() => this.receiveBinary(bytes));
     if (this.#over) return;
     this.#dispatcher.host.meter.received(bytes.length);
-    const request = this.#decode(() => decodeBinary(this.method.input, bytes));
+    const request = this.#decode(() => PROTOBUF_CODEC.decode(this.method.input, bytes));
     if (request !== null) this.#receive(request);
   }
 
@@ -238,7 +237,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
 
   /** Receives the request of a method that takes only one. An empty text is an empty message. */
   #receiveOnly(text: string): void {
-    const request = this.#decode(() => decodeJson(this.method.input, text));
+    const request = this.#decode(() => JSON_CODEC.decode(this.method.input, text));
     if (request !== null) this.#receive(request);
   }
 
@@ -248,7 +247,8 @@ export class ServerStream implements ResponseSink, WatchTransport {
     this.#requests++;
     this.#owner.changed(this);
     this.#guarded(() => {
-      this.#dispatcher.count(this.context);
+      // The opening of the stream has counted for its first request.
+      if (this.#requests > 1) this.#dispatcher.count(this.context);
       this.#session?.receive(request as never);
     });
   }
@@ -267,10 +267,11 @@ export class ServerStream implements ResponseSink, WatchTransport {
    * Ends the stream after a request that cannot be decoded. For a stream of requests, etcd's
    * gateway reports such an error with the code `unknown`, and after the first request it reports
    * nothing; this member always reports it. Requests that etcd accepts and only this member rejects
-   * keep their code.
+   * keep their code, as do those that are too large.
    */
   #refuse(error: EtcdError): void {
-    const isUnknown = this.method.kind === 'bidi_streaming' && !(error instanceof UnclearRequest);
+    const keepsCode = error instanceof UnclearRequest || error.code === Code.resourceExhausted;
+    const isUnknown = this.method.kind === 'bidi_streaming' && !keepsCode;
     const shown = isUnknown ? new EtcdError(Code.unknown, error.message) : error;
     if (this.#requests === 0) this.sink.malformed(shown);
     else this.sink.end(shown);
@@ -301,4 +302,18 @@ export class ServerStream implements ResponseSink, WatchTransport {
 
 function tooManyRequests(): EtcdError {
   return new EtcdError(Code.invalidArgument, 'etcdserver: too many requests in one message');
+}
+
+/**
+ * Rejects a JSON watch request without content. Its cause is a misspelled or misplaced name, and
+ * the client would wait forever. Over gRPC such a request is ignored, as in etcd, because a later
+ * client may send fields that only later servers know.
+ * @throws UnclearRequest that names the missing part
+ */
+function requireContent(request: Message): void {
+  if (request.$typeName !== 'etcdserverpb.WatchRequest') return;
+  if ((request as WatchRequest).requestUnion.case !== undefined) return;
+  throw new UnclearRequest(
+    'the request has no "create_request", "cancel_request" or "progress_request"',
+  );
 }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { CallContext } from '../../api/call.ts';
-import { EtcdError } from '../../api/error.ts';
+import { Code, EtcdError } from '../../api/error.ts';
 import { methodOf } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
@@ -26,6 +26,22 @@ function setUp(streamsMax = 10, requestsPerSecondMax = Number.POSITIVE_INFINITY)
 }
 
 describe('a stream', () => {
+  it('counts towards the limit of the cluster before it has sent a request', () => {
+    const { open } = setUp(10, 1);
+    expect([open().stream.over, open().stream.over]).toEqual([false, true]);
+  });
+
+  it.each([
+    [WATCH, (key: string) => `{"create_request":{"key":"${key}"}}`],
+    [OBSERVE, (name: string) => `{"name":"${name}"}`],
+  ])('refuses a request above the size of a message', (method, request) => {
+    const { member, open } = setUp();
+    open(ANYBODY, method).stream.receive(request(btoa('x'.repeat(limits.messageBytesMax))));
+    open(ANYBODY, method).stream.receiveBinary(new Uint8Array(limits.messageBytesMax + 1));
+    const refused = `handled ${method.path} ${Code.resourceExhausted}`;
+    expect(member.calls.filter((call) => call === refused)).toHaveLength(2);
+  });
+
   it('passes on a create request without a key, which etcd accepts', () => {
     const { service, open } = setUp();
     open().stream.receive('{"create_request":{}}');
@@ -114,12 +130,12 @@ describe('a stream', () => {
   it('ends with the request that exceeds the limit of the cluster', () => {
     const { open, service, member } = setUp(10, 3);
     const { stream, sink } = open();
-    const other = open();
     stream.receive(CREATE.repeat(4));
     const error = 'edgetcd: too many requests for this cluster: its limit is 3 per second';
     expect(sink.record).toEqual([`end 8 ${error}`]);
     expect(service.record.filter((each) => each.startsWith('receive'))).toHaveLength(3);
     member.environment.advance(1_000);
+    const other = open();
     other.stream.receive(CREATE);
     expect(other.stream.over).toBe(false);
   });

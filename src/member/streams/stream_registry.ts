@@ -186,6 +186,7 @@ export class StreamRegistry implements StreamOwner {
     stream.startMs = this.dispatcher.host.meter.streamStarted(method.path);
     if (onChange) this.#onChange.set(stream, onChange);
     try {
+      if (!isResumed) this.dispatcher.count(context);
       const route = this.dispatcher.streamRoute(method);
       const isFull = this.#open.size >= this.#member.environment.config.streamsMax;
       if (isFull) throw EtcdError.of('tooManyRequests');

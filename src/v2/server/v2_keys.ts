@@ -1,6 +1,7 @@
 import { create } from '@bufbuild/protobuf';
-import { ERRORS, type EtcdError } from '../../api/error.ts';
+import { ERRORS, EtcdError } from '../../api/error.ts';
 import { type Command, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
+import { AlarmType } from '../../api/gen/rpc_pb.ts';
 import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import type { KeysRequest } from '../../api/v2/keys_request.ts';
 import { insufficientCredentials, V2Error } from '../../api/v2/v2_error.ts';
@@ -13,6 +14,7 @@ import {
 } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { costBytes } from '../../member/maintenance/quota.ts';
 import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -120,7 +122,17 @@ export class V2Keys {
     const { value } = request;
     if (value && marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
     if (!maintenance.admits(request)) return maintenance.refuse(request);
+    if (this.#isFull && costBytes(request) > 0) {
+      // The operator may have disarmed the alarm at another member.
+      await this.#member.consensus.linearizable(V2_CONTEXT);
+      if (this.#isFull) throw EtcdError.of('noSpace');
+    }
     return this.#member.consensus.proposeOwn(request, V2_CONTEXT);
+  }
+
+  /** Unlike a command of v3, one of v2 is applied in spite of this alarm. */
+  get #isFull(): boolean {
+    return this.#member.machine.alarms().some(({ alarm }) => alarm === AlarmType.NOSPACE);
   }
 
   #answer(event: V2Event, etcdIndex: number, raftIndex: number, isBare = false): V2Answer {

@@ -1,5 +1,6 @@
 import type { DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { create } from '@bufbuild/protobuf';
+import type { Admission } from '../../api/call.ts';
 import { ERRORS, type ErrorName, EtcdError } from '../../api/error.ts';
 import { Cluster } from '../../api/gen/rpc_pb.ts';
 import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
@@ -35,16 +36,16 @@ export class V2Members {
   }
 
   /** @throws EtcdError */
-  async serve(request: V2AdminRequest): Promise<V2Answer> {
+  async serve(request: V2AdminRequest, admission?: Admission): Promise<V2Answer> {
     switch (request.method) {
       case 'GET':
         return this.#show(request.rest);
       case 'POST':
-        return this.#add(request);
+        return this.#add(request, admission);
       case 'DELETE':
-        return this.#withId(request, (id) => this.#remove(id));
+        return this.#withId(request, (id) => this.#remove(id, admission));
       default:
-        return this.#withId(request, (id) => this.#update(id, request));
+        return this.#withId(request, (id) => this.#update(id, request, admission));
     }
   }
 
@@ -76,7 +77,7 @@ export class V2Members {
     return v2Json(200, this.#headers, `${JSON.stringify(shown(member))}\n`);
   }
 
-  async #add(request: V2AdminRequest): Promise<V2Answer> {
+  async #add(request: V2AdminRequest, admission?: Admission): Promise<V2Answer> {
     const peerURLs = this.#urlsOf(request);
     if (!Array.isArray(peerURLs)) return peerURLs as V2Answer;
     const { memberAdd } = Cluster.method;
@@ -87,26 +88,26 @@ export class V2Members {
       memberExists: conflict('memberExists'),
     };
     return this.#attempt(failures, async () => {
-      const response = await this.#call(memberAdd, { peerURLs: [...peerURLs] });
+      const response = await this.#call(memberAdd, { peerURLs: [...peerURLs] }, admission);
       const { ID, peerURLs: urls } = must(response.member, 'a member that was added is shown');
       const added = { id: v2Id(idFromUint64(ID)), name: '', peerURLs: urls, clientURLs: [] };
       return v2Json(201, this.#headers, `${JSON.stringify(added)}\n`);
     });
   }
 
-  #remove(ID: bigint): Promise<V2Answer> {
+  #remove(ID: bigint, admission?: Admission): Promise<V2Answer> {
     const shownId = v2Id(idFromUint64(ID));
     if (this.#member.machine.membership.isRemoved(ID)) {
       const gone = message(410, `Member permanently removed: ${shownId}`, this.#headers);
       return Promise.resolve(gone);
     }
     return this.#attempt({ memberNotFound: this.#noSuch(shownId) }, async () => {
-      await this.#call(Cluster.method.memberRemove, { ID });
+      await this.#call(Cluster.method.memberRemove, { ID }, admission);
       return { status: 204, headers: this.#headers, body: '' };
     });
   }
 
-  async #update(ID: bigint, request: V2AdminRequest): Promise<V2Answer> {
+  async #update(ID: bigint, request: V2AdminRequest, admission?: Admission): Promise<V2Answer> {
     const peerURLs = this.#urlsOf(request);
     if (!Array.isArray(peerURLs)) return peerURLs as V2Answer;
     const failures = {
@@ -114,7 +115,7 @@ export class V2Members {
       peerUrlExists: message(409, PEER_URL, this.#headers),
     };
     return this.#attempt(failures, async () => {
-      await this.#call(Cluster.method.memberUpdate, { ID, peerURLs: [...peerURLs] });
+      await this.#call(Cluster.method.memberUpdate, { ID, peerURLs: [...peerURLs] }, admission);
       return { status: 204, headers: this.#headers, body: '' };
     });
   }
@@ -158,11 +159,16 @@ export class V2Members {
   async #call<M extends DescMethod>(
     method: M,
     request: MessageInitShape<M['input']>,
+    admission: Admission | undefined,
   ): Promise<MessageShape<M['output']>> {
     const route = this.#routes.get(`${method.parent.typeName}/${method.name}`);
     const { serve } = must(route, `${method.name} is served`);
     const asked = create(method.input, request as MessageInitShape<DescMethod['input']>);
-    return (await serve(asked as never, V2_CONTEXT)) as MessageShape<M['output']>;
+    const { access } = this.#member.authentication;
+    const context = admission
+      ? await access.authenticate(method.parent.typeName, method.name, { ...V2_CONTEXT, admission })
+      : V2_CONTEXT;
+    return (await serve(asked as never, context)) as MessageShape<M['output']>;
   }
 
   #noSuch(id: string): V2Answer {

@@ -1,5 +1,5 @@
 import type { CallContext } from '../../api/call.ts';
-import type { EtcdError } from '../../api/error.ts';
+import { Code, ERRORS, type EtcdError } from '../../api/error.ts';
 import { httpStatusOf } from '../../api/error_body.ts';
 import { jsonString } from '../../api/json/text.ts';
 import { V2AuthError } from '../../api/v2/v2_auth_error.ts';
@@ -42,8 +42,8 @@ export function keysError(error: EtcdError, clusterId: string): V2Answer {
   return v2Json(shown.status, headers, encodeV2Error(shown));
 }
 
-/** etcd's v2 API has no error for too many requests, but clients know the status. */
-export function tooManyRequests(error: EtcdError, clusterId: string): V2Answer {
+/** etcd's v2 API has no errors for the limits of a cluster, but clients know the status. */
+export function refused(error: EtcdError, clusterId: string): V2Answer {
   return { ...keysError(error, clusterId), status: httpStatusOf(error.code) };
 }
 
@@ -51,6 +51,9 @@ export function tooManyRequests(error: EtcdError, clusterId: string): V2Answer {
 export function adminError(error: EtcdError, headers: Record<string, string>): V2Answer {
   if (error instanceof V2AuthError) return message(error.status, error.message, headers);
   if (error instanceof V2Error && error.errorCode === 110) return denied();
+  // A change of members also needs the permission of v3.
+  const isAnonymous = error.message === ERRORS.userEmpty[1];
+  if (isAnonymous || error.code === Code.permissionDenied) return denied();
   return message(500, error.message, headers);
 }
 

@@ -1,4 +1,6 @@
+import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
+import { AlarmRequest_AlarmAction, AlarmRequestSchema, AlarmType } from '../../api/gen/rpc_pb.ts';
 import { parseKeysRequest } from '../../api/v2/keys_request.ts';
 import { FakeMember } from '../../member/testing/fake_member.ts';
 import { V2Service } from './v2_service.ts';
@@ -21,4 +23,23 @@ it('refuses requests above the limit of the cluster, also those that wait', asyn
   const waiting = service.wait(JSON.stringify({ request: get, credentials: null }), () => ({}));
   const response = await waiting.takeResponse();
   expect([response.status, await response.text()]).toEqual([429, refused.body]);
+});
+
+it('refuses values during the alarm NOSPACE, but deletes', async () => {
+  const member = new FakeMember();
+  const service = new V2Service(member, new Map());
+  const call = (method: 'PUT' | 'DELETE', form: string) =>
+    service.call({ kind: 'keys', request: parseKeysRequest(method, '/a', '', form) }, null);
+  await call('PUT', 'value=1');
+  const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE };
+  member.apply({ case: 'alarm', value: create(AlarmRequestSchema, alarm) });
+  expect((await call('PUT', 'value=2')).body).toMatch('database space exceeded');
+  expect((await call('DELETE', '')).status).toBe(200);
+});
+
+it('refuses clients of a copy that is not complete', async () => {
+  const member = new FakeMember();
+  Object.assign(member.environment, { named: { isIncomplete: true } });
+  const { status, body } = await new V2Service(member, new Map()).call({ kind: 'machines' }, null);
+  expect([status, body]).toEqual([400, expect.stringMatching('not complete')]);
 });

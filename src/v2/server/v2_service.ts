@@ -1,3 +1,4 @@
+import type { Admission } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { isRefusal, type KeysRefusal, type KeysRequest } from '../../api/v2/keys_request.ts';
 import type { BasicCredentials, KeysWait, V2AdminRequest, V2Call } from '../../api/v2/v2_call.ts';
@@ -19,7 +20,7 @@ import {
   clusterHeader,
   denied,
   keysError,
-  tooManyRequests,
+  refused,
   type V2Answer,
 } from './v2_reply.ts';
 import { V2Stats } from './v2_stats.ts';
@@ -93,7 +94,11 @@ export class V2Service {
   }
 
   /** Serves any request that does not wait. Errors become responses. */
-  async call(call: V2Call, credentials: BasicCredentials): Promise<V2Answer> {
+  async call(
+    call: V2Call,
+    credentials: BasicCredentials,
+    admission?: Admission,
+  ): Promise<V2Answer> {
     const refusal = this.#refusal();
     if (refusal !== null) return refusal;
     switch (call.kind) {
@@ -102,7 +107,7 @@ export class V2Service {
       case 'discovery':
         return this.#aboutKeys(() => this.#discovery.serve(call.request));
       case 'members': {
-        const serve = (request: V2AdminRequest) => this.#members.serve(request);
+        const serve = (request: V2AdminRequest) => this.#members.serve(request, admission);
         return this.#admin(call.request, credentials, call.request.method === 'GET', serve);
       }
       case 'auth': {
@@ -121,14 +126,15 @@ export class V2Service {
     }
   }
 
-  /** Counts a request. Returns the response if there were too many, otherwise null. */
+  /** Counts a request. Returns the response if the cluster refuses it, otherwise null. */
   #refusal(): V2Answer | null {
     try {
       this.#member.requestLimit?.count();
+      if (this.#member.environment.named?.isIncomplete) throw EtcdError.of('incompleteCopy');
       return null;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      return tooManyRequests(error, this.#member.environment.identity.clusterId);
+      return refused(error, this.#member.environment.identity.clusterId);
     }
   }
 
