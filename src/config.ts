@@ -59,6 +59,9 @@ export const limits = {
    * full of `{}` must not exhaust the memory.
    */
   jsonItemsMax: 65_536,
+  /** The keys of a page of /v3/keys. The gateway has a page in its memory, twice. */
+  keyPageDefault: 100,
+  keyPageMax: 1_000,
   /** etcd's --max-txn-ops. */
   txnOpsMax: 128,
   /** The platform limits a row to 2 MB, and a batch of entries is one row. */

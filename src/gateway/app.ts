@@ -19,6 +19,7 @@ import { complaintAboutPage, refusedPage } from './foreign_page.ts';
 import type { GatewayEnv } from './gateway_config.ts';
 import { sized } from './head.ts';
 import { rejectHost } from './host_whitelist.ts';
+import { answerKeys } from './keys/key_route.ts';
 import { LargeBodies } from './large_bodies.ts';
 import { respondWhenDone } from './long_call.ts';
 import { lostEvents } from './lost_events.ts';
@@ -27,8 +28,9 @@ import { showMembers } from './members_page.ts';
 import { requireMetricsAccess } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { openSocket, openStream } from './open_stream.ts';
+import { showOpenApi } from './openapi/document.ts';
 import { restoreMember, showBackups } from './operator_routes.ts';
-import { requestPath, requestQuery } from './path.ts';
+import { KEYS_PATH, requestPath, requestQuery } from './path.ts';
 import { forwardToMember } from './peer_route.ts';
 import { readPieces } from './pieces.ts';
 import { givenRequestId, REQUEST_ID_HEADER } from './request_id.ts';
@@ -67,35 +69,9 @@ export interface Gateway {
  * members, and it returns etcd's errors for requests that never reach a member.
  */
 export function createGateway(options: GatewayOptions = {}): Gateway {
-  const timeoutMs = options.bodyTimeoutMs ?? limits.bodyTimeoutMs;
-  const methodBody: BodyBounds = { bytesMax: limits.bodyBytesMax, timeoutMs };
-  const peerBody: BodyBounds = { bytesMax: limits.peerBodyBytesMax, timeoutMs };
   const deployments = new Deployments();
   const siteOf = (env: GatewayEnv) => deployments.of(env);
-  const largeBodies = new LargeBodies();
-
-  // Each kind of request has exactly one route, so Hono calls the handler directly without a
-  // middleware chain. The API's own table determines which methods exist.
-  const app = new Hono<Bindings>({ getPath: requestPath });
-  app.post('/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
-  app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
-  app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
-  app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
-  app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
-  app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
-  app.options('*', (c) => preflight(c.req.path));
-  const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
-  app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
-  app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
-  if (v2) {
-    app.all('/v2/*', (c) => {
-      return sized(c.req.raw, v2.answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
-    });
-  }
-  for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
-  app.post('/metrics', (c) => status(c, siteOf(c.env)));
-  app.notFound((c) => sized(c.req.raw, fallback(c, siteOf, methodBody)));
-  app.onError(failure);
+  const { app, clusters } = createRouter(deployments, options);
   const route = async (
     request: Request,
     env: GatewayEnv,
@@ -124,6 +100,41 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
         serve(new Request(input, init), env, isTarget(target) ? target : undefined),
     }),
   };
+}
+
+/** A new route also belongs in the OpenAPI document. */
+export function createRouter(deployments: Deployments, options: GatewayOptions) {
+  const timeoutMs = options.bodyTimeoutMs ?? limits.bodyTimeoutMs;
+  const methodBody: BodyBounds = { bytesMax: limits.bodyBytesMax, timeoutMs };
+  const peerBody: BodyBounds = { bytesMax: limits.peerBodyBytesMax, timeoutMs };
+  const siteOf = (env: GatewayEnv) => deployments.of(env);
+  const largeBodies = new LargeBodies();
+
+  // Each kind of request has exactly one route, so Hono calls the handler directly without a
+  // middleware chain. The API's own table determines which methods exist.
+  const app = new Hono<Bindings>({ getPath: requestPath });
+  app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
+  app.post('/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
+  app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
+  app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
+  app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
+  app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
+  app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
+  app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
+  app.options('*', (c) => preflight(c.req.path));
+  const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
+  app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
+  app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
+  if (v2) {
+    app.all('/v2/*', (c) => {
+      return sized(c.req.raw, v2.answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
+    });
+  }
+  for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
+  app.post('/metrics', (c) => status(c, siteOf(c.env)));
+  app.notFound((c) => sized(c.req.raw, fallback(c, siteOf, methodBody)));
+  app.onError(failure);
+  return { app, clusters };
 }
 
 /** A Worker with Workers Cache would keep the response to a GET for hours, for all clients. */

@@ -8,8 +8,10 @@ import { admitted, callContext } from './call_context.ts';
 import { CORS_HEADERS } from './cors.ts';
 import type { Deployment } from './deployment.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
+import { KEY_HEADERS } from './keys/key_responses.ts';
 import { askWaiting } from './long_call.ts';
 import { callDestination, callWithFailover } from './member_call.ts';
+import { KEYS_PATH } from './path.ts';
 import { knownBody } from './text_fields.ts';
 
 const byName: ReadonlyMap<string, Method> = new Map(
@@ -32,6 +34,8 @@ export function isWebRpc(path: string): boolean {
 
 /** Responds to the preflight request that a browser sends before a page's call. */
 export function preflight(path: string): Response {
+  // The path of a named cluster has its name in front.
+  if (path.endsWith(KEYS_PATH)) return new Response(null, { headers: KEY_HEADERS });
   return new Response(null, { headers: isWebRpc(path) ? WEB_RPC_HEADERS : CORS_HEADERS });
 }
 

@@ -8,7 +8,8 @@ export async function sized(
 ): Promise<Response> {
   const response = await answer;
   const isOpenEnded = response.headers.has('X-Accel-Buffering');
-  if (request.method !== 'HEAD' || response.status === 204 || isOpenEnded) return response;
+  const hasNoBody = response.status === 204 || response.status === 304;
+  if (request.method !== 'HEAD' || hasNoBody || isOpenEnded) return response;
   const { byteLength } = await response.arrayBuffer();
   const { status, headers } = response;
   const measured = new Response(null, { status, headers });

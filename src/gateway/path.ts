@@ -1,15 +1,33 @@
+/** The path below which each key has a URL. */
+export const KEYS_PATH = '/v3/keys';
+
+/** What precedes the key in such a path, in the deployment's own cluster or in a named one. */
+const BEFORE_KEY = /^(?:\/clusters\/[^/]+)?\/v3(?:beta)?\/keys(?=\/)/;
+
 /**
- * The path for routing: decoded, with the prefix of etcd 3.3 replaced. It is taken from the text of
- * the URL, because the URL parser would normalize the path.
+ * The path for routing and for the log: decoded, with the prefix of etcd 3.3 replaced. It ends
+ * before a key, which may have any bytes.
  */
 export function requestPath(request: Request): string {
-  const url = request.url;
+  const whole = rawPath(request);
+  const raw = BEFORE_KEY.exec(whole)?.[0] ?? whole;
+  const path = raw.includes('%') ? decoded(raw) : raw;
+  return path.startsWith('/v3beta/') ? `/v3${path.slice('/v3beta'.length)}` : path;
+}
+
+/** The key after {@link KEYS_PATH}, with its escapes; empty if the path has none. */
+export function requestKey(request: Request): string {
+  const path = rawPath(request);
+  const before = BEFORE_KEY.exec(path)?.[0];
+  return before === undefined ? '' : path.slice(before.length + 1);
+}
+
+/** The path as it stands in the text of the URL, because the URL parser would normalize it. */
+export function rawPath({ url }: Request): string {
   const start = url.indexOf('/', url.indexOf('://') + 3);
   if (start < 0) return '/';
   const end = url.slice(start).search(/[?#]/);
-  const raw = end < 0 ? url.slice(start) : url.slice(start, start + end);
-  const path = raw.includes('%') ? decoded(raw) : raw;
-  return path.startsWith('/v3beta/') ? `/v3${path.slice('/v3beta'.length)}` : path;
+  return end < 0 ? url.slice(start) : url.slice(start, start + end);
 }
 
 /** The query without "?", or an empty string. */

@@ -42,7 +42,7 @@ function project(name: string, include: readonly string[], bindings: Record<stri
 }
 
 /** The tests that need nothing but the API run in a named cluster as well. */
-const API = ['cluster', 'streams', 'v2', 'web_rpc'];
+const API = ['cluster', 'keys', 'streams', 'v2', 'web_rpc'];
 const NAMED = {
   CLUSTER_PATH: '/clusters/tests',
   EDGETCD_CLUSTERS: 'open',

@@ -8,9 +8,10 @@ import type { Cluster } from '../cluster_members.ts';
 import { CORS_HEADERS } from '../cors.ts';
 import { type Deployments, withAdmission } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
+import { REVISION_HEADER } from '../keys/key_responses.ts';
 import { unrouted } from '../not_found.ts';
 import { Parameters } from '../parameters.ts';
-import { requestPath, requestQuery } from '../path.ts';
+import { rawPath, requestPath, requestQuery } from '../path.ts';
 import { textError } from '../responses.ts';
 import { ClusterAccess, checkName } from './cluster_access.ts';
 import { ClusterAdministration } from './cluster_administration.ts';
@@ -108,7 +109,8 @@ export class ClusterRouter {
     });
     const response = await this.#serve(request, scoped);
     // The name may belong to a new cluster in another jurisdiction by now.
-    if (response.status === 404 && !isV2(request)) clusters.locateAgain(name);
+    const isOfKey = response.status === 404 && response.headers.has(REVISION_HEADER);
+    if (response.status === 404 && !isOfKey && !isV2(request)) clusters.locateAgain(name);
     return response;
   }
 
@@ -224,11 +226,6 @@ function isV2(request: Request): boolean {
 
 function startOfPath({ url }: Request): number {
   return url.indexOf('/', url.indexOf('://') + 3);
-}
-
-/** The path as the client sent it: the rest of the gateway decodes what is below the cluster. */
-function rawPath(request: Request): string {
-  return request.url.slice(startOfPath(request)).replace(/[?#].*$/s, '');
 }
 
 function readCopy(text: string): { readonly to: string; readonly revision: string | null } {

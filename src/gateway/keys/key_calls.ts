@@ -1,0 +1,51 @@
+import type { CallContext, CallReply } from '../../api/call.ts';
+import { EtcdError } from '../../api/error.ts';
+import { methodOf } from '../../api/methods.ts';
+import { must } from '../../lib/assert.ts';
+import { admitted, callContext } from '../call_context.ts';
+import type { Deployment } from '../deployment.ts';
+import { callDestination, callWithFailover } from '../member_call.ts';
+import { withText } from '../text_fields.ts';
+
+/** What every response of etcd's API has. */
+export interface WithHeader {
+  readonly header: { readonly revision: string };
+}
+
+/** The error that a member has responded with. */
+export class MemberError extends EtcdError {
+  /** No member has accepted the call. */
+  readonly isNothingDone: boolean;
+
+  constructor({ body, retry }: CallReply) {
+    const { code, message } = JSON.parse(body) as { code: number; message: string };
+    super(EtcdError.reported(code, message).code, message);
+    this.isNothingDone = retry;
+  }
+}
+
+/** Calls methods of etcd's API for one request, as its client could have done itself. */
+export class KeyCalls {
+  readonly context: CallContext;
+  readonly #request: Request;
+  readonly #site: Deployment;
+
+  /** @throws EtcdError for a malformed header */
+  constructor(request: Request, site: Deployment) {
+    this.context = admitted(callContext(request.headers), site);
+    this.#request = request;
+    this.#site = site;
+  }
+
+  /** @param message in the form of its JSON, as is the result @throws EtcdError */
+  async call<T>(path: string, message: object, context = this.context): Promise<T & WithHeader> {
+    const { cluster } = this.#site;
+    const body = JSON.stringify(message);
+    const reply = await callWithFailover(cluster, callDestination(this.#request, path), (member) =>
+      member.call(path, body, context),
+    );
+    if (reply.status !== 200) throw new MemberError(reply);
+    const method = must(methodOf(path), 'the path is that of a method');
+    return JSON.parse(context.utf8 ? withText(cluster, method, reply) : reply.body);
+  }
+}

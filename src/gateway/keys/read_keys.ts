@@ -1,0 +1,88 @@
+import { decodeBase64, encodeBase64 } from '../../api/base64.ts';
+import { Code, EtcdError } from '../../api/error.ts';
+import { prefixRequest, ZERO_BYTE } from '../../api/key_prefix.ts';
+import { isRefusal } from '../../api/outcome.ts';
+import { limits } from '../../config.ts';
+import { compareBytes, concatBytes, textOrNull } from '../../lib/bytes.ts';
+import type { KeyCalls, WithHeader } from './key_calls.ts';
+import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
+import type { KeyUrl } from './key_url.ts';
+import { type Preconditions, statusOfRead } from './preconditions.ts';
+
+interface RangeJson extends WithHeader {
+  readonly kvs?: readonly {
+    readonly key: string;
+    readonly value?: string;
+    readonly mod_revision: string;
+  }[];
+  readonly more?: boolean;
+}
+
+/** Serves GET of one key. @throws EtcdError */
+export async function getKey(
+  calls: KeyCalls,
+  url: KeyUrl,
+  conditions: Preconditions | null,
+): Promise<Response> {
+  url.expect('get');
+  const when = whenOf(url);
+  const range = { key: encodeBase64(url.key), ...when };
+  const { header, kvs: [kv] = [] } = await calls.call<RangeJson>('/v3/kv/range', range);
+  const store = when.revision ?? header.revision;
+  if (kv === undefined) return keyNotFound(store);
+  const revisions = { store, key: kv.mod_revision };
+  const status = statusOfRead(conditions, kv.mod_revision);
+  if (status === 412) return preconditionFailed(revisions);
+  if (status === 304) return keyResponse(status, revisions);
+  const body = decodeBase64(kv.value ?? '');
+  const type = textOrNull(body) === null ? 'application/octet-stream' : 'text/plain; charset=utf-8';
+  return keyResponse(status, revisions, { type, body });
+}
+
+/** Serves GET of a prefix: one page, and the URL of the next at its revision. @throws EtcdError */
+export async function listKeys(
+  calls: KeyCalls,
+  url: KeyUrl,
+  conditions: Preconditions | null,
+): Promise<Response> {
+  url.expect('list');
+  const when = whenOf(url);
+  const { key, rangeEnd } = prefixRequest(url.key);
+  const after = url.bytes('after');
+  const isLater = after !== null && compareBytes(after, key) >= 0;
+  const range = {
+    key: encodeBase64(isLater ? concatBytes([after, ZERO_BYTE]) : key),
+    range_end: encodeBase64(rangeEnd),
+    keys_only: url.flag('keys_only'),
+    without_count: true,
+    ...when,
+  };
+  const limit = Number(url.positive('limit', limits.keyPageMax) ?? limits.keyPageDefault);
+  const { header, kvs = [], more } = await readPage(calls, range, limit);
+  const revision = when.revision ?? header.revision;
+  const status = statusOfRead(conditions, null);
+  if (status === 412) return preconditionFailed({ store: revision });
+  if (status === 304) return keyResponse(status, { store: revision });
+  const last = more ? kvs.at(-1) : undefined;
+  const next = last && url.next(revision, decodeBase64(last.key));
+  return keyResponse(status, { store: revision }, json(JSON.stringify({ revision, kvs, next })));
+}
+
+/** Shortens a page whose values are more than a member sends at once. @throws EtcdError */
+async function readPage(calls: KeyCalls, range: object, limit: number): Promise<RangeJson> {
+  try {
+    const context = { ...calls.context, utf8: true };
+    return await calls.call<RangeJson>('/v3/kv/range', { ...range, limit }, context);
+  } catch (error) {
+    const isExhausted = error instanceof EtcdError && error.code === Code.resourceExhausted;
+    if (!isExhausted || isRefusal(error.message) || limit === 1) throw error;
+    return readPage(calls, range, Math.ceil(limit / 4));
+  }
+}
+
+function whenOf(url: KeyUrl): { revision: string | undefined; serializable: boolean } {
+  return {
+    revision: url.positive('revision') ?? undefined,
+    serializable: url.flag('serializable'),
+  };
+}

@@ -1,0 +1,107 @@
+import { encodeBase64 } from '../../api/base64.ts';
+import { Code, EtcdError } from '../../api/error.ts';
+import { prefixRequest } from '../../api/key_prefix.ts';
+import { outcomeOfError } from '../../api/outcome.ts';
+import { type KeyCalls, MemberError } from './key_calls.ts';
+import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
+import type { KeyUrl } from './key_url.ts';
+import { guardedWrite, type Preconditions, resultOfWrite, type TxnJson } from './preconditions.ts';
+
+interface PutJson {
+  readonly key: string;
+  readonly value: string;
+  readonly lease?: string;
+}
+
+/** Serves PUT. With a time to live, the key gets a lease of its own. @throws EtcdError */
+export async function putKey(
+  calls: KeyCalls,
+  url: KeyUrl,
+  conditions: Preconditions | null,
+  value: Uint8Array,
+): Promise<Response> {
+  url.expect('put');
+  const put = { key: encodeBase64(url.key), value: encodeBase64(value) };
+  const TTL = url.positive('ttl');
+  if (TTL === null) return write(calls, put, conditions);
+  const { ID } = await calls.call<{ ID: string }>('/v3/lease/grant', { TTL });
+  // The lease expires anyway if this fails.
+  const revoke = () =>
+    calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
+  try {
+    const response = await write(calls, { ...put, lease: ID }, conditions);
+    if (!response.ok) await revoke();
+    return response;
+  } catch (error) {
+    // After an unknown outcome the key may exist, and only its lease may delete it.
+    const isNothingDone = error instanceof MemberError && error.isNothingDone;
+    if (error instanceof EtcdError && outcomeOfError(error, isNothingDone) === 'none') {
+      await revoke();
+    }
+    throw error;
+  }
+}
+
+async function write(
+  calls: KeyCalls,
+  put: PutJson,
+  conditions: Preconditions | null,
+): Promise<Response> {
+  try {
+    const txn = guardedWrite(put.key, { request_put: put }, conditions);
+    const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
+    const store = response.header.revision;
+    const { isDone, before } = resultOfWrite(response);
+    if (!isDone) return preconditionFailed({ store, key: before });
+    return keyResponse(before === null ? 201 : 204, { store, key: store });
+  } catch (error) {
+    const isDenied = error instanceof EtcdError && error.code === Code.permissionDenied;
+    if (!isDenied || conditions !== null) throw error;
+  }
+  // A user that may only write the key does not learn whether it is new.
+  const { header } = await calls.call('/v3/kv/put', put);
+  return keyResponse(204, { store: header.revision, key: header.revision });
+}
+
+/** Serves DELETE of a key or a prefix. @throws EtcdError */
+export async function deleteKeys(
+  calls: KeyCalls,
+  url: KeyUrl,
+  conditions: Preconditions | null,
+): Promise<Response> {
+  url.expect('delete');
+  if (url.isPrefix) return deletePrefix(calls, url, conditions);
+  const key = encodeBase64(url.key);
+  if (conditions === null) {
+    const { store, deleted } = await deleteRange(calls, { key });
+    return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
+  }
+  const txn = guardedWrite(key, { request_delete_range: { key } }, conditions);
+  const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
+  const store = response.header.revision;
+  const { isDone, before } = resultOfWrite(response);
+  // Conditions count only for a request that would succeed without them.
+  if (before === null) return keyNotFound(store);
+  return isDone ? keyResponse(204, { store }) : preconditionFailed({ store, key: before });
+}
+
+async function deletePrefix(
+  calls: KeyCalls,
+  url: KeyUrl,
+  conditions: Preconditions | null,
+): Promise<Response> {
+  if (conditions !== null) throw url.twice('prefix', 'If-Match or If-None-Match');
+  // An empty variable in a script must not delete the whole store.
+  if (url.key.length === 0) {
+    throw url.refusal('prefix', 'needs a key: POST /v3/kv/deleterange can delete all keys');
+  }
+  const { key, rangeEnd } = prefixRequest(url.key);
+  const range = { key: encodeBase64(key), range_end: encodeBase64(rangeEnd) };
+  const { store, deleted } = await deleteRange(calls, range);
+  return keyResponse(200, { store }, json(JSON.stringify({ revision: store, deleted })));
+}
+
+async function deleteRange(calls: KeyCalls, range: object) {
+  const response = await calls.call<{ deleted?: string }>('/v3/kv/deleterange', range);
+  return { store: response.header.revision, deleted: response.deleted ?? '0' };
+}

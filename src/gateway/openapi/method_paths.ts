@@ -1,0 +1,61 @@
+import { METHODS, type Method } from '../../api/methods.ts';
+import { content, type Paths, parameter, response } from './operation.ts';
+import { type Json, reference } from './schemas.ts';
+
+/** The methods of the API's table: in JSON, over a WebSocket, and by Connect and gRPC-Web. */
+export function methodPaths(): Paths {
+  const paths: Paths = {};
+  for (const method of METHODS) {
+    paths[method.path] = { post: inJson(method), get: overSocket(method) };
+    if (method.kind !== 'unary') continue;
+    paths[`/${method.service}/${method.name}`] = { post: byName(method) };
+  }
+  return paths;
+}
+
+function inJson({ service, name, kind, input, output }: Method): Json {
+  const result = reference(output.typeName);
+  const line = { type: 'object', properties: { result, error: { type: 'object' } } };
+  const success =
+    kind === 'unary'
+      ? response(output.name, content('application/json', result))
+      : response('A stream with one such object in each line', content('application/json', line));
+  return {
+    tags: [service],
+    summary: name,
+    parameters: [
+      parameter('query', 'utf8', 'adds text beside base64', { type: 'boolean' }),
+      parameter('header', 'Grpc-Timeout', 'the deadline of the call, such as 5S'),
+    ],
+    requestBody: content('application/json', reference(input.typeName)),
+    responses: { 200: success },
+  };
+}
+
+function overSocket({ path, name }: Method): Json {
+  const events = response('Server-sent events: docs/WATCHING.md', content('text/event-stream'));
+  return {
+    tags: ['WebSockets'],
+    summary: `${name}, with the JSON of POST in each message`,
+    responses: { 101: response('A WebSocket'), ...(path === '/v3/watch' && { 200: events }) },
+  };
+}
+
+function byName({ name, input, output }: Method): Json {
+  const forms = (typeName: string) => ({
+    content: {
+      'application/json': { schema: reference(typeName) },
+      'application/proto': {},
+      'application/grpc-web+proto': {},
+    },
+  });
+  return {
+    tags: ['Connect and gRPC-Web'],
+    summary: name,
+    requestBody: forms(input.typeName),
+    responses: {
+      200: response(output.name, forms(output.typeName)),
+      default: response("An error in the protocol's form"),
+    },
+  };
+}
