@@ -12,7 +12,7 @@ interface Document {
 
 const members = new FakeMembers({
   EDGETCD_CLUSTERS: 'open',
-  EDGETCD_PEER_SECRET: 'a secret of the peers',
+  PEER_SECRET: 'a secret of the peers',
 });
 const text = await (await members.fetch('/openapi.json')).text();
 const document = JSON.parse(text) as Document;
@@ -41,7 +41,7 @@ describe('the OpenAPI document', () => {
     // The fake members' replies are not what every route can read.
     vi.spyOn(console, 'error').mockImplementation(() => {});
     for (const { method, path } of operations) {
-      const isSocket = method === 'get' && /^\/v3\/(?!keys)/.test(path);
+      const isSocket = method === 'get' && /^\/(raft|v3\/(?!keys))/.test(path);
       const headers = isSocket ? { upgrade: 'websocket' } : { 'content-type': 'application/json' };
       const url = path.replace('{token}', 'a'.repeat(32)).replace(/\{\w+\}/g, 'a1');
       const { status, body } = await members.fetch(url, { method: method.toUpperCase(), headers });
