@@ -2,7 +2,7 @@ import { create, type DescField, type DescMessage, type Message } from '@bufbuil
 import { concatBytes, utf8 } from '../lib/bytes.ts';
 import type { KeyValue } from './gen/kv_pb.ts';
 import type { DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse } from './gen/rpc_pb.ts';
-import { encodeAny } from './json/json.ts';
+import { encodeJson } from './json/json.ts';
 import { marshalledSize } from './protobuf/message_size.ts';
 import { encodeBinary } from './protobuf/protobuf.ts';
 import { WireWriter } from './protobuf/wire.ts';
@@ -81,11 +81,11 @@ function* grouped<T extends { length: number }>(
 }
 
 function* jsonParts(schema: DescMessage, message: Message, withText: boolean): Generator<string> {
-  if (isFlat(schema)) return yield encodeAny(schema, message, withText);
+  if (isFlat(schema)) return yield encodeJson(schema, message, withText);
   let separator = '{';
   for (const field of schema.fields) {
     if (field.message === undefined) {
-      const json = encodeAny(schema, withOnly(field, message), withText).slice(1, -1);
+      const json = encodeJson(schema, withOnly(field, message), withText).slice(1, -1);
       if (json === '') continue;
       yield separator + json;
     } else {

@@ -2,7 +2,7 @@ import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyMessage } from '../api/arbitrary.test-util.ts';
-import { decodeAny, encodeAny } from '../api/json/json.ts';
+import { decodeJson as decodeAny, encodeJson as encodeAny } from '../api/json/json.ts';
 import { METHODS } from '../api/methods.ts';
 import { methodPath, SESSION_METHODS } from '../api/session/methods.ts';
 import { MalformedFrame } from '../api/session/wire.ts';

@@ -17,7 +17,7 @@ import {
   WatchResponseSchema,
 } from '../gen/rpc_pb.ts';
 import { METHODS } from '../methods.ts';
-import { decodeAny, encodeAny, encodeJson } from './json.ts';
+import { decodeJson, encodeJson } from './json.ts';
 
 const a = utf8('a');
 /** proto3 enums are open: a newer server may send values that the types do not contain. */
@@ -104,9 +104,9 @@ describe.each([...schemas])('%s', (_typeName, schema) => {
   test('matches the protobuf library and round-trips', () => {
     fc.assert(
       fc.property(anyMessage(schema), (message) => {
-        const json = encodeAny(schema, message);
+        const json = encodeJson(schema, message);
         expect(JSON.parse(json)).toEqual(toJson(schema, message, { useProtoFieldName: true }));
-        expect(decodeAny(schema, json)).toEqual(message);
+        expect(decodeJson(schema, json)).toEqual(message);
       }),
       { numRuns: 20 },
     );
@@ -132,7 +132,7 @@ describe('encodeJson with utf8', () => {
     const { leader } = JSON.parse(encodeJson(CampaignResponseSchema, answer, true)) as {
       leader: unknown;
     };
-    const resign = decodeAny(ResignRequestSchema, JSON.stringify({ leader }));
+    const resign = decodeJson(ResignRequestSchema, JSON.stringify({ leader }));
     expect(resign.leader).toEqual(answer.leader);
   });
 });

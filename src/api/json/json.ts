@@ -1,9 +1,7 @@
-import type { DescMessage, Message, MessageShape } from '@bufbuild/protobuf';
+import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import { planOf } from '../protobuf/message_plan.ts';
 import { JsonDecoder, zeroMessage } from './decode.ts';
-import { decodeHot } from './decode_hot.ts';
 import { encodeMessage } from './encode.ts';
-import { encodeHot } from './encode_hot.ts';
 import { scanValue, skipBlanks } from './scan.ts';
 
 /**
@@ -12,16 +10,6 @@ import { scanValue, skipBlanks } from './scan.ts';
  * @throws EtcdError InvalidArgument, with the text of etcd 3.5's gateway
  */
 export function decodeJson<Schema extends DescMessage>(
-  schema: Schema,
-  text: string,
-): MessageShape<Schema> {
-  const hot = decodeHot(schema.typeName, text);
-  if (hot !== null) return hot as Message as MessageShape<Schema>;
-  return decodeAny(schema, text);
-}
-
-/** The decoder for all messages in all forms, the reference for the fast ones. */
-export function decodeAny<Schema extends DescMessage>(
   schema: Schema,
   text: string,
 ): MessageShape<Schema> {
@@ -57,15 +45,6 @@ export function decodeJsonNext<Schema extends DescMessage>(
  * @param withText adds `key_utf8` to `key`, and so on, where the bytes are valid UTF-8
  */
 export function encodeJson<Schema extends DescMessage>(
-  schema: Schema,
-  message: MessageShape<Schema>,
-  withText = false,
-): string {
-  return (withText ? null : encodeHot(message)) ?? encodeAny(schema, message, withText);
-}
-
-/** The encoder for all messages, the reference for the fast ones. */
-export function encodeAny<Schema extends DescMessage>(
   schema: Schema,
   message: MessageShape<Schema>,
   withText = false,
