@@ -45,7 +45,7 @@ const layers: Readonly<Record<string, Layer>> = {
     values: ['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
     packages: [node],
   },
-  'node/conditions': { values: [], types: ['api', 'gateway', 'worker'] },
+  'node/conditions': { values: ['api'], types: ['gateway', 'worker'] },
   'node/init': { values: ['node/common'], packages: [node, 'jsonc-parser', 'smol-toml'] },
   'node/tools': { values: ['node/toolchain'], packages: [node] },
   'node/toolchain': { values: [], packages: [node] },

@@ -3,14 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { HOST_LOCATIONS, type HostLocation } from '../../src/api/placement/location.ts';
+import { PLACES, type Place, roundTripMs } from '../../src/api/placement/round_trips.ts';
 import { type Conditions, readConditions } from '../../src/node/conditions/conditions.ts';
-import {
-  LOCATIONS,
-  type Location,
-  PLACES,
-  type Place,
-  roundTripMs,
-} from '../../src/node/conditions/round_trips.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
@@ -21,7 +16,7 @@ import { findFirstPort } from '../system.ts';
 export interface Layout {
   readonly name: string;
   readonly worker: 'cluster_worker.ts' | 'object_worker.ts';
-  readonly locations: readonly Location[];
+  readonly locations: readonly HostLocation[];
 }
 
 export interface Deployment {
@@ -39,7 +34,7 @@ const timeouts = { heartbeatMs: 500, electionMs: 5_000 };
 function slowConditions(factor: number): Conditions {
   const conditions = readConditions('{}');
   const row = (from: Place) =>
-    LOCATIONS.map((to) => [to, factor * roundTripMs(from, to, {})] as const);
+    HOST_LOCATIONS.map((to) => [to, factor * roundTripMs(from, to, {})] as const);
   const rows = PLACES.map((from) => [from, Object.fromEntries(row(from))] as const);
   const { syncMs } = conditions;
   return { ...conditions, syncMs: factor * syncMs, roundTripMs: Object.fromEntries(rows) };

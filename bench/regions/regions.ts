@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Continent } from '../../src/node/conditions/round_trips.ts';
+import type { Continent } from '../../src/api/placement/round_trips.ts';
 import { LoadConnection } from '../connection.ts';
 import { Latencies } from '../latencies.ts';
 import { PreparedLoop, type Tally } from '../loop.ts';
@@ -44,7 +44,7 @@ type Results = Map<string, Latencies>;
 
 /**
  * Measures latencies from five continents for several layouts, at the distances of
- * src/node/conditions/round_trips.ts.
+ * src/api/placement/round_trips.ts.
  * @returns a table for each kind of request, as markdown
  */
 export async function measureRegions(

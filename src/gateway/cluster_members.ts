@@ -3,12 +3,12 @@ import type { ClusterPlan } from '../api/clusters/options.ts';
 import { type Jurisdiction, objectsIn } from '../api/placement/jurisdiction.ts';
 import { isLocation, type Location } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
+import { nearestMembers } from '../api/placement/round_trips.ts';
 import { type Feature, isEnabled } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert, must } from '../lib/assert.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
-import { nearestMembers } from './placement.ts';
 
 /** The name of a member's object in the namespace. */
 export function objectName(cluster: string, member: string): string {

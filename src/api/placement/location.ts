@@ -20,19 +20,23 @@ export const LOCATIONS = [
 export type Location = (typeof LOCATIONS)[number];
 
 /** Locations that host no objects, and the nearest one that does. */
-const HOSTS: Partial<Readonly<Record<Location, Location>>> = {
-  sam: 'enam',
-  afr: 'weur',
-  me: 'eeur',
-};
+const HOSTS = { sam: 'enam', afr: 'weur', me: 'eeur' } as const;
+
+export type HostLocation = Exclude<Location, keyof typeof HOSTS>;
+
+export const HOST_LOCATIONS = LOCATIONS.filter(isHost);
+
+function isHost(location: Location): location is HostLocation {
+  return !(location in HOSTS);
+}
 
 export function isLocation(text: string): text is Location {
   return (LOCATIONS as readonly string[]).includes(text);
 }
 
 /** Where an object is that was created with this location. */
-export function hostOf(location: Location): Location {
-  return HOSTS[location] ?? location;
+export function hostOf(location: Location): HostLocation {
+  return isHost(location) ? location : HOSTS[location];
 }
 
 /**

@@ -1,28 +1,12 @@
-/**
- * The locations where Cloudflare creates objects. Objects with another location hint are created in
- * a neighbouring one.
- */
-export const LOCATIONS = [
-  'wnam',
-  'enam',
-  'weur',
-  'eeur',
-  'apac',
-  'apac-ne',
-  'apac-se',
-  'oc',
-] as const;
-export type Location = (typeof LOCATIONS)[number];
-
-const NEIGHBOURS: Readonly<Record<string, Location>> = { sam: 'enam', afr: 'weur', me: 'weur' };
+import { HOST_LOCATIONS, type HostLocation, hostOf, type Location } from './location.ts';
 
 /** The continents of clients, as in `request.cf.continent`. */
 export const CONTINENTS = ['AF', 'AS', 'EU', 'NA', 'OC', 'SA'] as const;
 export type Continent = (typeof CONTINENTS)[number];
 
 /** A location of objects, or the Cloudflare site near the clients of a continent. */
-export type Place = Location | Continent;
-export const PLACES: readonly Place[] = [...LOCATIONS, ...CONTINENTS];
+export type Place = HostLocation | Continent;
+export const PLACES: readonly Place[] = [...HOST_LOCATIONS, ...CONTINENTS];
 
 /**
  * Median round trips in milliseconds from a place to each of the locations.
@@ -53,26 +37,37 @@ const ROUND_TRIPS_MS: Readonly<Record<Place, readonly number[]>> = {
 
 /** Round trips that replace those of the table, by place and location. */
 export type RoundTrips = Readonly<
-  Partial<Record<Place, Readonly<Partial<Record<Location, number>>>>>
+  Partial<Record<Place, Readonly<Partial<Record<HostLocation, number>>>>>
 >;
 
-/** Where the platform creates an object with this location hint. */
-export function locationOf(hint: string): Location | null {
-  return LOCATIONS.find((location) => location === hint) ?? NEIGHBOURS[hint] ?? null;
-}
-
 /** Where the platform creates an object without a hint: near the client that uses it first. */
-export function nearestLocation(from: Place, given: RoundTrips): Location {
-  const byDistance = (a: Location, b: Location) =>
+export function nearestLocation(from: Place, given: RoundTrips): HostLocation {
+  const byDistance = (a: HostLocation, b: HostLocation) =>
     roundTripMs(from, a, given) - roundTripMs(from, b, given);
-  return [...LOCATIONS].sort(byDistance)[0] ?? 'weur';
+  return [...HOST_LOCATIONS].sort(byDistance)[0] ?? 'weur';
 }
 
-export function roundTripMs(from: Place, to: Location, given: RoundTrips): number {
-  const reverse = isLocation(from) ? given[to]?.[from] : undefined;
-  return given[from]?.[to] ?? reverse ?? ROUND_TRIPS_MS[from][LOCATIONS.indexOf(to)] ?? 0;
+export function roundTripMs(from: Place, to: HostLocation, given: RoundTrips): number {
+  const reverse = isHost(from) ? given[to]?.[from] : undefined;
+  return given[from]?.[to] ?? reverse ?? ROUND_TRIPS_MS[from][HOST_LOCATIONS.indexOf(to)] ?? 0;
 }
 
-function isLocation(place: Place): place is Location {
-  return (LOCATIONS as readonly string[]).includes(place);
+function isHost(place: Place): place is HostLocation {
+  return (HOST_LOCATIONS as readonly string[]).includes(place);
+}
+
+/** Those members that are nearest to a client on that continent; none if no location is known. */
+export function nearestMembers(
+  members: readonly string[],
+  locations: ReadonlyMap<string, Location>,
+  continent: string | undefined,
+): readonly string[] {
+  const from = CONTINENTS.find((each) => each === (continent === 'AN' ? 'OC' : continent));
+  if (from === undefined) return [];
+  const distanceOf = (member: string): number => {
+    const location = locations.get(member);
+    return location === undefined ? Number.NaN : roundTripMs(from, hostOf(location), {});
+  };
+  const least = Math.min(...members.map(distanceOf).filter(Number.isFinite));
+  return members.filter((member) => distanceOf(member) === least);
 }

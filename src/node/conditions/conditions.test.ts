@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { nearestLocation, roundTripMs } from '../../api/placement/round_trips.ts';
 import { readConditions } from './conditions.ts';
-import { nearestLocation, roundTripMs } from './round_trips.ts';
 
 describe('the file of --conditions', () => {
   it('may omit everything', () => {

@@ -1,5 +1,11 @@
+import { HOST_LOCATIONS } from '../../api/placement/location.ts';
+import {
+  CONTINENTS,
+  type Continent,
+  PLACES,
+  type RoundTrips,
+} from '../../api/placement/round_trips.ts';
 import { nearest } from '../../lib/flags.ts';
-import { CONTINENTS, type Continent, LOCATIONS, PLACES, type RoundTrips } from './round_trips.ts';
 
 /**
  * The conditions of the platform that a local runtime lacks. The simulator (test/sim/plan.ts) has
@@ -55,7 +61,8 @@ function check(key: keyof Conditions, value: unknown): unknown {
     case 'roundTripMs':
       for (const [from, row] of entriesOf(key, value, PLACES)) {
         const path = `${key}.${from}`;
-        for (const [to, ms] of entriesOf(path, row, LOCATIONS)) number(`${path}.${to}`, ms, 10_000);
+        for (const [to, ms] of entriesOf(path, row, HOST_LOCATIONS))
+          number(`${path}.${to}`, ms, 10_000);
       }
       return value;
     case 'overloadProbability':

@@ -1,17 +1,16 @@
+import { type HostLocation, hostOf, isLocation } from '../../api/placement/location.ts';
+import {
+  type Continent,
+  nearestLocation,
+  type Place,
+  roundTripMs,
+} from '../../api/placement/round_trips.ts';
 import type { GatewayEnv, MemberNamespace } from '../../gateway/gateway_config.ts';
 import { parsePairs } from '../../lib/pairs.ts';
 import { type Prng, seededPrng } from '../../lib/prng.ts';
 import type { Conditions } from './conditions.ts';
 import { distantNamespace } from './distant_namespace.ts';
 import type { OutputGate } from './output_gate.ts';
-import {
-  type Continent,
-  type Location,
-  locationOf,
-  nearestLocation,
-  type Place,
-  roundTripMs,
-} from './round_trips.ts';
 
 interface Env extends Pick<GatewayEnv, 'MEMBER' | 'ETCD_LOCATION_HINTS'> {
   /** The checked conditions as JSON. */
@@ -23,7 +22,7 @@ export class LocalPlatform {
   readonly conditions: Conditions;
   readonly #prng: Prng;
   /** By member. */
-  readonly #locations = new Map<string, Location>();
+  readonly #locations = new Map<string, HostLocation>();
   /** A gateway learns where the leader is, and keeps that for its env: each continent has one. */
   readonly #gatewayEnvs = new Map<Continent, object>();
 
@@ -70,11 +69,10 @@ export class LocalPlatform {
 
   /** Only the first use of an object decides where it is. */
   #created(member: string, hint: string): void {
-    const location = locationOf(hint);
-    if (location !== null && !this.#locations.has(member)) this.#locations.set(member, location);
+    if (isLocation(hint) && !this.#locations.has(member)) this.#locations.set(member, hostOf(hint));
   }
 
-  #locationOf(object: string): Location {
+  #locationOf(object: string): HostLocation {
     const { client, roundTripMs: given } = this.conditions;
     return this.#locations.get(memberOf(object)) ?? nearestLocation(client, given);
   }

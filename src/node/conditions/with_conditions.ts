@@ -1,7 +1,7 @@
+import { CONTINENTS } from '../../api/placement/round_trips.ts';
 import { delayBody } from './delivery.ts';
 import { LocalPlatform } from './local_platform.ts';
 import { OutputGate } from './output_gate.ts';
-import { CONTINENTS } from './round_trips.ts';
 
 /** The exports of a Worker with a cluster. */
 type WorkerModule = Pick<typeof import('../../worker.ts'), 'default' | 'EtcdMember'>;
