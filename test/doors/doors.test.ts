@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WatchCreateRequestSchema, type WatchResponse } from '../../src/api/gen/rpc_pb.ts';
@@ -5,6 +6,7 @@ import { freeFirstPort } from '../e2e/cluster.ts';
 import type { WatchTransport } from '../system/doors/door.ts';
 import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';
 import { prefixRange } from '../system/keys.ts';
+import { PATIENCE_MS } from '../system/patience.ts';
 import { type Call, USUAL, type Visitor } from './call.ts';
 import { DOORS } from './doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
@@ -78,7 +80,10 @@ const BROKEN = /^(13|14|internal|unavailable|HTTP 5\d\d|threw|closed) /;
 
 async function faultOf(call: Call, { refuses, refusal, input, isBurst }: Situation) {
   const send = () =>
-    call.send({ ...USUAL, ...input }).catch((error) => `threw ${error}: ${error.cause}`);
+    Promise.race([
+      call.send({ ...USUAL, ...input }).catch((error) => `threw ${error}: ${error.cause}`),
+      sleep(PATIENCE_MS, 'threw nothing, and has not ended', { ref: false }),
+    ]);
   const isRefusal = (outcome: string) => refusal.test(outcome);
   const outcomes = [await send()];
   // A busy machine may take so long for some calls that they keep the limit.
