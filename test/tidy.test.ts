@@ -104,7 +104,7 @@ const layers: Readonly<Record<string, Layer>> = {
     types: [...member.types, 'member/rpc'],
     values: [
       ...['api', 'config', 'state'],
-      ...['member/identity', 'member/maintenance', 'member/platform', 'member/streams'],
+      ...['member/identity', 'member/platform', 'member/streams'],
     ],
     packages: [protobuf],
   },

@@ -1,6 +1,5 @@
 import type { EtcdError } from '../api/error.ts';
 import type { Command } from '../api/gen/command_pb.ts';
-import type { Event } from '../api/gen/kv_pb.ts';
 import type { Change } from './mvcc/change.ts';
 import type { V2Change } from './v2/v2_store.ts';
 
@@ -31,8 +30,6 @@ export interface ApplyResult {
   readonly firstRevision: number | null;
   /** The changes in order, all of one revision, for watches. */
   readonly changes: readonly Change[];
-  /** The same as events, with the previous versions that the command has kept. */
-  readonly events: readonly Event[];
   /** The leases that the command has granted: by a grant, or for a key with a time to live. */
   readonly granted: readonly { readonly id: bigint; readonly ttlSeconds: bigint }[];
   /** The changes of the v2 tree in order, or null. */

@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LeaseExpireSchema } from '../api/gen/command_pb.ts';
 import { textOf } from '../lib/bytes.ts';
+import { withEvents } from './testing/events.ts';
 import { brief, installed, Single } from './testing/single.ts';
 
 const NOT_FOUND = 'etcdserver: requested lease not found';
@@ -50,10 +51,12 @@ describe('leases', () => {
     member.grant(1n);
     for (const key of ['b', 'a']) member.put(key, 'x', { lease: 1n });
     member.put('c');
-    const { events, revision } = member.apply({
-      case: 'leaseRevoke',
-      value: { $typeName: 'etcdserverpb.LeaseRevokeRequest', ID: 1n },
-    });
+    const { events, revision } = withEvents(
+      member.apply({
+        case: 'leaseRevoke',
+        value: { $typeName: 'etcdserverpb.LeaseRevokeRequest', ID: 1n },
+      }),
+    );
     expect(revision).toBe(5);
     expect(events.map(({ kv }) => `${kv && brief(kv)} ${kv?.modRevision}`)).toEqual([
       'a= 5',

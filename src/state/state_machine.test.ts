@@ -85,7 +85,7 @@ describe('the state machine', () => {
   ])('returns an error for a malformed command and continues: %s', (_name, data) => {
     const result = member.applyData(data);
     expect(result?.error?.message).toBe('etcdserver: internal error');
-    expect(result?.events).toEqual([]);
+    expect(result?.changes).toEqual([]);
     expect(member.put('a')).toMatchObject({});
     expect(member.machine.appliedIndex).toBe(2);
   });

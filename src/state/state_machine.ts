@@ -14,7 +14,6 @@ import { isEncodedPut } from '../api/protobuf/command_codec.ts';
 import type { Feature } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert } from '../lib/assert.ts';
-import { Applied } from './applied.ts';
 import type { ApplyResult } from './apply_result.ts';
 import type { AuthReader } from './auth/auth_store.ts';
 import type { Authorizer } from './auth/authorizer.ts';
@@ -175,7 +174,18 @@ export class StateMachine {
     if (confChange && !outcome.error) this.#parts.members.confIndex = index;
     // After an upgrade, the checksums of all members must start again at the same entry.
     if (command?.request.case === 'clusterVersionSet' && !outcome.error) this.#chain.resetBase();
-    return new Applied(index, origin, command ?? create(CommandSchema), this.revision, outcome);
+    return {
+      index,
+      origin,
+      command: command ?? create(CommandSchema),
+      response: outcome.response,
+      error: outcome.error,
+      revision: this.revision,
+      firstRevision: outcome.firstRevision ?? null,
+      changes: outcome.changes,
+      granted: outcome.granted,
+      v2Changes: outcome.v2?.changes ?? null,
+    };
   }
 
   /** The most keys that the command in an entry would delete if it were the next one. */

@@ -1,17 +1,11 @@
-import { create, type DescMessage, type DescMethod, type MessageShape } from '@bufbuild/protobuf';
+import type { DescMessage, DescMethod, MessageInitShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import {
   Auth,
-  AuthenticateResponseSchema,
-  AuthRoleGetResponseSchema,
-  AuthRoleListResponseSchema,
-  AuthStatusResponseSchema,
   type AuthUserAddRequest,
   type AuthUserChangePasswordRequest,
-  AuthUserGetResponseSchema,
-  AuthUserListResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
 import { subjectProblem } from '../../api/subject.ts';
 import { ROOT, ROOT_PERMISSION } from '../../state/auth/permissions.ts';
@@ -29,7 +23,7 @@ export function authService(member: RunningMember): Route[] {
   return [
     unary(Auth.method.authenticate, async ({ name, password }, context) => {
       const token = await member.login.logIn(name, password, context);
-      return create(AuthenticateResponseSchema, { header: revisionHeader(member), token });
+      return { header: member.header(), token };
     }),
     ...changes(member),
     ...reads(member),
@@ -77,12 +71,7 @@ function change<C extends Case, I extends DescMessage, O extends DescMessage>(
   return unary(method, async (request, context) => {
     const given = request as RequestOf<C>;
     const value = prepare ? await prepare(given) : given;
-    const result = await member.consensus.propose(
-      { case: name, value } as Command['request'],
-      context,
-    );
-    const header = member.header(result.revision);
-    return Object.assign(result.response as MessageShape<O>, { header });
+    return member.commit<MessageInitShape<O>>({ case: name, value } as Command['request'], context);
   });
 }
 
@@ -124,27 +113,27 @@ function reads(member: RunningMember): Route[] {
   const readAuth = async (context: CallContext) => {
     await member.consensus.linearizable(context);
     const { auth, authorizer } = member.machine;
-    return { auth, authorizer, caller: member.caller(context), header: revisionHeader(member) };
+    return { auth, authorizer, caller: member.caller(context), header: member.header() };
   };
   return [
     unary(method.authStatus, async (_request, context) => {
       const { auth, authorizer, caller, header } = await readAuth(context);
       authorizer.checkAdmin(caller);
       const { enabled, revision } = auth;
-      return create(AuthStatusResponseSchema, { header, enabled, authRevision: BigInt(revision) });
+      return { header, enabled, authRevision: BigInt(revision) };
     }),
     unary(method.userGet, async ({ name }, context) => {
       const { auth, authorizer, caller, header } = await readAuth(context);
       authorizer.checkUserRecord(caller, name);
       const user = auth.user(name);
       if (user === null) throw EtcdError.of('userNotFound');
-      return create(AuthUserGetResponseSchema, { header, roles: [...user.roles] });
+      return { header, roles: [...user.roles] };
     }),
     unary(method.userList, async (_request, context) => {
       const { auth, authorizer, caller, header } = await readAuth(context);
       authorizer.checkAdmin(caller);
       const users = Array.from(auth.users(), ({ name }) => name);
-      return create(AuthUserListResponseSchema, { header, users });
+      return { header, users };
     }),
     unary(method.roleGet, async ({ role: name }, context) => {
       const { auth, authorizer, caller, header } = await readAuth(context);
@@ -152,17 +141,13 @@ function reads(member: RunningMember): Route[] {
       const role = auth.role(name);
       if (role === null) throw EtcdError.of('roleNotFound');
       const perm = name === ROOT ? [ROOT_PERMISSION] : [...role.permissions];
-      return create(AuthRoleGetResponseSchema, { header, perm });
+      return { header, perm };
     }),
     unary(method.roleList, async (_request, context) => {
       const { auth, authorizer, caller, header } = await readAuth(context);
       authorizer.checkAdmin(caller);
       const roles = Array.from(auth.roles(), ({ name }) => name);
-      return create(AuthRoleListResponseSchema, { header, roles });
+      return { header, roles };
     }),
   ];
-}
-
-function revisionHeader(member: RunningMember) {
-  return member.header(member.machine.revision);
 }

@@ -1,17 +1,8 @@
-import { create } from '@bufbuild/protobuf';
+import type { DescMessage, DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { FIRST_MEMBER } from '../../api/clusters/objects.ts';
 import { Code, EtcdError } from '../../api/error.ts';
-import {
-  Cluster,
-  type MemberAddRequest,
-  MemberAddResponseSchema,
-  MemberListResponseSchema,
-  MemberPromoteResponseSchema,
-  type MemberRemoveRequest,
-  MemberRemoveResponseSchema,
-  MemberUpdateResponseSchema,
-} from '../../api/gen/rpc_pb.ts';
+import { Cluster, type MemberAddRequest, type MemberRemoveRequest } from '../../api/gen/rpc_pb.ts';
 import { isLocation } from '../../api/placement/location.ts';
 import { isPeerUrl, locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import { must } from '../../lib/assert.ts';
@@ -42,18 +33,14 @@ export function clusterService(member: RunningMember): Route[] {
   return [
     unary(method.memberList, async (request, context) => {
       if (request.linearizable) await member.consensus.linearizable(context);
-      return create(MemberListResponseSchema, {
-        header: member.header(),
-        members: members(member),
-      });
+      return listed(member);
     }),
     unary(method.memberAdd, async (request, context) => {
       checkUrls(member, request.peerURLs);
       if (isLeader(member)) return addMember(member, request, context);
-      const response = await member.leaderClient.call(method.memberAdd, request, context);
-      const { ID = 0n } = response.member ?? {};
-      await waitUntilApplied(member, ({ all }) => all.some(({ id }) => id === ID));
-      return Object.assign(response, { header: member.header() });
+      return forward(member, method.memberAdd, request, context, (all, { member: added }) =>
+        all.some(({ id }) => id === added?.ID),
+      );
     }),
     unary(method.memberRemove, async (request, context) => {
       checkFirstStays(member, request.ID, []);
@@ -62,19 +49,14 @@ export function clusterService(member: RunningMember): Route[] {
     }),
     unary(method.memberPromote, async (request, context) => {
       if (!isLeader(member)) {
-        const response = await member.leaderClient.call(method.memberPromote, request, context);
-        await waitUntilApplied(member, ({ all }) =>
+        return forward(member, method.memberPromote, request, context, (all) =>
           all.some(({ id, isLearner }) => id === request.ID && !isLearner),
         );
-        return Object.assign(response, { header: member.header() });
       }
       checkPromote(member.environment, member.node, request.ID);
       const value = { $typeName: 'edgetcd.MemberPromote' as const, memberId: request.ID };
       await member.consensus.reconfigure({ case: 'memberPromote', value }, context);
-      return create(MemberPromoteResponseSchema, {
-        header: member.header(),
-        members: members(member),
-      });
+      return listed(member);
     }),
     // An update does not change the voters, so any member can propose it.
     unary(method.memberUpdate, async (request, context) => {
@@ -88,10 +70,7 @@ export function clusterService(member: RunningMember): Route[] {
       checkFirstStays(member, memberId, peerUrls);
       const value = { $typeName: 'edgetcd.MemberUpdate' as const, memberId, peerUrls };
       await member.consensus.propose({ case: 'memberUpdate', value }, context);
-      return create(MemberUpdateResponseSchema, {
-        header: member.header(),
-        members: members(member),
-      });
+      return listed(member);
     }),
   ];
 }
@@ -111,12 +90,8 @@ async function addMember(
   const fields = { memberId, peerUrls: [...peerURLs], isLearner };
   const value = { $typeName: 'edgetcd.MemberAdd' as const, ...fields };
   await member.consensus.reconfigure({ case: 'memberAdd', value }, context);
-  const all = members(member);
-  const added = must(
-    all.find(({ ID }) => ID === memberId),
-    'a member that was added is on the list',
-  );
-  return create(MemberAddResponseSchema, { header: member.header(), member: added, members: all });
+  const added = members(member).find(({ ID }) => ID === memberId);
+  return { ...listed(member), member: must(added, 'a member that was added is on the list') };
 }
 
 async function prepareMembers(
@@ -154,32 +129,38 @@ async function removeMember(
   }
   const value = { $typeName: 'edgetcd.MemberRemove' as const, memberId: request.ID };
   await member.consensus.reconfigure({ case: 'memberRemove', value }, context);
-  return create(MemberRemoveResponseSchema, { header: member.header(), members: members(member) });
+  return listed(member);
 }
 
-async function forwardRemove(
-  member: RunningMember,
-  request: MemberRemoveRequest,
-  context: CallContext,
-) {
-  const response = await member.leaderClient.call(Cluster.method.memberRemove, request, context);
-  await waitUntilApplied(member, ({ all }) => all.every(({ id }) => id !== request.ID));
-  return Object.assign(response, { header: member.header() });
+function forwardRemove(member: RunningMember, request: MemberRemoveRequest, context: CallContext) {
+  return forward(member, Cluster.method.memberRemove, request, context, (all) =>
+    all.every(({ id }) => id !== request.ID),
+  );
 }
 
 /**
- * Waits until this member has applied a change that the leader has made, so that the next request
- * here sees it. The change has succeeded even if the wait times out, for example because this
- * member was the one removed.
+ * Lets the leader make a change, and waits until this member has applied it, so that the next
+ * request here sees it. The change has succeeded even if the wait times out, for example because
+ * this member was the one removed.
  */
-async function waitUntilApplied(
-  { environment, node }: RunningMember,
-  isApplied: (members: Membership) => boolean,
-): Promise<void> {
+async function forward<O extends DescMessage>(
+  member: RunningMember,
+  method: DescMethod & { output: O },
+  request: Message,
+  context: CallContext,
+  isApplied: (members: Membership['all'], response: MessageShape<O>) => boolean,
+) {
+  const { environment } = member;
+  const response = await member.leaderClient.call<O>(method, request, context);
   const lastMs = environment.nowMs() + environment.config.electionTimeoutMs;
-  while (!isApplied(node.machine.membership) && environment.nowMs() < lastMs) {
+  while (!isApplied(member.machine.membership.all, response) && environment.nowMs() < lastMs) {
     await new Promise<void>((resolve) => environment.setTimer(resolve, APPLIED_POLL_MS));
   }
+  return { ...response, header: member.header(0) };
+}
+
+function listed(member: RunningMember) {
+  return { header: member.header(0), members: members(member) };
 }
 
 function isLeader({ node }: RunningMember): boolean {

@@ -13,9 +13,8 @@ import type { RunningMember } from './running_member.ts';
 const VERSION = /^(\d+)\.(\d+)(?:\.\d+(?:[-+][\w.+-]*)?)?$/;
 
 /**
- * Handles the announcement of an operator that the members will return to the previous release. As
- * in etcd, the cluster stores the target until the operator cancels it. Until then the members use
- * only features of the previous release.
+ * Handles an operator's downgrade request. As in etcd, the cluster stores the target until the
+ * operator cancels it. Until then the members use only features of the previous release.
  */
 export async function downgrade(
   member: RunningMember,
@@ -40,7 +39,7 @@ export async function downgrade(
     default:
       throw new EtcdError(Code.unknown, 'etcdserver: unknown method');
   }
-  const header = member.header(member.machine.revision);
+  const header = member.header();
   return create(DowngradeResponseSchema, { header, version: member.machine.version.version ?? '' });
 }
 

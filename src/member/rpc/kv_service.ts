@@ -1,11 +1,10 @@
-import { create, type Message } from '@bufbuild/protobuf';
+import type { Message } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { CommandRequest } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { Counter } from '../../api/gen/counter_pb.ts';
 import { History } from '../../api/gen/history_pb.ts';
 import {
-  CompactionResponseSchema,
   KV,
   type RangeRequest,
   type RangeResponse,
@@ -65,12 +64,9 @@ export function kvService(member: RunningMember): Route[] {
       }
     }),
     unary(KV.method.compact, async (request, context) => {
-      const result = await member.consensus.propose(
-        { case: 'compaction', value: request },
-        context,
-      );
+      const { header } = await member.commit({ case: 'compaction', value: request }, context);
       if (request.physical) await member.compaction.run();
-      return create(CompactionResponseSchema, { header: member.header(result.revision) });
+      return { header };
     }),
   ];
 }
@@ -79,13 +75,8 @@ export function kvService(member: RunningMember): Route[] {
  * Executes a transaction that writes. Like the reads below, it has the permissions of the caller,
  * because locks and elections are clients of the store. @throws EtcdError
  */
-export async function writeTxn(
-  member: RunningMember,
-  request: TxnRequest,
-  context: CallContext,
-): Promise<WithHeader<TxnResponse>> {
-  const result = await member.consensus.propose({ case: 'txn', value: request }, context);
-  return withHeader(member, result.response as TxnResponse, result.revision);
+export function writeTxn(member: RunningMember, value: TxnRequest, context: CallContext) {
+  return member.commit<TxnResponse>({ case: 'txn', value }, context);
 }
 
 /** Executes a read-only transaction on this member's current state. @throws EtcdError */
@@ -128,7 +119,7 @@ function read(
 function withHeader<T extends KvResponse>(
   member: RunningMember,
   response: T,
-  revision = member.machine.revision,
+  revision?: number,
 ): WithHeader<T> {
   response.header = member.header(revision);
   return response as WithHeader<T>;

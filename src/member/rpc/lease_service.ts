@@ -1,19 +1,17 @@
 import { create } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
-import { Leader, RenewLeasesResponseSchema } from '../../api/gen/command_pb.ts';
+import { Leader } from '../../api/gen/command_pb.ts';
 import {
   Lease,
   LeaseGrantRequestSchema,
   type LeaseGrantResponse,
-  LeaseLeasesResponseSchema,
-  LeaseRevokeResponseSchema,
-  LeaseTimeToLiveResponseSchema,
+  LeaseKeepAliveResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
 import type { RunningMember } from './running_member.ts';
-import { type Route, unary } from './service.ts';
+import { type Route, type StreamRoute, stream, unary } from './service.ts';
 
 /**
  * The unary methods of etcd's Lease service. Only the leader knows the remaining TTL of a lease.
@@ -21,46 +19,63 @@ import { type Route, unary } from './service.ts';
 export function leaseService(member: RunningMember): Route[] {
   return [
     unary(Lease.method.leaseGrant, ({ ID, TTL }, context) => grantLease(member, ID, TTL, context)),
-    unary(Lease.method.leaseRevoke, async (request, context) => {
-      const result = await member.consensus.propose(
-        { case: 'leaseRevoke', value: request },
-        context,
-      );
-      return create(LeaseRevokeResponseSchema, { header: member.header(result.revision) });
-    }),
+    unary(Lease.method.leaseRevoke, (value, context) =>
+      member.commit({ case: 'leaseRevoke', value }, context),
+    ),
     unary(Lease.method.leaseTimeToLive, async (request, context) => {
       if (!member.lessor.leading)
         return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
       await member.consensus.linearizable(context);
-      const lease = member.machine.leaseTimeToLive(
-        request.ID,
-        request.keys,
-        member.caller(context),
-      );
-      const header = member.header(member.machine.revision);
       const { ID } = request;
-      if (lease === null) return create(LeaseTimeToLiveResponseSchema, { header, ID, TTL: -1n });
+      const lease = member.machine.leaseTimeToLive(ID, request.keys, member.caller(context));
+      const header = member.header();
+      if (lease === null) return { header, ID, TTL: -1n };
       const grantedTTL = lease.grantedTtl;
       const keys = [...lease.keys];
       const TTL = member.lessor.remainingTtl(ID);
       if (TTL === null) throw EtcdError.of('leaderChanged');
-      return create(LeaseTimeToLiveResponseSchema, { header, ID, TTL, grantedTTL, keys });
+      return { header, ID, TTL, grantedTTL, keys };
     }),
     unary(Lease.method.leaseLeases, async (_request, context) => {
       await member.consensus.linearizable(context);
       member.machine.authorizer.checkReadAll(member.caller(context));
       const leases = member.lessor.byExpiry(member.machine.leases());
-      return create(LeaseLeasesResponseSchema, {
-        header: member.header(member.machine.revision),
-        leases: leases.map((ID) => ({ ID })),
-      });
+      return { header: member.header(), leases: leases.map((ID) => ({ ID })) };
     }),
     // For the other members, which forward the keepalives of their clients.
     unary(Leader.method.renewLeases, async ({ leaseIds }) => {
       const ttls = await member.leaseRenewer.renewAsLeader(leaseIds);
-      return create(RenewLeasesResponseSchema, { ttls });
+      return { ttls };
     }),
   ];
+}
+
+/**
+ * etcd's LeaseKeepAlive: each request renews a lease, and the responses keep the order. Renewals
+ * are forwarded at once, so that concurrent ones share a batch.
+ */
+export function leaseKeepAlive(member: RunningMember): StreamRoute {
+  return stream(Lease.method.leaseKeepAlive, (sink, context) => {
+    /** Settles when all requests so far have a response. */
+    let responded = Promise.resolve();
+    let open = 0;
+    return {
+      receive({ ID }) {
+        if (open >= limits.streamRequestsMax) throw EtcdError.of('tooManyRequests');
+        member.machine.authorizer.checkLeaseKeys(member.caller(context), ID, 'write');
+        open++;
+        responded = Promise.all([member.leaseRenewer.renew(ID), responded]).then(([TTL]) => {
+          open--;
+          sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
+        });
+        responded.catch((error) =>
+          sink.end(error instanceof EtcdError ? error : EtcdError.of('internal')),
+        );
+      },
+      halfClosed: () => void responded.then(() => sink.end()).catch(() => {}),
+      closed() {},
+    };
+  });
 }
 
 /** Grants a lease, with a new id if `id` is 0. @throws EtcdError */

@@ -80,7 +80,7 @@ export class LockQueue {
   async win(
     { name, lease: given, value }: Candidacy,
     context: CallContext,
-    signal: AbortSignal,
+    signal = new AbortController().signal,
   ): Promise<Victory | null> {
     const { timeoutMs } = context;
     const deadlineMs = timeoutMs === null ? null : this.#member.environment.nowMs() + timeoutMs;

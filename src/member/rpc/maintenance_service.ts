@@ -1,25 +1,13 @@
-import { create } from '@bufbuild/protobuf';
 import { Code, EtcdError } from '../../api/error.ts';
-import {
-  AlarmRequest_AlarmAction,
-  type AlarmResponse,
-  AlarmResponseSchema,
-  AlarmType,
-  DefragmentResponseSchema,
-  HashKVResponseSchema,
-  HashResponseSchema,
-  Maintenance,
-  MoveLeaderResponseSchema,
-} from '../../api/gen/rpc_pb.ts';
+import { AlarmRequest_AlarmAction, AlarmType, Maintenance } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
 import { isNoAlarm } from '../../state/validate.ts';
 import { idFromUint64 } from '../identity.ts';
 import { SnapshotStream } from '../maintenance/snapshot_rpc.ts';
-import { alarmsOf } from './alarms.ts';
 import { downgrade } from './downgrade.ts';
 import type { RunningMember } from './running_member.ts';
 import { type Route, type StreamRoute, stream, unary } from './service.ts';
-import { statusOf } from './status.ts';
+import { alarmsOf, statusOf } from './status.ts';
 
 /** The unary methods of etcd's Maintenance service. */
 export function maintenanceService(member: RunningMember): Route[] {
@@ -31,38 +19,32 @@ export function maintenanceService(member: RunningMember): Route[] {
         const alarms = alarmsOf(member).filter(
           ({ alarm }) => request.alarm === AlarmType.NONE || alarm === request.alarm,
         );
-        return create(AlarmResponseSchema, {
-          header: member.header(member.machine.revision),
-          alarms,
-        });
+        return { header: member.header(), alarms };
       }
       if (isNoAlarm(request)) {
         throw new EtcdError(Code.invalidArgument, 'etcdserver: no alarm type given');
       }
-      const result = await member.consensus.propose({ case: 'alarm', value: request }, context);
-      const response = result.response as AlarmResponse;
-      response.header = member.header(result.revision);
-      return response;
+      return member.commit({ case: 'alarm', value: request }, context);
     }),
     // As in etcd, the hash is that of this member alone, so that clients can compare members.
     unary(Maintenance.method.hashKV, async (request) => {
       const revision = Number(request.revision);
       const { hash, compactRevision, hashRevision } = await member.maintenance.hashKeys(revision);
-      return create(HashKVResponseSchema, {
-        header: member.header(member.machine.revision),
+      return {
+        header: member.header(),
         hash,
         compactRevision: BigInt(compactRevision),
         hashRevision: BigInt(hashRevision),
-      });
+      };
     }),
     unary(Maintenance.method.hash, async () => {
       const hash = await member.maintenance.hashTables();
-      return create(HashResponseSchema, { header: member.header(member.machine.revision), hash });
+      return { header: member.header(), hash };
     }),
     // As in etcd, the response has no header.
     unary(Maintenance.method.defragment, async () => {
       await member.maintenance.defragment();
-      return create(DefragmentResponseSchema);
+      return {};
     }),
     unary(Maintenance.method.downgrade, (request, context) => downgrade(member, request, context)),
     unary(Maintenance.method.moveLeader, async (request, context) => {
@@ -74,7 +56,7 @@ export function maintenanceService(member: RunningMember): Route[] {
       const target = idFromUint64(request.targetID);
       if (!raft.confState.voters.includes(target)) throw EtcdError.of('badLeaderTransferee');
       await member.leadershipTransfer.to(target);
-      return create(MoveLeaderResponseSchema, { header: member.header(member.machine.revision) });
+      return { header: member.header() };
     }),
   ];
 }

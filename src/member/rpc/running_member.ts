@@ -1,5 +1,6 @@
 import type { CallContext } from '../../api/call.ts';
 import type { Caller } from '../../api/caller.ts';
+import type { Command } from '../../api/gen/command_pb.ts';
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { WatchHub } from '../../watch/watch_hub.ts';
@@ -126,8 +127,17 @@ export class RunningMember {
     if (this.node.isQuiescent) await this.consensus.linearizable(OWN_CONTEXT);
   }
 
-  /** A response header. Those of the Cluster service have no revision. */
-  header(revision = 0): ResponseHeader {
+  /** A response header, by default of the current state. */
+  header(revision = this.machine.revision): ResponseHeader {
     return this.#headers.create(revision);
+  }
+
+  /** Replicates the command of a client. @returns its response, with a header @throws EtcdError */
+  async commit<T = object>(
+    request: Command['request'],
+    context: CallContext,
+  ): Promise<T & { header: ResponseHeader }> {
+    const { response, revision } = await this.consensus.propose(request, context);
+    return { ...(response as T), header: this.header(revision) };
   }
 }

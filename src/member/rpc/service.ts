@@ -1,13 +1,15 @@
-import type { DescMessage, DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
+import type {
+  DescMessage,
+  DescMethod,
+  Message,
+  MessageInitShape,
+  MessageShape,
+} from '@bufbuild/protobuf';
+import { create } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
 
-/** Only methods that wait use `signal`, see {@link longRunning}. */
-export type Serve = (
-  request: never,
-  context: CallContext,
-  signal?: AbortSignal,
-) => Promise<MessageShape<DescMessage>>;
+type Serve = (request: never, context: CallContext, signal?: AbortSignal) => Promise<Message>;
 
 /** A unary method and the function that serves it. */
 export interface Route {
@@ -76,61 +78,45 @@ export interface StreamSession<I extends DescMessage = DescMessage> {
   save?(): unknown;
 }
 
-export type OpenStream = (sink: ResponseSink<never>, context: CallContext) => StreamSession<never>;
-
-/** Resumes a stream from saved state. Neither `open` nor `receive` is repeated. */
-export type ResumeStream = (
-  saved: unknown,
-  sink: ResponseSink<never>,
-  context: CallContext,
-) => StreamSession<never>;
-
 /** A streaming method and the functions that open and resume its sessions. */
-export interface StreamRoute {
+export interface StreamRoute<I extends DescMessage = never, O extends DescMessage = never> {
   readonly method: DescMethod;
   /** @throws EtcdError to reject the stream */
-  readonly open: OpenStream;
-  /** @throws EtcdError to end the stream with this error */
-  readonly resume?: ResumeStream;
+  readonly open: (sink: ResponseSink<O>, context: CallContext) => StreamSession<I>;
+  /**
+   * Resumes a stream from saved state. Neither `open` nor `receive` is repeated.
+   * @throws EtcdError to end the stream with this error
+   */
+  readonly resume?: (
+    saved: unknown,
+    sink: ResponseSink<O>,
+    context: CallContext,
+  ) => StreamSession<I>;
 }
 
 /** Creates the route of a streaming method, with the types of its messages. */
 export function stream<I extends DescMessage, O extends DescMessage>(
   method: DescMethod & { readonly input: I; readonly output: O },
-  open: (sink: ResponseSink<O>, context: CallContext) => StreamSession<I>,
-  resume?: (saved: unknown, sink: ResponseSink<O>, context: CallContext) => StreamSession<I>,
+  open: StreamRoute<I, O>['open'],
+  resume?: StreamRoute<I, O>['resume'],
 ): StreamRoute {
-  const route: StreamRoute = { method, open: open as unknown as OpenStream };
-  return resume ? { ...route, resume: resume as unknown as ResumeStream } : route;
+  return { method, open, resume } as unknown as StreamRoute;
 }
 
 /**
- * Creates the route of a unary method that waits for an event (a lock, a campaign). The signal
- * fires when the client has disconnected: the function then undoes its changes and throws "context
- * canceled". The transport finds these methods by `waits` in api/methods.ts.
+ * Creates the route of a unary method, with the types of its messages. The signal of a method that
+ * waits (`waits` in api/methods.ts) fires when the client has disconnected: the function then
+ * undoes its changes and throws "context canceled".
  */
-export function longRunning<I extends DescMessage, O extends DescMessage>(
+export function unary<I extends DescMessage, O extends DescMessage>(
   method: DescMethod & { readonly input: I; readonly output: O },
   serve: (
     request: MessageShape<I>,
     context: CallContext,
-    signal: AbortSignal,
-  ) => Promise<MessageShape<O>>,
+    signal?: AbortSignal,
+  ) => Promise<MessageInitShape<O>>,
 ): Route {
-  const withSignal = (
-    request: MessageShape<I>,
-    context: CallContext,
-    signal = new AbortController().signal,
-  ) => serve(request, context, signal);
-  return { method, serve: withSignal as Serve };
-}
-
-/** Creates the route of a unary method, with the types of its messages. */
-export function unary<I extends DescMessage, O extends DescMessage>(
-  method: DescMethod & { readonly input: I; readonly output: O },
-  serve: (request: MessageShape<I>, context: CallContext) => Promise<MessageShape<O>>,
-): Route {
-  return { method, serve: serve as Serve };
+  return { method, serve: async (...call) => create<O>(method.output, await serve(...call)) };
 }
 
 /** Creates the route of a unary method that is too frequent for a promise in each call. */

@@ -1,9 +1,14 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { EtcdError } from '../../api/error.ts';
-import { AlarmType, type StatusResponse, StatusResponseSchema } from '../../api/gen/rpc_pb.ts';
+import {
+  type AlarmMember,
+  AlarmMemberSchema,
+  AlarmType,
+  type StatusResponse,
+  StatusResponseSchema,
+} from '../../api/gen/rpc_pb.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
 import { idFromUint64, idToUint64 } from '../identity.ts';
-import { alarmsOf } from './alarms.ts';
 import type { RunningMember } from './running_member.ts';
 
 /** The path of a peer's call for the status. A member serves it in every state. */
@@ -47,7 +52,7 @@ function ownStatus(member: RunningMember): StatusResponse {
   });
   if (leader === null) errors.push('etcdserver: no leader');
   return create(StatusResponseSchema, {
-    header: member.header(member.machine.revision),
+    header: member.header(),
     version: ETCD_VERSION,
     dbSize: BigInt(dbSizeBytes),
     dbSizeInUse: BigInt(dbSizeInUseBytes),
@@ -58,4 +63,19 @@ function ownStatus(member: RunningMember): StatusResponse {
     errors,
     isLearner: member.membership.isLearner,
   });
+}
+
+/**
+ * The active alarms, and CORRUPT for each member that is known to have lost its data. The latter is
+ * not in the log and does not stop writes: that member's votes and acknowledgements do not count,
+ * and the others have all acknowledged writes. It ends when the member is removed.
+ */
+export function alarmsOf({ machine, membership }: RunningMember): readonly AlarmMember[] {
+  const raised = machine.alarms();
+  const lost = membership.directory.losses.map(({ id }) =>
+    create(AlarmMemberSchema, { memberID: idToUint64(id), alarm: AlarmType.CORRUPT }),
+  );
+  const isRaised = ({ memberID }: AlarmMember) =>
+    raised.some((one) => one.alarm === AlarmType.CORRUPT && one.memberID === memberID);
+  return lost.length === 0 ? raised : [...raised, ...lost.filter((one) => !isRaised(one))];
 }

@@ -54,15 +54,16 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
       transport: sink,
       header: (revision) => member.watchStreams.header(revision),
       revision: () => member.machine.revision,
+      // The whole range must be readable, so that the user may read the key of every event.
       refuse: (key, rangeEnd) =>
         errorTextOf(() => {
           const caller = member.caller(context);
-          authorizeWatch(member, caller, key, rangeEnd);
+          member.machine.authorizer.checkRead(caller, key, rangeEnd);
           this.#username = caller.username;
           this.#subject = caller.subject;
         }),
       revoke: (key, rangeEnd) =>
-        errorTextOf(() => authorizeWatch(member, this.#watcher(), key, rangeEnd)),
+        errorTextOf(() => member.machine.authorizer.checkRead(this.#watcher(), key, rangeEnd)),
       frameBytesMax: member.environment.config.requestBytesMax + limits.frameOverheadBytes,
     };
     this.#stream = saved ? WatchStream.resume(saved.stream, options) : new WatchStream(options);
@@ -132,17 +133,4 @@ function errorTextOf(check: () => void): string | null {
     if (!(error instanceof EtcdError)) throw error;
     return `rpc error: code = ${codeName(error.code)} desc = ${error.message}`;
   }
-}
-
-/**
- * Requires read permission on the whole range, so that the user may read the key of every event.
- * Checked when a watch is created, and again after each change of permissions. @throws EtcdError
- */
-function authorizeWatch(
-  member: RunningMember,
-  caller: Caller,
-  key: Uint8Array,
-  rangeEnd: Uint8Array,
-): void {
-  member.machine.authorizer.checkRead(caller, key, rangeEnd);
 }

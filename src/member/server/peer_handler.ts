@@ -53,7 +53,7 @@ export async function handlePeerFrame(
   if (body.kind === 'members') {
     // The member list of a removed member is out of date.
     if (server === null || receiver.reason !== '') return respond('starting', receiver.reason);
-    const response = server.membership.memberList(server.header());
+    const response = server.membership.memberList(server.header(0));
     return { ...respond('ok', ''), call: { response } };
   }
   const rejection = peers?.identities.check(sender) ?? null;

@@ -21,7 +21,7 @@ import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { concatBytes, EMPTY_BYTES, ownBytes } from '../../lib/bytes.ts';
 import { microtask } from '../../lib/microtask.ts';
-import { PROTOBUF_CODEC } from '../rpc/dispatch.ts';
+import { type OnResponse, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
 import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
 import type { ServerStream } from './server_stream.ts';
@@ -162,7 +162,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   answer(sink: SessionSink, response: Uint8Array): void {
     if (this.#over) return;
-    this.#writeAnswer(sink.id, response, true);
+    this.#write(sink.id, response, 'response');
     const endBytes = this.#sentBytes + this.#writer.length;
     this.#underway.push({ endBytes, sink, bytes: response.length });
     this.#flushSoon();
@@ -252,51 +252,50 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     const request = hungUp === null ? operation.request : ownBytes(operation.request);
     const open: OpenOperation = { hungUp, stream: null, path: method.path };
     this.#operations.set(id, open);
-    dispatcher.begin(
-      PROTOBUF_CODEC,
-      open.path,
-      request,
-      context,
-      hungUp?.signal,
-      (response, error) => {
-        if (this.#operations.get(id) !== open) {
-          // The client has cancelled the call or disconnected.
-          if (response instanceof Pieces) response.close();
-        } else if (response instanceof Pieces && this.#takesPieces) {
-          this.#unsent.set(id, response);
-          this.#sendPieces();
-        } else {
-          this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
-        }
-      },
-    );
+    const done: OnResponse<Uint8Array> = (response, error) => {
+      if (this.#operations.get(id) !== open) {
+        // The client has cancelled the call or disconnected.
+        if (response instanceof Pieces) response.close();
+      } else if (response instanceof Pieces && this.#takesPieces) {
+        this.#unsent.set(id, response);
+        this.#sendPieces();
+      } else {
+        this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
+      }
+    };
+    dispatcher.begin(PROTOBUF_CODEC, open.path, request, context, hungUp?.signal, done);
   }
 
   #endCall(id: number, result: Uint8Array | EtcdError): void {
     this.#operations.delete(id);
     if (result instanceof EtcdError) this.#writer.fail(id, result);
-    else this.#writeAnswer(id, result, false);
+    else this.#write(id, result, 'nothing');
     this.#flushSoon();
   }
 
-  #writeAnswer(id: number, response: Uint8Array, more: boolean): void {
+  /**
+   * The only place that cuts a response into frames.
+   * @param follows what comes after these bytes: more of this response, another one, or nothing
+   */
+  #write(id: number, bytes: Uint8Array, follows: 'piece' | 'response' | 'nothing'): void {
     const { frameBytesMax } = responseLimits;
-    let rest = response;
+    let rest = bytes;
     for (; this.#takesPieces && rest.length > frameBytesMax; rest = rest.subarray(frameBytesMax)) {
       this.#writer.piece(id, rest.subarray(0, frameBytesMax));
       this.#flush();
     }
-    this.#writer.answer(id, rest, more);
+    if (follows === 'piece') this.#writer.piece(id, rest);
+    else this.#writer.answer(id, rest, follows === 'response');
   }
 
-  /** Sends pieces as long as the client keeps up. Its next acknowledgement continues. */
+  /** Encodes large responses as long as the client keeps up. Its next acknowledgement continues. */
   #sendPieces(): void {
     for (const [id, pieces] of this.#unsent) {
       while (this.#unsent.has(id)) {
         if (this.unreadBytes >= responseLimits.unreadBytesMax) return;
         const piece = nextOf(pieces);
         if (piece instanceof Uint8Array) {
-          this.#writer.piece(id, piece);
+          this.#write(id, piece, 'piece');
           this.#flushSoon();
         } else {
           this.#dropPieces(id);

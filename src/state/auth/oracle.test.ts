@@ -11,6 +11,7 @@ import { MemoryTableStore } from '../memory_store.ts';
 import { isReadOnlyTxn } from '../mvcc/txn.ts';
 import { StateMachine } from '../state_machine.ts';
 import { auth, Guarded, READ, READWRITE, refusalOf, WRITE } from '../testing/auth.ts';
+import { withEvents } from '../testing/events.ts';
 import { deleteRange, ops, put, range, txn } from '../testing/single.ts';
 
 /**
@@ -222,7 +223,8 @@ function* keyValuesIn(value: unknown): Generator<KeyValue> {
   for (const part of Object.values(value)) yield* keyValuesIn(part);
 }
 
-function expectNoLeak({ response, error, events }: ApplyResult, oracle: Oracle): void {
+function expectNoLeak(result: ApplyResult, oracle: Oracle): void {
+  const { response, error, events } = withEvents(result);
   if (error) {
     expect(response).toBeNull();
     expect(events).toEqual([]);

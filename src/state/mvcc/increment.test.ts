@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ERRORS } from '../../api/error.ts';
 import type { IncrementResponse } from '../../api/gen/rpc_pb.ts';
+import { withEvents } from '../testing/events.ts';
 import { increment, ops, Single } from '../testing/single.ts';
 
 const MAX = 2n ** 63n - 1n;
@@ -27,7 +28,7 @@ describe('increment', () => {
   });
 
   it('is a put for watchers', () => {
-    const { events, revision } = apply('n');
+    const { events, revision } = withEvents(apply('n'));
     expect(events).toMatchObject([{ type: 0, kv: { version: 1n, modRevision: BigInt(revision) } }]);
   });
 

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../lib/assert.ts';
+import { withEvents } from '../testing/events.ts';
 import { brief, deleteRange, range, Single } from '../testing/single.ts';
 
 const KEY_NOT_FOUND = 'etcdserver: key not found';
@@ -64,7 +65,7 @@ describe('put and delete', () => {
     expect(result.response).toMatchObject({ deleted: 2n });
     expect(result.revision).toBe(5);
     expect(
-      result.events.map(({ kv: pair, prevKv }) => [
+      withEvents(result).events.map(({ kv: pair, prevKv }) => [
         brief(must(pair, 'kv')),
         prevKv && brief(prevKv),
       ]),

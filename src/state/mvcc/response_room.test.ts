@@ -11,6 +11,7 @@ import { limits } from '../../config.ts';
 import { textOf } from '../../lib/bytes.ts';
 import { MemoryTableStore } from '../memory_store.ts';
 import { StateMachine } from '../state_machine.ts';
+import { withEvents } from '../testing/events.ts';
 import { brief, deleteRange, ops, range, Single } from '../testing/single.ts';
 
 const KEYS = 300;
@@ -132,7 +133,7 @@ describe('a response that is too large', () => {
 
 it('a deletion keeps few previous values, although watchers want them all', () => {
   const member = memberWith(new CountingStore(), KEYS, true);
-  const { events } = member.apply({ case: 'deleteRange', value: deleteRange(...ALL) });
+  const { events } = withEvents(member.apply({ case: 'deleteRange', value: deleteRange(...ALL) }));
   expect(events).toHaveLength(KEYS);
   const kept = events.reduce((sum, { prevKv }) => sum + (prevKv?.value.length ?? 0), 0);
   expect(kept).toBeLessThanOrEqual(limits.watchPreviousBytesMax);

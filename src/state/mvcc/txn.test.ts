@@ -5,7 +5,7 @@ import {
   Compare_CompareTarget as Target,
 } from '../../api/gen/rpc_pb.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { eventsFrom } from '../testing/events.ts';
+import { eventsFrom, withEvents } from '../testing/events.ts';
 import { brief, type CompareFields, ops, Single, txn } from '../testing/single.ts';
 import { hasPut, isReadOnlyTxn } from './txn.ts';
 
@@ -204,7 +204,7 @@ describe('txn', () => {
 
   it('is atomic and ordered for watchers', () => {
     const request = txn({ success: [ops.put('z', '1'), ops.delete('a', 'c'), ops.put('y', '2')] });
-    const { events, revision } = member.apply({ case: 'txn', value: request });
+    const { events, revision } = withEvents(member.apply({ case: 'txn', value: request }));
     expect(events.map(({ type, kv }) => `${type} ${kv && brief(kv)} @${kv?.modRevision}`)).toEqual([
       '0 z=1 @5',
       '1 a= @5',

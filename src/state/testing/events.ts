@@ -1,6 +1,8 @@
 import { EtcdError } from '../../api/error.ts';
 import type { Event } from '../../api/gen/kv_pb.ts';
+import type { ApplyResult } from '../apply_result.ts';
 import { eventOf } from '../mvcc/event.ts';
+import { fullVersion } from '../mvcc/key_index.ts';
 import type { StateMachine } from '../state_machine.ts';
 
 /** The events of one revision, in order. */
@@ -30,4 +32,12 @@ export function eventsFrom(
     batches.at(-1)?.events.push(eventOf(version, previous));
   }
   return batches;
+}
+
+/** The result with its changes as events, with the previous versions that the command has kept. */
+export function withEvents(result: ApplyResult): ApplyResult & { readonly events: Event[] } {
+  const events = result.changes.map(({ version, previous }) =>
+    eventOf(version, fullVersion(previous)),
+  );
+  return { ...result, events };
 }

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { ERRORS, EtcdError } from '../../api/error.ts';
-import { type Command, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
+import { type V2Change, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
 import { AlarmType } from '../../api/gen/rpc_pb.ts';
 import { marshalledSize } from '../../api/protobuf/message_size.ts';
 import type { KeysRequest } from '../../api/v2/keys_request.ts';
@@ -14,7 +14,6 @@ import {
 } from '../../api/v2/v2_event.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { costBytes } from '../../member/maintenance/quota.ts';
 import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -90,7 +89,7 @@ export class V2Keys {
     request: KeysRequest & { readonly method: keyof typeof METHODS },
     user: string,
   ): Promise<{ readonly event: V2Event; readonly index: number }> {
-    const result = await this.#propose({ case: 'v2Change', value: this.#command(request, user) });
+    const result = await this.#propose(this.#command(request, user));
     return { event: result.response as V2Event, index: result.index };
   }
 
@@ -117,17 +116,17 @@ export class V2Keys {
     return Math.max(1, this.#member.environment.databaseClockMs() + ttlSeconds * 1000);
   }
 
-  async #propose(request: Command['request']): Promise<ApplyResult> {
-    const { environment, maintenance } = this.#member;
-    const { value } = request;
-    if (value && marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
+  async #propose(value: V2Change): Promise<ApplyResult> {
+    const { environment, maintenance, consensus } = this.#member;
+    const request = { case: 'v2Change', value } as const;
+    if (marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
     if (!maintenance.admits(request)) return maintenance.refuse(request);
-    if (this.#isFull && costBytes(request) > 0) {
+    if (this.#isFull && value.method !== V2Method.DELETE && !value.refresh) {
       // The operator may have disarmed the alarm at another member.
-      await this.#member.consensus.linearizable(V2_CONTEXT);
+      await consensus.linearizable(V2_CONTEXT);
       if (this.#isFull) throw EtcdError.of('noSpace');
     }
-    return this.#member.consensus.proposeOwn(request, V2_CONTEXT);
+    return consensus.proposeOwn(request, V2_CONTEXT);
   }
 
   /** Unlike a command of v3, one of v2 is applied in spite of this alarm. */

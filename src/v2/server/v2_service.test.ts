@@ -33,7 +33,7 @@ it('refuses values during the alarm NOSPACE, but deletes', async () => {
   await call('PUT', 'value=1');
   const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE };
   member.apply({ case: 'alarm', value: create(AlarmRequestSchema, alarm) });
-  expect((await call('PUT', 'value=2')).body).toMatch('database space exceeded');
+  expect((await call('PUT', 'value=')).body).toMatch('database space exceeded');
   expect((await call('DELETE', '')).status).toBe(200);
 });
 
