@@ -93,6 +93,8 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   browse: { values: ['api', 'client'], packages: ['js-yaml'] },
   client: { values: ['api'] },
+  // The app brings the client.
+  adapters: { values: ['api', 'config'], types: ['client'] },
   // The build adds the Worker.
   testing: { values: ['client'], types: ['api', 'storage'] },
   gateway: {
@@ -184,6 +186,7 @@ const timedLayers = [
   'browse',
   'console',
   'client',
+  'adapters',
   'testing',
   'gateway',
   'v2/gateway',

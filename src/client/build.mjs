@@ -26,7 +26,7 @@ await build({
 const code = join(outDir, 'index.js');
 writeFileSync(code, readFileSync(code, 'utf8').replace(/^ *\/\*\*[\s\S]*?\*\/\n/gm, ''));
 
-writeDeclarations(entry, join(outDir, 'types'));
+writeDeclarations([entry], join(outDir, 'types'));
 // Leases and locks are disposable, which most projects have no types for.
 const declarations = [
   '/// <reference lib="esnext.disposable" />',

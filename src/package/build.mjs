@@ -41,13 +41,24 @@ await build({
 });
 
 await buildTesting(join(dist, 'testing'));
-const declarations = join(dist, 'testing', 'all');
-writeDeclarations(join(root, 'src', 'testing', 'index.ts'), declarations);
-// Those of the client are the client's own, so that both packages have the same types.
+const adapters = ['kv', 'keyv'].map((name) => join(root, 'src', 'adapters', `${name}.ts`));
+await build({
+  entryPoints: adapters,
+  bundle: true,
+  format: 'esm',
+  platform: 'neutral',
+  target: 'es2022',
+  outdir: join(dist, 'adapters'),
+});
+
+const declarations = join(dist, 'declarations');
+writeDeclarations([join(root, 'src', 'testing', 'index.ts'), ...adapters], declarations);
+// Those of the client are the client's own, so that all exports have the same types.
 for (const name of ['index', 'api', 'clock', 'cluster']) {
   const file = `${name}.d.ts`;
   copyFileSync(join(declarations, 'testing', file), join(dist, 'testing', file));
 }
+cpSync(join(declarations, 'adapters'), join(dist, 'adapters'), { recursive: true });
 rmSync(declarations, { recursive: true });
 
 const page = await buildConsole(join(dist, 'console'));

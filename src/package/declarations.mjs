@@ -6,11 +6,11 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /**
- * Writes the declarations of a module and of everything that it imports, in the folders of src.
- * @param {string} entry
+ * Writes the declarations of modules and of everything that they import, in the folders of src.
+ * @param {string[]} entries
  * @param {string} outDir
  */
-export function writeDeclarations(entry, outDir) {
+export function writeDeclarations(entries, outDir) {
   const base = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8')).compilerOptions;
   const compilerOptions = {
     ...base,
@@ -24,7 +24,7 @@ export function writeDeclarations(entry, outDir) {
   };
   mkdirSync(outDir, { recursive: true });
   const project = join(outDir, 'tsconfig.json');
-  writeFileSync(project, JSON.stringify({ compilerOptions, files: [entry] }));
+  writeFileSync(project, JSON.stringify({ compilerOptions, files: entries }));
   const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc');
   const { status } = spawnSync(process.execPath, [tsc, '-p', project], {
     cwd: root,

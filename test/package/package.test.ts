@@ -1,5 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -69,6 +77,29 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
   it('brings no other package', () => {
     const names = readdirSync(join(directory, 'node_modules'));
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['edgetcd']);
+  });
+
+  it('has adapters that work on the client, and are no part of it', () => {
+    const script = `
+      import { EtcdKV } from 'edgetcd/kv';
+      import { KeyvEdgetcd } from 'edgetcd/keyv';
+      import { createCluster } from 'edgetcd/testing';
+      const cluster = await createCluster({ members: 1 });
+      await new EtcdKV(cluster.client()).put('a', 'b', { expirationTtl: 60 });
+      console.log(await new KeyvEdgetcd(cluster.client()).get('a'));
+      await cluster.close();
+    `;
+    const file = join(directory, 'adapters.mjs');
+    writeFileSync(file, script);
+    expect(run(directory, 'node', file)).toBe('b\n');
+    const types = ['--lib', 'es2023,dom', '--allowJs', '--checkJs', '--strict', '--noEmit'];
+    const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc');
+    run(directory, 'node', tsc, ...types, '--module', 'nodenext', file);
+    rmSync(file);
+    const built = (name: string) =>
+      readFileSync(join(directory, 'node_modules', 'edgetcd', 'dist', name), 'utf8');
+    for (const name of ['client/index.js', 'index.js']) expect(built(name)).not.toContain('Keyv');
+    for (const name of ['kv', 'keyv']) expect(built(`adapters/${name}.js`)).not.toMatch(/^import/m);
   });
 
   it('starts a cluster that serves at each endpoint', async () => {

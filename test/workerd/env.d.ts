@@ -9,6 +9,8 @@ declare namespace Cloudflare {
     readonly CLUSTER_PATH: string;
     /** No member has it. */
     readonly BUCKET: R2Bucket;
+    /** The reference for `edgetcd/kv`. */
+    readonly KV: KVNamespace;
   }
   interface GlobalProps {
     mainModule: typeof import('../../src/worker.ts');

@@ -25,6 +25,7 @@ function project(name: string, include: readonly string[], bindings: Record<stri
         miniflare: {
           bindings: { ...quietBindings, ...bindings },
           r2Buckets: ['BUCKET'],
+          kvNamespaces: ['KV'],
           serviceBindings: { DEPLOYMENT: deployment.name },
           workers: [deployment],
         },
