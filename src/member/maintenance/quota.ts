@@ -1,5 +1,5 @@
 import { EtcdError } from '../../api/error.ts';
-import type { Command, V2Change } from '../../api/gen/command_pb.ts';
+import { type Command, type V2Change, V2Method } from '../../api/gen/command_pb.ts';
 import {
   AlarmType,
   type IncrementRequest,
@@ -42,9 +42,9 @@ function costOfIncrement({ key }: IncrementRequest): number {
   return KEY_OVERHEAD_BYTES + key.length;
 }
 
-/** A deletion, or a change without a value, is never rejected: it may free space. */
-function costOfChange({ path, value }: V2Change): number {
-  return value === '' ? 0 : KEY_OVERHEAD_BYTES + path.length + value.length;
+/** A deletion frees space, and a refresh takes none. An empty node takes a row like any other. */
+function costOfChange({ method, refresh, path, value }: V2Change): number {
+  return method === V2Method.DELETE || refresh ? 0 : KEY_OVERHEAD_BYTES + path.length + value.length;
 }
 
 /** Either branch may run, so the larger one counts. */

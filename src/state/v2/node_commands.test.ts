@@ -43,7 +43,7 @@ describe('a directory that is too large for one command', () => {
     for (const path of ['/d/a', '/d/b/x', '/d/b/y']) change(path);
     const { error, v2Changes } = remove('/d');
     expect(error).toBeInstanceOf(V2Error);
-    expect(error).toMatchObject({ errorCode: 300 });
+    expect(error).toMatchObject({ errorCode: 209 });
     expect(v2Changes).toBeNull();
     expect(isThere('/d/b/y')).toBe(true);
     expect(remove('/d/b').v2Changes?.[0]?.removed).toHaveLength(3);

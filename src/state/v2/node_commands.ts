@@ -177,7 +177,7 @@ function comparedFile({ store, path }: Step, { prevValue, prevIndex }: V2Change)
 function takenAway(step: Step, action: V2Action, old: StoredNode): V2Event {
   const event = removeNode(step, action, old);
   if (event !== null) return event;
-  throw step.store.error(300, 'the directory has too many nodes: delete what is in it first');
+  throw step.store.error(209, 'the directory has too many nodes: delete what is in it first');
 }
 
 /** Returns null and changes nothing if the directory is too large for one command. */

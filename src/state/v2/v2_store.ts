@@ -154,7 +154,7 @@ export class V2Store implements V2Reader {
     for (const [path, node] of this.tree.children(directory)) {
       if (isHiddenName(path)) continue;
       budget.bytes -= 128 + path.length + (node.value?.length ?? 0);
-      if (budget.bytes < 0) throw this.error(300, 'the listing is too long for one answer');
+      if (budget.bytes < 0) throw this.error(209, 'the listing is too large: list its parts');
       const isDeep = recursive && node.value === null;
       const inside = isDeep ? this.#list(path, recursive, nowMs, budget) : [];
       nodes.push({ ...shown(path, node, nowMs), nodes: inside });
