@@ -22,12 +22,15 @@ export interface Situation {
 
 type Arrange = (site: Site) => Promise<Situation>;
 
+const either = (a: RegExp, b: RegExp) => new RegExp(`${a.source}|${b.source}`);
+
 const NO_USER = /user name is empty|[Ii]nsufficient credentials|HTTP 401|user name is not set/;
 const INVALID_TOKEN = /invalid auth token|[Ii]nsufficient credentials|HTTP 401/;
 const DENIED = /permission denied|[Ii]nsufficient credentials|needs the role root|HTTP 40[13]/;
+const UNAUTHENTICATED = /^(16|unauthenticated|HTTP 401) |invalid auth token/;
+const ROLE_REFUSED = either(DENIED, UNAUTHENTICATED);
 /** The bridge for gRPC passes a login to the own cluster, where the user is unknown. */
-const NOT_ADMITTED = /^(16|unauthenticated|HTTP 401) |invalid auth token|authentication failed/;
-const ROLE_REFUSED = new RegExp(`${DENIED.source}|${NOT_ADMITTED.source}`);
+const NOT_ADMITTED = either(UNAUTHENTICATED, /authentication failed/);
 
 /** Values of 1 MB: more than a response may have. */
 const LARGE_VALUES = 26;
@@ -156,7 +159,7 @@ export const CALLER_RULES: Record<string, Record<string, Arrange>> = {
         await site.addCluster(name);
       };
       const visitor = { ...room, token: await sign(name, 'root', 3_600) };
-      return { visitor, revoke, refuses: everything, refusal: ROLE_REFUSED };
+      return { visitor, revoke, refuses: everything, refusal: NOT_ADMITTED };
     },
   },
 };
