@@ -66,7 +66,7 @@ describe('access log', () => {
   it('rejects other levels', async () => {
     vi.spyOn(console, 'error').mockImplementation(() => {});
     const response = await members('verbose').post(PUT);
-    expect(await response.text()).toMatch(/EDGETCD_ACCESS_LOG is not one of off, errors, all/);
+    expect(await response.text()).toMatch(/EDGETCD_ACCESS_LOG must be one of off, errors, all/);
   });
 });
 

@@ -4,6 +4,8 @@ import { Code, EtcdError } from '../api/error.ts';
 import { PORT_HEADER } from '../api/member_port.ts';
 import { methodOf, waits } from '../api/methods.ts';
 import { limits } from '../config.ts';
+import { SettingsError } from '../lib/env_reader.ts';
+import { unhealthyReply } from '../metrics/health.ts';
 import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes.ts';
 import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { isLogged, logged } from './access_log.ts';
@@ -11,7 +13,6 @@ import { billOf } from './bill.ts';
 import { type BodyBounds, readText } from './body.ts';
 import { ANONYMOUS, admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
-import { ConfigError } from './config_error.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
 import { mayUseCookie, restrictOrigins } from './cors.ts';
 import { type Deployment, Deployments } from './deployment.ts';
@@ -37,7 +38,7 @@ import { givenRequestId, REQUEST_ID_HEADER } from './request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './responses.ts';
 import { rejectAtPort } from './restricted_port.ts';
 import { watchRequestOf } from './sse_query.ts';
-import { PLAIN_PATHS, plainAnswer, unreachableReply } from './status_routes.ts';
+import { PLAIN_PATHS, plainAnswer } from './status_routes.ts';
 import { knownBody, withText } from './text_fields.ts';
 
 /** `wrangler deploy --define EDGETCD_V2:false` leaves the v2 API out of a build. */
@@ -294,7 +295,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     return plainAnswer(path, { ...reply, body: reply.body + bill });
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== Code.unavailable) throw error;
-    return plainAnswer(path, unreachableReply(path, error.message));
+    return plainAnswer(path, unhealthyReply(path, error.message));
   }
 }
 
@@ -303,7 +304,7 @@ function failure(error: Error): Response {
   if (error instanceof EtcdError) return errorResponse(error);
   // Only the operator can correct the configuration, and sees this response first, so the text may
   // be shown.
-  if (error instanceof ConfigError)
+  if (error instanceof SettingsError)
     return errorResponse(new EtcdError(Code.internal, error.message));
   console.error(error);
   return errorResponse(EtcdError.of('internal'));

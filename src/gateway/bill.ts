@@ -1,5 +1,6 @@
 import type { MemberRpc } from '../api/call.ts';
 import { usageLimits } from '../config/prices.ts';
+import { within } from '../lib/timers.ts';
 import { renderBill } from '../metrics/deployment_bill.ts';
 import { renderMembers } from '../metrics/deployment_members.ts';
 import type { MemberUsage } from '../metrics/usage.ts';
@@ -32,16 +33,12 @@ export async function billOf(cluster: Cluster, endpoint: string | null): Promise
 
 /** Returns null if the member is unreachable, or of a release without this request. */
 async function usageOf(member: MemberRpc): Promise<MemberUsage | null> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), usageLimits.replyMs);
-  });
   try {
-    const reply = await Promise.race([member.inspect('/usage', ''), late]);
-    return reply?.status === 200 ? (JSON.parse(reply.body) as MemberUsage) : null;
+    const reply = await within(usageLimits.replyMs, member.inspect('/usage', ''));
+    return reply !== 'late' && reply.status === 200
+      ? (JSON.parse(reply.body) as MemberUsage)
+      : null;
   } catch {
     return null;
-  } finally {
-    clearTimeout(timer);
   }
 }

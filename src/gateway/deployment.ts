@@ -25,7 +25,7 @@ export function withAdmission(site: Deployment, admission: Admission | null): De
 export class Deployments {
   readonly #sites = new WeakMap<GatewayEnv, Deployment>();
 
-  /** @throws ConfigError */
+  /** @throws SettingsError */
   of(env: GatewayEnv): Deployment {
     const known = this.#sites.get(env);
     if (known !== undefined) return known;

@@ -1,6 +1,5 @@
 import { defaults, limits } from '../config.ts';
-import { parseDuration } from '../lib/duration.ts';
-import { ConfigError } from './config_error.ts';
+import type { EnvReader } from '../lib/env_reader.ts';
 
 /** The variables of the discovery service. */
 export interface DiscoveryEnv {
@@ -27,33 +26,29 @@ export interface DiscoverySettings {
  * Returns null if the service is off. By default it is on only in open deployments: elsewhere it
  * would let unauthenticated clients write, if only tokens and for a limited time, so the operator
  * must enable it.
- * @throws ConfigError
  */
-export function discoverySettings(env: DiscoveryEnv, open: boolean): DiscoverySettings | null {
-  const service = env.EDGETCD_DISCOVERY_SERVICE || (open ? 'on' : 'off');
-  if (service !== 'on' && service !== 'off') {
-    throw new ConfigError(`EDGETCD_DISCOVERY_SERVICE is neither on nor off: "${service}"`);
+export function discoverySettings(
+  read: EnvReader<keyof DiscoveryEnv>,
+  open: boolean,
+): DiscoverySettings | null {
+  const service = read.choice('EDGETCD_DISCOVERY_SERVICE', ['on', 'off'], open ? 'on' : 'off');
+  const text = read.text('EDGETCD_DISCOVERY_URL');
+  const publicUrl = text?.replace(/\/+$/, '') ?? null;
+  if (
+    publicUrl !== null &&
+    !(/^https?:\/\/[^\s/?#]+$/.test(publicUrl) && URL.canParse(publicUrl))
+  ) {
+    read.refuse(`EDGETCD_DISCOVERY_URL is not like https://discovery.example: "${text}"`);
   }
-  const settings = {
-    publicUrl: publicUrlOf(env.EDGETCD_DISCOVERY_URL),
-    ttlSeconds: ttlSecondsOf(env.EDGETCD_DISCOVERY_TTL),
-    secret: env.EDGETCD_DISCOVERY_SECRET || null,
-  };
-  return service === 'on' ? settings : null;
-}
-
-function publicUrlOf(text: string | undefined): string | null {
-  if (!text) return null;
-  const url = text.replace(/\/+$/, '');
-  if (/^https?:\/\/[^\s/?#]+$/.test(url) && URL.canParse(url)) return url;
-  throw new ConfigError(`EDGETCD_DISCOVERY_URL is not like https://discovery.example: "${text}"`);
-}
-
-function ttlSecondsOf(text: string | undefined): number {
-  const ms = text ? parseDuration(text) : defaults.discoveryTtlMs;
-  if (ms === null) throw new ConfigError(`EDGETCD_DISCOVERY_TTL is not a duration: "${text}"`);
-  if (ms < limits.discoveryTtlMsMin || ms > limits.v2TtlSecondsMax * 1_000) {
-    throw new ConfigError(`EDGETCD_DISCOVERY_TTL must be at least ${limits.discoveryTtlMsMin} ms`);
+  const ttlMs = read.durationMs(
+    'EDGETCD_DISCOVERY_TTL',
+    defaults.discoveryTtlMs,
+    limits.discoveryTtlMsMin,
+  );
+  const ttlSeconds = Math.ceil(ttlMs / 1_000);
+  if (ttlSeconds > limits.v2TtlSecondsMax) {
+    read.refuse(`EDGETCD_DISCOVERY_TTL must be at most ${limits.v2TtlSecondsMax}s`);
   }
-  return Math.ceil(ms / 1_000);
+  const secret = read.text('EDGETCD_DISCOVERY_SECRET');
+  return service === 'on' ? { publicUrl, ttlSeconds, secret } : null;
 }

@@ -1,16 +1,15 @@
 import type { BackupBucket } from '../api/backup/backup.ts';
 import type { MemberRpc } from '../api/call.ts';
-import { JURISDICTIONS, type Jurisdiction } from '../api/placement/jurisdiction.ts';
-import { type Location, readLocations } from '../api/placement/location.ts';
+import { type Jurisdiction, readPlacement } from '../api/placement/jurisdiction.ts';
+import type { Location } from '../api/placement/location.ts';
 import { defaults } from '../config.ts';
-import { type Pairs, readPairs } from '../lib/pairs.ts';
-import { hintOf, parseBoolean } from '../lib/values.ts';
+import { EnvReader, SettingsError } from '../lib/env_reader.ts';
+import { readPairs } from '../lib/pairs.ts';
 import {
   type NamedClusterEnv,
   type NamedClusterSettings,
   namedClusterSettings,
 } from './clusters/cluster_settings.ts';
-import { ConfigError } from './config_error.ts';
 import {
   type DiscoveryEnv,
   type DiscoverySettings,
@@ -89,44 +88,29 @@ export interface Settings {
   readonly named: NamedClusterSettings;
 }
 
-/** @throws ConfigError */
+/** @throws SettingsError */
 export function settingsOf(env: GatewayVariables): Settings {
-  checkAccessLog(env);
-  const members = membersOf(env);
+  const read = new EnvReader<keyof GatewayVariables>(env);
+  // `errors` selects API requests that failed with a server error.
+  read.choice('EDGETCD_ACCESS_LOG', ['off', 'errors', 'all'], 'off');
   const open = env.ALLOW_NONE_AUTHENTICATION === 'yes';
-  return {
+  const settings = {
     cluster: env.EDGETCD_CLUSTER || defaults.clusterName,
-    members,
+    members: membersOf(env),
     whole: !env.ETCD_NAME,
-    locations: locationsOf(env.ETCD_LOCATION_HINTS ?? ''),
-    jurisdiction: jurisdictionOf(env.EDGETCD_JURISDICTION),
+    ...readPlacement(read),
     open,
     isLoopback: env.EDGETCD_LOOPBACK_ONLY === 'yes',
-    v2: isV2Enabled(env),
-    discovery: discoverySettings(env, open),
+    // On by default, unlike in etcd 3.4.
+    v2: read.flag('ETCD_ENABLE_V2', true),
+    discovery: discoverySettings(read, open),
     peerSecret: env.PEER_SECRET || null,
     metricsToken: env.EDGETCD_METRICS_TOKEN || null,
     operatorToken: env.EDGETCD_OPERATOR_TOKEN || null,
-    named: namedClusterSettings(env, open),
+    named: namedClusterSettings(read, open),
   };
-}
-
-/** `errors` selects API requests that failed with a server error. */
-const ACCESS_LOG_LEVELS: readonly string[] = ['off', 'errors', 'all'];
-
-function checkAccessLog({ EDGETCD_ACCESS_LOG: level }: GatewayVariables): void {
-  if (!level || ACCESS_LOG_LEVELS.includes(level)) return;
-  const known = ACCESS_LOG_LEVELS.join(', ');
-  throw new ConfigError(`EDGETCD_ACCESS_LOG is not one of ${known}: "${level}"`);
-}
-
-/** The v2 API is on by default, unlike in etcd 3.4. */
-function isV2Enabled({ ETCD_ENABLE_V2: value }: GatewayVariables): boolean {
-  const isOn = value ? parseBoolean(value) : true;
-  if (isOn !== null) return isOn;
-  throw new ConfigError(
-    `ETCD_ENABLE_V2 must be true or false, not "${value}"${hintOf(value ?? '')}`,
-  );
+  read.check();
+  return settings;
 }
 
 /**
@@ -137,32 +121,13 @@ function isV2Enabled({ ETCD_ENABLE_V2: value }: GatewayVariables): boolean {
 function membersOf(env: GatewayVariables): readonly string[] {
   if (env.ETCD_NAME) return [env.ETCD_NAME];
   if (!env.ETCD_INITIAL_CLUSTER) return ['default'];
-  return pairsOf('ETCD_INITIAL_CLUSTER', env.ETCD_INITIAL_CLUSTER).map(([name, url]) => {
+  const pairs = readPairs(env.ETCD_INITIAL_CLUSTER);
+  if (typeof pairs === 'string') throw new SettingsError(`ETCD_INITIAL_CLUSTER: ${pairs}`);
+  return pairs.map(([name, url]) => {
     if (url === `do://${name}`) return name;
-    throw new ConfigError(
+    throw new SettingsError(
       `ETCD_INITIAL_CLUSTER: ${name}=${url} is not ${name}=do://${name}; a member that is ` +
         'reached by another URL has a deployment of its own, where ETCD_NAME names it',
     );
   });
-}
-
-function locationsOf(text: string): ReadonlyMap<string, Location> {
-  const locations = readLocations(text);
-  if (typeof locations === 'string') throw new ConfigError(`ETCD_LOCATION_HINTS: ${locations}`);
-  return locations;
-}
-
-function jurisdictionOf(text: string | undefined): Jurisdiction | null {
-  if (!text) return null;
-  const found = JURISDICTIONS.find((each) => each === text);
-  if (found !== undefined) return found;
-  const known = JURISDICTIONS.join(', ');
-  throw new ConfigError(`EDGETCD_JURISDICTION must be one of ${known}, not "${text}"`);
-}
-
-/** Parses a variable that lists members. @throws ConfigError */
-function pairsOf(variable: string, text: string): Pairs {
-  const pairs = readPairs(text);
-  if (typeof pairs === 'string') throw new ConfigError(`${variable}: ${pairs}`);
-  return pairs;
 }

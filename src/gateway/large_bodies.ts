@@ -1,6 +1,7 @@
 import { EtcdError } from '../api/error.ts';
 import { limits } from '../config.ts';
 import { ByteBudget } from '../lib/byte_budget.ts';
+import { within } from '../lib/timers.ts';
 import { declaredBytes } from './body.ts';
 import { OpenWork } from './open_work.ts';
 
@@ -31,13 +32,7 @@ export class LargeBodies {
     if (this.#budget.tryReserve(bytes)) return;
     const room = this.#budget.reserve(bytes);
     if (room === null) throw EtcdError.of('tooManyRequests');
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const late = new Promise<'late'>((resolve) => {
-      timer = setTimeout(resolve, limits.largeBodyWaitMs, 'late');
-    });
-    const outcome = await Promise.race([room, late]);
-    clearTimeout(timer);
-    if (outcome !== 'late') return;
+    if ((await within(limits.largeBodyWaitMs, room)) !== 'late') return;
     void room.then(() => this.#budget.release(bytes));
     throw EtcdError.of('tooManyRequests');
   }

@@ -4,6 +4,7 @@ import { encodeError } from '../api/error_body.ts';
 import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../api/stream_call.ts';
 import { limits } from '../config.ts';
 import { utf8 } from '../lib/bytes.ts';
+import { pause, within } from '../lib/timers.ts';
 import type { Deployment } from './deployment.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
 import { openEndedHeaders } from './open_stream.ts';
@@ -50,12 +51,8 @@ export async function respondWhenDone(
   const reply = callWithFailover(site.cluster, destinationOf(request, false), (member) =>
     askWaiting(member, call, hungUp.signal),
   );
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), limits.streamHeartbeatMs);
-  });
-  const first = await Promise.race([reply, late]).finally(() => clearTimeout(timer));
-  if (first !== null) return methodResponse(first.status, first.body);
+  const first = await within(limits.streamHeartbeatMs, reply);
+  if (first !== 'late') return methodResponse(first.status, first.body);
   const lengthBytes = lengthFor(call.body);
   const { readable, writable } = new FixedLengthStream(lengthBytes);
   void writeWhenDone(writable.getWriter(), reply, hungUp, lengthBytes);
@@ -109,7 +106,7 @@ async function writeWhenDone(
     await write(blanks(lengthBytes - writtenBytes));
     return writer.close().catch(() => {});
   }
-  await new Promise((resolve) => setTimeout(resolve, ERROR_LINGER_MS));
+  await pause(ERROR_LINGER_MS);
   await writer.abort(new Error(body)).catch(() => {});
 }
 

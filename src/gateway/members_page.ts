@@ -1,7 +1,7 @@
 import type { MemberRpc } from '../api/call.ts';
 import type { Deployment } from './deployment.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
-import { bearerAccess } from './metrics_auth.ts';
+import { rejectPeer } from './metrics_auth.ts';
 import { textError } from './responses.ts';
 
 /**
@@ -14,9 +14,8 @@ export async function showMembers(request: Request, site: Deployment): Promise<R
   const { open, peerSecret } = site.settings;
   if (!open) {
     if (peerSecret === null) return textError(404, '404 page not found');
-    const access = bearerAccess(request.headers, peerSecret);
-    if (access === 'unauthenticated') return textError(401, 'the peer secret is required');
-    if (access === 'denied') return textError(403, 'the peer secret is another one here');
+    const refused = rejectPeer(request, peerSecret);
+    if (refused !== null) return refused;
   }
   const origin = new URL(request.url).origin + (site.path ?? '');
   const ask = (member: MemberRpc) => member.v2({ kind: 'peers', origin }, null, site.admission);

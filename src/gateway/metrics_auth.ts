@@ -1,9 +1,11 @@
 import type { MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { utf8 } from '../lib/bytes.ts';
+import { equalInConstantTime } from '../lib/constant_time.ts';
 import { ANONYMOUS, admitted, tokenOf } from './call_context.ts';
 import type { Deployment } from './deployment.ts';
 import { ANYWHERE, callWithFailover } from './member_call.ts';
+import { textError } from './responses.ts';
 
 /**
  * Checks access to the metrics of a deployment that is not open: they need the secret of the
@@ -13,9 +15,8 @@ import { ANYWHERE, callWithFailover } from './member_call.ts';
 export async function requireMetricsAccess(request: Request, site: Deployment): Promise<void> {
   const { open, metricsToken } = site.settings;
   if (open) return;
-  const hasSecret =
-    metricsToken !== null && bearerAccess(request.headers, metricsToken) === 'granted';
-  if (hasSecret || (await isRoot(request, site))) return;
+  if (metricsToken !== null && hasSecret(request.headers, metricsToken)) return;
+  if (await isRoot(request, site)) return;
   if (metricsToken !== null) throw EtcdError.of('invalidAuthToken');
   throw new EtcdError(
     Code.unavailable,
@@ -47,30 +48,20 @@ async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> 
   return status === 200;
 }
 
-export type BearerAccess = 'granted' | 'unauthenticated' | 'denied';
-
-/** Whether a request carries `Authorization: Bearer <secret>`. */
-export function bearerAccess(headers: Headers, secret: string): BearerAccess {
+/** Whether a request carries `Authorization: Bearer <secret>`; null if it has no such header. */
+export function hasSecret(headers: Headers, secret: string): boolean | null {
   const [, given] = /^Bearer (.+)$/i.exec(headers.get('authorization') ?? '') ?? [];
-  if (given === undefined) return 'unauthenticated';
-  return equalSecrets(given, secret) ? 'granted' : 'denied';
+  return given === undefined ? null : equalSecrets(given, secret);
 }
 
-/**
- * Compares two secrets in a time that does not depend on where they differ; it may reveal only the
- * length.
- */
+/** The error for a request without the secret of the peers, or null. */
+export function rejectPeer({ headers }: Request, secret: string): Response | null {
+  const isPeer = hasSecret(headers, secret);
+  if (isPeer === null) return textError(401, 'the peer secret is required');
+  return isPeer ? null : textError(403, 'the peer secret is another one here');
+}
+
+/** Compares two secrets in a time that may reveal only the length. */
 export function equalSecrets(given: string, expected: string): boolean {
-  const a = utf8(given);
-  const b = utf8(expected);
-  const sameLength = a.length === b.length;
-  return equalInConstantTime(sameLength ? a : b, b) && sameLength;
-}
-
-function equalInConstantTime(a: Uint8Array, b: Uint8Array): boolean {
-  // The Workers runtime has a primitive for this; elsewhere (Node) the loop compares every byte.
-  if ('timingSafeEqual' in crypto.subtle) return crypto.subtle.timingSafeEqual(a, b);
-  let difference = a.length ^ b.length;
-  for (let i = 0; i < a.length; i++) difference |= (a[i] ?? 0) ^ (b[i] ?? 0);
-  return difference === 0;
+  return equalInConstantTime(utf8(given), utf8(expected));
 }

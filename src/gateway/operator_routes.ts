@@ -7,7 +7,7 @@ import { messageOf } from '../lib/error.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import type { Deployment } from './deployment.ts';
 import type { GatewayEnv } from './gateway_config.ts';
-import { bearerAccess } from './metrics_auth.ts';
+import { hasSecret } from './metrics_auth.ts';
 import { Parameters } from './parameters.ts';
 import { requestQuery } from './path.ts';
 import { textError } from './responses.ts';
@@ -22,7 +22,7 @@ function refusal({ settings }: Deployment, headers: Headers): Response | null {
     const words = 'set the secret EDGETCD_OPERATOR_TOKEN, and send it as a bearer token';
     return textError(503, `backups and restores are closed: ${words}`);
   }
-  if (bearerAccess(headers, operatorToken) === 'granted') return null;
+  if (hasSecret(headers, operatorToken)) return null;
   return textError(401, 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token');
 }
 

@@ -1,6 +1,6 @@
 import { type BodyBounds, readBuffer } from './body.ts';
 import type { Deployment } from './deployment.ts';
-import { bearerAccess } from './metrics_auth.ts';
+import { rejectPeer } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { textError } from './responses.ts';
 
@@ -15,11 +15,10 @@ export async function forwardToMember(
 ): Promise<Response> {
   const { peerSecret, members } = site.settings;
   if (peerSecret === null) return unrouted(request, '/raft');
-  const access = bearerAccess(request.headers, peerSecret);
-  if (access === 'unauthenticated') return textError(401, 'the peer secret is required');
-  if (access === 'denied') return textError(403, 'the peer secret is another one here');
-  const member = request.headers.get('x-etcd-endpoint') ?? onlyOf(members);
-  if (member === null || !site.cluster.has(member)) return textError(404, 'no such member here');
+  const refused = rejectPeer(request, peerSecret);
+  if (refused !== null) return refused;
+  const member = request.headers.get('x-etcd-endpoint') ?? (members.length === 1 ? members[0] : '');
+  if (!member || !site.cluster.has(member)) return textError(404, 'no such member here');
   const stub = site.cluster.stub(member);
   if (request.headers.get('upgrade') === 'websocket') {
     // A new request, so that no other header of the peer's request reaches the member.
@@ -38,8 +37,4 @@ export async function forwardToMember(
 
 function unavailable(error: unknown): Response {
   return textError(503, error instanceof Error ? error.message : 'the member is not available');
-}
-
-function onlyOf(members: readonly string[]): string | null {
-  return members.length === 1 && members[0] !== undefined ? members[0] : null;
 }

@@ -1,6 +1,6 @@
 import type { PlainReply } from '../api/call.ts';
 import { MEMBER_STATE_HEADER } from '../api/member_state.ts';
-import { HEALTH_PATHS, healthReply, isProbePath } from '../metrics/health.ts';
+import { HEALTH_PATHS, isProbePath } from '../metrics/health.ts';
 import { CORS_HEADERS } from './cors.ts';
 
 /** The endpoints that are not methods; a member serves them. */
@@ -12,10 +12,4 @@ export function plainAnswer(path: string, reply: PlainReply): Response {
   if (reply.status >= 400 || isProbePath(path)) headers['X-Content-Type-Options'] = 'nosniff';
   if (reply.state) headers[MEMBER_STATE_HEADER] = reply.state;
   return new Response(reply.body, { status: reply.status, headers });
-}
-
-/** The response for an unreachable member: it is unhealthy. */
-export function unreachableReply(path: string, reason: string): PlainReply {
-  if (path === '/health') return healthReply(reason);
-  return { status: 503, contentType: 'text/plain; charset=utf-8', body: `${reason}\n` };
 }

@@ -71,6 +71,12 @@ export async function inspectHealth(
   return probe(type === 'livez' ? 'livez' : 'readyz', only, parameters, probes);
 }
 
+/** The response of any endpoint for a member that is unreachable or does not serve. */
+export function unhealthyReply(path: string, reason: string): PlainReply {
+  if (path === '/health') return healthReply(reason);
+  return { status: 503, contentType: TEXT, body: `${reason}\n` };
+}
+
 /**
  * The response of /health.
  * @param reason why the member is unhealthy, or null

@@ -1,3 +1,6 @@
+import type { EnvReader } from '../../lib/env_reader.ts';
+import { type Location, readLocations } from './location.ts';
+
 /** The jurisdictions in which Cloudflare can keep an object and its data. */
 export const JURISDICTIONS = ['eu', 'us', 'fedramp', 'fedramp-high'] as const;
 export type Jurisdiction = (typeof JURISDICTIONS)[number];
@@ -32,4 +35,15 @@ export function bucketIn<Bucket>(
 ): Bucket | undefined {
   if (cluster === null || cluster === deployment) return bindings.BACKUPS;
   return Reflect.get(bindings, `BACKUPS_${cluster.toUpperCase().replace('-', '_')}`);
+}
+
+/** Where the platform creates and keeps the members of a deployment, by its variables. */
+export function readPlacement(read: EnvReader<'ETCD_LOCATION_HINTS' | 'EDGETCD_JURISDICTION'>) {
+  const hints = readLocations(read.text('ETCD_LOCATION_HINTS') ?? '');
+  if (typeof hints === 'string') read.refuse(`ETCD_LOCATION_HINTS: ${hints}`);
+  const isRestricted = read.text('EDGETCD_JURISDICTION') !== null;
+  return {
+    locations: typeof hints === 'string' ? new Map<string, Location>() : hints,
+    jurisdiction: isRestricted ? read.choice('EDGETCD_JURISDICTION', JURISDICTIONS, 'eu') : null,
+  };
 }

@@ -3,8 +3,8 @@ import {
   mergeOptions,
   parseClusterOptions,
 } from '../../api/clusters/options.ts';
+import { type EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
-import { ConfigError } from '../config_error.ts';
 
 /** The variables about named clusters; wrangler.toml explains them. */
 export interface NamedClusterEnv {
@@ -36,38 +36,31 @@ export interface NamedClusterSettings {
 /** RFC 7518 §3.2: the secret must be at least as long as the hash of HS256. */
 const SECRET_BYTES_MIN = 32;
 
-/**
- * @param isOpen whether the deployment serves clients without authentication
- * @throws ConfigError
- */
-export function namedClusterSettings(env: NamedClusterEnv, isOpen: boolean): NamedClusterSettings {
-  const { EDGETCD_CLUSTERS: access = '', EDGETCD_CLUSTERS_URL: url = '' } = env;
-  if (access !== '' && access !== 'off' && access !== 'on' && access !== 'open') {
-    throw new ConfigError(`EDGETCD_CLUSTERS must be off, on or open, not "${access}"`);
-  }
+/** @param isOpen whether the deployment serves clients without authentication */
+export function namedClusterSettings(
+  read: EnvReader<keyof NamedClusterEnv>,
+  isOpen: boolean,
+): NamedClusterSettings {
+  const access = read.choice('EDGETCD_CLUSTERS', ['off', 'on', 'open'], 'off');
   if (access === 'open' && !isOpen) {
-    throw new ConfigError('EDGETCD_CLUSTERS=open needs ALLOW_NONE_AUTHENTICATION=yes');
+    read.refuse('EDGETCD_CLUSTERS=open needs ALLOW_NONE_AUTHENTICATION=yes');
   }
-  if (url !== '' && !/^https?:\/\/[^/?#]+$/.test(url)) {
-    throw new ConfigError(`EDGETCD_CLUSTERS_URL must be a URL without a path, not "${url}"`);
+  const url = read.text('EDGETCD_CLUSTERS_URL');
+  if (url !== null && !/^https?:\/\/[^/?#]+$/.test(url)) {
+    read.refuse(`EDGETCD_CLUSTERS_URL must be a URL without a path, not "${url}"`);
   }
-  return {
-    access: access || 'off',
-    admitsUsers: !isOpen || env.EDGETCD_LOOPBACK_ONLY === 'yes' || Boolean(env.ETCD_ROOT_PASSWORD),
-    url: url || null,
-    key: keyOf(env.EDGETCD_CLUSTER_KEY),
-    template: templateOf(env.EDGETCD_CLUSTER_TEMPLATE ?? ''),
-  };
-}
-
-/** The message never includes the key. */
-function keyOf(key: string | undefined): string | null {
-  if (!key) return null;
-  if (key.includes('BEGIN PUBLIC KEY') || key.length >= SECRET_BYTES_MIN) return key;
-  throw new ConfigError(
-    `EDGETCD_CLUSTER_KEY must be a public key as PEM, or a secret of at least ${SECRET_BYTES_MIN} ` +
-      'characters, as `openssl rand -hex 32` makes one',
-  );
+  const key = read.text('EDGETCD_CLUSTER_KEY');
+  if (key !== null && !key.includes('BEGIN PUBLIC KEY') && key.length < SECRET_BYTES_MIN) {
+    // The message never includes the key.
+    read.refuse(
+      `EDGETCD_CLUSTER_KEY must be a public key as PEM, or a secret of at least ${SECRET_BYTES_MIN} ` +
+        'characters, as `openssl rand -hex 32` makes one',
+    );
+  }
+  const isLoopback = read.text('EDGETCD_LOOPBACK_ONLY') === 'yes';
+  const admitsUsers = !isOpen || isLoopback || read.text('ETCD_ROOT_PASSWORD') !== null;
+  const template = read.attempt(() => templateOf(read.text('EDGETCD_CLUSTER_TEMPLATE') ?? ''));
+  return { access, admitsUsers, url, key, template: template ?? {} };
 }
 
 function templateOf(text: string): ClusterOptions {
@@ -76,6 +69,6 @@ function templateOf(text: string): ClusterOptions {
     mergeOptions(template, {});
     return template;
   } catch (error) {
-    throw new ConfigError(`EDGETCD_CLUSTER_TEMPLATE: ${messageOf(error)}`);
+    throw new SettingsError(`EDGETCD_CLUSTER_TEMPLATE: ${messageOf(error)}`);
   }
 }

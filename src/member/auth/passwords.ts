@@ -1,7 +1,7 @@
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { equalInConstantTime } from './constant_time.ts';
+import { equalInConstantTime } from '../../lib/constant_time.ts';
 import { Semaphore } from './semaphore.ts';
 
 /** The maximum that the platform allows, used for all new passwords. */

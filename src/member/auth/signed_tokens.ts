@@ -12,8 +12,8 @@ import {
 import { EtcdError } from '../../api/error.ts';
 import { subjectOf } from '../../api/subject.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
-import { SettingsError } from '../config/env_reader.ts';
 import type { TokenConfig } from '../config/token_config.ts';
 
 type SignedTokenConfig = Extract<TokenConfig, { kind: 'jwt' }>;

@@ -1,7 +1,7 @@
 import { isPeerUrl } from '../../api/placement/peer_url.ts';
 import { limits } from '../../config.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
 import type { Peer } from '../config/cluster_config.ts';
-import { SettingsError } from '../config/env_reader.ts';
 import type { JoinEnvironment } from '../membership/join_environment.ts';
 import {
   DiscoveryClient,

@@ -1,6 +1,6 @@
 import { limits } from '../../config.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
-import { SettingsError } from '../config/env_reader.ts';
 import { boundedText, type Fetch, fieldOf } from './http_body.ts';
 
 /** A node of the registry. */

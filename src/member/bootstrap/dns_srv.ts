@@ -1,8 +1,8 @@
 import { limits } from '../../config.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { Bootstrap } from '../config/bootstrap_config.ts';
 import type { Peer } from '../config/cluster_config.ts';
-import { SettingsError } from '../config/env_reader.ts';
 import type { Resolver, SrvRecord } from './resolver.ts';
 
 export type SrvBootstrap = Extract<Bootstrap, { kind: 'srv' }>;

@@ -1,6 +1,6 @@
 import { defaults, limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import type { EnvReader } from './env_reader.ts';
+import type { EnvReader } from '../../lib/env_reader.ts';
 import { type TokenConfig, tokenConfig } from './token_config.ts';
 
 /** The variables that control the clients' access. */

@@ -1,7 +1,7 @@
 import { isPeerUrl } from '../../api/placement/peer_url.ts';
 import { defaults } from '../../config.ts';
+import { type EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { hintOf } from '../../lib/values.ts';
-import { type EnvReader, SettingsError } from './env_reader.ts';
 
 /** The variables for founders that find each other without ETCD_INITIAL_CLUSTER. */
 export interface BootstrapEnv {

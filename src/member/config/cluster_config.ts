@@ -1,8 +1,9 @@
-import { JURISDICTIONS, type Jurisdiction } from '../../api/placement/jurisdiction.ts';
-import { type Location, readLocations } from '../../api/placement/location.ts';
+import { type Jurisdiction, readPlacement } from '../../api/placement/jurisdiction.ts';
+import type { Location } from '../../api/placement/location.ts';
 import { nameInUrl } from '../../api/placement/peer_url.ts';
 import { defaults } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
+import { type EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { readPairs } from '../../lib/pairs.ts';
 import { hintOf } from '../../lib/values.ts';
 import {
@@ -11,7 +12,6 @@ import {
   type BootstrapEnv,
   bootstrapConfig,
 } from './bootstrap_config.ts';
-import { type EnvReader, SettingsError } from './env_reader.ts';
 
 /** The variables that define the members of the cluster, under etcd's own names. */
 export interface ClusterEnv extends BootstrapEnv {
@@ -73,11 +73,7 @@ export function clusterConfig(name: string, read: EnvReader<keyof ClusterEnv>): 
       ? members
       : (read.attempt(() => peersOf('EDGETCD_IDENTITY_CLUSTER', origin)) ?? []);
   const state = read.choice('ETCD_INITIAL_CLUSTER_STATE', ['new', 'existing'], 'new');
-  const locations = read.attempt(() => locationsOf(read.text('ETCD_LOCATION_HINTS') ?? ''));
-  const isRestricted = read.text('EDGETCD_JURISDICTION') !== null;
-  const jurisdiction = isRestricted
-    ? read.choice('EDGETCD_JURISDICTION', JURISDICTIONS, 'eu')
-    : null;
+  const placement = readPlacement(read);
   const strictReconfigCheck = read.flag('ETCD_STRICT_RECONFIG_CHECK', true);
   // The checks below compare settings, so each setting must be valid first.
   read.check();
@@ -105,20 +101,13 @@ export function clusterConfig(name: string, read: EnvReader<keyof ClusterEnv>): 
     members,
     identity,
     addresses: origin === null ? [] : members,
-    locations: must(locations, 'else it was refused'),
-    jurisdiction,
+    ...placement,
     // As in etcd, the discovery URL is the token of the cluster that registers under it.
     clusterToken: bootstrap?.kind === 'discovery' ? bootstrap.url : token,
     bootstrap,
     joining,
     strictReconfigCheck,
   };
-}
-
-function locationsOf(text: string): ReadonlyMap<string, Location> {
-  const locations = readLocations(text);
-  if (typeof locations === 'string') throw new SettingsError(`ETCD_LOCATION_HINTS: ${locations}`);
-  return locations;
 }
 
 function checkBootstrap(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { defaults, limits } from '../../config.ts';
-import { EnvReader } from './env_reader.ts';
+import { EnvReader } from '../../lib/env_reader.ts';
 import { type MaintenanceEnv, maintenanceConfig } from './maintenance_config.ts';
 
 const settings = (env: MaintenanceEnv) => {

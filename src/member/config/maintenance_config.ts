@@ -1,11 +1,11 @@
 import { defaults } from '../../config.ts';
+import { type EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { hintOf, parseBoolean } from '../../lib/values.ts';
 import {
   AUTO_COMPACTION_MODES,
   type AutoCompactionPlan,
   autoCompactionPlan,
 } from './auto_compaction_plan.ts';
-import { type EnvReader, SettingsError } from './env_reader.ts';
 import { quotaPlan } from './quota_plan.ts';
 
 /** The variables of quota, compaction and corruption checks. */

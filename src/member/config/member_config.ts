@@ -3,11 +3,11 @@ import { sharedPlaces } from '../../api/placement/location.ts';
 import { type MemoryBudget, memoryBudget, namedMemory } from '../../config/memory.ts';
 import { defaults, limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
+import { EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../../lib/log_level.ts';
 import { hintOf } from '../../lib/values.ts';
 import { type AuthConfig, type AuthEnv, authConfig } from './auth_config.ts';
 import { type ClusterConfig, type ClusterEnv, clusterConfig } from './cluster_config.ts';
-import { EnvReader, SettingsError } from './env_reader.ts';
 import {
   type MaintenanceConfig,
   type MaintenanceEnv,
@@ -16,8 +16,8 @@ import {
 import { neighbours } from './neighbours.ts';
 import { checkVariables } from './unsupported_vars.ts';
 
+export { SettingsError } from '../../lib/env_reader.ts';
 export type { Peer } from './cluster_config.ts';
-export { SettingsError } from './env_reader.ts';
 
 /** The variables that members read, under etcd's own names. wrangler.toml explains them. */
 export interface MemberEnv extends ClusterEnv, MaintenanceEnv, AuthEnv {

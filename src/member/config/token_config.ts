@@ -1,6 +1,5 @@
-import { defaults } from '../../config.ts';
 import { parseDuration } from '../../lib/duration.ts';
-import { SettingsError } from './env_reader.ts';
+import { SettingsError } from '../../lib/env_reader.ts';
 
 /** The kind of token that a client gets for its password. */
 export type TokenConfig =
@@ -90,9 +89,3 @@ function ttlOf(text: string | undefined): number {
 function wrong(reason: string): SettingsError {
   return new SettingsError(`ETCD_AUTH_TOKEN: ${reason}`);
 }
-
-/** The tokens when ETCD_AUTH_TOKEN is not set. */
-export const DEFAULT_TOKENS: TokenConfig = {
-  kind: 'simple',
-  ttlMs: defaults.authTokenTtlSeconds * 1000,
-};

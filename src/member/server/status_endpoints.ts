@@ -9,9 +9,9 @@ import { messageOf } from '../../lib/error.ts';
 import type { Activity } from '../../metrics/activity.ts';
 import {
   type HealthProbes,
-  healthReply,
   inspectHealth,
   isProbePath,
+  unhealthyReply,
 } from '../../metrics/health.ts';
 import { METRICS_CONTENT_TYPE } from '../../metrics/member_metrics.ts';
 import type { MemberUsage } from '../../metrics/usage.ts';
@@ -40,10 +40,7 @@ export async function serveStatus(
   if (path === '/metrics') {
     return { status: 200, contentType: METRICS_CONTENT_TYPE, body: meter.render(server) };
   }
-  if (!server) {
-    if (path === '/health') return healthReply(reason);
-    return { status: 503, contentType: 'text/plain; charset=utf-8', body: `${reason}\n` };
-  }
+  if (!server) return unhealthyReply(path, reason);
   if (path === '/members') {
     const body = JSON.stringify(server.membership.memberHints ?? []);
     return { status: 200, contentType: 'application/json', body };

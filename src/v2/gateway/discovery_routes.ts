@@ -5,7 +5,7 @@ import type { BodyBounds } from '../../gateway/body.ts';
 import { CORS_HEADERS } from '../../gateway/cors.ts';
 import type { Deployment } from '../../gateway/deployment.ts';
 import type { DiscoverySettings } from '../../gateway/discovery_config.ts';
-import { bearerAccess } from '../../gateway/metrics_auth.ts';
+import { hasSecret } from '../../gateway/metrics_auth.ts';
 import { cleanPath, requestQuery } from '../../gateway/path.ts';
 import { textError } from '../../gateway/responses.ts';
 import { must } from '../../lib/assert.ts';
@@ -101,7 +101,7 @@ async function failedNew(answer: Response): Promise<Response> {
 }
 
 function deniedAccess({ headers }: Request, { secret }: DiscoverySettings): Response | null {
-  if (secret === null || bearerAccess(headers, secret) === 'granted') return null;
+  if (secret === null || hasSecret(headers, secret)) return null;
   return textError(401, 'a secret is required to make a discovery token', {
     'WWW-Authenticate': 'Bearer',
   });

@@ -1,4 +1,3 @@
-import { ConfigError } from '../../../gateway/config_error.ts';
 import { settingsOf as gatewaySettings } from '../../../gateway/gateway_config.ts';
 import {
   allFlags,
@@ -7,8 +6,9 @@ import {
   type Environment,
   Wanted,
 } from '../../../lib/command.ts';
+import { EnvReader } from '../../../lib/env_reader.ts';
 import { type Flag, parseFlags, variableOf } from '../../../lib/flags.ts';
-import { memberConfig, SettingsError } from '../../../member/config/member_config.ts';
+import { memberConfig } from '../../../member/config/member_config.ts';
 import { NOT_OBEYED, VARIABLES_ONLY } from '../../../member/config/unsupported_vars.ts';
 import { type ConfigFile, readConfigFile } from './config_file.ts';
 import { withKeyFiles } from './key_files.ts';
@@ -100,21 +100,10 @@ function openFile(command: Command, path: string): ConfigFile | string {
  * rejects invalid settings before it starts anything.
  */
 export function checkSettings({ line, variables }: EtcdCommandLine, objectName: string): void {
-  try {
-    memberConfig(objectName, variables);
-  } catch (error) {
-    if (!(error instanceof SettingsError)) throw error;
-    for (const problem of error.problems) line.refuse(line.named(problem));
-  }
   // Members on this machine serve their clients without a login, unless the variable forbids it.
-  const { ALLOW_NONE_AUTHENTICATION = 'yes' } = variables;
-  // One variable at a time, because the gateway reports only the first error.
-  for (const [name, value] of Object.entries(variables)) {
-    try {
-      gatewaySettings({ ETCD_NAME: 'm1', ALLOW_NONE_AUTHENTICATION, [name]: value });
-    } catch (error) {
-      if (!(error instanceof ConfigError)) throw error;
-      line.refuse(line.named(error.message));
-    }
-  }
+  const atGateway = { ALLOW_NONE_AUTHENTICATION: 'yes', ...variables, ETCD_NAME: 'm1' };
+  const read = new EnvReader({});
+  read.attempt(() => memberConfig(objectName, variables));
+  read.attempt(() => gatewaySettings(atGateway));
+  for (const problem of new Set(read.problems)) line.refuse(line.named(problem));
 }

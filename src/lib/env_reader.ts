@@ -1,5 +1,5 @@
-import { parseDuration } from '../../lib/duration.ts';
-import { hintOf, parseBoolean } from '../../lib/values.ts';
+import { parseDuration } from './duration.ts';
+import { hintOf, parseBoolean } from './values.ts';
 
 /** The configuration is invalid: the member reports it and does not start. */
 export class SettingsError extends Error {
@@ -22,7 +22,7 @@ type Variables = { readonly [name: string]: unknown };
  */
 export class EnvReader<N extends string> {
   readonly #variables: Variables;
-  readonly #problems: string[] = [];
+  readonly problems: string[] = [];
 
   constructor(variables: { readonly [name in N]?: unknown }) {
     this.#variables = variables;
@@ -69,7 +69,7 @@ export class EnvReader<N extends string> {
   }
 
   refuse(...problems: readonly string[]): void {
-    this.#problems.push(...problems);
+    this.problems.push(...problems);
   }
 
   /** Returns the result of `read`, or null if it throws a SettingsError, which is collected. */
@@ -85,7 +85,7 @@ export class EnvReader<N extends string> {
 
   /** @throws SettingsError with all problems so far */
   check(): void {
-    if (this.#problems.length > 0) throw new SettingsError(...this.#problems);
+    if (this.problems.length > 0) throw new SettingsError(...this.problems);
   }
 
   #wrong<T>(name: N, wanted: string, text: string, fallback: T): T {
