@@ -13,6 +13,12 @@ import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
  * the JSON, so that there is only one codec pass, in the object.
  */
 
+/**
+ * Precedes the path of a call that repeats a write. A member of an earlier release, which would
+ * ignore the idempotency key, does not know such a path.
+ */
+export const REPEAT_PREFIX = 'repeat:';
+
 /** What a token stands for, as determined by the member that received the request. */
 export type Credential =
   /** A token that the state knows by its digest. It is checked again each time that it matters. */
@@ -93,6 +99,8 @@ export interface CallReply {
   readonly members?: readonly MemberHint[];
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */
   readonly featureLevel?: number;
+  /** The revision that the member has applied. Earlier releases have none. */
+  readonly revision?: number;
   /** Of an internal call that succeeded: its user; empty while authentication is disabled. */
   readonly user?: string;
   /** The object belongs to no cluster: see {@link ClusterRequest}. `retry` is true as well. */

@@ -43,6 +43,7 @@ export const CLIENT_ERRORS = {
   invalidAuthToken: [Code.unauthenticated, 'etcdserver: invalid auth token'],
   authOldRevision: [Code.invalidArgument, 'etcdserver: revision of auth store is old'],
   tooManyOperations: [Code.resourceExhausted, 'edgetcd: too many operations in one session'],
+  unknownAction: [Code.invalidArgument, 'edgetcd: unknown action'],
   electionNoLeader: [Code.unknown, 'election: no leader'],
   sessionExpired: [Code.unknown, 'mutex: session is expired'],
 } as const satisfies Record<string, readonly [Code, string]>;

@@ -199,7 +199,6 @@ export const ERRORS = {
   // Sessions.
   unknownMethod: [Code.unimplemented, 'edgetcd: unknown method'],
   operationNotOpen: [Code.notFound, 'edgetcd: no operation of that id is open'],
-  unknownAction: [Code.invalidArgument, 'edgetcd: unknown action'],
 
   // Locks and elections: all their errors arrive without a code, see EtcdError.withCode.
   leaderNotProvided: [Code.unknown, '"leader" field must be provided'],

@@ -33,6 +33,11 @@ export function takesIdempotencyKey(path: string): boolean {
   return KEYED.has(path);
 }
 
+/** The key of the grant for a put with a time to live, whose repeat must name the same lease. */
+export function keyOfLease(key: string): string {
+  return `${key} ttl`;
+}
+
 /**
  * Whether the record keeps this error as the result of its key. It keeps what the keys and leases
  * have caused, and nothing that may pass, such as a lack of space.

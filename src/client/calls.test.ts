@@ -109,10 +109,10 @@ describe('a write', () => {
     ['the server timed out', errorOf(Code.unavailable, 'etcdserver: request timed out')],
     ['the server stopped', errorOf(Code.unavailable, 'etcdserver: server stopped')],
     ['the error is unknown', errorOf(Code.unknown, 'something')],
-  ])('is not retried when %s', async (_, error) => {
+  ])('is not retried without a key when %s', async (_, error) => {
     const channel = new FakeChannel(fails(error));
     const calls = callsOf([channel, channel]);
-    await expect(calls.unary('/v3/kv/put', {})).rejects.toBe(error);
+    await expect(calls.unary('/v3/kv/compaction', {})).rejects.toBe(error);
     expect([error.outcome, channel.requests.length]).toEqual(['unknown', 1]);
   });
 

@@ -1,5 +1,6 @@
 import { Code } from '../api/client_errors.ts';
 import type { ResponseHeader, StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import { takesIdempotencyKey } from '../api/idempotency.ts';
 import { mayRepeat } from '../api/outcome.ts';
 import { isRead } from '../api/read_methods.ts';
 import { must } from '../lib/assert.ts';
@@ -15,9 +16,11 @@ import {
   isPassing,
   isTokenInvalid,
 } from './error.ts';
+import { randomLeaseId } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep } from './limits.ts';
-import type { CallOptions } from './options.ts';
+import type { CallOptions, WriteOptions } from './options.ts';
 import type { LogIn, Tokens } from './tokens.ts';
+import { type Try, WriteOnce } from './write_once.ts';
 
 /** The shortest and the longest pause between two attempts. An election takes a second or two. */
 const PAUSE_MS_MIN = 25;
@@ -35,7 +38,7 @@ const LONE_TRY_MS_MAX = 10_000;
 const LOGINS_MAX = 4;
 
 /** The options of a call, with what the client knows about its method. */
-export interface UnaryOptions extends CallOptions, Partial<Limits> {
+export interface UnaryOptions extends WriteOptions, Partial<Limits> {
   /** The client may repeat the call although its outcome is unknown. */
   readonly idempotent?: boolean;
 }
@@ -43,19 +46,19 @@ export interface UnaryOptions extends CallOptions, Partial<Limits> {
 export interface Settings {
   readonly timeoutMs: number;
   readonly requireLeader: boolean;
+  /** Whether writes get idempotency keys. */
+  readonly idempotency?: boolean;
   /** The clock of the leases. */
   readonly clock: Clock;
   /** Of a named cluster: its path, and the calls to its deployment by HTTP. */
   readonly named?: { readonly path: string; readonly deployment: () => Calls };
 }
 
-/** Makes one attempt. */
-type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
-
 /**
  * Makes all calls of a client. A call goes to the preferred endpoint, and is repeated where that is
- * safe. A write whose outcome is unknown is repeated only if it is idempotent. A call that the
- * server rejected before it changed anything can always be repeated.
+ * safe. A write whose outcome is unknown is repeated only if it is idempotent or has an
+ * idempotency key. A call that the server rejected before it changed anything can always be
+ * repeated.
  */
 export class Calls {
   /** The clock of the leases. */
@@ -72,6 +75,9 @@ export class Calls {
   #lastError: EtcdError | null = null;
   #clusterId = 0n;
   #seenRevision = 0;
+  /** The random start of this client's idempotency keys: empty before the first, null if off. */
+  #keyPrefix: string | null;
+  #keyCount = 0;
 
   constructor(channels: readonly Channel[], tokens: Tokens, settings: Settings) {
     this.clock = settings.clock;
@@ -81,6 +87,7 @@ export class Calls {
     this.#timeoutMs = settings.timeoutMs;
     this.#requireLeader = settings.requireLeader;
     this.#named = settings.named;
+    this.#keyPrefix = settings.idempotency === false ? null : '';
   }
 
   /** The id of the cluster that responded last, or 0. */
@@ -129,9 +136,14 @@ export class Calls {
     const limits = this.limits(options);
     const once: Try<UnaryMethods[P]['response']> = ({ channel }, context) =>
       channel.unary(path, encoded, context);
-    const response = await (options.idempotent
-      ? this.#repeatWrite(limits, once)
-      : this.#repeat(limits, isRead(path), once));
+    const isKeyed = !options.idempotent && takesIdempotencyKey(path);
+    const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
+    const write = key !== null && new WriteOnce(once, key, this.#seenRevision, limits.deadlineMs);
+    const response = await (write
+      ? this.#repeat(limits, true, write.attempt).catch((error) => write.failed(error))
+      : options.idempotent
+        ? this.#repeatWrite(limits, once)
+        : this.#repeat(limits, isRead(path), once));
     this.#note(response.header);
     return response;
   }
@@ -259,6 +271,12 @@ export class Calls {
 
   #encode(path: UnaryPath | StreamPath, request: object): Encoded {
     return must(this.#channels[0], 'a client has an endpoint').encode(path, request);
+  }
+
+  #newKey(): string | null {
+    if (this.#keyPrefix === null) return null;
+    this.#keyPrefix ||= `${randomLeaseId().toString(36)}-${randomLeaseId().toString(36)}-`;
+    return this.#keyPrefix + this.#keyCount++;
   }
 
   #pick(): Endpoint {

@@ -1,4 +1,5 @@
 import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import type { IdempotencyKey } from '../api/idempotency.ts';
 
 /** A message whose fields are all optional; omitted fields have their default values. */
 export type Init<T> = T extends Uint8Array
@@ -24,6 +25,7 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** Aborts the call for its caller. The server may still execute a request in flight. */
   readonly signal: AbortSignal | null;
+  readonly idempotency?: IdempotencyKey;
 }
 
 /** A connection to one endpoint. It throws only EtcdErrors and the signal's reason. */

@@ -76,7 +76,7 @@ export class ClientSession extends SessionConnection {
   call(
     path: SessionPath,
     request: Uint8Array,
-    { token, deadlineMs }: CallContext,
+    { token, deadlineMs, idempotency }: CallContext,
     to: Answered,
     isStream = false,
   ): number {
@@ -98,7 +98,7 @@ export class ClientSession extends SessionConnection {
       },
     } satisfies Operation;
     // The client sends no further requests. Methods with a single request ignore that.
-    return this.begin(methodNumber(path), request, leftMs, operation, Action.finish);
+    return this.begin(methodNumber(path), request, leftMs, operation, Action.finish, idempotency);
   }
 }
 

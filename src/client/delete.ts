@@ -3,7 +3,7 @@ import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
 import { Code, EtcdError } from './error.ts';
 import type { Bytes, EncodedRange, KeyRange, KeySpace } from './key_space.ts';
-import type { CallOptions } from './options.ts';
+import type { WriteOptions } from './options.ts';
 import { Pending } from './pending.ts';
 import { type DeleteResult, deleteResult } from './result.ts';
 
@@ -15,7 +15,7 @@ export class DeleteBuilder extends Pending<DeleteResult> {
   readonly #space: KeySpace;
   #range: EncodedRange | null = null;
   #previous = false;
-  #options: CallOptions = {};
+  #options: WriteOptions = {};
 
   constructor(calls: Calls, space: KeySpace) {
     super();
@@ -54,7 +54,7 @@ export class DeleteBuilder extends Pending<DeleteResult> {
   }
 
   /** Sets a signal and a timeout for this call. */
-  options(options: CallOptions): this {
+  options(options: WriteOptions): this {
     this.#options = options;
     return this;
   }

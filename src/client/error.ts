@@ -151,6 +151,11 @@ export function isPassing({ code, message }: EtcdError): boolean {
   return code === Code.unavailable || isRefusal(message);
 }
 
+/** The server does not know the form of the request. */
+export function isUnsupported({ code, message }: EtcdError): boolean {
+  return code === Code.unimplemented || message === CLIENT_ERRORS.unknownAction[1];
+}
+
 /** The token is missing or invalid. A client with a password can get a new one. */
 export function isTokenInvalid({ code, message }: EtcdError): boolean {
   return code === Code.unauthenticated || message === CLIENT_ERRORS.authOldRevision[1];

@@ -11,7 +11,7 @@ import { HttpChannel } from './http_channel.ts';
 import { KeySpace } from './key_space.ts';
 import { Maintenance } from './maintenance.ts';
 import { Namespace } from './namespace.ts';
-import type { CallOptions, EtcdOptions } from './options.ts';
+import type { EtcdOptions, WriteOptions } from './options.ts';
 import { SessionChannel } from './session_channel.ts';
 import { openPlatformSocket, socketOpenerOf } from './socket.ts';
 import { withToJson } from './to_json.ts';
@@ -51,7 +51,7 @@ export class Etcd extends Namespace {
     const { auth = null, timeoutMs = TIMEOUT_MS, requireLeader = false } = options;
     const { clock = platformClock, cluster } = options;
     const { [TOKENS]: tokens = new Tokens(auth) } = options as SharedOptions;
-    const settings = { timeoutMs, requireLeader, clock };
+    const settings = { timeoutMs, requireLeader, clock, idempotency: options.idempotency ?? true };
     // Most clients never need it.
     let known: Calls | null = null;
     const deployment = (): Calls => {
@@ -93,7 +93,7 @@ export class Etcd extends Namespace {
   call<P extends UnaryPath>(
     path: P,
     request: Init<UnaryMethods[P]['request']>,
-    options?: CallOptions,
+    options?: WriteOptions,
   ): Promise<UnaryMethods[P]['response']> {
     return this.#calls.unary(path, request, options).then(withToJson);
   }

@@ -1,4 +1,5 @@
 import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
 import { NOTHING_DONE } from '../api/stream_call.ts';
 import { waits } from '../api/waiting_methods.ts';
 import type { CallContext, Channel, Encoded, Fetcher, StreamPath, UnaryPath } from './channel.ts';
@@ -29,7 +30,9 @@ export class HttpChannel implements Channel {
     request: Encoded,
     context: CallContext,
   ): Promise<UnaryMethods[P]['response']> {
-    const json = await this.#exchange('POST', path, request, context);
+    // A server without idempotency keys takes only POST.
+    const method = context.idempotency?.since ? 'PUT' : 'POST';
+    const json = await this.#exchange(method, path, request, context);
     return this.#decoded(path, json) as UnaryMethods[P]['response'];
   }
 
@@ -92,7 +95,7 @@ export class HttpChannel implements Channel {
     method: string,
     path: string,
     body: Encoded | null,
-    { token, deadlineMs, requireLeader }: CallContext,
+    { token, deadlineMs, requireLeader, idempotency }: CallContext,
     signal: AbortSignal,
   ): Promise<Response> {
     const headers: Record<string, string> = {};
@@ -101,6 +104,8 @@ export class HttpChannel implements Channel {
       headers['grpc-timeout'] = `${Math.max(1, Math.ceil(deadlineMs - nowMs()))}m`;
     }
     if (requireLeader) headers['grpc-metadata-hasleader'] = 'true';
+    if (idempotency) headers[IDEMPOTENCY_KEY] = idempotency.key;
+    if (idempotency?.since) headers[IDEMPOTENCY_SINCE] = `${idempotency.since}`;
     const init = { method, headers, body: body as string, signal };
     // A browser completes such a request after its page has closed, as for `revoke` on `pagehide`.
     const outlasts = path === '/v3/lease/revoke' && { keepalive: true };

@@ -1,12 +1,12 @@
 import type { IncrementRequest, RequestOp } from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
-import type { CallOptions } from './options.ts';
+import type { WriteOptions } from './options.ts';
 import { Pending } from './pending.ts';
 import { type IncrementResult, incrementResult } from './result.ts';
 
 /** The options of an increment. */
-export interface IncrementOptions extends CallOptions {
+export interface IncrementOptions extends WriteOptions {
   /** The increment fails with `Code.outOfRange` if the new value would be below this. */
   readonly min?: number | bigint | undefined;
   /** The increment fails with `Code.outOfRange` if the new value would be above this. */
@@ -19,7 +19,7 @@ export interface IncrementOptions extends CallOptions {
 export class Increment extends Pending<IncrementResult> {
   readonly #calls: Calls;
   readonly #request: Init<IncrementRequest>;
-  readonly #options: CallOptions;
+  readonly #options: WriteOptions;
 
   /** @param key with the prefix of its namespace @throws TypeError */
   constructor(calls: Calls, key: Uint8Array, by: number | bigint, options: IncrementOptions) {

@@ -40,7 +40,7 @@ export type { LeaseId } from './lease_id.ts';
 export { Lock, LockBuilder } from './lock.ts';
 export { Maintenance } from './maintenance.ts';
 export { Namespace } from './namespace.ts';
-export type { AuthOptions, CallOptions, EtcdOptions } from './options.ts';
+export type { AuthOptions, CallOptions, EtcdOptions, WriteOptions } from './options.ts';
 export { PutBuilder } from './put.ts';
 export type { PutOptions } from './put_now.ts';
 export { MultiRangeBuilder, SingleRangeBuilder, type SortOrder, type SortTarget } from './range.ts';

@@ -1,5 +1,5 @@
 import { type Clock, platformClock } from './clock.ts';
-import { deadlineExceeded } from './error.ts';
+import { deadlineExceeded, type Outcome } from './error.ts';
 
 /** The limits of an operation, including everything that it does inside. */
 export interface Limits {
@@ -101,9 +101,13 @@ export function sleepBy(
 }
 
 /** The result of work that has no side effects yet. @throws when the limits end first */
-export function within<T>(work: Promise<T>, { signal, deadlineMs }: Limits): Promise<T> {
+export function within<T>(
+  work: Promise<T>,
+  { signal, deadlineMs }: Limits,
+  outcome: Outcome = 'none',
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const late = (): void => reject(deadlineExceeded('none'));
+    const late = (): void => reject(deadlineExceeded(outcome));
     const done = waitFor(deadlineMs, late, [signal], reject);
     work.then(resolve, reject).finally(done);
   });

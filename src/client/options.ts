@@ -37,6 +37,11 @@ export interface EtcdOptions {
   readonly timeoutMs?: number;
   /** Calls fail at once while their member knows no leader. */
   readonly requireLeader?: boolean;
+  /**
+   * By default each put, deletion, transaction and increment has an idempotency key, so that the
+   * client can repeat it after a lost response. False: only those with a key of the caller.
+   */
+  readonly idempotency?: boolean;
   /** Replaces the platform's fetch. Watches then use it too, unless `webSocket` is set. */
   readonly fetch?: Fetcher['fetch'];
   /** Opens the WebSocket of a session, if the platform has none: `(url) => new WebSocket(url)`. */
@@ -54,4 +59,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal | null | undefined;
   /** The timeout of the call, including everything that it does inside. 0: no timeout. */
   readonly timeoutMs?: number | undefined;
+}
+
+/** The options of a put, a deletion, a transaction and an increment. */
+export interface WriteOptions extends CallOptions {
+  /**
+   * Your own name for the write, such as the id of a webhook: up to 250 ASCII characters. For ten
+   * minutes, or less under load, a write with the same key returns the first result.
+   */
+  readonly idempotencyKey?: string | undefined;
 }

@@ -5,7 +5,7 @@ import type { Init } from './channel.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
 import { type LeaseId, leaseIdOf } from './lease_id.ts';
 import type { Limits } from './limits.ts';
-import type { CallOptions } from './options.ts';
+import type { WriteOptions } from './options.ts';
 import { Pending } from './pending.ts';
 import { type PutResult, putResult } from './result.ts';
 import { jsonOfValue, type Validator, validated } from './typed_value.ts';
@@ -15,7 +15,7 @@ type Request = { -readonly [Name in keyof PutRequest]?: PutRequest[Name] };
 /** Sends a put with the id of a lease, which it grants first if necessary. */
 export type WithLease = (
   put: (lease: bigint) => Promise<PutResult>,
-  limits: Limits,
+  limits: Limits & WriteOptions,
 ) => Promise<PutResult>;
 
 /** Where a put gets a lease from. */
@@ -34,7 +34,7 @@ export class PutBuilder extends Pending<PutResult> {
   readonly #leases: PutLeases;
   #ttlSeconds: number | null = null;
   #validate: (() => unknown) | null = null;
-  #options: CallOptions = {};
+  #options: WriteOptions = {};
 
   constructor(calls: Calls, space: KeySpace, key: Bytes, leases: PutLeases) {
     super();
@@ -98,7 +98,7 @@ export class PutBuilder extends Pending<PutResult> {
   }
 
   /** Sets a signal and a timeout for this call. */
-  options(options: CallOptions): this {
+  options(options: WriteOptions): this {
     this.#options = options;
     return this;
   }
@@ -123,7 +123,7 @@ export class PutBuilder extends Pending<PutResult> {
     const withLease = this.#withLease();
     if (!withLease && !this.#validate) return this.#send(this.#request, this.#options);
     const request = { ...this.#request };
-    const limits = this.#calls.limits(this.#options);
+    const limits = { ...this.#options, ...this.#calls.limits(this.#options) };
     const pending = this.#validate?.();
     if (pending instanceof Promise) await pending;
     if (!withLease) return this.#send(request, limits);
@@ -137,7 +137,7 @@ export class PutBuilder extends Pending<PutResult> {
     throw new TypeError('a put takes either ttl or lease, not both');
   }
 
-  async #send(request: Request, options: CallOptions): Promise<PutResult> {
+  async #send(request: Request, options: WriteOptions): Promise<PutResult> {
     return putResult(await this.#calls.unary('/v3/kv/put', request, options), this.#space);
   }
 }

@@ -1,4 +1,5 @@
 import { CLIENT_ERRORS } from '../api/client_errors.ts';
+import type { IdempotencyKey } from '../api/idempotency.ts';
 import { SESSION_RECEIVED_EVERY_BYTES, SESSION_VERSION } from '../api/session/methods.ts';
 import { Action, ClientFrameWriter } from '../api/session/request.ts';
 import { type Answer, decodeServerFrame, type Welcome } from '../api/session/response.ts';
@@ -137,12 +138,14 @@ export class SessionConnection {
     timeoutMs: number,
     to: Operation,
     action: number = Action.send,
+    idempotency?: IdempotencyKey,
   ): number {
     const id = this.#lastId + 1;
     // Silence before the first pending operation does not count, because no response was due.
     if (this.#operations.size === 0) this.#heardMs = Infinity;
     this.#operations.set(id, to);
-    this.#write(id, method, request, timeoutMs, action);
+    const own = idempotency?.since ? Action.repeat : action;
+    this.#write({ id, method, request, timeoutMs, action: own, idempotency });
     this.#lastId = id;
     if (to.deadlineMs !== undefined) this.#checkAt(to.deadlineMs);
     return id;
@@ -150,7 +153,7 @@ export class SessionConnection {
 
   /** Continues a stream: sends another request, finishes the requests, or both. */
   more(id: number, request: Uint8Array, action: number = Action.send): void {
-    if (this.#operations.has(id)) this.#write(id, 0, request, 0, action);
+    if (this.#operations.has(id)) this.#write({ id, method: 0, request, timeoutMs: 0, action });
   }
 
   /** Cancels an operation. It gets no further responses. */
@@ -218,12 +221,12 @@ export class SessionConnection {
     this.#writer.hello({ version: SESSION_VERSION, takesPieces: true, ...this.#identity });
   }
 
-  #write(id: number, method: number, request: Uint8Array, timeoutMs: number, action: number): void {
-    if (this.#writer.length + request.length > FRAME_BYTES) {
+  #write(operation: Parameters<ClientFrameWriter['operation']>[0]): void {
+    if (this.#writer.length + operation.request.length > FRAME_BYTES) {
       if (this.#state !== 'connecting') this.#flush();
       else if (this.#writer.length > 0) this.#fullFrames.push(this.#writer.take());
     }
-    this.#writer.operation({ id, method, request, timeoutMs, action });
+    this.#writer.operation(operation);
     this.#flushSoon();
   }
 

@@ -149,7 +149,7 @@ describe('an unresponsive endpoint', () => {
 
   it('is skipped by writes that start while an earlier one waits for it', async () => {
     const servers = new Servers({ a: stopped, b: well });
-    const etcd = servers.open();
+    const etcd = servers.open({ idempotency: false });
     const first = failure(etcd.put('a').value('1'));
     await vi.advanceTimersByTimeAsync(3_100);
     expect(await failure(etcd.put('a').value('2'))).toBe('no error');

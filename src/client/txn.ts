@@ -2,7 +2,7 @@ import type * as api from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
-import type { CallOptions } from './options.ts';
+import type { WriteOptions } from './options.ts';
 import { type TxnResult, txnResult } from './result.ts';
 
 /** The field of a key that a comparison reads. */
@@ -29,7 +29,7 @@ export class Txn implements Operation {
   readonly #compare: Comparison[] = [];
   readonly #success: Init<api.RequestOp>[] = [];
   readonly #failure: Init<api.RequestOp>[] = [];
-  #options: CallOptions = {};
+  #options: WriteOptions = {};
 
   constructor(calls: Calls, space: KeySpace) {
     this.#calls = calls;
@@ -82,7 +82,7 @@ export class Txn implements Operation {
   }
 
   /** Sets a signal and a timeout for this call. */
-  options(options: CallOptions): this {
+  options(options: WriteOptions): this {
     this.#options = options;
     return this;
   }

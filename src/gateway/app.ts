@@ -1,6 +1,7 @@
 import { type Context, Hono } from 'hono';
 import type { MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { IDEMPOTENCY_SINCE, takesIdempotencyKey } from '../api/idempotency.ts';
 import { PORT_HEADER } from '../api/member_port.ts';
 import { methodOf, waits } from '../api/methods.ts';
 import { limits } from '../config.ts';
@@ -26,6 +27,7 @@ import { respondWhenDone } from './long_call.ts';
 import { lostEvents } from './lost_events.ts';
 import { callDestination, callWithFailover, destinationOf } from './member_call.ts';
 import { showMembers } from './members_page.ts';
+import { callMethod } from './method_call.ts';
 import { requireMetricsAccess } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { openSocket, openStream } from './open_stream.ts';
@@ -122,7 +124,7 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
   app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
   app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
-  app.options('*', (c) => preflight(c.req.path));
+  app.options('*', (c) => preflight(c.req.raw, c.req.path));
   const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
   app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
   app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
@@ -133,7 +135,11 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   }
   for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
   app.post('/metrics', (c) => status(c, siteOf(c.env)));
-  app.notFound((c) => sized(c.req.raw, fallback(c, siteOf, methodBody)));
+  app.notFound((c) =>
+    isRepeat(c.req.raw, c.req.path)
+      ? method(c, siteOf(c.env), methodBody, largeBodies)
+      : sized(c.req.raw, fallback(c, siteOf, methodBody)),
+  );
   app.onError(failure);
   return { app, clusters };
 }
@@ -170,6 +176,11 @@ function completed<T>(response: T | Promise<T>, context?: ExecutionContext): T |
   return response;
 }
 
+/** A client may send the repeat of a write by PUT, which servers without such keys reject. */
+function isRepeat({ method, headers }: Request, path: string): boolean {
+  return method === 'PUT' && takesIdempotencyKey(path) && headers.has(IDEMPOTENCY_SINCE);
+}
+
 /** Serves one method of the v3 API. */
 async function method(
   c: Context<Bindings>,
@@ -195,9 +206,8 @@ async function method(
   }
   const reply = await largeBodies.run(request, async () => {
     const body = await readBody();
-    return callWithFailover(site.cluster, callDestination(request, path), (member) =>
-      member.call(path, body, { ...context, pieces: 'json' }),
-    );
+    const destination = callDestination(request, path);
+    return callMethod(site.cluster, destination, path, body, { ...context, pieces: 'json' });
   });
   if (reply.retry) return notExecutedResponse(reply);
   if (reply.content) return methodResponse(reply.status, reply.content.body);

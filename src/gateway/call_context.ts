@@ -2,13 +2,22 @@ import type { CallContext } from '../api/call.ts';
 import { certificateTokenOf } from '../api/certificate_token.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { grpcTimeoutMs } from '../api/grpc_timeout.ts';
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
+import { idempotencyOf } from '../api/idempotency_headers.ts';
 import type { Deployment } from './deployment.ts';
 import { Parameters } from './parameters.ts';
 
 const BEARER = /^bearer /i;
 
-/** Reads the context of a call from its headers. @throws EtcdError for a malformed Grpc-Timeout */
+/** Reads the context of a call from its headers. @throws EtcdError for a malformed one */
 export function callContext(headers: Headers): CallContext {
+  const context = connectionContext(headers);
+  const idempotency = idempotencyOf(headers.get(IDEMPOTENCY_KEY), headers.get(IDEMPOTENCY_SINCE));
+  return idempotency ? { ...context, idempotency } : context;
+}
+
+/** What all calls of a connection may share, which an idempotency key must not. */
+function connectionContext(headers: Headers): CallContext {
   return {
     token: tokenOf(headers),
     timeoutMs: timeoutOf(headers.get('grpc-timeout')),
@@ -55,7 +64,7 @@ export function admitted(context: CallContext, { admission }: Deployment): CallC
  * as in etcd's WebSocket proxy.
  */
 export function pageContext(request: Request, mayUseCookie: boolean): CallContext {
-  const context = callContext(request.headers);
+  const context = connectionContext(request.headers);
   if (sentToken(request.headers) !== null) return context;
   const protocols = request.headers.get('sec-websocket-protocol') ?? '';
   const offered = /^\s*Bearer\s*,\s*([^\s,]+)/i.exec(protocols)?.[1];

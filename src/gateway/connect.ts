@@ -5,12 +5,13 @@ import { METHODS, type Method, waits } from '../api/methods.ts';
 import { concatBytes, textOf } from '../lib/bytes.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import { admitted, callContext } from './call_context.ts';
-import { CORS_HEADERS } from './cors.ts';
+import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from './cors.ts';
 import type { Deployment } from './deployment.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
 import { KEY_HEADERS } from './keys/key_responses.ts';
 import { askWaiting } from './long_call.ts';
 import { callDestination, callWithFailover } from './member_call.ts';
+import { callMethod } from './method_call.ts';
 import { KEYS_PATH } from './path.ts';
 import { knownBody } from './text_fields.ts';
 
@@ -23,8 +24,17 @@ const WEB_RPC_HEADERS = {
   ...CORS_HEADERS,
   'Access-Control-Allow-Headers':
     `${CORS_HEADERS['Access-Control-Allow-Headers']}, connect-protocol-version, ` +
-    'connect-timeout-ms, grpc-timeout, x-grpc-web, x-user-agent, token, hasleader',
+    'connect-timeout-ms, grpc-timeout, x-grpc-web, x-user-agent, token, hasleader, ' +
+    IDEMPOTENCY_HEADERS,
   'Access-Control-Expose-Headers': 'grpc-status, grpc-message',
+};
+
+/** Allows the headers of edgetcd's own client. Other pages get etcd's list. */
+const CLIENT_HEADERS = {
+  ...CORS_HEADERS,
+  'Access-Control-Allow-Headers':
+    `${CORS_HEADERS['Access-Control-Allow-Headers']}, grpc-timeout, grpc-metadata-hasleader, ` +
+    IDEMPOTENCY_HEADERS,
 };
 
 /** Whether the path is the gRPC name of a method. */
@@ -33,10 +43,13 @@ export function isWebRpc(path: string): boolean {
 }
 
 /** Responds to the preflight request that a browser sends before a page's call. */
-export function preflight(path: string): Response {
+export function preflight(request: Request, path: string): Response {
   // The path of a named cluster has its name in front.
   if (path.endsWith(KEYS_PATH)) return new Response(null, { headers: KEY_HEADERS });
-  return new Response(null, { headers: isWebRpc(path) ? WEB_RPC_HEADERS : CORS_HEADERS });
+  if (isWebRpc(path)) return new Response(null, { headers: WEB_RPC_HEADERS });
+  const asked = request.headers.get('access-control-request-headers') ?? '';
+  const headers = /grpc-|idempotency-/i.test(asked) ? CLIENT_HEADERS : CORS_HEADERS;
+  return new Response(null, { headers });
 }
 
 /**
@@ -127,10 +140,11 @@ function ask(
   { path, body, context }: { path: string; body: string; context: CallContext },
   pieces: NonNullable<CallContext['pieces']>,
 ): Promise<CallReply> {
-  return callWithFailover(site.cluster, callDestination(request, path), (member) =>
-    waits(path)
-      ? askWaiting(member, { path, body, context }, request.signal)
-      : member.call(path, body, { ...context, pieces }),
+  const destination = callDestination(request, path);
+  if (!waits(path))
+    return callMethod(site.cluster, destination, path, body, { ...context, pieces });
+  return callWithFailover(site.cluster, destination, (member) =>
+    askWaiting(member, { path, body, context }, request.signal),
   );
 }
 
@@ -142,6 +156,7 @@ function contextOf(headers: Headers): CallContext {
     throw new EtcdError(Code.invalidArgument, `invalid connect-timeout-ms: ${timeoutMs}`);
   }
   return {
+    ...context,
     token: headers.get('token') ?? context.token,
     timeoutMs: timeoutMs === null ? context.timeoutMs : Number(timeoutMs),
     requireLeader: context.requireLeader || headers.get('hasleader') === 'true',

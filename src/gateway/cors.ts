@@ -1,3 +1,5 @@
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
+
 /**
  * etcd adds these three headers to every response of its client port: by default every page may
  * read them.
@@ -7,6 +9,8 @@ export const CORS_HEADERS = {
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
   'Access-Control-Allow-Origin': '*',
 } as const;
+
+export const IDEMPOTENCY_HEADERS = `${IDEMPOTENCY_KEY}, ${IDEMPOTENCY_SINCE}`;
 
 /**
  * Restricts a response to the origins in ETCD_CORS ("https://a.example:443,…"). The header names a

@@ -4,7 +4,8 @@ import { methodOf } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
 import { admitted, callContext } from '../call_context.ts';
 import type { Deployment } from '../deployment.ts';
-import { callDestination, callWithFailover } from '../member_call.ts';
+import { callDestination } from '../member_call.ts';
+import { callMethod } from '../method_call.ts';
 import { withText } from '../text_fields.ts';
 
 /** What every response of etcd's API has. */
@@ -41,9 +42,8 @@ export class KeyCalls {
   async call<T>(path: string, message: object, context = this.context): Promise<T & WithHeader> {
     const { cluster } = this.#site;
     const body = JSON.stringify(message);
-    const reply = await callWithFailover(cluster, callDestination(this.#request, path), (member) =>
-      member.call(path, body, context),
-    );
+    const destination = callDestination(this.#request, path);
+    const reply = await callMethod(cluster, destination, path, body, context);
     if (reply.status !== 200) throw new MemberError(reply);
     const method = must(methodOf(path), 'the path is that of a method');
     return JSON.parse(context.utf8 ? withText(cluster, method, reply) : reply.body);

@@ -1,6 +1,6 @@
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
-import { CORS_HEADERS } from '../cors.ts';
+import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from '../cors.ts';
 import { entityTag } from './preconditions.ts';
 
 /** The revision of the store to which a response belongs. A watch can start after it. */
@@ -12,8 +12,7 @@ export const REVISION_HEADER = 'X-Etcd-Revision';
  */
 export const KEY_HEADERS = {
   ...CORS_HEADERS,
-  'Access-Control-Allow-Headers':
-    'accept, content-type, authorization, if-match, if-none-match, idempotency-key',
+  'Access-Control-Allow-Headers': `accept, content-type, authorization, if-match, if-none-match, ${IDEMPOTENCY_HEADERS}`,
   'Access-Control-Expose-Headers': `etag, ${REVISION_HEADER.toLowerCase()}`,
   // A proxy that compresses a response makes its tag weak, and If-Match would fail with that.
   'Cache-Control': 'no-store, no-transform',

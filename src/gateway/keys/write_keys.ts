@@ -1,5 +1,6 @@
 import { encodeBase64 } from '../../api/base64.ts';
 import { Code, EtcdError } from '../../api/error.ts';
+import { keyOfLease } from '../../api/idempotency.ts';
 import { prefixRequest } from '../../api/key_prefix.ts';
 import { outcomeOfError } from '../../api/outcome.ts';
 import { type KeyCalls, MemberError } from './key_calls.ts';
@@ -24,7 +25,12 @@ export async function putKey(
   const put = { key: encodeBase64(url.key), value: encodeBase64(value) };
   const TTL = url.positive('ttl');
   if (TTL === null) return write(calls, put, conditions);
-  const { ID } = await calls.call<{ ID: string }>('/v3/lease/grant', { TTL });
+  const given = calls.context.idempotency;
+  const idempotency = given && { ...given, key: keyOfLease(given.key) };
+  const granting = { ...calls.context, idempotency };
+  const { ID } = await calls.call<{ ID: string }>('/v3/lease/grant', { TTL }, granting);
+  // An earlier request with this idempotency key may have attached the key to the same lease.
+  if (given) return write(calls, { ...put, lease: ID }, conditions);
   // The lease expires anyway if this fails.
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});

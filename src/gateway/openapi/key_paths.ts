@@ -1,7 +1,14 @@
 import { limits } from '../../config.ts';
 import { REVISION_HEADER } from '../keys/key_responses.ts';
 import { KEY_PARAMETERS } from '../keys/key_url.ts';
-import { content, errorResponse, type Paths, parameter, response } from './operation.ts';
+import {
+  content,
+  errorResponse,
+  IDEMPOTENCY_PARAMETERS,
+  type Paths,
+  parameter,
+  response,
+} from './operation.ts';
 import { type Json, reference } from './schemas.ts';
 
 type Kind = keyof typeof KEY_PARAMETERS;
@@ -45,6 +52,7 @@ function operations(parametersOf: (kind: Kind) => Json[]): Record<string, Json> 
     parameters: [
       ...parametersOf(kind),
       ...['If-Match', 'If-None-Match'].map((name) => parameter('header', name, '* or ETags')),
+      ...(kind === 'list' ? [] : IDEMPOTENCY_PARAMETERS),
     ],
     responses: { ...responses, 412: errorResponse('A condition does not hold') },
   });

@@ -1,5 +1,6 @@
+import { takesIdempotencyKey } from '../../api/idempotency.ts';
 import { METHODS, type Method } from '../../api/methods.ts';
-import { content, type Paths, parameter, response } from './operation.ts';
+import { content, IDEMPOTENCY_PARAMETERS, type Paths, parameter, response } from './operation.ts';
 import { type Json, reference } from './schemas.ts';
 
 /** The methods of the API's table: in JSON, over a WebSocket, and by Connect and gRPC-Web. */
@@ -13,7 +14,7 @@ export function methodPaths(): Paths {
   return paths;
 }
 
-function inJson({ service, name, kind, input, output }: Method): Json {
+function inJson({ path, service, name, kind, input, output }: Method): Json {
   const result = reference(output.typeName);
   const line = { type: 'object', properties: { result, error: { type: 'object' } } };
   const success =
@@ -26,6 +27,7 @@ function inJson({ service, name, kind, input, output }: Method): Json {
     parameters: [
       parameter('query', 'utf8', 'adds text beside base64', { type: 'boolean' }),
       parameter('header', 'Grpc-Timeout', 'the deadline of the call, such as 5S'),
+      ...(takesIdempotencyKey(path) ? IDEMPOTENCY_PARAMETERS : []),
     ],
     requestBody: content('application/json', reference(input.typeName)),
     responses: { 200: success },

@@ -24,6 +24,11 @@ export function parameter(
   return { name, in: where, description, schema, ...(where === 'path' && { required: true }) };
 }
 
+export const IDEMPOTENCY_PARAMETERS: readonly Json[] = [
+  parameter('header', 'Idempotency-Key', 'a write with the same key returns the first result'),
+  parameter('header', 'Idempotency-Since', 'in a repeat: a revision from before the first attempt'),
+];
+
 /** A name for generated code: `POST /v3/kv/put` is postV3KvPut. */
 export function operationId(method: string, path: string): string {
   const words = path.match(/[a-z\d]+/gi) ?? [];

@@ -1,5 +1,5 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
-import type { CallContext, CallReply } from '../../api/call.ts';
+import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError, messageTooLarge } from '../../api/error_body.ts';
 import type { HistoryRequest } from '../../api/gen/history_pb.ts';
@@ -148,7 +148,8 @@ export class Dispatcher {
     host.active.begin();
     let call: ReturnType<Dispatcher['begin']> | undefined;
     const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
-      call = this.begin(JSON_CODEC, path, body, context, signal, (response, error) =>
+      const own = path.startsWith(REPEAT_PREFIX) ? path.slice(REPEAT_PREFIX.length) : path;
+      call = this.begin(JSON_CODEC, own, body, context, signal, (response, error) =>
         resolve(error ?? response),
       );
     });
@@ -156,8 +157,16 @@ export class Dispatcher {
     // Read after the call, during which another member may have been elected.
     const { leaderName: leader } = member;
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
-    const { featureLevel } = member.machine.version;
-    const reply = { status: 200, ...contentOf(result ?? ''), leader, retry: false, featureLevel };
+    const { version, revision } = member.machine;
+    const { featureLevel } = version;
+    const reply = {
+      status: 200,
+      ...contentOf(result ?? ''),
+      leader,
+      retry: false,
+      featureLevel,
+      revision,
+    };
     const user = call?.user ?? null;
     if (user !== null) return { ...reply, user };
     const { memberHints: members } = member.membership;

@@ -1,0 +1,109 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { REPEAT_MS_MAX } from '../config/idempotency.ts';
+import { failure, hang, header, type Serve, Servers, well } from './fake_servers.ts';
+
+const lost: Serve = () => {
+  throw new TypeError('terminated');
+};
+const fails =
+  (code: number): Serve =>
+  () =>
+    Response.json({ code, message: 'no' }, { status: 400 });
+/** As etcd and earlier releases do, it takes only POST. */
+const postOnly =
+  (serve: Serve): Serve =>
+  (path, body, init) =>
+    init.method === 'POST' ? serve(path, body, init) : new Response('', { status: 405 });
+
+/** A server that handles its requests in turn, and the last one from then on. */
+function script(...steps: Serve[]) {
+  const seen: { method: unknown; key: unknown; since: unknown }[] = [];
+  const serve: Serve = (path, body, init) => {
+    const headers = init.headers as Record<string, string>;
+    const [key, since] = [headers['idempotency-key'], headers['idempotency-since']];
+    const count = seen.push({ method: init.method, key, since });
+    return steps[Math.min(count, steps.length) - 1]?.(path, body, init);
+  };
+  return { seen, open: (options = {}) => new Servers({ a: serve }).open(options) };
+}
+
+afterEach(() => vi.useRealTimers());
+
+describe('a write whose response is lost', () => {
+  it('is repeated under its key, with the revision from before its first attempt', async () => {
+    const { seen, open } = script(well, lost, lost, well);
+    using etcd = open();
+    await etcd.put('a', '1');
+    await etcd.increment('n');
+    const [, { key } = {}] = seen;
+    expect(key).not.toBe(seen[0]?.key);
+    const repeat = { method: 'PUT', key, since: header.revision };
+    expect(seen.slice(1)).toEqual([{ method: 'POST', key, since: undefined }, repeat, repeat]);
+  });
+
+  it('is no repeat after an attempt that did nothing', async () => {
+    const busy = () =>
+      Response.json({ code: 14, message: 'etcdserver: no leader' }, { status: 503 });
+    const { seen, open } = script(busy, well);
+    using etcd = open();
+    await etcd.put('a', '1', { idempotencyKey: 'mine' });
+    expect(seen).toEqual(Array(2).fill({ method: 'POST', key: 'mine', since: undefined }));
+  });
+
+  it('keeps its own error at a server that knows no keys', async () => {
+    const { seen, open } = script(postOnly(lost));
+    using etcd = open();
+    const message = expect.stringMatching(/connection was lost/);
+    expect(await failure(etcd.put('a', '1'))).toMatchObject({ outcome: 'unknown', message });
+    expect(seen.map(({ method }) => method)).toEqual(['POST', 'PUT']);
+  });
+
+  it('is not sent again if the client has no keys', async () => {
+    const { seen, open } = script(lost);
+    using etcd = open({ idempotency: false });
+    expect(await failure(etcd.put('a', '1'))).toMatchObject({ outcome: 'unknown' });
+    expect(seen).toEqual([{ method: 'POST', key: undefined, since: undefined }]);
+  });
+
+  it.each([
+    [11, 'none'],
+    [9, 'none'],
+    [7, 'unknown'],
+    [3, 'unknown'],
+    [2, 'unknown'],
+  ])('and whose repeat fails with code %i has the outcome %s', async (code, outcome) => {
+    using etcd = script(lost, fails(code)).open();
+    expect(await failure(etcd.increment('n'))).toMatchObject({ code, outcome });
+  });
+
+  it('is not repeated for longer than the cluster remembers', async () => {
+    vi.useFakeTimers();
+    const { seen, open } = script(lost);
+    using etcd = open({ timeoutMs: 0 });
+    const failed = failure(etcd.put('a', '1'));
+    await vi.advanceTimersByTimeAsync(REPEAT_MS_MAX);
+    const count = seen.length;
+    await vi.advanceTimersByTimeAsync(2_000);
+    expect(await failed).toMatchObject({ outcome: 'unknown' });
+    expect(seen.length).toBe(count);
+  });
+});
+
+describe('a write at an endpoint that is silent', () => {
+  it('is repeated at another one', async () => {
+    vi.useFakeTimers();
+    using etcd = new Servers({ a: (_path, _body, init) => hang(init), b: well }).open();
+    const put = etcd.put('a', '1');
+    await vi.advanceTimersByTimeAsync(3_100);
+    expect(await put).toMatchObject({ revision: 5 });
+  });
+
+  it('still gets a late response from servers that know no keys', async () => {
+    vi.useFakeTimers();
+    const slow = postOnly(() => new Promise((resolve) => setTimeout(resolve, 8_000, { header })));
+    using etcd = new Servers({ a: slow, b: slow }).open();
+    const put = etcd.put('a', '1');
+    await vi.advanceTimersByTimeAsync(8_000);
+    expect(await put).toMatchObject({ revision: 5 });
+  });
+});

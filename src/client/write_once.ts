@@ -1,0 +1,67 @@
+import { Code } from '../api/client_errors.ts';
+import { isDefinite } from '../api/idempotency.ts';
+import { REPEAT_MS_MAX } from '../config/idempotency.ts';
+import type { CallContext } from './channel.ts';
+import type { Endpoint } from './endpoints.ts';
+import { afterUnknownOutcome, deadlineExceeded, EtcdError, isUnsupported } from './error.ts';
+import { nowMs, within } from './limits.ts';
+
+/** Makes one attempt. */
+export type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
+
+/**
+ * The attempts of a write with an idempotency key. Once an attempt has an unknown outcome, the
+ * later ones are repeats. They have a form that a server without idempotency keys rejects, so the
+ * client need not know its server, and the write is never applied twice.
+ */
+export class WriteOnce<T> {
+  readonly #send: Try<T>;
+  readonly #key: string;
+  readonly #since: number;
+  readonly #deadlineMs: number;
+  readonly #lastRepeatMs = nowMs() + REPEAT_MS_MAX;
+  /** The first attempt that may have been applied. */
+  #unclear: Promise<T> | null = null;
+
+  /** @param seenRevision before the first attempt @param deadlineMs of the whole call */
+  constructor(send: Try<T>, key: string, seenRevision: number, deadlineMs: number) {
+    this.#send = send;
+    this.#key = key;
+    this.#since = Math.max(1, seenRevision);
+    this.#deadlineMs = deadlineMs;
+  }
+
+  readonly attempt: Try<T> = (endpoint, context) =>
+    this.#unclear ? this.#repeat(this.#unclear, endpoint, context) : this.#first(endpoint, context);
+
+  /** The result of the call after its last attempt has failed. */
+  failed(error: unknown): Promise<T> {
+    if (this.#unclear === null || !(error instanceof EtcdError) || isDefinite(error.code))
+      throw error;
+    if (isUnsupported(error)) return this.#unclear;
+    throw afterUnknownOutcome(error);
+  }
+
+  /** It runs on after its share of the time, because the server may accept no repeat. */
+  async #first(endpoint: Endpoint, context: CallContext): Promise<T> {
+    const deadlineMs = this.#deadlineMs;
+    const idempotency = { key: this.#key, since: 0 };
+    const sent = this.#send(endpoint, { ...context, deadlineMs, idempotency });
+    try {
+      return await (context.deadlineMs < deadlineMs ? within(sent, context, 'unknown') : sent);
+    } catch (error) {
+      if (error instanceof EtcdError && error.outcome === 'unknown') this.#unclear = sent;
+      throw error;
+    }
+  }
+
+  #repeat(first: Promise<T>, endpoint: Endpoint, context: CallContext): Promise<T> {
+    // The cluster may have forgotten the key by now. No further attempt follows this code.
+    if (nowMs() > this.#lastRepeatMs) {
+      return Promise.reject(new EtcdError(Code.unknown, deadlineExceeded().message, 'unknown'));
+    }
+    const idempotency = { key: this.#key, since: this.#since };
+    const repeat = this.#send(endpoint, { ...context, idempotency });
+    return Promise.race([repeat, first.catch(() => repeat)]);
+  }
+}

@@ -1,0 +1,38 @@
+import { type CallContext, type CallReply, REPEAT_PREFIX } from '../api/call.ts';
+import { EtcdError } from '../api/error.ts';
+import { isDefinite, takesIdempotencyKey } from '../api/idempotency.ts';
+import { outcomeOfError } from '../api/outcome.ts';
+import { REPEAT_MS_MAX } from '../config/idempotency.ts';
+import type { Cluster } from './cluster_members.ts';
+import { callWithFailover, type RoutingHints } from './member_call.ts';
+
+/**
+ * Calls a unary method that does not wait for events. If the call of a write with an idempotency
+ * key is lost, the gateway repeats it once, at another member if there is one.
+ * @throws EtcdError if there is no reply
+ */
+export function callMethod(
+  cluster: Cluster,
+  destination: RoutingHints,
+  path: string,
+  body: string,
+  context: CallContext,
+): Promise<CallReply> {
+  const send = (to: RoutingHints, own: CallContext) => {
+    const marked = own.idempotency?.since ? REPEAT_PREFIX + path : path;
+    return callWithFailover(cluster, to, (member) => member.call(marked, body, own));
+  };
+  const { idempotency, timeoutMs } = context;
+  if (idempotency === undefined || !takesIdempotencyKey(path)) return send(destination, context);
+  const repeated = { key: idempotency.key, since: idempotency.since || cluster.revision };
+  const endMs = Date.now() + Math.min(timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX);
+  return send(destination, context).catch(async (lost: unknown) => {
+    const leftMs = endMs - Date.now();
+    if (!(lost instanceof EtcdError) || outcomeOfError(lost) === 'none' || leftMs <= 0) throw lost;
+    const again = { ...context, idempotency: repeated, timeoutMs: leftMs };
+    const reply = await send({ ...destination, mustExist: true }, again).catch(() => null);
+    // Any other error would deny the effect that the first call may have had.
+    if (reply?.status === 200 || (reply && isDefinite(JSON.parse(reply.body).code))) return reply;
+    throw lost;
+  });
+}
