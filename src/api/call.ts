@@ -1,4 +1,4 @@
-import type { RestoreStatus, RestoreStep } from './backup/restore_step.ts';
+import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore_step.ts';
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
@@ -138,6 +138,8 @@ export interface MemberRpc {
   cluster(request: ClusterRequest): Promise<ClusterReply>;
   /** Takes a step of a restore in place. It throws if the member has no database. */
   restoreInPlace(step: RestoreStep): Promise<RestoreStatus>;
+  /** The operator's snapshot, which needs no quorum. It throws if the member has no database. */
+  snapshot(): Promise<SnapshotReply>;
   /** Like `raft`, but over a WebSocket: a request with an Upgrade header and a 101 response. */
   fetch(request: Request): Promise<Response>;
 }

@@ -16,6 +16,16 @@ export const backupLimits = {
    */
   restoreIdleMs: 5 * 60_000,
   /**
+   * How long the gateway waits for the status of a member, so that one that hangs does not hide the
+   * others from the operator.
+   */
+  restoreStatusMs: 10_000,
+  /**
+   * How long a command waits for the next bytes of a snapshot. A member first waits for a leader
+   * and applies its log, and a backup job must not hang.
+   */
+  snapshotSilenceMs: 45_000,
+  /**
    * The bytes that a backup reads between two alarms. Only an event renews the 30 seconds of CPU
    * time of an object, and these bytes take about half a second.
    */

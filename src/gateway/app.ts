@@ -32,7 +32,7 @@ import { requireMetricsAccess } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { openSocket, openStream } from './open_stream.ts';
 import { showOpenApi } from './openapi/document.ts';
-import { restoreMember, showBackups } from './operator_routes.ts';
+import { restoreMember, saveMember, showBackups } from './operator_routes.ts';
 import { KEYS_PATH, requestPath, requestQuery } from './path.ts';
 import { forwardToMember } from './peer_route.ts';
 import { readPieces } from './pieces.ts';
@@ -122,6 +122,7 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
   app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
   app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
+  app.all('/snapshot', (c) => saveMember(c.req.raw, siteOf(c.env)));
   app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
   app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
   app.options('*', (c) => preflight(c.req.raw, c.req.path));

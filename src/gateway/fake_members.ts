@@ -128,6 +128,10 @@ export class FakeMembers {
         answer({ path: '/restore', body: step.kind, context: null });
         return { ...RUNNING, name: object.replace(/.*\//, '') };
       },
+      snapshot: async () => {
+        answer({ path: '/snapshot', body: '', context: null });
+        return { body: new Blob([object]).stream() };
+      },
       fetch: async (request) => {
         const call = decodeStreamCall(request);
         // Node's Response cannot have status 101. The test checks which member was called, and with

@@ -6,7 +6,7 @@ const TOKEN = { EDGETCD_OPERATOR_TOKEN: 'of the operator' };
 const authorization = `Bearer ${TOKEN.EDGETCD_OPERATOR_TOKEN}`;
 const ID = '0123456789abcdef'.repeat(2);
 
-describe.each(['/restore', '/backups'])('%s', (path) => {
+describe.each(['/restore', '/backups', '/snapshot'])('%s', (path) => {
   it('is closed without a secret, also in an open deployment', async () => {
     const members = new FakeMembers();
     const response = await members.fetch(path, { headers: { authorization: 'Bearer ' } });
@@ -77,6 +77,21 @@ describe('/restore', () => {
     const members = new FakeMembers({ ...TOKEN, ...federation });
     expect((await send(members, `step=cancel&id=${ID}`, 'm2')).status).toBe(404);
   });
+});
+
+it('/snapshot returns the file of the member that the request names', async () => {
+  const members = new FakeMembers(TOKEN);
+  members.behave('m3', () => new Error('lost'));
+  const get = async (member?: string) => {
+    const headers = { authorization, ...(member && { 'x-etcd-endpoint': member }) };
+    const response = await members.fetch('/snapshot', { headers });
+    return `${response.status} ${(await response.text()).trim()}`;
+  };
+  expect([await get('m2'), await get('m3'), await get()]).toEqual([
+    '200 edgetcd/m2',
+    '503 m3 is not available: lost',
+    '404 X-Etcd-Endpoint has to name a member of this deployment',
+  ]);
 });
 
 describe('/backups', () => {

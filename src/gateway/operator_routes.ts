@@ -3,6 +3,7 @@ import type { RestoredMember, RestoreStatus, RestoreStep } from '../api/backup/r
 import type { MemberRpc } from '../api/call.ts';
 import { FIRST_MEMBER, roleOf } from '../api/clusters/objects.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
+import { limits } from '../config.ts';
 import { messageOf } from '../lib/error.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import type { Deployment } from './deployment.ts';
@@ -69,12 +70,7 @@ export async function restoreMember(
   const refused = refusal(site, request.headers);
   if (refused !== null) return refused;
   const member = request.headers.get('x-etcd-endpoint');
-  // A member that was added later may be unknown here, because a stopped cluster does not list it.
-  const isHere = (name: string): boolean =>
-    site.cluster.has(name) || (site.settings.whole && isObjectName(name));
-  if (member === null ? request.method === 'POST' : !isHere(member)) {
-    return textError(404, 'X-Etcd-Endpoint has to name a member of this deployment');
-  }
+  if (member === null ? request.method === 'POST' : !isHere(site, member)) return noMember();
   if (request.method === 'GET') {
     const names = member === null ? site.cluster.names : [member];
     const statuses = names.map((name) => take(site, name, { kind: 'status' }));
@@ -88,15 +84,47 @@ export async function restoreMember(
   return Response.json(await take(site, member, step));
 }
 
-function isObjectName(member: string): boolean {
-  return nameInUrl(`do://${member}`) === member && member !== '';
+/** Serves GET /snapshot: all that the member in X-Etcd-Endpoint has stored, without a quorum. */
+export async function saveMember(request: Request, site: Deployment): Promise<Response> {
+  if (request.method !== 'GET') return textError(405, 'Method Not Allowed', { Allow: 'GET' });
+  const refused = refusal(site, request.headers);
+  if (refused !== null) return refused;
+  const name = request.headers.get('x-etcd-endpoint');
+  if (name === null || !isHere(site, name)) return noMember();
+  try {
+    const member: MemberRpc = site.cluster.object(name);
+    const reply = await member.snapshot();
+    if ('problem' in reply) return textError(409, `${name}: ${reply.problem}`);
+    return new Response(reply.body, { headers: { 'Content-Type': 'application/octet-stream' } });
+  } catch (error) {
+    return textError(503, `${name} is not available: ${messageOf(error)}`);
+  }
+}
+
+/** An added member may be unknown here, because a stopped cluster does not list it. */
+function isHere({ cluster, settings }: Deployment, name: string): boolean {
+  return cluster.has(name) || (settings.whole && name !== '' && nameInUrl(`do://${name}`) === name);
+}
+
+function noMember(): Response {
+  return textError(404, 'X-Etcd-Endpoint has to name a member of this deployment');
+}
+
+/** @throws Error if the member does not respond in time */
+function inTime(status: Promise<RestoreStatus>): Promise<RestoreStatus> {
+  return new Promise((resolve, reject) => {
+    const late = () => reject(new Error('it does not respond'));
+    const timer = setTimeout(late, limits.restoreStatusMs);
+    status.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
 }
 
 /** A member that cannot be reached has a status without members. */
 async function take(site: Deployment, name: string, step: RestoreStep): Promise<RestoreStatus> {
   try {
     const member: MemberRpc = site.cluster.object(name);
-    return await member.restoreInPlace(step);
+    const status = member.restoreInPlace(step);
+    return await (step.kind === 'status' ? inTime(status) : status);
   } catch (error) {
     return {
       name,
@@ -123,7 +151,10 @@ async function readStep(request: Request, bounds: BodyBounds): Promise<RestoreSt
   if (kind === 'copy') return { kind, id, backup: query.text('backup') ?? '' };
   if (kind === 'install') {
     const bumpRevision = Math.max(0, number('bump-revision'));
-    return { kind, id, bumpRevision, seenRevision: number('seen-revision') };
+    const step = { kind, id, bumpRevision, seenRevision: number('seen-revision') } as const;
+    const replaces = query.text('replaces');
+    if (!replaces) return step;
+    return /^[0-9a-f]{16}$/.test(replaces) ? { ...step, replaces } : null;
   }
   const body = await readBuffer(request, bounds);
   if (kind === 'write') {

@@ -5,6 +5,7 @@ const PATHS = [
   ...['/raft', '/members', '/version', '/metrics', '/health', '/livez', '/readyz?verbose'],
   ...['/v3/kv/range', '/v3/session', '/v2/keys/a', '/clusters/a/health', '/restore', '/backups'],
   ...['/etcdserverpb.KV/Range', '/health/../v3/kv/range', '/raft/..%2fv3/kv/range', '/'],
+  '/snapshot',
 ];
 
 it.each([

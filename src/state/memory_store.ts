@@ -16,9 +16,7 @@ export interface MemoryStoreImage {
   readonly staged: ReadonlyMap<TableName, MemoryTable>;
 }
 
-/**
- * Tables in memory, for tests and the simulator. An image of them is what a crash leaves on disk.
- */
+/** Tables in memory. In the simulator, an image of them is what a crash leaves on disk. */
 export class MemoryTableStore implements TableStore {
   #live: Tables = new Map();
   #staged: Tables = new Map();

@@ -25,8 +25,11 @@ export interface PeerTransportEvents {
   failed(peer: MemberId, reason: string, isRefusal: boolean): void;
   /** Returns why the response cannot come from the peer, or null. */
   check(sender: PeerIdentity): string | null;
-  /** A peer of our cluster reports that this member was removed. */
-  removed(): void;
+  /**
+   * A peer reports that this member was removed.
+   * @param successor the id of the peer's cluster, if that has replaced this member's
+   */
+  removed(successor: string | null): void;
 }
 
 interface Peer {
@@ -128,7 +131,8 @@ export class PeerTransport implements PeerSender {
     // A rejection is returned unchecked, even from another cluster: the operator needs the reason.
     if (reply.status === 'refused') return reply;
     if (reply.status === 'removed') {
-      if (reply.sender.clusterId === this.#self.clusterId) this.#events.removed();
+      const { clusterId } = reply.sender;
+      this.#events.removed(clusterId === this.#self.clusterId ? null : clusterId);
       return reply;
     }
     // A member that does not know its own id yet, for lack of settings, still reports the reason.

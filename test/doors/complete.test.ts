@@ -30,6 +30,7 @@ const ROUTES: Record<string, readonly string[] | string> = {
   'GET /v3/*': ['WebSocket', 'server-sent events', 'session', 'gRPC'],
   'ALL /v2/*': ['v2'],
   'ALL /backups': ['operator routes'],
+  'ALL /snapshot': ['operator routes'],
   'ALL /restore': ['operator routes'],
   'ALL /clusters': ['operator routes'],
   'ALL /clusters/*': ['operator routes'],

@@ -30,6 +30,7 @@ const operator: Traits = { needs: 'operator', isAboutDeployment: true, onLearner
 /** The routes of one cluster. */
 const OPERATOR: readonly Route[] = [
   ['GET /backups', operator],
+  ['GET /snapshot', operator],
   ['GET /restore', operator],
   [`POST /restore?step=write&id=${'0'.repeat(32)}`, operator, long('')],
 ];

@@ -21,6 +21,7 @@ import { eventually, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
 
 const TOKEN = 'the-token-of-the-operator-of-this-deployment';
+const PASSWORD = 'the-password-of-root';
 const silent = new Console('error', { write: () => {} }, { write: () => {} });
 
 const workshop = new Workshop();
@@ -33,6 +34,7 @@ beforeAll(async () => {
     ...deployment.bindings,
     EDGETCD_CLUSTERS: 'on',
     EDGETCD_OPERATOR_TOKEN: TOKEN,
+    ETCD_ROOT_PASSWORD: PASSWORD,
     EDGETCD_BACKUP_INTERVAL: '1s',
   };
   const options = { ...deployment, bindings, r2Buckets: ['BACKUPS'], port: 0, cf: false };
@@ -50,8 +52,9 @@ class Named extends DeploymentClient {
   /** Runs before each step of a restore. */
   beforeStep: (member: string, step: string | undefined, id: string) => unknown = () => {};
 
-  constructor(name: string) {
-    const url = `${origin}/clusters/${name}`;
+  /** @param name null for the deployment's own cluster */
+  constructor(name: string | null) {
+    const url = name === null ? origin : `${origin}/clusters/${name}`;
     super([url], TOKEN);
     this.url = url;
   }
@@ -105,7 +108,7 @@ class Named extends DeploymentClient {
 }
 
 function sourceOf(chunks: readonly Uint8Array[]): RestoreSource {
-  return { chunks: () => chunks, title: '', close: () => {} };
+  return { chunks: () => chunks };
 }
 
 /** A backup with so many values of this size, from `k0` on. */
@@ -114,6 +117,45 @@ function backupOf(count: number, bytes: number): RestoreSource {
   for (let i = 0; i < count; i++) single.put(`k${i}`, 'x'.repeat(bytes));
   return sourceOf(single.snapshotChunks());
 }
+
+describe.concurrent('without a quorum, the operator saves the one member that runs', () => {
+  const kinds = [
+    { kind: 'its own', name: null },
+    { kind: 'a named', name: 'survivor' },
+  ];
+  it.for(kinds)('of $kind cluster', async ({ name }, { expect }) => {
+    const cluster = new Named(name);
+    if (name !== null) await cluster.send('PUT', '', { members: 3 });
+    const as = (args: readonly string[], token = name === null ? '' : TOKEN) => {
+      const login = token ? ['--token', token] : ['--user', `root:${PASSWORD}`];
+      return runEdgetcd(cluster.url, [...args, ...login, '--command-timeout=60s']);
+    };
+    const putLarge = async () => (await as(['put', 'large', 'x'.repeat(1_000_000)])).code === 0;
+    await eventually('authentication is on', 60_000, putLarge);
+    const file = join(workshop.dataDir(), 'backup.db');
+    expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0, errors: '' });
+    expect(await as(['put', 'last', 'acknowledged'])).toMatchObject({ code: 0 });
+
+    // A restore that stops two members ends the quorum.
+    const [{ members } = { members: [] }] = await cluster.members();
+    const stop = { step: 'stop', id: '0'.repeat(32) };
+    for (const member of ['m2', 'm3']) await cluster.step(member, stop, JSON.stringify(members));
+    await eventually('m2 and m3 have stopped', 30_000, async () => {
+      const statuses = await cluster.members();
+      return statuses.filter(({ stoppedBy }) => stoppedBy.length > 0).length === 2;
+    });
+    const saved = await as(['snapshot', file, '--member', 'm1'], TOKEN);
+    expect(saved.errors).toMatch(/^No quorum has confirmed this state. It has all that m1 had/);
+    const stopped = await as(['snapshot', `${file}2`, '--member', 'm2'], TOKEN);
+    expect(stopped.errors).toMatch(/all that m2 had stored/);
+    expect(await as(['snapshot', file], TOKEN)).toMatchObject({ code: 0 });
+
+    const snapshot = openSnapshot(file, false);
+    await cluster.restore(snapshot).finally(() => snapshot.close());
+    expect((await as(['get', 'last', '--print-value-only'])).output).toBe('acknowledged\n');
+    expect((await as(['get', 'large', '--print-value-only'])).output).toHaveLength(1_000_001);
+  });
+});
 
 describe('a named cluster', () => {
   it('with roles and large values is restored from a file, then from the bucket', async () => {

@@ -35,9 +35,20 @@ export type RestoreStep =
       readonly id: string;
       readonly bumpRevision: number;
       readonly seenRevision: number;
+      /** The id of a cluster whose members must stop for good when they contact this one. */
+      readonly replaces?: string;
     }
   /** Ends a restore that was not installed. The member continues with its data. */
   | { readonly kind: 'cancel'; readonly id: string };
+
+/** The token of a restored cluster. It makes the ids new, so that the two clusters never mix. */
+export function restoredToken(clusterToken: string, id: string): string {
+  return `${clusterToken}/${id}`;
+}
+
+/** A snapshot file of everything that a member has stored, or why it has none. */
+export type SnapshotReply =
+  { readonly body: ReadableStream<Uint8Array> } | { readonly problem: string };
 
 export interface RestoreStatus {
   readonly name: string;
@@ -51,6 +62,8 @@ export interface RestoreStatus {
   readonly restoredBy: string | null;
   /** Of the member's data; it may lack the last few thousand changes. */
   readonly revision: number;
+  /** The end of the member's log. Earlier releases report none, and have no `snapshot`. */
+  readonly lastEntry?: { readonly term: number; readonly index: number };
   readonly receivedBytes: number;
   /** The file is received as a whole, and its hash is correct. */
   readonly isComplete: boolean;

@@ -26,6 +26,14 @@ export interface SnapshotInfo {
   readonly revision: number;
   readonly index: number;
   readonly term: number;
+  /** Set if no leader has confirmed the state: it is the effect of one member's whole log. */
+  readonly unconfirmed?: {
+    readonly member: string;
+    /** How many of the last entries were not known to be committed. */
+    readonly uncommitted: number;
+    /** The time of the revision, if the state has it. */
+    readonly writtenMs: number | null;
+  };
 }
 
 /** The file is not an edgetcd snapshot, or it is incomplete. */

@@ -50,7 +50,9 @@ const ROUTES: readonly (readonly [path: string, init?: RequestInit])[] = [
   ['/%76%32/keys?recursive=true'],
   ['/v2/keys/other', { method: 'PUT', body: 'value=1' }],
   ...['/version', '/health', '/livez', '/readyz', '/metrics'].map((path) => [path] as const),
-  ...['/members', '/backups', '/restore', '/raft', '/', '/nothing'].map((path) => [path] as const),
+  ...['/members', '/backups', '/restore', '/snapshot', '/raft', '/', '/nothing'].map(
+    (path) => [path] as const,
+  ),
   ['/clusters'],
   ...CLUSTERS.map((name) => [`/clusters/${name}/v3/kv/range`, post(ALL)] as const),
   ['/v3/kv/range', { method: 'OPTIONS' }],

@@ -22,6 +22,7 @@ const ROUTES: Readonly<Record<string, readonly Route[]>> = {
   ],
   BACKUP: [
     ['get', '/backups', 'Lists the backups'],
+    ['get', '/snapshot', 'Saves all that one member has stored, without a quorum'],
     ['get', '/restore', 'The state of a restore in place'],
     ['post', '/restore', 'A step of a restore in place', 'step id'],
   ],

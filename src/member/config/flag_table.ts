@@ -12,6 +12,12 @@ export const PROCESS_FLAGS: FlagSection = [
     flag('data-dir', '<dir>', 'The directory of its data', '.edgetcd-<name>'),
     flag('listen-client-urls', '<urls>', 'URLs to listen on for clients', 'http://localhost:2379'),
     flag('listen-peer-urls', '<urls>', 'URLs to listen on for peers', 'http://localhost:2380'),
+    flag(
+      'force-new-cluster',
+      null,
+      'Make a new cluster of this member and its data, once',
+      'false',
+    ),
     {
       flag: 'config-file',
       value: '<file>',

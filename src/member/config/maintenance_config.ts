@@ -21,7 +21,7 @@ export interface MaintenanceEnv {
   readonly ETCD_FEATURE_GATES?: string;
   readonly EDGETCD_BACKUP_INTERVAL?: string;
   readonly EDGETCD_BACKUP_RETENTION?: string;
-  /** Only `npm run restore` sets it, while it fills the databases of a new cluster. */
+  /** Only commands that open a data directory set it: the member serves only the operator. */
   readonly EDGETCD_RESTORE?: string;
 }
 

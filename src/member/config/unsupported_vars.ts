@@ -35,7 +35,10 @@ export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reas
   ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST: ['false', LEASES],
   ETCD_EXPERIMENTAL_ENABLE_V2V3: ['', 'the keys of v2 are not those of v3'],
   ETCD_EXPERIMENTAL_MAX_LEARNERS: ['1', 'all members must agree on it'],
-  ETCD_FORCE_NEW_CLUSTER: ['false', 'a new cluster is made from a snapshot, by npm run restore'],
+  ETCD_FORCE_NEW_CLUSTER: [
+    'false',
+    'only npm run member obeys it: save a snapshot, and restore it',
+  ],
   ETCD_KEY_FILE: ['', TLS],
   ETCD_LISTEN_CLIENT_HTTP_URLS: ['', 'HTTP and gRPC are served on ETCD_LISTEN_CLIENT_URLS'],
   ETCD_LISTEN_METRICS_URLS: ['', 'metrics are served on ETCD_LISTEN_CLIENT_URLS'],

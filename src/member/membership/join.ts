@@ -88,7 +88,8 @@ export class ClusterJoin {
     if (!this.isAlone) await env.sync();
     const { self, joining } = settings;
     const members = [...settings.members, ...(readmitted?.members ?? [])];
-    let identity = readmitted ?? (joining ? null : await clusterIdentity(settings));
+    let identity = readmitted && atAddresses(readmitted, settings.addresses);
+    if (!joining) identity ??= await clusterIdentity(settings);
     identity ??= await findOwnMemberId(self, members, null, env);
     for (;;) {
       const peers = this.#openPeers(identity);
@@ -117,6 +118,12 @@ export class ClusterJoin {
     this.#peers = new PeerSet(this.#self, identity, this.#env);
     return this.#peers;
   }
+}
+
+/** Restored founders may first start at other addresses than those of the restore. */
+function atAddresses(identity: ClusterIdentity, addresses: readonly Peer[]): ClusterIdentity {
+  const urlOf = ({ name, url }: Peer) => addresses.find((peer) => peer.name === name)?.url ?? url;
+  return { ...identity, members: identity.members.map((each) => ({ ...each, url: urlOf(each) })) };
 }
 
 /**

@@ -4,7 +4,7 @@ import type { MetaTable } from '../../storage/meta_table.ts';
 import type { PeerIdentity } from '../../transport/frame.ts';
 import type { ClusterIdentity } from '../identity.ts';
 import { MemberDirectory } from './member_directory.ts';
-import { PeerIdentityRegistry } from './peer_identity.ts';
+import { PeerIdentityRegistry, recordFormerCluster } from './peer_identity.ts';
 
 const [ID1, ID2, ID3] = ['01', '02', '03'].map((id) => id.padStart(16, '0')) as [
   string,
@@ -99,4 +99,11 @@ describe('known peers', () => {
     expect(peers.check(m2)).toEqual({ status: 'removed', reason });
     expect(peers.check({ ...m2, databaseId: 'dx' })).toEqual({ status: 'removed', reason });
   });
+});
+
+it('reports a removal to the members of replaced clusters, and to no other cluster', () => {
+  const meta = rows();
+  for (const former of ['c7', 'c8']) recordFormerCluster(meta, former);
+  const status = (clusterId: string) => knownPeers(meta).check({ ...m2, clusterId })?.status;
+  expect(['c7', 'c8', 'c9'].map(status)).toEqual(['removed', 'removed', 'refused']);
 });

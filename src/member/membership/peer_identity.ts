@@ -12,6 +12,18 @@ export interface Rejection {
 /** etcd's message to a removed member. */
 export const REMOVED = 'the member has been permanently removed from the cluster';
 
+/** The row with the ids of the clusters that this one has replaced. */
+export const FORMER_CLUSTERS_ROW = 'formerClusters';
+
+function formerClusters(meta: MetaTable): string[] {
+  return meta.text(FORMER_CLUSTERS_ROW)?.split(',') ?? [];
+}
+
+/** Members of that cluster stop when they contact this one, so that the two never both serve. */
+export function recordFormerCluster(meta: MetaTable, clusterId: string): void {
+  meta.set(FORMER_CLUSTERS_ROW, [...new Set([...formerClusters(meta), clusterId])].join());
+}
+
 /**
  * The database id of each member. A vote or an acknowledgement is a promise to remember, which a
  * member with a new database would break under the same id. So every member records the database id
@@ -38,7 +50,8 @@ export class PeerIdentityRegistry {
   check({ clusterId, memberId, databaseId }: PeerIdentity): Rejection | null {
     if (clusterId !== this.#clusterId) {
       const reason = `request cluster ID mismatch (got ${clusterId} want ${this.#clusterId})`;
-      return { status: 'refused', reason };
+      const isReplaced = formerClusters(this.#meta).includes(clusterId);
+      return { status: isReplaced ? 'removed' : 'refused', reason };
     }
     const name = this.#directory.nameOf(memberId);
     if (name === null && this.#directory.isRemoved(memberId)) {

@@ -73,7 +73,7 @@ describe('readmission', () => {
 
   it('stores the new id of a removed member, and then restarts it', async () => {
     const m2 = new Member();
-    m2.readmission.recordRemoval();
+    m2.readmission.recordRemoval(null);
     m2.listed = [[1n, 'do://m1']];
     expect(await m2.frameReceived()).toEqual(['do://m1', 'do://m3']);
     m2.listed = [[4n, `${OWN_URL}?location=weur`]];
@@ -98,9 +98,16 @@ describe('readmission', () => {
     expect(await m2.frameReceived()).toEqual(['do://m1', 'sync: true', 'restart']);
   });
 
+  it('keeps the rows of a member whose cluster was replaced, even if it is added', async () => {
+    const m2 = new Member();
+    expect(m2.readmission.recordRemoval('c9')).toMatch(/^a recovery has replaced .* cluster c9/);
+    m2.listed = [[4n, OWN_URL]];
+    expect(await m2.frameReceived()).toEqual([]);
+  });
+
   it('keeps the rows while a peer lists the member under its old id', async () => {
     const m2 = new Member();
-    m2.readmission.recordRemoval();
+    m2.readmission.recordRemoval(null);
     m2.listed = [[2n, OWN_URL]];
     expect(await m2.frameReceived()).toEqual(['do://m1', 'do://m3']);
     expect(m2.rows.has('added')).toBe(false);

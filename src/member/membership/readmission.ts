@@ -23,6 +23,8 @@ import { REMOVED } from './peer_identity.ts';
 const REMOVED_ROW = 'removed';
 const LOST_DATA_ROW = 'lostData';
 const ADDED_ROW = 'added';
+/** The row with the id of the cluster that has replaced this member's. */
+const SUCCESSOR_ROW = 'successor';
 /** The row of a new database that holds the identity found before the old one was emptied. */
 const IDENTITY_ROW = 'arrival';
 
@@ -57,10 +59,17 @@ export class Readmission {
     return this.#env.meta.number(REMOVED_ROW) !== null;
   }
 
-  /** Records that a peer reported the removal, so that it also holds after a restart. */
-  recordRemoval(): void {
-    this.#env.meta.set(REMOVED_ROW, 1);
-    this.#reason = REMOVED;
+  /**
+   * Records that a peer reported the removal, so that it also holds after a restart.
+   * @param successor the cluster that has replaced this member's, or null
+   * @returns why the member may not take part
+   */
+  recordRemoval(successor: string | null): string {
+    const { meta } = this.#env;
+    if (successor === null) meta.set(REMOVED_ROW, 1);
+    else meta.set(SUCCESSOR_ROW, successor);
+    this.#reason = successor === null ? REMOVED : replacedBy(successor);
+    return this.#reason;
   }
 
   /**
@@ -85,6 +94,8 @@ export class Readmission {
     this.#reason ??= recordedReason(this.#env.meta);
     const nowMs = this.#env.nowMs();
     if (this.#reason === null || this.#isSearching || nowMs < this.#searchedMs + RETRY_MS) return;
+    // Its rows may be the only copy of writes that the recovery has lost.
+    if (this.#env.meta.text(SUCCESSOR_ROW) !== null) return;
     this.#isSearching = true;
     this.#searchedMs = nowMs;
     this.#findNewId()
@@ -119,7 +130,17 @@ function peersOf({ all }: ReturnType<typeof recordedMembers>): readonly Peer[] {
   );
 }
 
+function replacedBy(successor: string): string {
+  return (
+    `a recovery has replaced the cluster of this member by the cluster ${successor}. The member ` +
+    'may have writes that the recovery has lost: edgetcd snapshot --data-dir saves them. To join ' +
+    'the new cluster, add the member there, and start it with an empty data directory'
+  );
+}
+
 function recordedReason(meta: MetaTable): string | null {
+  const successor = meta.text(SUCCESSOR_ROW);
+  if (successor !== null) return replacedBy(successor);
   if (meta.number(REMOVED_ROW) !== null) return REMOVED;
   return meta.text(LOST_DATA_ROW) ?? recordedDamage(meta);
 }

@@ -5,7 +5,7 @@ import type { Input } from '../../raft/input.ts';
 import { type ConfState, type Entry, EntryKind } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { touchesMembers } from '../../state/member_commands.ts';
-import { StateMachine } from '../../state/state_machine.ts';
+import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
 import type { TableStore } from '../../state/table_store.ts';
 import { matchesConfState } from './conf_state.ts';
 import type { NodeOptions } from './node_options.ts';
@@ -15,6 +15,12 @@ type ApplierOptions = Pick<NodeOptions, 'isAttended' | 'onMembers' | 'stateMachi
 
 function longApplyMs(keys: number): number {
   return keys < longApplyLimits.keysMin ? 0 : Math.ceil(keys * longApplyLimits.keyMs);
+}
+
+/** An entry of the log as the state machine takes it. */
+export function committedEntryOf({ index, term, kind, data }: Entry): CommittedEntry {
+  const confChange = kind === EntryKind.confChange;
+  return { index, term, data: confChange ? contextOf(data) : data, confChange };
 }
 
 /**
@@ -52,11 +58,9 @@ export class Applier {
   apply(entries: readonly Entry[]): ApplyResult[] {
     const results: ApplyResult[] = [];
     let membersTouched = false;
-    for (const { index, term, kind, data } of entries) {
-      const confChange = kind === EntryKind.confChange;
-      const command = confChange ? contextOf(data) : data;
+    for (const entry of entries) {
       const { keyCount } = this.#machine;
-      const result = this.#machine.apply({ index, term, data: command, confChange });
+      const result = this.#machine.apply(committedEntryOf(entry));
       if (result === null) continue;
       results.push(result);
       this.#deletedKeys += Math.max(0, keyCount - this.#machine.keyCount);

@@ -1,7 +1,7 @@
 import { DurableObject } from 'cloudflare:workers';
 import { hasEnded } from '../../api/admission.ts';
 import { ownBackupsAfterMs } from '../../api/backup/backup.ts';
-import type { RestoreStatus, RestoreStep } from '../../api/backup/restore_step.ts';
+import type { RestoreStatus, RestoreStep, SnapshotReply } from '../../api/backup/restore_step.ts';
 import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
 import { roleOf } from '../../api/clusters/objects.ts';
@@ -235,13 +235,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return this.#lifecycle.streams.fetch(request, call);
   }
 
-  /**
-   * Receives one chunk of the cluster's initial state, and null after the last. Only `npm run
-   * restore` calls it: no route leads here.
-   */
-  async restore(chunk: Uint8Array | null, bumpRevision?: number): Promise<string | null> {
+  /** A snapshot of all that the member has stored, which the gateway has authorized. */
+  async snapshot(): Promise<SnapshotReply> {
     if (!this.#isOpen) await this.#open();
-    return this.#lifecycle.data.restore(chunk, bumpRevision);
+    return this.#lifecycle.data.snapshot();
   }
 
   /** Takes a step of a restore in place, which the gateway has authorized. */

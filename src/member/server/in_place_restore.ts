@@ -1,5 +1,10 @@
 import type { BackupBucket } from '../../api/backup/backup.ts';
-import type { RestoredMember, RestoreStatus, RestoreStep } from '../../api/backup/restore_step.ts';
+import {
+  type RestoredMember,
+  type RestoreStatus,
+  type RestoreStep,
+  restoredToken,
+} from '../../api/backup/restore_step.ts';
 import { SnapshotStream } from '../../api/backup/snapshot_stream.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
@@ -16,6 +21,7 @@ import type { Durability, SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, clusterIdentity, initialMembers } from '../identity.ts';
+import { FORMER_CLUSTERS_ROW, recordFormerCluster } from '../membership/peer_identity.ts';
 import { recordFoundingIdentity } from '../membership/readmission.ts';
 import { DEFINITION_ROW, OBJECT_NAME_ROW } from '../platform/object_name.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
@@ -42,6 +48,8 @@ interface Plan {
 
 /** Bytes of the backup, from the operator or from the bucket. */
 type Part = Omit<Extract<RestoreStep, { kind: 'write' }>, 'id'>;
+
+type Installation = Omit<Extract<RestoreStep, { kind: 'install' }>, 'kind'>;
 
 /** What the restore needs of the object around the member. */
 export interface RestoreEnvironment {
@@ -73,6 +81,8 @@ export const BEING_RESTORED =
  * only after all its founders have met. So at no time do old and new data serve side by side, and
  * an interrupted restore can be repeated from the start. Until the first installation it can also
  * be cancelled.
+ *
+ * A restore into a data directory takes the same steps, at members that are started only for them.
  */
 export class InPlaceRestore {
   readonly #env: RestoreEnvironment;
@@ -132,7 +142,7 @@ export class InPlaceRestore {
     if (part.kind === 'cancel') return this.#cancel();
     if (part.kind === 'install') {
       if (!this.#isComplete) throw new Error('the member has no complete backup yet');
-      const install = () => this.#install(plan.id, identity, part.bumpRevision, part.seenRevision);
+      const install = () => this.#install(identity, part);
       this.#state = this.#env.durability.transactionSync(install);
       return this.#end('the member starts with the restored data');
     }
@@ -231,14 +241,11 @@ export class InPlaceRestore {
     return this.#plan !== null && this.#state.stageLabel === this.#plan.id;
   }
 
-  /**
-   * The token makes the ids new, so that no member of the old cluster is taken for one of these.
-   */
   async #identityIn({ id, members }: Plan): Promise<ClusterIdentity> {
     const { config } = this.#env;
     const self = members.find(({ name }) => name === config.self.name);
     if (self === undefined) throw new Error(`${config.self.name} is not among the members`);
-    const clusterToken = `${config.clusterToken}/${id}`;
+    const clusterToken = restoredToken(config.clusterToken, id);
     return clusterIdentity({ self, members, identity: members, clusterToken });
   }
 
@@ -247,7 +254,7 @@ export class InPlaceRestore {
     const { durability, config } = this.#env;
     try {
       durability.transactionSync(() => {
-        const state = this.#install(id, identity, 0, 0);
+        const state = this.#install(identity, { id, bumpRevision: 0, seenRevision: 0 });
         writeInitialState(state, BEGINNING, initialMembers(identity), config.initialAuth);
         new StateMachine(state);
         throw TRIED;
@@ -259,11 +266,13 @@ export class InPlaceRestore {
   }
 
   /** Runs in a transaction. @returns the state as it is once the transaction is committed */
-  #install(id: string, identity: ClusterIdentity, bump: number, seen: number): SqlTableStore {
+  #install(identity: ClusterIdentity, installation: Installation): SqlTableStore {
+    const { id, bumpRevision, seenRevision, replaces } = installation;
     // A store remembers its tables, and a rollback does not undo that.
     const state = new SqlTableStore(this.#env.sql, this.#meta, TABLES);
-    installBackup(state, bump, seen);
-    forgetCluster(this.#env.sql, [OBJECT_NAME_ROW, USAGE_ROW, DEFINITION_ROW]);
+    installBackup(state, bumpRevision, seenRevision);
+    forgetCluster(this.#env.sql, [OBJECT_NAME_ROW, USAGE_ROW, DEFINITION_ROW, FORMER_CLUSTERS_ROW]);
+    if (replaces) recordFormerCluster(this.#meta, replaces);
     recordFoundingIdentity(this.#meta, identity);
     this.#meta.set(DONE_ROW, id);
     return state;
@@ -277,6 +286,14 @@ export class InPlaceRestore {
     return this.#meta.text(DONE_ROW);
   }
 
+  /** An installation drops the log. */
+  get #lastEntry(): { readonly term: number; readonly index: number } {
+    if (this.#isOver) return { term: 0, index: 0 };
+    const { disk } = this.#env;
+    const index = disk.load().lastIndex;
+    return { term: disk.term(index), index };
+  }
+
   #status(problem: string | null): RestoreStatus {
     const known = this.#env.membership();
     return {
@@ -287,6 +304,7 @@ export class InPlaceRestore {
       stoppedBy: this.#stoppedBy,
       restoredBy: this.#doneId,
       revision: readMeta(this.#state).revision,
+      lastEntry: this.#lastEntry,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,
       problem,

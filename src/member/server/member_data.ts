@@ -1,13 +1,13 @@
-import type { RestoreStatus, RestoreStep } from '../../api/backup/restore_step.ts';
+import type { RestoreStatus, RestoreStep, SnapshotReply } from '../../api/backup/restore_step.ts';
 import { openSignedTokens } from '../auth/signed_tokens.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { memberConfig } from '../config/member_config.ts';
-import { NOT_TO_BE_RESTORED, RestoreReceiver } from '../maintenance/restore_receiver.ts';
 import type { MemberDirectory } from '../membership/member_directory.ts';
 import { wipeIfReadmitted } from '../membership/readmission.ts';
 import { DatabaseMigration, openDatabase } from './database.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from './in_place_restore.ts';
 import type { Instance, ObjectPlatform, OpenData } from './object_platform.ts';
+import { rescueSnapshot } from './rescue.ts';
 
 /** The member whose data this is. */
 interface Owner extends Pick<Instance, 'server' | 'fail'> {
@@ -16,13 +16,17 @@ interface Owner extends Pick<Instance, 'server' | 'fail'> {
   readonly unavailable: { readonly reason: string } | null;
 }
 
-/** The settings and the database of a member: opens, migrates and restores them. */
+interface Opened {
+  readonly data: OpenData;
+  readonly restore: InPlaceRestore;
+}
+
+/** The settings and the database of a member: opens, migrates, saves and restores them. */
 export class MemberData {
   readonly #platform: ObjectPlatform;
   readonly #owner: Owner;
-  #restoreReceiver: RestoreReceiver | null = null;
   /** Null if the database cannot be opened. */
-  #inPlaceRestore: InPlaceRestore | null = null;
+  #opened: Opened | null = null;
 
   constructor(platform: ObjectPlatform, owner: Owner) {
     this.#platform = platform;
@@ -46,26 +50,28 @@ export class MemberData {
     }
     const disk = openDatabase(sql, storage, name, settings.quotaBackendBytes);
     const data = { settings, bindings, disk, signedTokens };
-    this.#inPlaceRestore = this.#openRestore(data);
-    if (isBeingRestored(disk.meta)) return BEING_RESTORED;
-    if (!settings.restore) return data;
-    this.#restoreReceiver = new RestoreReceiver(disk, (body) => storage.transactionSync(body));
-    return 'the member is starting: it is being restored';
+    this.#opened = { data, restore: this.#openRestore(data) };
+    return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
   }
 
   async alarm(): Promise<void> {
-    await this.#inPlaceRestore?.alarm();
-  }
-
-  /** See durable_object.ts. @returns null, or why the chunk is rejected */
-  restore(chunk: Uint8Array | null, bumpRevision?: number): string | null {
-    const receiver = this.#restoreReceiver;
-    return receiver ? receiver.take(chunk, bumpRevision) : NOT_TO_BE_RESTORED;
+    await this.#opened?.restore.alarm();
   }
 
   /** Takes a step of a restore in place. @throws Error if the member has no database */
   restoreInPlace(step: RestoreStep): Promise<RestoreStatus> {
-    if (this.#inPlaceRestore !== null) return this.#inPlaceRestore.take(step);
+    return this.#open.restore.take(step);
+  }
+
+  /** The operator's snapshot. @throws Error if the member has no database */
+  snapshot(): Promise<SnapshotReply> {
+    const { disk, settings: config } = this.#open.data;
+    const { after: setTimer } = this.#platform;
+    return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer });
+  }
+
+  get #open(): Opened {
+    if (this.#opened !== null) return this.#opened;
     throw new Error(this.#owner.unavailable?.reason ?? 'the member is starting');
   }
 

@@ -219,22 +219,22 @@ export class MemberLifecycle implements Host, Instance {
   }
 
   /** The member has applied its own removal, and ends the clients' streams. */
-  stopServing(): void {
+  stopServing(reason = REMOVED): void {
     if (this.#status.kind !== 'running' && this.#status.kind !== 'catchingUp') return;
     const { server } = this.#status;
-    this.#status = { kind: 'removed', reason: REMOVED, server };
-    console.error(REMOVED);
+    this.#status = { kind: 'removed', reason, server };
+    console.error(reason);
     this.streams.stop();
   }
 
   /** A peer reports this member as removed: no quorum needs its vote, so it stops for good. */
-  removalReported(): void {
+  removalReported(successor: string | null): void {
     const server = this.server;
     // A member that was never admitted keeps its reason, and may join under another id.
-    if (server === null) return;
-    this.stopServing();
-    this.#join?.readmission.recordRemoval();
-    this.#status = { kind: 'failed', reason: REMOVED, isRemoved: true };
+    if (server === null || this.#join === null) return;
+    const reason = this.#join.readmission.recordRemoval(successor);
+    this.stopServing(reason);
+    this.#status = { kind: 'failed', reason, isRemoved: successor === null };
     server.node.stop();
   }
 

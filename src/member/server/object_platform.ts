@@ -38,7 +38,7 @@ export interface Instance {
   wait(reason: string): void;
   fail(reason: string, isRemoved?: boolean): void;
   stopServing(): void;
-  removalReported(): void;
+  removalReported(successor: string | null): void;
   stop(error: Error): void;
 }
 
@@ -110,7 +110,7 @@ export class ObjectPlatform {
           if (isRefusal) conditions.report(`peer ${peer}: ${reason}`);
           else log('debug', `peer ${peer}: ${reason}`);
         },
-        removed: () => member.removalReported(),
+        removed: (successor) => member.removalReported(successor),
       },
     };
   }

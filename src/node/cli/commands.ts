@@ -66,7 +66,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     ],
   },
   operator: {
-    snapshot: ['save the state of a cluster', snapshots],
+    snapshot: ['save the state of a cluster, or of a data directory', snapshots],
     'restore --in-place': [
       'replace the data of a running cluster',
       () => import('./client/in_place_command.ts'),
@@ -121,9 +121,12 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     'auth enable': ['require users to log in', users],
     'auth disable': ['let everybody do everything', users],
     'auth status': ['show whether users must log in', users],
-    'snapshot save': ['save a snapshot, as etcdctl does', snapshots],
+    'snapshot save': ['save a snapshot in the format of edgetcd', snapshots],
     'snapshot status': ['describe a snapshot', snapshots],
-    'snapshot restore': ['say how to restore a snapshot', snapshots],
+    'snapshot restore': [
+      'make the data directory of a member',
+      () => import('./client/snapshot_restore_command.ts'),
+    ],
     'check perf': ['measure a cluster', () => import('./client/check_command.ts')],
     'make-mirror': ['copy keys to another cluster', () => import('./client/mirror_command.ts')],
     version: ['print the version', maintenance],

@@ -25,7 +25,7 @@ describe.each([
   ['cluster copy a b', 'POST /clusters/a/copy', true],
   ['cluster limits a --bytes 9', 'PATCH /clusters/a', true],
   ['cluster delete a --yes', 'DELETE /clusters/a', true],
-  ['snapshot FILE', 'POST /clusters/room/v3/maintenance/snapshot', false],
+  ['snapshot FILE --member m1', 'GET /clusters/room/restore', false],
   ['restore --cancel', 'GET /clusters/room/restore', true],
   ['cost', 'GET /clusters/room/metrics', false],
 ])('%s', (command, request, isWriting) => {

@@ -8,12 +8,14 @@ import type { SnapshotSource } from './snapshot_source.ts';
 /** A snapshot from `etcdctl snapshot save`, or a copy of etcd's database. */
 export class BackendSnapshot implements SnapshotSource {
   readonly title: string;
+  readonly revision: number;
   readonly #file: number;
   readonly #import: BackendImport;
 
   private constructor(file: number, backend: BackendImport) {
     this.#file = file;
     this.#import = backend;
+    this.revision = Number(backend.revision);
     this.title = `revision ${backend.revision}, by etcd`;
   }
 

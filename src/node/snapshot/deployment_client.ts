@@ -57,6 +57,53 @@ export class DeploymentClient {
     );
   }
 
+  /**
+   * The members that respond and can send a snapshot, and why the others do not.
+   * @param only the name of the one member to ask
+   */
+  async survivors(only?: string): Promise<{ found: RestoreStatus[]; problems: string[] }> {
+    const found: RestoreStatus[] = [];
+    const problems = new Set<string>();
+    const asked = new Set<string>();
+    const ask = async (endpoint: string, member?: string): Promise<void> => {
+      const headers = member === undefined ? {} : { 'x-etcd-endpoint': member };
+      const statuses = await this.#fetch<RestoreStatus[]>(endpoint, '/restore', { headers });
+      for (const status of statuses) {
+        const { name, problem, lastEntry } = status;
+        asked.add(name);
+        if (lastEntry === undefined) problems.add(problem ?? `${name} runs an earlier release`);
+        else found.push(status);
+        if (lastEntry !== undefined) this.#addresses.set(name, endpoint);
+      }
+      if (member !== undefined) return;
+      // The gateway of a deployment also reaches the added members, which it may not know yet.
+      const listed = statuses.flatMap(({ members }) => members);
+      const added = listed.filter(({ name, url }) => url.startsWith('do://') && !asked.has(name));
+      const names = new Set(added.map(({ name }) => name));
+      await Promise.all([...names].map((name) => ask(endpoint, name)));
+    };
+    const note = (error: unknown) => problems.add(messageOf(error));
+    await Promise.all(this.#endpoints.map((endpoint) => ask(endpoint, only).catch(note)));
+    return { found, problems: [...problems] };
+  }
+
+  /** A snapshot file of all that the member has stored. @throws StartError */
+  async *snapshot(member: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const endpoint = this.#of(member);
+    const headers = { authorization: `Bearer ${this.#token}`, 'x-etcd-endpoint': member };
+    try {
+      const response = await this.#send(`${endpoint}/snapshot`, { headers, signal });
+      if (!response.ok || !response.body) throw await responseError(endpoint, response);
+      const reader = response.body.getReader();
+      for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value;
+    } catch (error) {
+      if (error instanceof StartError) throw error;
+      throw new StartError(
+        `the snapshot of ${member} has ended (${messageOf(error)}): save it again`,
+      );
+    }
+  }
+
   async status(member: string): Promise<RestoreStatus> {
     const headers = { 'x-etcd-endpoint': member };
     const statuses = await this.#fetch<RestoreStatus[]>(this.#of(member), '/restore', { headers });
@@ -103,11 +150,15 @@ export class DeploymentClient {
    * @param members each of them must be healthy, where it has an endpoint of its own
    * @param ignoredAlarms do not count
    */
-  async illness(members: readonly string[], ignoredAlarms: readonly string[] = []) {
+  async illness(
+    members: readonly string[],
+    ignoredAlarms: readonly string[] = [],
+    signal: AbortSignal | null = null,
+  ) {
     const query = new URLSearchParams(ignoredAlarms.map((alarm) => ['exclude', alarm]));
     try {
       for (const endpoint of new Set(members.map((member) => this.#of(member)))) {
-        await this.#fetch(endpoint, `/health?${query}`);
+        await this.#fetch(endpoint, `/health?${query}`, { signal });
       }
       return null;
     } catch (error) {
@@ -125,7 +176,8 @@ export class DeploymentClient {
   async #fetch<T>(endpoint: string, path: string, init: Init = {}): Promise<T> {
     const headers = { ...init.headers, authorization: `Bearer ${this.#token}` };
     const uploadMs = Math.ceil((init.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
-    const signal = AbortSignal.timeout(RESPONSE_MS + uploadMs);
+    const timeout = AbortSignal.timeout(RESPONSE_MS + uploadMs);
+    const signal = init.signal ? AbortSignal.any([timeout, init.signal]) : timeout;
     try {
       const response = await this.#send(endpoint + path, { ...init, headers, signal });
       if (response.ok) return JSON.parse(await response.text()) as T;

@@ -20,7 +20,9 @@ export function isEtcdFile(path: string): boolean {
       closeSync(file);
     }
   } catch (error) {
-    throw new StartError(`cannot read ${path}: ${systemCode(error) ?? String(error)}`);
+    const code = systemCode(error) ?? String(error);
+    const way = 'it is a directory: npm run snapshot -- --data-dir makes a file of it';
+    throw new StartError(`cannot read ${path}: ${code === 'EISDIR' ? way : code}`);
   }
 }
 

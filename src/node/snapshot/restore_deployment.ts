@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RestoreStatus } from '../../api/backup/restore_step.ts';
+import type { RestoredMember, RestoreStatus } from '../../api/backup/restore_step.ts';
 import type { Console } from '../common/console.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import type { DeploymentClient } from './deployment_client.ts';
@@ -19,7 +19,7 @@ const UNFINISHED =
   'The restore is not complete, and the cluster serves no client: run the command again';
 
 /** A snapshot on this machine, or the name of a backup that the members can read themselves. */
-export type RestoreSource = SnapshotSource | { readonly backup: string };
+export type RestoreSource = Pick<SnapshotSource, 'chunks'> | { readonly backup: string };
 
 /** The requests that a restore needs. */
 export type RestoreClient = Pick<DeploymentClient, 'members' | 'status' | 'step' | 'illness'>;
@@ -34,7 +34,8 @@ interface Restore {
 /**
  * Replaces the data of a running cluster: see member/server/in_place_restore.ts. Until all members
  * have the whole backup and have tried it, a failure leaves the cluster with its data.
- * @param signal cancels the restore, unless the members are installing the backup
+ * @param signal cancels the restore. Once the members install the backup, it only ends the wait
+ * for their health
  * @throws StartError
  */
 export async function restoreDeployment(
@@ -48,41 +49,95 @@ export async function restoreDeployment(
   const unavailable = statuses.find(({ problem }) => problem !== null);
   if (unavailable) throw new StartError(unavailable.problem ?? '');
   const names = statuses.map(({ name }) => name);
-  const members = JSON.stringify(statuses[0]?.members);
-  const id = randomBytes(16).toString('hex');
+  const members = statuses[0]?.members ?? [];
+  const restore = { client, id: newRestoreId(), signal };
   const earlier = statuses.flatMap(({ stoppedBy }) => stoppedBy);
   let mayBeInstalled = earlier.length > 0;
   try {
-    for (const name of names) {
-      signal?.throwIfAborted();
-      const stop = () => client.step(name, { step: 'stop', id }, members);
-      await until(stop, ({ stoppedBy }) => stoppedBy[0] === id);
-    }
+    await stop(restore, names, members);
     console.line(`${names.join(', ')} have stopped, and keep their data until all have the backup`);
-    await transfer({ client, id, signal }, names, source);
+    await transfer(restore, names, source);
     signal?.throwIfAborted();
     console.line(`${names.join(', ')} have the backup`);
-    const seen = String(Math.max(...statuses.map(({ revision }) => revision)));
-    const query = {
-      step: 'install',
-      id,
-      'bump-revision': `${bumpRevision}`,
-      'seen-revision': seen,
-    };
+    const seenRevision = Math.max(...statuses.map(({ revision }) => revision));
     mayBeInstalled = true;
-    for (const name of names) {
-      // A member that another command has just cancelled ignores the step until it has restarted.
-      const install = () => client.step(name, query);
-      await until(install, ({ restoredBy }) => restoredBy === id);
-    }
+    await install(restore, names, { bumpRevision, seenRevision });
   } catch (error) {
-    const outcome = await undo(client, names, [id, ...earlier], mayBeInstalled);
+    const outcome = await undo(client, names, [restore.id, ...earlier], mayBeInstalled, signal);
     throw new StartError(`${messageOf(error)}. ${outcome ?? UNFINISHED}`);
   }
-  const illness = await untilServing(client, names);
+  const illness = await untilServing(client, names, signal);
   if (illness !== null) throw new StartError(`the data is restored, but ${illness}`);
   const alarm = await client.illness(names);
   if (alarm !== null) console.line(`the backup has an alarm, which stays: ${alarm}`);
+}
+
+/** The cluster that stopped members found with a snapshot. */
+export interface RestorePlan {
+  /** The ids of the cluster derive from it. */
+  readonly id: string;
+  readonly members: readonly RestoredMember[];
+  readonly bumpRevision: number;
+  /** The id of the old cluster, whose members stop when they reach these. */
+  readonly replaces?: string | undefined;
+}
+
+export function newRestoreId(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/**
+ * Takes the same steps at members that are started only for them (stopped_members.ts). After a
+ * failure they keep their data. @throws StartError
+ */
+export async function restoreStopped(
+  client: DeploymentClient,
+  names: readonly string[],
+  source: SnapshotSource,
+  plan: RestorePlan,
+): Promise<void> {
+  const { found, problems } = await client.survivors();
+  if (found.length < names.length) throw new StartError(problems.join('; '));
+  const restore = { client, id: plan.id, signal: undefined };
+  try {
+    await stop(restore, names, plan.members);
+    await transfer(restore, names, source);
+    await install(restore, names, { ...plan, seenRevision: 0 });
+  } catch (error) {
+    await Promise.allSettled(names.map((name) => resume(client, name, [plan.id])));
+    throw error;
+  }
+}
+
+async function stop(
+  { client, id, signal }: Restore,
+  names: readonly string[],
+  members: readonly RestoredMember[],
+): Promise<void> {
+  for (const name of names) {
+    signal?.throwIfAborted();
+    const step = () => client.step(name, { step: 'stop', id }, JSON.stringify(members));
+    await until(step, ({ stoppedBy }) => stoppedBy[0] === id);
+  }
+}
+
+async function install(
+  { client, id }: Restore,
+  names: readonly string[],
+  how: Pick<RestorePlan, 'bumpRevision' | 'replaces'> & { readonly seenRevision: number },
+): Promise<void> {
+  const query = {
+    step: 'install',
+    id,
+    'bump-revision': `${how.bumpRevision}`,
+    'seen-revision': `${how.seenRevision}`,
+    ...(how.replaces && { replaces: how.replaces }),
+  };
+  for (const name of names) {
+    // A member that another command has just cancelled ignores the step until it has restarted.
+    const step = () => client.step(name, query);
+    await until(step, ({ restoredBy }) => restoredBy === id);
+  }
 }
 
 /** Ends an interrupted restore. @throws StartError if a member has installed it already */
@@ -107,6 +162,7 @@ async function undo(
   names: readonly string[],
   ids: readonly string[],
   mayBeInstalled: boolean,
+  signal?: AbortSignal,
 ): Promise<string | null> {
   const isInstalled = ({ restoredBy }: RestoreStatus) => ids.includes(restoredBy ?? '');
   const ask = (name: string) => client.status(name).catch(() => null);
@@ -123,7 +179,8 @@ async function undo(
     const way = `when ${silent.join(', ')} responds again, run the command with --cancel`;
     return `The other members continue with the data that they had; ${way}`;
   }
-  const illness = await untilServing(client, names);
+  // After Ctrl-C the operator does not want to wait for an election.
+  const illness = signal?.aborted ? null : await untilServing(client, names, signal);
   return `The members continue with the data that they had${illness ? `, but ${illness}` : ''}`;
 }
 
@@ -151,10 +208,12 @@ async function until(
 }
 
 /** Waits for the members to serve clients. @returns null, or why they do not */
-async function untilServing(client: RestoreClient, names: readonly string[]) {
+async function untilServing(client: RestoreClient, names: readonly string[], signal?: AbortSignal) {
   for (const end = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
-    const illness = await client.illness(names, ALARMS);
-    if (illness === null || Date.now() > end) return illness;
+    const illness = await client.illness(names, ALARMS, signal);
+    if (illness === null) return null;
+    if (signal?.aborted) return `${messageOf(signal.reason)} before the members were healthy`;
+    if (Date.now() > end) return illness;
   }
 }
 
@@ -192,7 +251,7 @@ async function copy({ client, id, signal }: Restore, name: string, backup: strin
 async function send(
   { client, id, signal }: Restore,
   names: readonly string[],
-  source: SnapshotSource,
+  source: Pick<SnapshotSource, 'chunks'>,
 ): Promise<readonly (string | null)[]> {
   const receivers = new Set(names);
   let at = 0;

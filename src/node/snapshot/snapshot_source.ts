@@ -1,11 +1,14 @@
 import { createHash } from 'node:crypto';
 import { readSync } from 'node:fs';
-import { SNAPSHOT_HASH_BYTES } from '../../api/backup/snapshot_file.ts';
+import { SNAPSHOT_HASH_BYTES, type SnapshotInfo } from '../../api/backup/snapshot_file.ts';
 
 /** A snapshot from which a new cluster can start. */
 export interface SnapshotSource {
   /** A description for log output. */
   readonly title: string;
+  readonly revision: number;
+  /** A file of etcd has none. */
+  readonly info?: SnapshotInfo;
   chunks(): Iterable<Uint8Array>;
   close(): void;
 }

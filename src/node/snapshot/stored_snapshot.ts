@@ -45,6 +45,10 @@ export class StoredSnapshot implements SnapshotSource {
     }
   }
 
+  get revision(): number {
+    return this.info.revision;
+  }
+
   get title(): string {
     const { revision, cluster, version } = this.info;
     return `revision ${revision} of cluster ${cluster}, by ${version}`;

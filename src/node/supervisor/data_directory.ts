@@ -1,7 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import {
+  closeSync,
   existsSync,
+  fsyncSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -9,6 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import type { RestoredMember } from '../../api/backup/restore_step.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 
 /**
@@ -47,10 +51,26 @@ export interface StandaloneRecord {
   readonly name: string;
 }
 
+/** A restore that the next start of `edgetcd member` finishes, kept in restore.json. */
+export interface RestoreRecord {
+  readonly version: 1;
+  /** The same for all members that are restored from the same file. */
+  readonly id: string;
+  /** Null: the start names the member. */
+  readonly name: string | null;
+  /** The founders. Null: the member alone, at the peer URL of its start. */
+  readonly members: readonly RestoredMember[] | null;
+  readonly token: string;
+  readonly bumpRevision: number;
+  readonly skipHashCheck: boolean;
+}
+
 /** One of these files identifies the databases in a directory. No member starts without it. */
 const RECORDS = ['cluster.json', 'member.json', 'separate.json'] as const;
 /** Contains the command of a restore, from before its first change until it is complete. */
 const RESTORING = 'restoring';
+/** Exists if the last start had --force-new-cluster. */
+const FORCED = 'forced';
 /** The files of {@link DirectoryLock}, which may outlive a killed process. */
 const LOCK_FILE = /^lock($|\.)/;
 /** The directory that the runtime creates inside a member's directory. */
@@ -125,12 +145,54 @@ export class DataDirectory {
         `the restore into ${this.path} was interrupted; nothing can start on it. Repeat it:\n${command}`,
       );
     }
-    const member = this.entries().find((name) => existsSync(join(this.path, name, DATABASES)));
+    const [member] = this.members;
     if (this.isRecorded || member === undefined) return;
     throw new StartError(
       `${this.path} has a database of ${member}, but no ${RECORDS[0]}: a restore was interrupted, ` +
         'or the file was removed. Put the file back, or empty the directory and restore again',
     );
+  }
+
+  /** The names of the members that have a database here. */
+  get members(): string[] {
+    return this.entries().filter((name) => existsSync(join(this.path, name, DATABASES)));
+  }
+
+  /** The name of the cluster in any of the records, or null. @throws StartError */
+  get clusterName(): string | null {
+    return this.readRecord()?.name ?? (this.readMember() ?? this.readStandalone())?.cluster ?? null;
+  }
+
+  /** The snapshot that a member installs before it starts. */
+  get snapshotPath(): string {
+    return join(this.path, 'restore.snapshot');
+  }
+
+  /** @throws StartError */
+  readRestore(): RestoreRecord | null {
+    return this.readJson('restore.json', isRestoreRecord);
+  }
+
+  writeRestore(record: RestoreRecord): void {
+    this.replace('restore.json', `${JSON.stringify(record, null, 2)}\n`, 0o600);
+  }
+
+  /** The removal is durable, because a second installation would undo the member's later writes. */
+  removeRestore(): void {
+    rmSync(join(this.path, 'restore.json'), { force: true });
+    this.sync();
+    rmSync(this.snapshotPath, { force: true });
+  }
+
+  get wasForced(): boolean {
+    return existsSync(join(this.path, FORCED));
+  }
+
+  recordForced(isForced: boolean): void {
+    if (isForced === this.wasForced) return;
+    if (isForced) this.replace(FORCED, '', 0o600);
+    else rmSync(join(this.path, FORCED));
+    this.sync();
   }
 
   /** The directory of a member's databases. */
@@ -184,7 +246,7 @@ export class DataDirectory {
   }
 
   /** Rejects a data directory of etcd: the cluster would ignore its keys and begin empty. */
-  private rejectEtcdDirectory(): void {
+  rejectEtcdDirectory(): void {
     if (
       this.isRecorded ||
       !['snap', 'wal'].some((name) => existsSync(join(this.path, 'member', name)))
@@ -198,6 +260,15 @@ export class DataDirectory {
         `  npm run restore -- --snapshot ${database} --skip-hash-check --data-dir ${this.path}-restored\n` +
         `  npm start -- --data-dir ${this.path}-restored`,
     );
+  }
+
+  private sync(): void {
+    const directory = openSync(this.path, 'r');
+    try {
+      fsyncSync(directory);
+    } finally {
+      closeSync(directory);
+    }
   }
 
   private get isRecorded(): boolean {
@@ -282,6 +353,12 @@ function isMemberRecord(value: unknown): value is MemberRecord {
     Number.isInteger(record['port']) &&
     Array.isArray(record['peers'])
   );
+}
+
+function isRestoreRecord(value: unknown): value is RestoreRecord {
+  const { version, id, token, bumpRevision } = Object(value) as Partial<RestoreRecord>;
+  const texts = [id, token].every((text) => typeof text === 'string');
+  return version === 1 && texts && Number.isInteger(bumpRevision);
 }
 
 function isStandaloneRecord(value: unknown): value is StandaloneRecord {

@@ -1,8 +1,9 @@
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { must } from '../../lib/assert.ts';
+import type { Console } from '../common/console.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
-import { findProcess, isAlive, type ProcessId } from './process.ts';
+import { findProcess, isAlive, killNow, type ProcessId } from './process.ts';
 
 /** The processes that use a data directory: the supervisor and its members. */
 interface LockContent {
@@ -12,6 +13,7 @@ interface LockContent {
 
 /** A lock file without readable content is still being written, unless it is older than this. */
 const writeTimeoutMs = 5_000;
+const leftoverTimeoutMs = 3_000;
 
 /**
  * The exclusive right to run on a data directory, because two processes on the same databases
@@ -39,6 +41,13 @@ export class DirectoryLock {
     return new DirectoryLock(path, leftovers);
   }
 
+  /** For a reader that cannot write. @throws StartError when a live process uses the directory */
+  static checkUnused(directory: string): void {
+    const found = read(join(directory, 'lock'));
+    const user = found && [found.supervisor, ...Object.values(found.members)].find(isAlive);
+    if (user) throw inUseError(directory, user.pid);
+  }
+
   /** Records a member's process (null: none), so that a later supervisor can kill it. */
   setMember(name: string, pid: number | null): void {
     // A member may exit after the release, when another supervisor may own the directory.
@@ -55,6 +64,17 @@ export class DirectoryLock {
   release(): void {
     this.released = true;
     rmSync(this.path, { force: true });
+  }
+}
+
+/** Kills the members of a dead supervisor, which still have their databases open. */
+export async function killOrphans(lock: DirectoryLock, console: Console): Promise<void> {
+  for (const leftover of lock.leftovers) {
+    console.warning(
+      `killing process ${leftover.pid}, a member that still runs from an earlier start`,
+    );
+    if (await killNow(leftover, leftoverTimeoutMs)) continue;
+    throw new StartError(`process ${leftover.pid} of an earlier start does not end; kill it first`);
   }
 }
 

@@ -6,13 +6,11 @@ import { messageOf, StartError } from '../common/start_error.ts';
 import { bundleWorker, workerEntry } from './bundle.ts';
 import { type ClientPort, divideListeners } from './client_port.ts';
 import { DataDirectory } from './data_directory.ts';
-import { DirectoryLock } from './directory_lock.ts';
+import { DirectoryLock, killOrphans } from './directory_lock.ts';
 import { SupervisedMember } from './member_process.ts';
-import { killNow } from './process.ts';
 import type { Lookup } from './system_resolver.ts';
 import { memberUrl } from './worker_bindings.ts';
 
-const leftoverTimeoutMs = 3_000;
 const stopTimeoutMs = 4_500;
 
 /** The configuration of a member that is about to start. */
@@ -72,7 +70,7 @@ export class LocalCluster {
   static async open(
     options: { readonly dataDir: string; readonly restart: boolean },
     console: Console,
-    plan: (directory: DataDirectory) => Promise<ClusterPlan>,
+    plan: (directory: DataDirectory, lock: DirectoryLock) => Promise<ClusterPlan>,
   ): Promise<LocalCluster> {
     const directory = new DataDirectory(options.dataDir);
     directory.create();
@@ -82,7 +80,7 @@ export class LocalCluster {
       directory.checkComplete();
       // Before the plan, which has lasting effects.
       const script = await bundleWorker(workerEntry);
-      const planned = await plan(directory);
+      const planned = await plan(directory, lock);
       const members: SupervisedMember[] = [];
       const clientPorts: ClientPort[] = [];
       for (const member of planned.members) {
@@ -146,17 +144,6 @@ export class LocalCluster {
       this.directory.removePid(member.name);
     }
     this.lock.release();
-  }
-}
-
-/** Kills the members of a dead supervisor, which still have their databases open. */
-export async function killOrphans(lock: DirectoryLock, console: Console): Promise<void> {
-  for (const leftover of lock.leftovers) {
-    console.warning(
-      `killing process ${leftover.pid}, a member that still runs from an earlier start`,
-    );
-    if (await killNow(leftover, leftoverTimeoutMs)) continue;
-    throw new StartError(`process ${leftover.pid} of an earlier start does not end; kill it first`);
   }
 }
 

@@ -17,6 +17,11 @@ export async function planCluster(
   directory: DataDirectory,
   console: Console,
 ): Promise<ClusterPlan> {
+  if (directory.readRestore() !== null) {
+    throw new StartError(
+      `${directory.path} was restored for one member: start npm run member on it`,
+    );
+  }
   const kept = directory.readRecord();
   const record = recordOf(options, kept, directory.path);
   const peerPorts = options.grpc ? planPeerPorts(record.ports) : record.ports;

@@ -17,7 +17,8 @@ export type Probe =
     }
   /** The member runs, but will not serve without an operator. */
   | { readonly state: 'refused'; readonly reason: string; readonly isRemoved: boolean }
-  | { readonly state: 'waiting'; readonly reason: string };
+  /** With `isStarting` the member itself has said that it will serve without help. */
+  | { readonly state: 'waiting'; readonly reason: string; readonly isStarting?: true };
 
 /** Requests /health and /v3/maintenance/status once. Never throws. */
 export async function probeMember(url: string, timeoutMs: number): Promise<Probe> {
@@ -26,7 +27,7 @@ export async function probeMember(url: string, timeoutMs: number): Promise<Probe
     const state = memberStateIn(health.headers[MEMBER_STATE_HEADER]);
     if (state === null) return await probeStatus(url, health.status === 200, timeoutMs);
     const reason = reasonOf(health.body) ?? state;
-    if (state === 'starting') return { state: 'waiting', reason };
+    if (state === 'starting') return { state: 'waiting', reason, isStarting: true };
     return { state: 'refused', reason, isRemoved: state === 'removed' };
   } catch (error) {
     return { state: 'waiting', reason: connectionReason(error) };

@@ -36,6 +36,10 @@ function checkDirectory(directory: DataDirectory, wanted: StandaloneRecord): voi
   if (directory.readRecord() !== null || directory.readMember() !== null) {
     throw new StartError(`${path} was created by npm start; choose another --data-dir`);
   }
+  const restored = directory.readRestore()?.name ?? wanted.name;
+  if (restored !== wanted.name) {
+    throw new StartError(`${path} was restored with --name ${restored}, not ${wanted.name}`);
+  }
   const kept = directory.readStandalone();
   if (kept === null || (kept.name === wanted.name && kept.cluster === wanted.cluster)) return;
   throw new StartError(

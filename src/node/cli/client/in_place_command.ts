@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
-import { RESTORED_REVISION_MAX } from '../../../config/restore.ts';
+import { BUMP_REVISION, RESTORED_REVISION_MAX } from '../../../config/restore.ts';
 import { Console } from '../../common/console.ts';
 import { intIn } from '../../common/flag_values.ts';
 import { StartError } from '../../common/start_error.ts';
 import { DeploymentClient } from '../../snapshot/deployment_client.ts';
+import { lossNotice } from '../../snapshot/loss_notice.ts';
 import { openSnapshot } from '../../snapshot/open_snapshot.ts';
 import {
   cancelRestore,
@@ -13,9 +14,6 @@ import {
 import type { Commands } from '../command.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG, SNAPSHOT_FLAGS } from '../global_flags.ts';
 import type { Task } from '../task.ts';
-
-/** Above all revisions that clients of the old cluster may have seen since the backup. */
-const BUMP_REVISION = 1_000_000_000;
 
 export const commands: Commands = {
   'restore --in-place': {
@@ -77,10 +75,12 @@ async function restoreInPlace(task: Task): Promise<void> {
     const backup = await findBackup(client, wanted);
     console.line(`restoring ${backup}`);
     await restore({ backup });
+    console.line('Writes after that backup are lost');
   } else if (file !== null) {
     const snapshot = openSnapshot(resolve(file), line.isOn('skip-hash-check'));
     console.line(`${resolve(file)}: ${snapshot.title}`);
     await restore(snapshot).finally(() => snapshot.close());
+    for (const notice of lossNotice(snapshot, bumpRevision)) console.line(notice);
   }
   console.line('the cluster serves the restored data');
 }

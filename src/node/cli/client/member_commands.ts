@@ -1,6 +1,6 @@
-import type { messages } from '../../../client/index.ts';
+import { Code, EtcdError, type messages } from '../../../client/index.ts';
 import type { Commands } from '../command.ts';
-import { badArguments } from '../failure.ts';
+import { badArguments, Exit, Failure } from '../failure.ts';
 import { FORMATS } from '../global_flags.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
@@ -18,6 +18,14 @@ export const commands: Commands = {
   'member list': {
     about: 'Lists the members of the cluster.',
     usage: '[flags]',
+    flags: [
+      {
+        flag: 'consistency',
+        value: '<letter>',
+        meaning: 'l: confirmed by a quorum, s: as one member knows them',
+        fallback: 'l, or s without a quorum',
+      },
+    ],
     formats: FORMATS,
     examples: ['member list -w table'],
     run: list,
@@ -54,9 +62,26 @@ export const commands: Commands = {
   },
 };
 
-async function list(task: Task): Promise<void> {
+/** An operator needs the list most when the quorum is lost. */
+async function readMembers(task: Task): Promise<messages.MemberListResponse> {
+  const consistency = task.text('consistency');
+  if (consistency !== null && !['l', 's'].includes(consistency)) {
+    throw new Failure(`unknown consistency flag "${consistency}"`, Exit.format);
+  }
   const etcd = await task.etcd();
-  const response = await etcd.call('/v3/cluster/member/list', { linearizable: true });
+  const read = (linearizable: boolean) => etcd.call('/v3/cluster/member/list', { linearizable });
+  if (consistency !== null) return read(consistency === 'l');
+  return read(true).catch(async (error: unknown) => {
+    const codes: readonly Code[] = [Code.unavailable, Code.deadlineExceeded];
+    if (!(error instanceof EtcdError) || !codes.includes(error.code)) throw error;
+    const response = await read(false).catch(() => Promise.reject(error));
+    task.err.line('No quorum confirms this list: it is that of one member, and may be out of date');
+    return response;
+  });
+}
+
+async function list(task: Task): Promise<void> {
+  const response = await readMembers(task);
   const { out, format } = task;
   if (isMessage(task)) {
     if (task.isHex && format === 'json') out.line(hexJson(response));

@@ -1,56 +1,47 @@
-import {
-  closeSync,
-  createWriteStream,
-  fstatSync,
-  openSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
-import { SNAPSHOT_HASH_BYTES } from '../../../api/backup/snapshot_file.ts';
 import { isClusterUrl } from '../../../api/clusters/url.ts';
+import { EtcdError } from '../../../client/index.ts';
+import { DeploymentClient } from '../../snapshot/deployment_client.ts';
 import { isEtcdFile } from '../../snapshot/etcd_file.ts';
-import { hasHash } from '../../snapshot/snapshot_source.ts';
+import { unconfirmedNotice } from '../../snapshot/loss_notice.ts';
+import { saveSnapshot, saveSurvivor } from '../../snapshot/save_snapshot.ts';
 import { snapshotStatus } from '../../snapshot/snapshot_status.ts';
 import { StoredSnapshot } from '../../snapshot/stored_snapshot.ts';
 import type { Commands } from '../command.ts';
-import { badArguments, Failure } from '../failure.ts';
+import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG } from '../global_flags.ts';
-import { shellWord } from '../shell_word.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { sizeText } from './go_text.ts';
 import { printRows } from './print.ts';
 
-const MEANING = 'As in etcdctl';
-
-const RESTORE_FLAGS: readonly ClientFlag[] = [
-  { flag: 'data-dir', value: '<dir>', meaning: MEANING },
-  { flag: 'skip-hash-check', meaning: MEANING },
-  { flag: 'bump-revision', value: '<count>', meaning: MEANING },
-  { flag: 'mark-compacted', meaning: MEANING },
-  { flag: 'name', value: '<name>', meaning: MEANING },
-  { flag: 'wal-dir', value: '<dir>', meaning: MEANING },
-  { flag: 'initial-cluster', value: '<list>', meaning: MEANING },
-  { flag: 'initial-cluster-token', value: '<text>', meaning: MEANING },
-  { flag: 'initial-advertise-peer-urls', value: '<url,…>', meaning: MEANING },
-];
+const MEMBER_FLAG: ClientFlag = {
+  flag: 'member',
+  value: '<name>',
+  meaning: 'The member to save',
+  fallback: 'the most up-to-date one',
+};
 
 export const commands: Commands = {
   snapshot: {
     about: 'Saves a snapshot of the state of one member.',
     usage: '<file> [flags]',
-    flags: [OPERATOR_TOKEN_FLAG],
+    flags: [
+      OPERATOR_TOKEN_FLAG,
+      { flag: 'data-dir', value: '<dir>', meaning: 'Read a data directory that is not in use' },
+      MEMBER_FLAG,
+    ],
     formats: FORMATS,
     notes: [
-      "The operator's token opens named clusters. Any other needs a user with the role root.",
+      "With the operator's token or --data-dir it needs no quorum, and saves all that one member has",
+      'stored. Otherwise it needs a user with the role root, if authentication is on.',
     ],
     examples: [
       'snapshot --endpoints 10.0.0.1:2379 backup.db',
       'snapshot --cluster room-42 room.db',
+      'snapshot --data-dir /var/lib/edgetcd backup.db',
     ],
     run: snapshot,
   },
@@ -58,13 +49,19 @@ export const commands: Commands = {
     about: 'Saves a snapshot of the state of a member.',
     usage: '<file> [flags]',
     formats: FORMATS,
+    notes: [
+      "The file has edgetcd's own format, which etcdutl cannot read: snapshot status checks it. For",
+      "etcd's format, run etcdctl snapshot save. With EDGETCD_OPERATOR_TOKEN it needs no quorum.",
+    ],
     examples: ['snapshot save backup.db'],
-    run: async ({ args: [path, ...more], target, out }) => {
+    run: async (task) => {
+      const [path, ...more] = task.args;
       if (path === undefined || more.length > 0) {
         throw badArguments('snapshot save expects one argument');
       }
-      await save(target, path);
-      out.line(`Snapshot saved at ${path}`);
+      await saveCluster(task, path);
+      task.out.line(`Snapshot saved at ${path}`);
+      describe(task, path);
     },
   },
   'snapshot status': {
@@ -77,22 +74,26 @@ export const commands: Commands = {
     examples: ['snapshot status backup.db -w table'],
     run: status,
   },
-  'snapshot restore': {
-    about: 'Says by which command a cluster is created from a snapshot.',
-    usage: '<file> [flags]',
-    flags: RESTORE_FLAGS,
-    notes: ['The flags are those of etcdctl. The new cluster needs no names and URLs of members.'],
-    examples: ['restore --snapshot backup.db --data-dir .edgetcd-restored'],
-    run: nameRestore,
-  },
 };
 
 async function snapshot(task: Task): Promise<void> {
+  const dataDir = task.text('data-dir');
+  const member = task.text('member') ?? undefined;
+  if (dataDir !== null && task.typed.has('endpoints')) {
+    task.line.refuse('give --data-dir or --endpoints, not both');
+  }
   task.check('<file>');
   const path = resolve(task.args[0] ?? '');
-  await save(task.target.urls.every(isClusterUrl) ? task.asOperator() : task.target, path);
+  if (dataDir === null) await saveCluster(task, path, member);
+  else {
+    // Loaded on demand, because the installed package may have to install the runtime first.
+    const { saveDirectory } = await import('../../snapshot/directory_snapshot.ts');
+    const named = task.text('cluster') ?? undefined;
+    await saveDirectory({ dataDir: resolve(dataDir), member, named }, path);
+  }
   const { revision } = isEtcdFile(path) ? snapshotStatus(path) : infoOf(path);
   task.out.line(`Snapshot saved at ${path}: ${statSync(path).size} bytes, revision ${revision}`);
+  describe(task, path);
 }
 
 function infoOf(path: string): StoredSnapshot['info'] {
@@ -101,23 +102,44 @@ function infoOf(path: string): StoredSnapshot['info'] {
   return stored.info;
 }
 
-async function save(target: Target, path: string): Promise<void> {
-  const etcd = await target.etcd();
-  // The file appears only when it is complete.
-  const part = `${path}.part`;
+/** Warns of a snapshot that no quorum has confirmed. */
+function describe({ err }: Task, path: string): void {
+  if (!isEtcdFile(path)) for (const line of unconfirmedNotice(infoOf(path))) err.line(line);
+}
+
+/** Saves as the operator if the token may be the operator's, and otherwise as a client. */
+async function saveCluster(task: Task, path: string, member?: string): Promise<void> {
+  const operator = task.asOperator();
+  const { token } = operator.access;
+  const problem =
+    token === undefined
+      ? "the operator's token, or snapshot --data-dir, saves a member without a quorum"
+      : await saveSurvivor(
+          new DeploymentClient(operator.urls, token, operator.fetch),
+          path,
+          member,
+        );
+  if (problem === null) return;
+  if (member !== undefined) throw new Failure(`cannot save ${member}: ${problem}`);
   try {
-    const file = createWriteStream(part, { mode: 0o600, flush: true });
-    await pipeline(etcd.maintenance.snapshot(), file);
-    const saved = openSync(part, 'r');
-    // Both etcd's snapshots and ours end with a hash of the rest.
-    const isWhole = hasHash(saved, fstatSync(saved).size - SNAPSHOT_HASH_BYTES);
-    closeSync(saved);
-    if (!isWhole) throw new Failure('the snapshot is damaged: save it again');
-    renameSync(part, path);
+    await saveAsClient(operator.urls.every(isClusterUrl) ? operator : task.target, path);
   } catch (error) {
-    rmSync(part, { force: true });
-    throw error;
+    const failure = error instanceof EtcdError ? asFailure(error) : null;
+    // These exit codes have their own advice.
+    const isExplained = token === undefined && failure?.exit !== Exit.error;
+    if (failure === null || isExplained || failure.exit === Exit.connection) throw error;
+    throw new Failure(
+      `${failure.message}\n${token ? 'as the operator: ' : ''}${problem}`,
+      failure.exit,
+    );
   }
+}
+
+async function saveAsClient(target: Target, path: string): Promise<void> {
+  const etcd = await target.etcd();
+  // A stream waits for its login without a limit, and a login needs a quorum.
+  if (target.access.user !== undefined) await etcd.maintenance.status();
+  await saveSnapshot((signal) => etcd.maintenance.snapshot({ signal }), path);
 }
 
 const TITLES = ['hash', 'revision', 'total keys', 'total size'];
@@ -138,19 +160,4 @@ async function status(task: Task): Promise<void> {
     const row = [hash.toString(16), String(revision), String(totalKey), sizeText(totalSize)];
     printRows(task, TITLES, [row]);
   }
-}
-
-/** @throws Failure with the command that restores the file */
-async function nameRestore(task: Task): Promise<never> {
-  const [path = 'backup.db'] = task.args;
-  const bump = task.text('bump-revision');
-  const words = [
-    ...['--snapshot', shellWord(path)],
-    ...['--data-dir', shellWord(task.text('data-dir') ?? '.edgetcd-restored')],
-    ...(bump === null ? [] : ['--bump-revision', shellWord(bump)]),
-    ...['mark-compacted', 'skip-hash-check']
-      .filter((flag) => task.line.isOn(flag))
-      .map((flag) => `--${flag}`),
-  ];
-  throw badArguments(`nothing was restored: run edgetcd restore ${words.join(' ')}`);
 }

@@ -25,6 +25,8 @@ test('the defaults are those of etcd', () => {
     },
     logLevel: 'info',
     restart: true,
+    peerUrl: 'http://localhost:2380',
+    forceNewCluster: false,
     grpc: true,
     notes: [],
   });

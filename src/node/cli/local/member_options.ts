@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { defaults } from '../../../config.ts';
 import { allFlags, type Command, type Environment } from '../../../lib/command.ts';
@@ -7,6 +8,7 @@ import {
   PROCESS_FLAGS,
   SHARED_FLAGS,
 } from '../../../member/config/flag_table.ts';
+import { memberConfig } from '../../../member/config/member_config.ts';
 import { clusterName, directory, logLevel } from '../../common/flag_values.ts';
 import {
   hostInUrl,
@@ -27,6 +29,9 @@ export interface MemberOptions {
   readonly variables: Readonly<Record<string, string>>;
   readonly logLevel: LogLevel;
   readonly restart: boolean;
+  /** The URL at which peers reach the member. */
+  readonly peerUrl: string;
+  readonly forceNewCluster: boolean;
   /** Whether the client ports also serve gRPC. */
   readonly grpc: boolean;
   /** Settings that have no effect, with the reasons. */
@@ -78,9 +83,17 @@ export const MEMBER: Command = {
 const PROCESS_VARIABLES = [
   'ETCD_CONFIG_FILE',
   'ETCD_DATA_DIR',
+  'ETCD_FORCE_NEW_CLUSTER',
   'ETCD_LISTEN_CLIENT_URLS',
   'ETCD_LISTEN_PEER_URLS',
 ];
+
+/** Without --data-dir, `snapshot restore` makes a directory with etcd's name. */
+function defaultDataDir(name: string): string {
+  const records = ['restore.json', 'separate.json'];
+  const isRestored = records.some((record) => existsSync(`${name}.etcd/${record}`));
+  return isRestored ? `${name}.etcd` : `.edgetcd-${name}`;
+}
 
 /** @throws CommandError */
 export function readMemberCommandLine(
@@ -92,7 +105,7 @@ export function readMemberCommandLine(
   const clientListeners = line.value('listen-client-urls', readListenUrls);
   const peerListeners = line.value('listen-peer-urls', readListenUrls);
   const level = line.value('log-level', logLevel);
-  const dataDir = resolve(line.optional('data-dir', directory) ?? `.edgetcd-${name}`);
+  const dataDir = resolve(line.optional('data-dir', directory) ?? defaultDataDir(name));
   const onLoopback = [...clientListeners, ...peerListeners].every(({ host }) => isLoopback(host));
   if (!line.has('advertise-client-urls') && clientListeners.some(({ host }) => isOnAll(host))) {
     line.refuse('--advertise-client-urls is required when --listen-client-urls is set explicitly');
@@ -122,6 +135,8 @@ export function readMemberCommandLine(
     variables: settings,
     logLevel: level,
     restart: !line.isOn('no-restart'),
+    peerUrl: memberConfig(`${cluster}/${name}`, settings).self.url,
+    forceNewCluster: line.isOn('force-new-cluster'),
     grpc: !line.isOn('no-grpc'),
     notes: line.notes,
   };

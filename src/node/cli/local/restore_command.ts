@@ -1,18 +1,18 @@
 import { resolve } from 'node:path';
-import { RESTORED_REVISION_MAX } from '../../../config/restore.ts';
 import { defaults } from '../../../config.ts';
 import { type Command, CommandLine } from '../../../lib/command.ts';
 import { Console } from '../../common/console.ts';
 import {
   clusterName,
   clusterSize,
-  intIn,
   portNumber,
   SIZES,
   textValue,
 } from '../../common/flag_values.ts';
+import { lossNotice } from '../../snapshot/loss_notice.ts';
 import { openSnapshot } from '../../snapshot/open_snapshot.ts';
 import type { RestoreOptions } from '../../snapshot/restore_cluster.ts';
+import { BUMP_FLAGS, bumpRevisionOf } from '../bump_flags.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { shellWord } from '../shell_word.ts';
@@ -44,16 +44,7 @@ const COMMAND: Command = {
           meaning: 'First client port',
           fallback: String(defaults.clientPort),
         },
-        {
-          flag: 'bump-revision',
-          value: '<count>',
-          meaning: 'Raise the revision past what clients have seen; with --mark-compacted',
-          fallback: '0',
-        },
-        {
-          flag: 'mark-compacted',
-          meaning: 'Fail watches and reads at revisions from before the restore',
-        },
+        ...BUMP_FLAGS,
       ],
     ],
   ],
@@ -82,6 +73,7 @@ async function run(argv: readonly string[]): Promise<void> {
   } finally {
     snapshot.close();
   }
+  for (const line of lossNotice(snapshot, options.bumpRevision)) console.line(line);
   console.line(`${options.size} members begin with it; start them with`);
   console.line(`npm start -- --data-dir ${shellWord(options.dataDir)}`);
 }
@@ -100,12 +92,8 @@ export function readRestoreCommandLine(argv: readonly string[]): RestoreOptions 
     size: line.value('size', clusterSize),
     port: line.value('port', portNumber),
     skipHashCheck: line.isOn('skip-hash-check'),
-    bumpRevision: line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX)),
+    bumpRevision: bumpRevisionOf(line),
   };
-  // Without the mark, a watch from a higher revision would wait for events that are lost.
-  if (options.bumpRevision > 0 !== line.isOn('mark-compacted')) {
-    line.refuse('--mark-compacted is required with a --bump-revision above 0, and only then');
-  }
   line.check();
   return options;
 }

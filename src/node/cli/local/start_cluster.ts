@@ -2,6 +2,7 @@ import { Console } from '../../common/console.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
 import { StartError } from '../../common/start_error.ts';
 import { provideToBase64 } from '../../common/to_base64.ts';
+import { recoverMember } from '../../snapshot/recover_member.ts';
 import { planJoiningMember } from '../../supervisor/join_member.ts';
 import { LocalCluster } from '../../supervisor/local_cluster.ts';
 import { planCluster } from '../../supervisor/plan_cluster.ts';
@@ -23,10 +24,14 @@ export async function startCluster(
   countBuffersAsObjects();
   provideToBase64();
   const open = () =>
-    LocalCluster.open(options, console, async (directory) => {
+    LocalCluster.open(options, console, async (directory, lock) => {
       if ('size' in options) return planCluster(options, directory, console);
       if ('join' in options) return planJoiningMember(options, directory, console);
-      return planStandaloneMember(options, directory);
+      const plan = await planStandaloneMember(options, directory);
+      const { name, peerUrl: url, forceNewCluster } = options;
+      const member = { cluster: plan.clusterName, self: { name, url }, forceNewCluster };
+      await recoverMember({ ...member, directory, lock, console });
+      return plan;
     });
   await runUntilSignal(open, console);
 }

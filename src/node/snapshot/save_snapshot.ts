@@ -1,0 +1,67 @@
+import { closeSync, createWriteStream, fstatSync, openSync, renameSync, rmSync } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import type { RestoreStatus } from '../../api/backup/restore_step.ts';
+import { SNAPSHOT_HASH_BYTES } from '../../api/backup/snapshot_file.ts';
+import { backupLimits } from '../../config/backup.ts';
+import { StartError } from '../common/start_error.ts';
+import type { DeploymentClient } from './deployment_client.ts';
+import { hasHash } from './snapshot_source.ts';
+
+/** Writes a snapshot to a file, which appears only when it is complete. @throws StartError */
+export async function saveSnapshot(
+  read: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
+  path: string,
+): Promise<void> {
+  const part = `${path}.part`;
+  const { snapshotSilenceMs } = backupLimits;
+  const silence = new AbortController();
+  const late = new StartError(`the member has sent nothing for ${snapshotSilenceMs / 1_000} s`);
+  const timer = setTimeout(() => silence.abort(late), snapshotSilenceMs);
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of read(silence.signal)) {
+      timer.refresh();
+      yield chunk;
+    }
+  }
+  try {
+    await pipeline(chunks(), createWriteStream(part, { mode: 0o600, flush: true }));
+    const saved = openSync(part, 'r');
+    // Both etcd's snapshots and ours end with a hash of the rest.
+    const isWhole = hasHash(saved, fstatSync(saved).size - SNAPSHOT_HASH_BYTES);
+    closeSync(saved);
+    if (!isWhole) throw new StartError('the snapshot is damaged: save it again');
+    renameSync(part, path);
+  } catch (error) {
+    rmSync(part, { force: true });
+    throw silence.signal.aborted ? late : error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * The member whose log is most up to date, by the rule of elections. It has every committed entry
+ * that any of the others has.
+ */
+export function mostUpToDate(statuses: readonly RestoreStatus[]): RestoreStatus | undefined {
+  const term = ({ lastEntry }: RestoreStatus) => lastEntry?.term ?? 0;
+  const index = ({ lastEntry }: RestoreStatus) => lastEntry?.index ?? 0;
+  return statuses.toSorted((a, b) => term(b) - term(a) || index(b) - index(a))[0];
+}
+
+/**
+ * Saves all that the most up-to-date member has stored, with or without a quorum.
+ * @param only the name of the one member to ask
+ * @returns null, or why no member has responded to the operator @throws StartError
+ */
+export async function saveSurvivor(
+  client: DeploymentClient,
+  path: string,
+  only?: string,
+): Promise<string | null> {
+  const { found, problems } = await client.survivors(only);
+  const best = mostUpToDate(found);
+  if (best === undefined) return problems.join('; ');
+  await saveSnapshot((signal) => client.snapshot(best.name, signal), path);
+  return null;
+}
