@@ -152,7 +152,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'member/auth': {
     ...member,
-    values: ['api', 'config', 'state', 'member/config'],
+    values: ['api', 'config', 'state', 'member/maintenance'],
     packages: ['jose'],
   },
   'member/config': { ...member, values: ['api', 'config'] },

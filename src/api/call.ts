@@ -57,6 +57,9 @@ export interface CallContext {
   readonly pieces?: 'json' | 'protobuf';
 }
 
+/** The context of a call that has no token and no deadline. */
+export const ANONYMOUS: CallContext = { token: null, timeoutMs: null, requireLeader: false };
+
 /** A credential of the deployment, which counts instead of a token of the cluster. */
 export interface Admission {
   /** The user as which the request acts, if authentication is enabled in the cluster. */

@@ -1,5 +1,5 @@
 import { messageOf } from '../../lib/error.ts';
-import type { MemberRpc } from '../call.ts';
+import { ANONYMOUS, type MemberRpc } from '../call.ts';
 import type { Jurisdiction } from '../placement/jurisdiction.ts';
 import type { FoundingMember } from './definition.ts';
 
@@ -45,7 +45,6 @@ export interface Registration {
 /** The revision of the deletion of a name that was never deleted. */
 export const NEVER_DELETED = '0';
 
-const CONTEXT = { token: null, timeoutMs: null, requireLeader: false };
 const ATTEMPTS = 3;
 
 /**
@@ -59,7 +58,7 @@ export async function callDirectory(
   pause: () => Promise<void> = async () => {},
 ): Promise<string> {
   for (let attempt = 1; ; attempt++) {
-    const reply = await open().call(path, body, CONTEXT).catch(messageOf);
+    const reply = await open().call(path, body, ANONYMOUS).catch(messageOf);
     if (typeof reply !== 'string' && reply.status === 200) return reply.body;
     if (attempt === ATTEMPTS) throw new Error(typeof reply === 'string' ? reply : reply.body);
     await pause();

@@ -1,10 +1,9 @@
-import type { Command } from '../../api/gen/command_pb.ts';
-import { limits, requestTimeoutMs } from '../../config.ts';
+import { limits } from '../../config.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import { proposeAsLeader } from '../maintenance/own_commands.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { ProposalOutcome } from '../raft_node/proposals.ts';
 import type { Passwords } from './passwords.ts';
 
 /** How long to wait before a failed proposal is repeated. */
@@ -66,25 +65,20 @@ export class AuthLeaderTasks implements TimedTask {
     if (rootPassword === null || this.#isBootstrapping) return;
     if (this.#node.machine.auth.everEnabled) return;
     this.#isBootstrapping = true;
-    const retry = () => {
+    this.#enable(rootPassword).catch((error: unknown) => {
+      // Another member leads, or this one refuses to hash while too many logins are pending.
+      environment.log('warn', `ETCD_ROOT_PASSWORD: ${messageOf(error)}`);
       this.#isBootstrapping = false;
-      this.#environment.setTimer(() => this.bootstrap(), RETRY_MS);
-    };
-    this.#passwords.hash(rootPassword).then(
-      (rootHash) => {
-        const value = { $typeName: 'edgetcd.AuthBootstrap', rootHash } as const;
-        this.#propose({ case: 'authBootstrap', value }, (ok) => {
-          if (!ok) return retry();
-          this.#isBootstrapping = false;
-          environment.log('info', 'authentication is enabled: the user root has the password set');
-        });
-      },
-      // The member refuses to hash while too many logins are pending.
-      (error: unknown) => {
-        environment.log('warn', `ETCD_ROOT_PASSWORD: ${messageOf(error)}`);
-        retry();
-      },
-    );
+      environment.setTimer(() => this.bootstrap(), RETRY_MS);
+    });
+  }
+
+  async #enable(rootPassword: string): Promise<void> {
+    const rootHash = await this.#passwords.hash(rootPassword);
+    const value = { $typeName: 'edgetcd.AuthBootstrap', rootHash } as const;
+    await proposeAsLeader(this.#environment, this.#node, { case: 'authBootstrap', value });
+    this.#isBootstrapping = false;
+    this.#environment.log('info', 'authentication is enabled: the user root has the password set');
   }
 
   #plan(dueMs: number): void {
@@ -95,14 +89,9 @@ export class AuthLeaderTasks implements TimedTask {
 
   #expire(): void {
     const value = { $typeName: 'edgetcd.AuthTokensExpire' } as const;
-    this.#propose({ case: 'authTokensExpire', value }, () => {});
-  }
-
-  /** The proposal fails if another member leads by then. */
-  #propose(request: Command['request'], done: (ok: boolean) => void): void {
-    const timeoutMs = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
-    const settled = ({ result, error }: ProposalOutcome) => done(!error && !result.error);
-    this.#node.propose(request, timeoutMs, settled, this.#node.soft.term);
+    const request = { case: 'authTokensExpire', value } as const;
+    // The next sweep repeats it.
+    proposeAsLeader(this.#environment, this.#node, request).catch(() => {});
   }
 
   get #isLeader(): boolean {

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { CallContext } from '../../api/call.ts';
+import { ANONYMOUS } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
@@ -8,9 +8,6 @@ import type { Consensus } from '../raft_node/consensus.ts';
 import type { LeaderClient } from '../raft_node/leader_client.ts';
 import type { Node } from '../raft_node/node.ts';
 import type { Lessor } from './lessor.ts';
-
-/** The context of a request that many clients share. */
-const SHARED_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 
 interface Waiter {
   readonly id: bigint;
@@ -130,13 +127,13 @@ export class LeaseRenewer {
 
   #confirm(): Promise<void> {
     const timeoutMs = this.#leaderTimeoutMs;
-    return this.#consensus.linearizable({ ...SHARED_CONTEXT, timeoutMs }, 'keepalive');
+    return this.#consensus.linearizable({ ...ANONYMOUS, timeoutMs }, 'keepalive');
   }
 
   async #askLeader(ids: readonly bigint[]): Promise<readonly bigint[]> {
     const request = create(RenewLeasesRequestSchema, { leaseIds: [...ids] });
     const { renewLeases } = Leader.method;
-    const { ttls } = await this.#leaderClient.call(renewLeases, request, SHARED_CONTEXT);
+    const { ttls } = await this.#leaderClient.call(renewLeases, request, ANONYMOUS);
     return ttls;
   }
 

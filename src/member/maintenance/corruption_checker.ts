@@ -8,8 +8,8 @@ import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { otherMembers } from './other_members.ts';
 import { raiseCorrupt, setClusterVersion } from './own_commands.ts';
-import { requestChecksum } from './request_checksum.ts';
 import type { ChecksumRequest, StateChecksum } from './state_checksum.ts';
+import { requestChecksum } from './state_checksum.ts';
 import { hashKeys } from './state_hash.ts';
 
 /** The interval of requests to a member that lags or is still hashing. */

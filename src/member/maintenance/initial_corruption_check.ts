@@ -5,7 +5,7 @@ import type { TableStore } from '../../state/table_store.ts';
 import type { PeerTransport } from '../../transport/peer_transport.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { findDivergent } from './corruption_checker.ts';
-import { requestChecksum } from './request_checksum.ts';
+import { requestChecksum } from './state_checksum.ts';
 import { hashKeys } from './state_hash.ts';
 
 const POLL_MS = 250;

@@ -1,5 +1,7 @@
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
+import type { MemberId } from '../../raft/message.ts';
 import type { ChecksumAt } from '../../state/meta.ts';
+import type { PeerTransport } from '../../transport/peer_transport.ts';
 
 /** The path of the leader's call for a checksum: see corruption_checker.ts. */
 export const CHECKSUM_PATH = 'edgetcd.Member/Fingerprint';
@@ -54,4 +56,21 @@ export function decodeChecksum(bytes: Uint8Array): StateChecksum {
   const chain =
     definition === 0 ? null : { definition, base: reader.varint(), value: reader.varint() };
   return { chain, hash: hash === 0 ? null : hash - 1, pending, behind };
+}
+
+/** Requests the checksums of a peer. @throws Error when it does not respond */
+export async function requestChecksum(
+  links: Pick<PeerTransport, 'request'>,
+  peer: MemberId,
+  request: ChecksumRequest,
+): Promise<StateChecksum> {
+  const reply = await links.request(peer, {
+    kind: 'call',
+    path: CHECKSUM_PATH,
+    request: encodeChecksumRequest(request),
+    caller: { username: '', authRevision: 0 },
+  });
+  if (reply.call === null) throw new Error(reply.reason || 'it did not respond');
+  if ('code' in reply.call) throw new Error(reply.call.message);
+  return decodeChecksum(reply.call.response);
 }

@@ -19,7 +19,7 @@ import { isOldRevision } from '../auth/authentication.ts';
 import { awaitVersion } from '../await_version.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import type { Maintenance } from '../maintenance/maintenance.ts';
+import type { Quota } from '../maintenance/quota.ts';
 import type { Node } from './node.ts';
 import type { ProposalOutcome } from './proposals.ts';
 
@@ -46,20 +46,20 @@ export class RaftRequests {
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #authentication: Authentication;
-  readonly #maintenance: Maintenance;
+  readonly #quota: Quota;
   #digests: IdempotencyDigests | null = null;
 
   constructor(
     environment: MemberEnvironment,
     node: Node,
     authentication: Authentication,
-    maintenance: Maintenance,
+    quota: Quota,
   ) {
     this.#config = environment.config;
     this.#environment = environment;
     this.#node = node;
     this.#authentication = authentication;
-    this.#maintenance = maintenance;
+    this.#quota = quota;
   }
 
   /** Replicates a command and applies it. @throws EtcdError when it is rejected at once */
@@ -69,10 +69,10 @@ export class RaftRequests {
     const caller = this.#authentication.access.caller(context);
     if (this.#node.machine.auth.enabled && caller.username === '') throw EtcdError.of('userEmpty');
     this.lastMs.write = this.#environment.nowMs();
-    if (this.#maintenance.admits(request)) {
+    if (this.#quota.admits(request)) {
       return this.#proposeAs(caller, request, context, done, 1);
     }
-    this.#maintenance.refuse(request).catch((error: EtcdError) => done({ error }));
+    this.#quota.refuse(request).catch((error: EtcdError) => done({ error }));
   }
 
   /**

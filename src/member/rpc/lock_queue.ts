@@ -1,4 +1,4 @@
-import type { CallContext } from '../../api/call.ts';
+import { ANONYMOUS, type CallContext } from '../../api/call.ts';
 import { INTERNAL } from '../../api/caller.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../api/gen/rpc_pb.ts';
@@ -28,9 +28,6 @@ const OWN_LEASE_TTL_SECONDS = 60n;
 
 /** How often the member tries to remove a key while older keys come and go. */
 const LEAVE_TRIES_MAX = 5;
-
-/** The context in which the member removes abandoned keys: its own permissions and deadline. */
-const OWN_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 
 /** A request for a lock or for the leadership of an election. */
 export interface Candidacy {
@@ -215,7 +212,7 @@ export class LockQueue {
   ): Promise<void> {
     if (!(failure instanceof EtcdError) || failure.code !== Code.unavailable) return;
     await this.#retry(lease, async () => {
-      await this.#member.consensus.linearizable(OWN_CONTEXT);
+      await this.#member.consensus.linearizable(ANONYMOUS);
       const response = this.#member.machine.readTxn(strayTxn(name, lease), INTERNAL);
       const waiter = strayOf(name, lease, response);
       if (waiter !== null && waiter.revision > after) await this.#leaveQueue(waiter);
@@ -229,7 +226,7 @@ export class LockQueue {
    */
   async #leaveQueue(waiter: LockWaiter): Promise<void> {
     for (let tries = 0; tries < LEAVE_TRIES_MAX; tries++) {
-      await this.#member.consensus.linearizable(OWN_CONTEXT);
+      await this.#member.consensus.linearizable(ANONYMOUS);
       const response = this.#member.machine.readTxn(positionTxn(waiter), INTERNAL);
       const position = positionOf(waiter, response);
       if (position.kind !== 'waits') return;
@@ -239,10 +236,7 @@ export class LockQueue {
 
   /** @returns whether the comparisons succeeded */
   async #write(value: TxnRequest): Promise<boolean> {
-    const { response } = await this.#member.consensus.proposeOwn(
-      { case: 'txn', value },
-      OWN_CONTEXT,
-    );
+    const { response } = await this.#member.consensus.proposeOwn({ case: 'txn', value }, ANONYMOUS);
     return (response as TxnResponse).succeeded;
   }
 

@@ -4,6 +4,7 @@ import { limits } from '../../config.ts';
 import { isNoAlarm } from '../../state/validate.ts';
 import { idFromUint64 } from '../identity.ts';
 import { SnapshotStream } from '../maintenance/snapshot_rpc.ts';
+import { hashKeys, hashTables } from '../maintenance/state_hash.ts';
 import { downgrade } from './downgrade.ts';
 import type { RunningMember } from './running_member.ts';
 import { type Route, type StreamRoute, stream, unary } from './service.ts';
@@ -11,6 +12,7 @@ import { alarmsOf, statusOf } from './status.ts';
 
 /** The unary methods of etcd's Maintenance service. */
 export function maintenanceService(member: RunningMember): Route[] {
+  const { environment, node } = member;
   return [
     unary(Maintenance.method.status, async ({ memberID }) => statusOf(member, memberID)),
     unary(Maintenance.method.alarm, async (request, context) => {
@@ -29,7 +31,7 @@ export function maintenanceService(member: RunningMember): Route[] {
     // As in etcd, the hash is that of this member alone, so that clients can compare members.
     unary(Maintenance.method.hashKV, async (request) => {
       const revision = Number(request.revision);
-      const { hash, compactRevision, hashRevision } = await member.maintenance.hashKeys(revision);
+      const { hash, compactRevision, hashRevision } = await hashKeys(environment, node, revision);
       return {
         header: member.header(),
         hash,
@@ -38,17 +40,19 @@ export function maintenanceService(member: RunningMember): Route[] {
       };
     }),
     unary(Maintenance.method.hash, async () => {
-      const hash = await member.maintenance.hashTables();
+      const { hash } = await hashTables(environment, node);
       return { header: member.header(), hash };
     }),
-    // As in etcd, the response has no header.
+    // The platform reclaims free pages itself, and its SQLite forbids VACUUM. So this only flushes
+    // and waits for the compaction. As in etcd, the response has no header.
     unary(Maintenance.method.defragment, async () => {
-      await member.maintenance.defragment();
+      node.guard(() => node.machine.flush());
+      await member.compaction.run();
       return {};
     }),
     unary(Maintenance.method.downgrade, (request, context) => downgrade(member, request, context)),
     unary(Maintenance.method.moveLeader, async (request, context) => {
-      const { raft } = member.node.status;
+      const { raft } = node.status;
       if (raft.role !== 'leader') {
         if (!request.forward) throw EtcdError.of('notLeader');
         return member.leaderClient.call(Maintenance.method.moveLeader, request, context);

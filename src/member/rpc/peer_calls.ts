@@ -1,4 +1,5 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
+import { ANONYMOUS } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
@@ -52,10 +53,7 @@ export class PeerCalls {
       const isLeading = lessor.leading && this.#readiness.isReady;
       if (!isLeading) throw EtcdError.of('leaderChanged');
       const { access } = authentication;
-      const context = access.assertedByPeer(
-        { token: null, timeoutMs: null, requireLeader: false },
-        caller,
-      );
+      const context = access.assertedByPeer(ANONYMOUS, caller);
       // Checked again, because the other member may not have applied the latest permissions.
       if (!OWN.has(path)) access.check(route.method.parent.typeName, route.method.name, context);
       const message = fromBinary(route.method.input, request);

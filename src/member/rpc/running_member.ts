@@ -1,4 +1,4 @@
-import type { CallContext } from '../../api/call.ts';
+import { ANONYMOUS, type CallContext } from '../../api/call.ts';
 import type { Caller } from '../../api/caller.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
@@ -14,6 +14,7 @@ import { Lessor } from '../lease/lessor.ts';
 import { CompactionTask } from '../maintenance/compaction_task.ts';
 import { LargeValuesTask } from '../maintenance/large_values_task.ts';
 import { Maintenance } from '../maintenance/maintenance.ts';
+import { Quota } from '../maintenance/quota.ts';
 import { ClusterMembership } from '../membership/cluster_membership.ts';
 import { LeadershipTransfer } from '../membership/leadership_transfer.ts';
 import { Consensus } from '../raft_node/consensus.ts';
@@ -26,8 +27,6 @@ import { RequestLimit } from './request_limit.ts';
 import type { ProgressNotifier } from './watch_progress.ts';
 import { Watching } from './watching.ts';
 
-const OWN_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
-
 /** The parts of a running member around its Raft node. The services use them. */
 export class RunningMember {
   readonly environment: MemberEnvironment;
@@ -38,6 +37,7 @@ export class RunningMember {
   readonly compaction: CompactionTask;
   readonly largeValues: LargeValuesTask;
   readonly maintenance: Maintenance;
+  readonly quota: Quota;
   readonly membership: ClusterMembership;
   readonly leadershipTransfer: LeadershipTransfer;
   readonly authentication: Authentication;
@@ -61,10 +61,11 @@ export class RunningMember {
     this.compaction = new CompactionTask(environment, node);
     this.largeValues = new LargeValuesTask(environment, node);
     this.leadershipTransfer = new LeadershipTransfer(environment, node);
-    this.maintenance = new Maintenance(environment, node, this.compaction);
+    this.maintenance = new Maintenance(environment, node);
+    this.quota = new Quota(environment, node);
     this.membership = new ClusterMembership(environment, node);
     this.authentication = new Authentication(environment, node);
-    this.requests = new RaftRequests(environment, node, this.authentication, this.maintenance);
+    this.requests = new RaftRequests(environment, node, this.authentication, this.quota);
     this.consensus = new Consensus(this.requests);
     this.login = new Login(environment, node, this.authentication, this.consensus);
     this.#headers = new ResponseHeaders(environment, node);
@@ -124,7 +125,7 @@ export class RunningMember {
    * evicted. Reads and writes do the same without this call. @throws EtcdError
    */
   async wake(): Promise<void> {
-    if (this.node.isQuiescent) await this.consensus.linearizable(OWN_CONTEXT);
+    if (this.node.isQuiescent) await this.consensus.linearizable(ANONYMOUS);
   }
 
   /** A response header, by default of the current state. */

@@ -81,7 +81,7 @@ export class EtcdServer extends RunningMember {
     this.v2?.applied(result);
     const { command, error } = result;
     if (error) return;
-    this.maintenance.applied(command.request);
+    this.quota.applied(command.request);
     const { case: kind } = command.request;
     // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
     if (beginsTtl(result)) this.#schedule.setWatchdog();

@@ -144,7 +144,12 @@ describe('the metrics of a transaction', () => {
       ],
     });
     const request = { case: 'txn' };
-    meter.applied({ command: { request }, response } as unknown as ApplyResult);
+    meter.applied({
+      command: { request },
+      response,
+      granted: [],
+      firstRevision: null,
+    } as unknown as ApplyResult);
     expect(value('etcd_mvcc_put_total')).toBe(1);
     expect(value('etcd_mvcc_delete_total')).toBe(1);
     expect(value('etcd_mvcc_range_total')).toBe(1);

@@ -11,7 +11,6 @@ import type { MemberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, idToUint64 } from '../identity.ts';
 import type { Log } from '../platform/logger.ts';
 import { PeerStats } from '../platform/peer_stats.ts';
-import { countOperations } from '../rpc/txn_op_counts.ts';
 import type { EtcdServer } from './etcd_server.ts';
 import { UsageRecorder } from './usage_recorder.ts';
 
@@ -262,4 +261,15 @@ export class MetricsRecorder {
     const peers = members.filter((id) => id !== this.#self);
     this.metrics.peers.setKnown(this.#self, peers);
   }
+}
+
+/** Counts the executed operations of a transaction and those nested in it, as etcd does. */
+function countOperations({ responses }: TxnResponse, counts = { puts: 0, deletes: 0, ranges: 0 }) {
+  for (const { response } of responses) {
+    if (response.case === 'responsePut') counts.puts++;
+    else if (response.case === 'responseDeleteRange') counts.deletes++;
+    else if (response.case === 'responseRange') counts.ranges++;
+    else if (response.case === 'responseTxn') countOperations(response.value, counts);
+  }
+  return counts;
 }

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { CallContext, PlainReply } from '../../api/call.ts';
+import { ANONYMOUS, type CallContext, type PlainReply } from '../../api/call.ts';
 import { INTERNAL } from '../../api/caller.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
@@ -17,8 +17,6 @@ import { METRICS_CONTENT_TYPE } from '../../metrics/member_metrics.ts';
 import type { MemberUsage } from '../../metrics/usage.ts';
 import type { EtcdServer } from './etcd_server.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
-
-const CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 
 /**
  * Serves the endpoints that are not etcd methods: /version, /metrics, /health, /livez, /readyz and
@@ -62,7 +60,7 @@ export async function serveStatus(
  */
 export async function checkRoot(
   server: Pick<EtcdServer, 'authentication' | 'machine'> | null,
-  caller: CallContext = CONTEXT,
+  caller: CallContext = ANONYMOUS,
 ): Promise<PlainReply> {
   const contentType = 'application/json';
   try {
@@ -109,7 +107,7 @@ function probesOf(server: EtcdServer, meter: MetricsRecorder, mayWake: boolean):
     read: async (serializable) => {
       try {
         const isTrusted = mayWake ? server.quorumCheck.isConfirmedAsleep : server.node.isQuiescent;
-        if (!serializable && !isTrusted) await server.consensus.linearizable(CONTEXT);
+        if (!serializable && !isTrusted) await server.consensus.linearizable(ANONYMOUS);
         const request = create(RangeRequestSchema, { key: new Uint8Array(1), limit: 1n });
         server.machine.range(request, INTERNAL);
         return null;

@@ -4,9 +4,30 @@ import { encodeError, encodeStreamError } from '../../api/error_body.ts';
 import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json/json.ts';
 import { JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
-import type { Format } from './stream_format.ts';
 import type { StreamSink } from './stream_sink.ts';
 import type { StreamingResponse } from './streaming_response.ts';
+
+/** How the frames of a stream are written into the body of an HTTP response. */
+export interface Format {
+  readonly contentType: string;
+  /** The start of the body. */
+  readonly preamble: string;
+  frame(json: string, message: unknown): string;
+  /** The end of the body after an error. */
+  error(error: EtcdError): string;
+  /** Ignored by clients. Writing it reveals whether the client is still connected. */
+  readonly blank: string;
+}
+
+/** The gateway's format: a line for each response, then the error, if any, without a newline. */
+export const jsonLines: Format = {
+  contentType: 'application/json',
+  preamble: '',
+  frame: (json) => `{"result":${json}}\n`,
+  error: (error) => encodeStreamError(error).body,
+  // White space between two JSON texts.
+  blank: '\n',
+};
 
 const JSON_TYPE = { 'Content-Type': 'application/json' } as const;
 /** Stands for the JSON in a frame. No format has this character. */

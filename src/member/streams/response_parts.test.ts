@@ -5,10 +5,9 @@ import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts
 import { encodeJson } from '../../api/json/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { HttpSink } from './http_sink.ts';
+import { HttpSink, jsonLines } from './http_sink.ts';
 import { serverSentEvents } from './server_sent_events.ts';
 import { SessionSink } from './session_sink.ts';
-import { jsonLines } from './stream_format.ts';
 import { StreamingResponse } from './streaming_response.ts';
 import { WebSocketSink } from './websocket_sink.ts';
 

@@ -2,7 +2,7 @@ import type { EtcdError } from '../../api/error.ts';
 import { encodeStreamError } from '../../api/error_body.ts';
 import { WatchRequestSchema, type WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { decodeJson } from '../../api/json/json.ts';
-import type { Format } from './stream_format.ts';
+import type { Format } from './http_sink.ts';
 
 /** The delay before a page connects again. */
 const RETRY_MS = 1_000;

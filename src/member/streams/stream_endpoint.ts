@@ -7,12 +7,11 @@ import { must } from '../../lib/assert.ts';
 import { textOf } from '../../lib/bytes.ts';
 import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/dispatch.ts';
 import { ClientSockets, type Hibernation } from './client_sockets.ts';
-import { HttpSink } from './http_sink.ts';
+import { type Format, HttpSink, jsonLines } from './http_sink.ts';
 import { MessageCutter } from './message_cutter.ts';
 import { serverSentEvents } from './server_sent_events.ts';
 import type { ServerStream } from './server_stream.ts';
 import { SessionRegistry } from './session_registry.ts';
-import { type Format, jsonLines } from './stream_format.ts';
 import { StreamRegistry } from './stream_registry.ts';
 import { StreamingResponse } from './streaming_response.ts';
 

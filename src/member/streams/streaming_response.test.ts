@@ -2,8 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { textOf } from '../../lib/bytes.ts';
-import { HttpSink } from './http_sink.ts';
-import { jsonLines } from './stream_format.ts';
+import { HttpSink, jsonLines } from './http_sink.ts';
 import { StreamingResponse } from './streaming_response.ts';
 
 const HEADERS = { 'x-begun': 'yes' };

@@ -1,3 +1,4 @@
+import { ANONYMOUS } from '../../api/call.ts';
 import { certifiedName } from '../../api/certificate_token.ts';
 import { EtcdError } from '../../api/error.ts';
 import type { BasicCredentials } from '../../api/v2/v2_call.ts';
@@ -7,7 +8,6 @@ import { toHex, utf8 } from '../../lib/bytes.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import { Cache } from '../../state/lru_cache.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
-import { V2_CONTEXT } from './v2_reply.ts';
 
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
 export class V2Logins {
@@ -38,7 +38,7 @@ export class V2Logins {
     const hash = this.#hashOf(user);
     if (hash !== undefined && (await this.#fits(password, hash))) return user;
     // Another member may have applied later changes of users.
-    await this.#member.consensus.linearizable(V2_CONTEXT);
+    await this.#member.consensus.linearizable(ANONYMOUS);
     const newest = this.#hashOf(user);
     if (newest === undefined) return this.#guest();
     if (newest === hash || !(await this.#fits(password, newest))) throw insufficientCredentials();
@@ -50,7 +50,7 @@ export class V2Logins {
     const name = await certifiedName(token, this.#member.environment.config.auth.certificateKey);
     if (name === null || !this.accounts.enabled) return this.userOf(null);
     // Another member may have applied later changes of users.
-    if (!this.accounts.user(name)) await this.#member.consensus.linearizable(V2_CONTEXT);
+    if (!this.accounts.user(name)) await this.#member.consensus.linearizable(ANONYMOUS);
     return this.accounts.user(name) ? name : this.userOf(null);
   }
 

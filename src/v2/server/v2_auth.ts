@@ -1,4 +1,5 @@
 import { create } from '@bufbuild/protobuf';
+import { ANONYMOUS } from '../../api/call.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import {
   V2AuthSwitchSchema,
@@ -16,7 +17,7 @@ import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { V2Accounts, V2Role, V2User } from '../../state/v2/v2_users.ts';
 import type { V2Logins } from './basic_auth.ts';
 import { type JsonObject, objectOf, stringsOf } from './members_body.ts';
-import { clusterHeader, message, V2_CONTEXT, type V2Answer, v2Json } from './v2_reply.ts';
+import { clusterHeader, message, type V2Answer, v2Json } from './v2_reply.ts';
 
 const BAD_JSON = 'Invalid JSON in request body.';
 
@@ -36,7 +37,7 @@ export class V2Auth {
     if (others.length > 0) return message(400, 'Invalid path', {});
     if (kind === 'enable') return this.#enable(request.method, user);
     // A client must see the change that it has just made at another member.
-    if (request.method === 'GET') await this.#member.consensus.linearizable(V2_CONTEXT);
+    if (request.method === 'GET') await this.#member.consensus.linearizable(ANONYMOUS);
     if (name === '') return kind === 'users' ? this.#users() : this.#roles();
     return kind === 'users' ? this.#user(request, name, user) : this.#role(request, name, user);
   }
@@ -145,7 +146,7 @@ export class V2Auth {
   }
 
   #propose(request: Command['request']) {
-    return this.#member.consensus.proposeOwn(request, V2_CONTEXT);
+    return this.#member.consensus.proposeOwn(request, ANONYMOUS);
   }
 
   get #accounts(): V2Accounts {

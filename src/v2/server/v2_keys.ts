@@ -1,4 +1,5 @@
 import { create } from '@bufbuild/protobuf';
+import { ANONYMOUS } from '../../api/call.ts';
 import { ERRORS, EtcdError } from '../../api/error.ts';
 import { type V2Change, V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
 import { AlarmType } from '../../api/gen/rpc_pb.ts';
@@ -20,7 +21,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import { KEYS_ROOT } from '../../state/v2/node_path.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 import type { StoreStats } from './store_stats.ts';
-import { clusterHeader, V2_CONTEXT, type V2Answer, v2Json } from './v2_reply.ts';
+import { clusterHeader, type V2Answer, v2Json } from './v2_reply.ts';
 
 const METHODS = { PUT: V2Method.PUT, POST: V2Method.POST, DELETE: V2Method.DELETE } as const;
 
@@ -71,7 +72,7 @@ export class V2Keys {
    * Returns the node with the indexes from which clients can wait for changes. @throws EtcdError
    */
   async get({ path, recursive, quorum }: KeysRequest, user: string): Promise<V2Read> {
-    if (quorum) await this.#member.consensus.linearizable(V2_CONTEXT);
+    if (quorum) await this.#member.consensus.linearizable(ANONYMOUS);
     const { machine, environment } = this.#member;
     checkReadable(machine.v2, user, path, recursive);
     try {
@@ -117,16 +118,16 @@ export class V2Keys {
   }
 
   async #propose(value: V2Change): Promise<ApplyResult> {
-    const { environment, maintenance, consensus } = this.#member;
+    const { environment, quota, consensus } = this.#member;
     const request = { case: 'v2Change', value } as const;
     if (marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
-    if (!maintenance.admits(request)) return maintenance.refuse(request);
+    if (!quota.admits(request)) return quota.refuse(request);
     if (this.#isFull && value.method !== V2Method.DELETE && !value.refresh) {
       // The operator may have disarmed the alarm at another member.
-      await consensus.linearizable(V2_CONTEXT);
+      await consensus.linearizable(ANONYMOUS);
       if (this.#isFull) throw EtcdError.of('noSpace');
     }
-    return consensus.proposeOwn(request, V2_CONTEXT);
+    return consensus.proposeOwn(request, ANONYMOUS);
   }
 
   /** Unlike a command of v3, one of v2 is applied in spite of this alarm. */

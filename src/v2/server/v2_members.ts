@@ -1,6 +1,6 @@
 import type { DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { create } from '@bufbuild/protobuf';
-import type { Admission } from '../../api/call.ts';
+import { type Admission, ANONYMOUS } from '../../api/call.ts';
 import { ERRORS, type ErrorName, EtcdError } from '../../api/error.ts';
 import { Cluster } from '../../api/gen/rpc_pb.ts';
 import { isPeerUrl, nameInUrl } from '../../api/placement/peer_url.ts';
@@ -11,15 +11,7 @@ import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { Route } from '../../member/rpc/service.ts';
 import type { MemberInfo } from '../../state/member_table.ts';
 import { complaintAbout, objectOf, stringsOf } from './members_body.ts';
-import {
-  clusterHeader,
-  message,
-  V2_CONTEXT,
-  type V2Answer,
-  v2Id,
-  v2Json,
-  v2Text,
-} from './v2_reply.ts';
+import { clusterHeader, message, type V2Answer, v2Id, v2Json, v2Text } from './v2_reply.ts';
 
 /** Errors of a membership change that v2 reports with a status and message of its own. */
 type Failures = Partial<Record<ErrorName, V2Answer>>;
@@ -166,8 +158,8 @@ export class V2Members {
     const asked = create(method.input, request as MessageInitShape<DescMethod['input']>);
     const { access } = this.#member.authentication;
     const context = admission
-      ? await access.authenticate(method.parent.typeName, method.name, { ...V2_CONTEXT, admission })
-      : V2_CONTEXT;
+      ? await access.authenticate(method.parent.typeName, method.name, { ...ANONYMOUS, admission })
+      : ANONYMOUS;
     return (await serve(asked as never, context)) as MessageShape<M['output']>;
   }
 

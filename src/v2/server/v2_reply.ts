@@ -1,13 +1,9 @@
-import type { CallContext } from '../../api/call.ts';
 import { Code, ERRORS, type EtcdError } from '../../api/error.ts';
 import { httpStatusOf } from '../../api/error_body.ts';
 import { jsonString } from '../../api/json/text.ts';
 import { V2AuthError } from '../../api/v2/v2_auth_error.ts';
 import { encodeV2Error, insufficientCredentials, V2Error } from '../../api/v2/v2_error.ts';
 import type { MemberId } from '../../raft/message.ts';
-
-/** Requests of v2 have no tokens and no deadlines. */
-export const V2_CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 
 /** A v2 response without the member's hints for the gateway. */
 export interface V2Answer {
@@ -63,6 +59,6 @@ export function message(status: number, text: string, headers: Record<string, st
 }
 
 /** Without the cluster id, because etcd checks credentials before it sets that header. */
-export function denied(): V2Answer {
+function denied(): V2Answer {
   return message(401, insufficientCredentials().reason, {});
 }

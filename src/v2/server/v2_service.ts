@@ -1,8 +1,8 @@
 import type { Admission } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
-import { isRefusal, type KeysRefusal, type KeysRequest } from '../../api/v2/keys_request.ts';
-import type { BasicCredentials, KeysWait, V2AdminRequest, V2Call } from '../../api/v2/v2_call.ts';
-import { V2Error } from '../../api/v2/v2_error.ts';
+import { isRefusal } from '../../api/v2/keys_request.ts';
+import type { BasicCredentials, KeysWait, V2Call } from '../../api/v2/v2_call.ts';
+import { insufficientCredentials, V2Error } from '../../api/v2/v2_error.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { Route } from '../../member/rpc/service.ts';
 import type { StreamingResponse } from '../../member/streams/streaming_response.ts';
@@ -15,14 +15,7 @@ import { V2Auth } from './v2_auth.ts';
 import { V2Discovery } from './v2_discovery.ts';
 import { V2Keys } from './v2_keys.ts';
 import { V2Members } from './v2_members.ts';
-import {
-  adminError,
-  clusterHeader,
-  denied,
-  keysError,
-  refused,
-  type V2Answer,
-} from './v2_reply.ts';
+import { adminError, clusterHeader, keysError, refused, type V2Answer } from './v2_reply.ts';
 import { V2Stats } from './v2_stats.ts';
 import { V2WaitSink } from './v2_wait_sink.ts';
 import { V2Waits } from './v2_waits.ts';
@@ -99,30 +92,44 @@ export class V2Service {
     credentials: BasicCredentials,
     admission?: Admission,
   ): Promise<V2Answer> {
-    const refusal = this.#refusal();
-    if (refusal !== null) return refusal;
+    try {
+      return this.#refusal() ?? (await this.#serve(call, credentials, admission));
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      const { clusterId } = this.#member.environment.identity;
+      if (call.kind === 'keys' || call.kind === 'discovery') return keysError(error, clusterId);
+      const isAdmin = call.kind === 'members' || call.kind === 'auth';
+      return adminError(error, isAdmin ? clusterHeader(clusterId) : {});
+    }
+  }
+
+  /** @throws EtcdError */
+  async #serve(
+    call: V2Call,
+    credentials: BasicCredentials,
+    admission?: Admission,
+  ): Promise<V2Answer> {
     switch (call.kind) {
-      case 'keys':
-        return this.#callKeys(call.request, credentials);
-      case 'discovery':
-        return this.#aboutKeys(() => this.#discovery.serve(call.request));
-      case 'members': {
-        const serve = (request: V2AdminRequest) => this.#members.serve(request, admission);
-        return this.#admin(call.request, credentials, call.request.method === 'GET', serve);
+      case 'keys': {
+        const { request } = call;
+        if (isRefusal(request)) throw new V2Error(request.errorCode, request.cause, 0);
+        return this.keys.serve(request, await this.#logins.userOf(credentials));
       }
+      case 'discovery':
+        return this.#discovery.serve(call.request);
+      case 'members':
+        await this.#userOf(credentials, call.request.method === 'GET');
+        return this.#members.serve(call.request, admission);
       case 'auth': {
-        const { method, rest } = call.request;
-        const isFree = method === 'GET' && rest === 'enable';
-        const serve = (request: V2AdminRequest, user: string) => this.#auth.serve(request, user);
-        return this.#admin(call.request, credentials, isFree, serve);
+        const isFree = call.request.method === 'GET' && call.request.rest === 'enable';
+        return this.#auth.serve(call.request, await this.#userOf(credentials, isFree));
       }
       case 'peers':
         return this.#members.peers(call.origin);
       case 'machines':
       case 'stats':
-        return this.#open(credentials, () =>
-          call.kind === 'stats' ? this.#stats.serve(call.of) : this.#members.machines(),
-        );
+        await this.#userOf(credentials, true);
+        return call.kind === 'stats' ? this.#stats.serve(call.of) : this.#members.machines();
     }
   }
 
@@ -138,51 +145,14 @@ export class V2Service {
     }
   }
 
-  async #callKeys(
-    request: KeysRequest | KeysRefusal,
-    credentials: BasicCredentials,
-  ): Promise<V2Answer> {
-    return this.#aboutKeys(async () => {
-      if (isRefusal(request)) throw new V2Error(request.errorCode, request.cause, 0);
-      return await this.keys.serve(request, await this.#logins.userOf(credentials));
-    });
-  }
-
-  async #aboutKeys(serve: () => Promise<V2Answer>): Promise<V2Answer> {
-    try {
-      return await serve();
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      return keysError(error, this.#member.environment.identity.clusterId);
-    }
-  }
-
-  /** @param isFree whether the request needs no user, unless the deployment is closed */
-  async #admin(
-    request: V2AdminRequest,
-    credentials: BasicCredentials,
-    isFree: boolean,
-    serve: (request: V2AdminRequest, user: string) => Promise<V2Answer>,
-  ): Promise<V2Answer> {
-    try {
-      if (isFree && this.#member.environment.config.auth.open) return await serve(request, '');
-      const user = await this.#logins.userOf(credentials);
-      if (!isFree && !this.#logins.accounts.mayAdministrate(user)) return denied();
-      return await serve(request, user);
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      return adminError(error, clusterHeader(this.#member.environment.identity.clusterId));
-    }
-  }
-
-  /** Serves public information, which only a closed deployment restricts to users. */
-  async #open(credentials: BasicCredentials, serve: () => V2Answer): Promise<V2Answer> {
-    try {
-      if (!this.#member.environment.config.auth.open) await this.#logins.userOf(credentials);
-      return serve();
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      return adminError(error, {});
-    }
+  /**
+   * The user of a request that does not concern keys. @throws EtcdError
+   * @param isFree the request needs no administrator, and in an open deployment no user at all
+   */
+  async #userOf(credentials: BasicCredentials, isFree: boolean): Promise<string> {
+    if (isFree && this.#member.environment.config.auth.open) return '';
+    const user = await this.#logins.userOf(credentials);
+    if (!isFree && !this.#logins.accounts.mayAdministrate(user)) throw insufficientCredentials();
+    return user;
   }
 }
