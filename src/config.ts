@@ -5,6 +5,7 @@ import { diskLimits } from './config/disk.ts';
 import { gatewayLimits } from './config/gateway.ts';
 import { largeValueLimits } from './config/large_values.ts';
 import { loneMemory } from './config/memory.ts';
+import { presenceLimits } from './config/presence.ts';
 import { sleepLimits } from './config/sleep.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
@@ -18,6 +19,7 @@ export const limits = {
   ...diskLimits,
   ...gatewayLimits,
   ...largeValueLimits,
+  ...presenceLimits,
   ...sleepLimits,
   ...v2Limits,
   ...watchLimits,

@@ -53,6 +53,8 @@ export interface CallContext {
   readonly admission?: Admission;
   /** The call is the deployment's own, so the limit on the requests of clients does not apply. */
   readonly isInternal?: boolean;
+  /** Set by the member, if the request has arrived by a WebSocket. */
+  readonly socketId?: number;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
 }

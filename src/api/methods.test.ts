@@ -3,6 +3,7 @@ import { Counter } from './gen/counter_pb.ts';
 import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
+import { Presence } from './gen/presence_pb.ts';
 import {
   Auth,
   Cluster,
@@ -27,6 +28,7 @@ describe('methodOf', () => {
       Lock,
       Election,
       History,
+      Presence,
       Counter,
     ];
     const declared = services.flatMap((service) =>
@@ -55,13 +57,14 @@ describe('methodOf', () => {
     expect(methodOf('/v3beta/kv/range')).toBeUndefined();
   });
 
-  test('has four streaming methods', () => {
+  test('has five streaming methods', () => {
     const streams = METHODS.filter((method) => method.kind !== 'unary');
     expect(streams.map(({ path, kind }) => [path, kind])).toEqual([
       ['/v3/watch', 'bidi_streaming'],
       ['/v3/lease/keepalive', 'bidi_streaming'],
       ['/v3/maintenance/snapshot', 'server_streaming'],
       ['/v3/election/observe', 'server_streaming'],
+      ['/v3/lease/hold', 'server_streaming'],
     ]);
   });
 });

@@ -4,6 +4,7 @@ import { Counter } from './gen/counter_pb.ts';
 import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
+import { Presence } from './gen/presence_pb.ts';
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from './gen/rpc_pb.ts';
 
 export { waits } from './waiting_methods.ts';
@@ -83,6 +84,7 @@ const ROUTES: readonly (readonly [path: string, method: DescMethod])[] = [
   ['/v3/election/resign', Election.method.resign],
   // Only edgetcd has these.
   ['/v3/kv/history', History.method.list],
+  ['/v3/lease/hold', Presence.method.hold],
   ['/v3/kv/increment', Counter.method.increment],
 ];
 

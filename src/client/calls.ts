@@ -212,7 +212,7 @@ export class Calls {
   async *stream<P extends StreamPath>(
     path: P,
     request: Init<StreamMethods[P]['request']>,
-    options: UnaryOptions = {},
+    options: UnaryOptions & Pick<CallContext, 'onSocket'> = {},
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
     const encoded = this.#encode(path, request);
     const limits = this.limits(options, 0);
@@ -223,7 +223,8 @@ export class Calls {
     const late = path === '/v3/watch' && setTimeout(() => endpoint.failLasting(), tryMs);
     try {
       const context = this.#context(token, { ...limits, signal: hangUp.signal });
-      for await (const answer of endpoint.channel.stream(path, encoded, context)) {
+      const { onSocket } = options;
+      for await (const answer of endpoint.channel.stream(path, encoded, { ...context, onSocket })) {
         if (late) clearTimeout(late);
         if (this.closed.aborted) throw this.closed.reason;
         if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();

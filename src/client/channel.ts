@@ -26,6 +26,8 @@ export interface CallContext {
   /** Aborts the call for its caller. The server may still execute a request in flight. */
   readonly signal: AbortSignal | null;
   readonly idempotency?: IdempotencyKey;
+  /** Of a stream in a session: gets the function that sends a ping. */
+  readonly onSocket?: ((ping: () => void) => void) | undefined;
 }
 
 /** A connection to one endpoint. It throws only EtcdErrors and the signal's reason. */

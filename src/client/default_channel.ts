@@ -39,7 +39,8 @@ export class DefaultChannel extends HttpChannel {
     request: Encoded,
     context: CallContext,
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
-    if (path !== '/v3/watch') return yield* super.stream(path, request, context);
+    const isHold = path === '/v3/lease/hold';
+    if (path !== '/v3/watch' && !isHold) return yield* super.stream(path, request, context);
     const shared = this.#shared ?? { session: this.#newSession(), streams: 0 };
     // In a Worker, a socket belongs to the request that has opened it.
     if (!('WebSocketPair' in globalThis)) this.#shared = shared;
@@ -47,8 +48,9 @@ export class DefaultChannel extends HttpChannel {
     const moved = new HangUp(Infinity, context.signal);
     shared.streams++;
     try {
-      const deadlineMs = nowMs() + PATIENCE_MS;
-      if (!this.#isBlocked && (await session.opens({ ...context, deadlineMs }))) {
+      // Over HTTP, a hold only finds out whether the server can be reached.
+      const deadlineMs = isHold ? Infinity : nowMs() + PATIENCE_MS;
+      if ((isHold || !this.#isBlocked) && (await session.opens({ ...context, deadlineMs }))) {
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
         return yield* session.stream(path, session.encode(path, message), context);
       }

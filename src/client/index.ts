@@ -41,6 +41,7 @@ export { Lock, LockBuilder } from './lock.ts';
 export { Maintenance } from './maintenance.ts';
 export { Namespace } from './namespace.ts';
 export type { AuthOptions, CallOptions, EtcdOptions, WriteOptions } from './options.ts';
+export { Presence, type PresenceOptions } from './presence.ts';
 export { PutBuilder } from './put.ts';
 export type { PutOptions } from './put_now.ts';
 export { MultiRangeBuilder, SingleRangeBuilder, type SortOrder, type SortTarget } from './range.ts';

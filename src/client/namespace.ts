@@ -8,6 +8,7 @@ import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
 import type { CallOptions } from './options.ts';
+import { Presence, type PresenceOptions } from './presence.ts';
 import type { PutBuilder } from './put.ts';
 import { type PutOptions, putBuilder, putNow } from './put_now.ts';
 import { MultiRangeBuilder, SingleRangeBuilder } from './range.ts';
@@ -102,6 +103,14 @@ export class Namespace {
   /** A lease that exists, by its id. The client renews it only on request. */
   leaseById(id: LeaseId, { keepalive = false }: LeaseOptions = {}): Lease {
     return new Lease(this.#calls, this.#space, 0, { keepalive }, id);
+  }
+
+  /**
+   * Writes a key that exists while this client is connected, and resolves when it is there.
+   * @throws EtcdError
+   */
+  presence(key: Bytes, value: Value = '', options: PresenceOptions = {}): Promise<Presence> {
+    return Presence.join(this.#calls, this.#space, key, value, options);
   }
 
   /** A lock: `await using lock = await etcd.lock('name').acquire()`. */

@@ -67,6 +67,7 @@ export class SessionChannel implements Channel {
     const answers = new AnswerQueue();
     const lasting = { ...context, deadlineMs: Infinity };
     const id = connection.call(path, request as Uint8Array, lasting, answers, true);
+    context.onSocket?.(() => connection.ping());
     const done = onAbort(context.signal, (reason) => answers.discard(reason));
     try {
       for (;;) {

@@ -92,6 +92,7 @@ export class SessionConnection {
   /** The start of the server's silence. Infinity: the client has not sent the first operation. */
   #heardMs = Infinity;
   #pinged = false;
+  #pingMs = this.#openedMs;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** When the timer fires. */
   #checkMs = Infinity;
@@ -166,6 +167,12 @@ export class SessionConnection {
   pause(paused: boolean): void {
     this.#paused = paused;
     this.#flushSoon();
+  }
+
+  /** Shows the server that the client is alive, without waking its member. */
+  ping(): void {
+    this.#pingMs = nowMs();
+    if (this.#state === 'open') this.#socket.send('ping');
   }
 
   close(): void {
@@ -300,8 +307,10 @@ export class SessionConnection {
     if (silentMs > lostAfterMs && this.#pinged) return this.lost('the server fell silent');
     if (silentMs > pingAfterMs && !this.#pinged && this.#state === 'open') {
       this.#pinged = true;
-      this.#socket.send('ping');
+      this.ping();
     }
+    // A lease that the socket holds needs pings also while the server is not silent.
+    if (atMs - this.#pingMs > STREAMS.lostAfterMs && !this.#pinged) this.ping();
     let nextMs = atMs + SWEEP_MS;
     const [code, message] = CLIENT_ERRORS.deadlineExceeded;
     for (const [id, to] of this.#operations) {

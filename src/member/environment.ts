@@ -39,6 +39,14 @@ export interface MemberEnvironment extends NodeEnvironment {
   left(): void;
   /** Absent in the deployment's own cluster. */
   readonly named?: NamedEnvironment;
+  /** Absent where clients have no WebSockets. */
+  readonly sockets?: SocketPings;
+}
+
+/** What the platform knows about the WebSockets of clients, also after a hibernation. */
+export interface SocketPings {
+  /** When the socket last sent `ping`, by the wall clock; 0: never; null: it is closed. */
+  pingedMs(socketId: number): number | null;
 }
 
 /** What a member of a named cluster needs of the deployment around it. */

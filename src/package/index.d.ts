@@ -36,9 +36,11 @@ export type ClusterTarget =
       readonly cluster: string;
       /** The user of the cluster as which the request acts, instead of the one of its own token. */
       readonly role?: string;
+      /** With a role: the app's own user, like the claim of a token. */
+      readonly sub?: string;
     }
   /** The deployment's own cluster, even if it is closed to other clients. */
-  | { readonly role: string };
+  | { readonly role: string; readonly sub?: string };
 
 /** Serves the cluster to clients. Its methods can be passed on without their object. */
 export interface Gateway {

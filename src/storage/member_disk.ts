@@ -18,6 +18,7 @@ export interface LoadedLog {
 /** Values of a member besides log and state. Each is a row of its own. */
 export type ValueName =
   | 'leaseDeadlines'
+  | 'heldLeases'
   | 'compactionSamples'
   | 'keyComparison'
   | 'lastBackup'

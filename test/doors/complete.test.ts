@@ -5,6 +5,7 @@ import { SESSION_METHODS } from '../../src/api/session/methods.ts';
 import { createGateway } from '../../src/gateway/app.ts';
 import { HEALTH_PATHS } from '../../src/metrics/health.ts';
 import { DOORS } from './doors.ts';
+import { BY_REQUEST } from './method_doors.ts';
 import { METHOD_CALLS } from './methods.ts';
 
 /** A method or a route that is missing from the table of doors fails these tests. */
@@ -45,7 +46,8 @@ const ROUTES: Record<string, readonly string[] | string> = {
 
 it('has a request for every method', () => {
   expect(Object.keys(METHOD_CALLS).sort()).toEqual(SESSION_METHODS.filter(Boolean).sort());
-  expect(callsOf('Hono JSON')).toEqual(METHODS.map(({ path }) => path));
+  expect(callsOf('Hono JSON')).toEqual(BY_REQUEST.map(({ path }) => path));
+  expect(callsOf('WebSocket')).toEqual(METHODS.map(({ path }) => path));
 });
 
 it('has a door for every route of the gateway', () => {

@@ -21,6 +21,8 @@ type Send = (method: Method, request: JsonObject) => Promise<string>;
 const isAlias = ({ path }: Method) => !(SESSION_METHODS as readonly string[]).includes(path);
 const NAMED = METHODS.filter((method) => !isAlias(method));
 const UNARY = NAMED.filter(({ kind }) => kind === 'unary');
+/** Only a WebSocket can hold a lease. */
+export const BY_REQUEST = METHODS.filter(({ name }) => name !== 'Hold');
 
 function doorOf(methods: readonly Method[], send: Send, close = () => {}): OpenDoor {
   const calls = methods.map((method): Call => {
@@ -42,7 +44,7 @@ function doorOf(methods: readonly Method[], send: Send, close = () => {}): OpenD
 }
 
 export function json(visitor: Visitor): OpenDoor {
-  return doorOf(METHODS, ({ path }, request) =>
+  return doorOf(BY_REQUEST, ({ path }, request) =>
     firstLine(clusterUrl(visitor) + path, {
       method: 'POST',
       headers: headersOf(visitor),

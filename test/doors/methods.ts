@@ -43,6 +43,7 @@ export const METHOD_CALLS: Record<SessionPath, readonly [Traits, Request]> = {
   '/v3/kv/increment': [{ ...own, grows: true }, (input) => ({ key: key(input, 'count') })],
   '/v3/watch': [own, (input) => ({ create_request: keys(input) })],
   '/v3/lease/grant': [{ ...user, grows: true }, () => ({ TTL: '600' })],
+  '/v3/lease/hold': [{ ...user, grows: true }, () => ({ TTL: '600' })],
   '/v3/lease/revoke': [user, () => ({ ID: UNKNOWN })],
   '/v3/lease/keepalive': [own, () => ({ ID: LEASE })],
   '/v3/lease/timetolive': [own, () => ({ ID: LEASE, keys: true })],

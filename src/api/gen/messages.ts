@@ -698,6 +698,7 @@ export interface StreamMethods {
   readonly '/v3/lease/keepalive': { readonly request: LeaseKeepAliveRequest; readonly response: LeaseKeepAliveResponse };
   readonly '/v3/maintenance/snapshot': { readonly request: SnapshotRequest; readonly response: SnapshotResponse };
   readonly '/v3/election/observe': { readonly request: LeaderRequest; readonly response: LeaderResponse };
+  readonly '/v3/lease/hold': { readonly request: LeaseGrantRequest; readonly response: LeaseGrantResponse };
 }
 /** The messages of each method, without the Request or Response at the end. */
 export const METHOD_MESSAGES = {
@@ -751,6 +752,7 @@ export const METHOD_MESSAGES = {
   '/v3/election/resign': 'Resign',
   '/v3/kv/history': 'History',
   '/v3/kv/increment': 'Increment',
+  '/v3/lease/hold': 'LeaseGrant',
 } as const;
 /** Message by message: name=number and kind; see src/client/schema.ts. */
 export const MESSAGES = `

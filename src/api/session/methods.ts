@@ -71,6 +71,7 @@ export const SESSION_METHODS = [
   '/v3/election/resign',
   '/v3/kv/history',
   '/v3/kv/increment',
+  '/v3/lease/hold',
 ] as const;
 
 /** A gateway path that a session can call. */

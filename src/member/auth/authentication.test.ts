@@ -139,6 +139,7 @@ describe('a login', () => {
     const token = await logIn('ann', 'secret');
     expect(await signed.verify(token, NOW)).toEqual({
       username: 'ann',
+      subject: '',
       authRevision: BigInt(state.machine.auth.revision),
       expiresMs: NOW + 60_000,
     });

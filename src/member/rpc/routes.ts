@@ -3,6 +3,7 @@ import { clusterService } from './cluster_service.ts';
 import { observeElection } from './election_observe.ts';
 import { electionService } from './election_service.ts';
 import { kvService } from './kv_service.ts';
+import { leaseHold } from './lease_hold.ts';
 import { leaseKeepAlive, leaseService } from './lease_service.ts';
 import { LockQueue } from './lock_queue.ts';
 import { lockService } from './lock_service.ts';
@@ -33,6 +34,7 @@ export function streamRoutesOf(member: RunningMember): ReadonlyMap<string, Strea
   const routes = [
     watchService(member),
     leaseKeepAlive(member),
+    leaseHold(member),
     observeElection(member),
     snapshotService(member),
   ];

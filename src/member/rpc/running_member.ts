@@ -8,6 +8,7 @@ import { Authentication } from '../auth/authentication.ts';
 import { Login } from '../auth/login.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
+import { HeldLeases } from '../lease/held_leases.ts';
 import type { LeaseIds } from '../lease/lease_ids.ts';
 import { LeaseRenewer } from '../lease/lease_renewal.ts';
 import { Lessor } from '../lease/lessor.ts';
@@ -34,6 +35,7 @@ export class RunningMember {
   readonly leaseIds: LeaseIds;
   readonly lessor: Lessor;
   readonly leaseRenewer: LeaseRenewer;
+  readonly heldLeases: HeldLeases;
   readonly compaction: CompactionTask;
   readonly largeValues: LargeValuesTask;
   readonly maintenance: Maintenance;
@@ -85,6 +87,7 @@ export class RunningMember {
       this.consensus,
       this.leaderClient,
     );
+    this.heldLeases = new HeldLeases(environment, node, this.leaseRenewer);
   }
 
   /** The current state. An installed snapshot replaces it. */

@@ -259,15 +259,16 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
 
   override async webSocketClose(socket: WebSocket, code: number): Promise<void> {
     if (!this.#isOpen) await this.#open();
-    this.#lifecycle.streams.closed(socket, code);
+    this.#lifecycle.socketClosed(socket, code);
   }
 
   override async webSocketError(socket: WebSocket): Promise<void> {
     if (!this.#isOpen) await this.#open();
-    this.#lifecycle.streams.closed(socket, null);
+    this.#lifecycle.socketClosed(socket, null);
   }
 
   override async alarm(): Promise<void> {
+    if (await this.#lifecycle.platform.sleepOn(this.#lifecycle.sockets)) return;
     if (!this.#isOpen) await this.#open();
     if (!this.#cluster?.isUnfinished) return this.#lifecycle.alarm();
     await this.#change(this.#cluster, { kind: 'describe' });

@@ -50,6 +50,7 @@ export class EtcdServer extends RunningMember {
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
+      this.heldLeases,
       ...this.maintenance.tasks,
       ...(this.v2 ? [this.v2.expirer] : []),
     ];
@@ -57,6 +58,7 @@ export class EtcdServer extends RunningMember {
     this.#schedule = new TaskSchedule(environment, tasks, this.node.isQuiescent, {
       guard: (work) => this.node.guard(work),
       phaseMs,
+      firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
       hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
     });
     this.node.start();
@@ -77,6 +79,7 @@ export class EtcdServer extends RunningMember {
 
   applied(result: ApplyResult): void {
     this.lessor.applied(result);
+    this.heldLeases.applied(result);
     this.watching.applied(result);
     this.v2?.applied(result);
     const { command, error } = result;

@@ -5,7 +5,7 @@ import { StorageLossError } from '../../raft/storage_loss.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { ABSENT } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
-import type { MemberEnvironment } from '../environment.ts';
+import type { MemberEnvironment, SocketPings } from '../environment.ts';
 import { checkInitialHash } from '../maintenance/initial_corruption_check.ts';
 import { ClusterJoin, type JoinedMember } from '../membership/join.ts';
 import type { JoinEnvironment } from '../membership/join_environment.ts';
@@ -19,6 +19,7 @@ import {
   stopMember,
 } from '../platform/database_damage.ts';
 import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
+import { socketIdOf } from '../streams/client_sockets.ts';
 import { StreamEndpoint } from '../streams/stream_endpoint.ts';
 import { EtcdServer } from './etcd_server.ts';
 import { MemberData } from './member_data.ts';
@@ -54,6 +55,10 @@ export class MemberLifecycle implements Host, Instance {
 
   get active(): ActiveTime {
     return this.meter.usage.active;
+  }
+
+  get sockets(): SocketPings {
+    return this.streams.sockets;
   }
 
   get status(): MemberStatus {
@@ -112,6 +117,13 @@ export class MemberLifecycle implements Host, Instance {
     const server = this.server;
     if (server === null) this.#isWakeDue = true;
     else await server.alarm();
+  }
+
+  /** A client has closed its WebSocket. @param code null if the connection broke */
+  socketClosed(socket: WebSocket, code: number | null): void {
+    const socketId = socketIdOf(socket);
+    this.streams.closed(socket, code);
+    if (socketId !== undefined) this.server?.heldLeases.socketClosed(socketId);
   }
 
   /** Handles a frame of a peer. The member also replies while it does not run. */

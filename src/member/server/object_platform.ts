@@ -1,16 +1,19 @@
 import { microtask } from '../../lib/microtask.ts';
+import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
 import type { SignedTokens } from '../auth/signed_tokens.ts';
 import { boundResolver } from '../bootstrap/resolver.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { MemberConfig } from '../config/member_config.ts';
-import type { MemberEnvironment } from '../environment.ts';
+import type { MemberEnvironment, SocketPings } from '../environment.ts';
+import { decodeHeldRecord, nextAlarmMs } from '../lease/held_record.ts';
 import type { JoinedMember } from '../membership/join.ts';
 import type { JoinEnvironment } from '../membership/join_environment.ts';
 import { connectPeer } from '../membership/peer_set.ts';
 import { databaseClock } from '../platform/database_clock.ts';
 import { logger } from '../platform/logger.ts';
+import { hasDatabase } from '../platform/object_name.ts';
 import { cryptoRandom, monotonicClock } from '../platform/platform.ts';
 import { Timers } from '../platform/timers.ts';
 import { ConditionLog } from './condition_log.ts';
@@ -35,6 +38,7 @@ export interface Instance {
   /** Null before the member takes part in the cluster, and after it has stopped. */
   readonly server: EtcdServer | null;
   readonly named: MemberEnvironment['named'] | null;
+  readonly sockets: SocketPings;
   wait(reason: string): void;
   fail(reason: string, isRemoved?: boolean): void;
   stopServing(): void;
@@ -66,6 +70,22 @@ export class ObjectPlatform {
   restart(reason: string, afterMs = RESPONSE_MS): void {
     // Not a timer that counts as active time, whose end would write to the storage afterwards.
     setTimeout(() => this.ctx.abort(reason), afterMs);
+  }
+
+  /**
+   * Sets the alarm again if it has rung only to check the sockets that hold leases, and all of them
+   * have pinged. This takes two rows; a start and a wake would take several times as many.
+   * @returns false if the member must handle the alarm
+   */
+  async sleepOn(sockets: SocketPings): Promise<boolean> {
+    const row = hasDatabase(this.sql) ? new MetaTable(this.sql).bytes('heldLeases') : null;
+    const atMs = nextAlarmMs(decodeHeldRecord(row), sockets);
+    if (atMs <= Date.now()) return false;
+    await this.#alarm.set(atMs);
+    this.meter.metrics.edge.alarms.inc();
+    this.meter.usage.load();
+    this.meter.usage.save();
+    return true;
   }
 
   /** What a member uses before it runs. */
@@ -130,6 +150,7 @@ export class ObjectPlatform {
       peers,
       left: () => member.stopServing(),
       ...(member.named && { named: member.named }),
+      sockets: member.sockets,
       nowMs: this.nowMs,
       wallClockMs: () => Date.now(),
       databaseClockMs: databaseClock(this.sql),

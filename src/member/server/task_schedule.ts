@@ -9,7 +9,16 @@ export interface ScheduleOptions {
   /** Shifts the times that tasks share, so that many clusters do not wake together. */
   readonly phaseMs?: number;
   readonly hasPeers?: () => boolean;
+  /** Gets the time until which the cluster sleeps, and may return an earlier one for the alarm. */
+  readonly firstAlarmMs?: (wakeAtMs: number) => number;
 }
+
+const DEFAULTS: Required<ScheduleOptions> = {
+  guard: (work) => work(),
+  phaseMs: 0,
+  hasPeers: () => false,
+  firstAlarmMs: (wakeAtMs) => wakeAtMs,
+};
 
 /**
  * Runs the tasks of a member that have a time, and sets its alarm on the platform.
@@ -35,11 +44,11 @@ export class TaskSchedule {
     environment: ScheduleEnvironment,
     tasks: readonly TimedTask[],
     isAsleep: boolean,
-    { guard = (work) => work(), phaseMs = 0, hasPeers = () => false }: ScheduleOptions = {},
+    options: ScheduleOptions = {},
   ) {
     this.#environment = environment;
     this.#tasks = tasks;
-    this.#options = { guard, phaseMs, hasPeers };
+    this.#options = { ...DEFAULTS, ...options };
     this.#isAsleep = isAsleep;
     this.#awakeSinceMs = environment.wallClockMs();
     this.#setTimer();
@@ -54,7 +63,8 @@ export class TaskSchedule {
       this.alarmCleared();
       return this.#setTimer();
     }
-    const atMs = Math.min(...this.#tasks.map((task) => wakeupMs(task, this.#options.phaseMs)));
+    const { phaseMs, firstAlarmMs } = this.#options;
+    const atMs = firstAlarmMs(Math.min(...this.#tasks.map((task) => wakeupMs(task, phaseMs))));
     this.#environment.setWakeup(Number.isFinite(atMs) ? atMs : null);
   }
 

@@ -45,6 +45,10 @@ class Platform {
 
   acceptWebSocket(): void {}
 
+  getWebSocketAutoResponseTimestamp(): null {
+    return null;
+  }
+
   getWebSockets(): WebSocket[] {
     return this.sockets.map(({ webSocket }) => webSocket);
   }

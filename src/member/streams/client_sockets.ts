@@ -1,6 +1,7 @@
 import { SESSION_PATH } from '../../api/session/methods.ts';
 import type { StreamCall } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
+import type { SocketPings } from '../environment.ts';
 import {
   type Attachment,
   ClientSocket,
@@ -14,6 +15,7 @@ import { CloseCode } from './websocket_sink.ts';
 export interface Hibernation {
   acceptWebSocket(socket: WebSocket, tags?: string[]): void;
   getWebSockets(tag?: string): WebSocket[];
+  getWebSocketAutoResponseTimestamp(socket: WebSocket): Date | null;
 }
 
 /** Distinguishes the sockets of clients from others that the object may accept in the future. */
@@ -23,9 +25,10 @@ const TAG = 'client';
  * The WebSockets of a member's clients. The platform keeps them open while the object hibernates or
  * is replaced, with an attachment from which the next instance continues their sessions.
  */
-export class ClientSockets {
+export class ClientSockets implements SocketPings {
   readonly #platform: Hibernation;
   readonly #sockets = new Map<WebSocket, SocketClient>();
+  readonly #byId = new Map<number | undefined, WebSocket>();
   readonly #dirty = new Set<SocketClient>();
   #saving: ReturnType<typeof setTimeout> | null = null;
   #service: SocketService | null = null;
@@ -52,6 +55,7 @@ export class ClientSockets {
     this.#dirty.clear();
     const clients = [...this.#sockets.values()];
     this.#sockets.clear();
+    this.#byId.clear();
     for (const client of clients) client.stop();
   }
 
@@ -59,7 +63,7 @@ export class ClientSockets {
   accept({ path, context }: StreamCall): Response {
     const { 0: theirs, 1: ours } = new WebSocketPair();
     this.#platform.acceptWebSocket(ours, [TAG]);
-    const client = this.#keep(ours, path, context);
+    const client = this.#keep(ours, path, { ...context, socketId: randomId() });
     ours.serializeAttachment(client.provisional());
     if (this.#service !== null) client.start(this.#service, null);
     return new Response(null, { status: 101, webSocket: theirs });
@@ -69,8 +73,15 @@ export class ClientSockets {
     this.#sockets.get(socket)?.receive(data);
   }
 
+  pingedMs(socketId: number): number | null {
+    const socket = this.#byId.get(socketId);
+    if (socket === undefined) return null;
+    return this.#platform.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? 0;
+  }
+
   /** @param code the client's close code; null if the connection broke and no reply can arrive */
   closed(socket: WebSocket, code: number | null): void {
+    this.#byId.delete(socketIdOf(socket));
     if (code !== null) answerClose(socket, code);
     const client = this.#sockets.get(socket);
     if (!client) return;
@@ -86,6 +97,7 @@ export class ClientSockets {
         ? new Session(socket, context, changed)
         : new ClientSocket(socket, path, context, changed);
     this.#sockets.set(socket, client);
+    this.#byId.set(context.socketId, socket);
     return client;
   }
 
@@ -133,6 +145,17 @@ function answerClose(socket: WebSocket, code: number): void {
   } catch {
     // The member closed it first.
   }
+}
+
+/** Undefined for a socket that an earlier release has accepted. */
+export function socketIdOf(socket: WebSocket): number | undefined {
+  return attachmentOf(socket)?.context.socketId;
+}
+
+/** Never 0, and unlike those of earlier instances. */
+function randomId(): number {
+  const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
+  return (high >>> 12) * 2 ** 32 + low + 1;
 }
 
 function attachmentOf(socket: WebSocket): Attachment | null {

@@ -64,6 +64,10 @@ export class Platform {
     this.sockets.push(this.socket);
   }
 
+  getWebSocketAutoResponseTimestamp(): null {
+    return null;
+  }
+
   getWebSockets(): WebSocket[] {
     return this.sockets.map(({ webSocket }) => webSocket);
   }

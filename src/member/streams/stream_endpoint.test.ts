@@ -25,7 +25,11 @@ it('a superseded instance ignores messages of clients', () => {
   const webSocket = socket as unknown as WebSocket;
   const member = new StreamingMember();
   let isReplaced = false;
-  const platform = { acceptWebSocket: () => {}, getWebSockets: () => [webSocket] };
+  const platform = {
+    acceptWebSocket: () => {},
+    getWebSockets: () => [webSocket],
+    getWebSocketAutoResponseTimestamp: () => null,
+  };
   const checkCurrent = () => {
     if (isReplaced) throw new Error('replaced');
   };

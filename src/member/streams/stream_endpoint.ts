@@ -5,6 +5,7 @@ import { EARLY_HEAD, encodeHints, type StreamCall } from '../../api/stream_call.
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { textOf } from '../../lib/bytes.ts';
+import type { SocketPings } from '../environment.ts';
 import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/dispatch.ts';
 import { ClientSockets, type Hibernation } from './client_sockets.ts';
 import { type Format, HttpSink, jsonLines } from './http_sink.ts';
@@ -66,6 +67,10 @@ export class StreamEndpoint {
     for (const response of this.#waits) response.abort('the member stops');
     this.#waits.clear();
     this.#running = null;
+  }
+
+  get sockets(): SocketPings {
+    return this.#sockets;
   }
 
   get openCount(): number {

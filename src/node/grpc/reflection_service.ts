@@ -13,6 +13,7 @@ import { file_election } from '../../api/gen/election_pb.ts';
 import { file_health } from '../../api/gen/health_pb.ts';
 import { file_history } from '../../api/gen/history_pb.ts';
 import { file_lock } from '../../api/gen/lock_pb.ts';
+import { file_presence } from '../../api/gen/presence_pb.ts';
 import {
   file_reflection,
   type ServerReflectionRequest,
@@ -32,6 +33,7 @@ const FILES = [
   file_lock,
   file_election,
   file_history,
+  file_presence,
   file_counter,
   file_health,
   file_reflection,

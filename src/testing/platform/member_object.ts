@@ -130,6 +130,7 @@ export class MemberObject {
       database: this.#database,
       isolate,
       alarm: this.#alarm,
+      nowMs: () => this.#clock.nowMs(),
       object: () => object as ObjectHandlers,
       abort: () => this.#instance?.isolate === isolate && this.end(),
     });

@@ -10,6 +10,7 @@ export interface StateEnvironment {
   readonly database: Database;
   readonly isolate: Isolate;
   readonly alarm: { atMs: number | null; set(atMs: number | null): void };
+  nowMs(): number;
   object(): ObjectHandlers;
   abort(reason: string): void;
 }
@@ -22,6 +23,7 @@ export class ObjectState {
   ready: Promise<unknown> = Promise.resolve();
   readonly #env: StateEnvironment;
   readonly #sockets = new Map<SocketEnd, readonly string[]>();
+  readonly #autoResponded = new WeakMap<SocketEnd, Date>();
   #autoResponse: { readonly request: string; readonly response: string } | null = null;
 
   constructor(env: StateEnvironment) {
@@ -53,11 +55,16 @@ export class ObjectState {
         this.#sockets.delete(socket);
         this.#env.object().webSocketClose(socket, code);
       } else if (data === this.#autoResponse?.request) {
+        this.#autoResponded.set(socket, new Date(this.#env.nowMs()));
         socket.send(this.#autoResponse.response);
       } else {
         this.#env.object().webSocketMessage(socket, data);
       }
     });
+  }
+
+  getWebSocketAutoResponseTimestamp(socket: SocketEnd): Date | null {
+    return this.#autoResponded.get(socket) ?? null;
   }
 
   getWebSockets(tag?: string): SocketEnd[] {

@@ -1,0 +1,199 @@
+import { Calls } from './calls.ts';
+import {
+  Code,
+  EtcdClusterReplacedError,
+  EtcdError,
+  EtcdLeaseInvalidError,
+  EtcdWatchCanceledError,
+  EtcdWatchCompactedError,
+  isResumable,
+} from './error.ts';
+import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
+import { Lease } from './lease.ts';
+import { HangUp, onAbort, sleep, sleepBy, within } from './limits.ts';
+import type { CallOptions } from './options.ts';
+import { WatchBuilder } from './watch.ts';
+
+/** A browser runs the timers of a hidden page only once a minute. */
+const TTL_SECONDS = 120;
+
+const PINGS_PER_TTL = 4;
+
+/** How a client is present. */
+export interface PresenceOptions extends CallOptions {
+  /**
+   * The key goes this many seconds after the last sign of a client whose connection is lost without
+   * notice: 120 if not set, and at least 4. The cost of an idle cluster rises as it falls.
+   */
+  readonly ttl?: number;
+}
+
+/**
+ * A key that exists while this client is connected. It goes at once when the page or the client
+ * closes, and returns after a reconnection or a deletion.
+ */
+export class Presence {
+  /** Fires when the key will not return: after `leave`, `close`, or the loss of the permission. */
+  readonly signal: AbortSignal;
+  readonly #calls: Calls;
+  readonly #space: KeySpace;
+  readonly #key: Uint8Array;
+  readonly #ttlSeconds: number;
+  readonly #over: HangUp;
+  #value: Uint8Array;
+  /** The lease of the current connection. Each has its own, so an old one takes no key along. */
+  #leaseId: bigint | null = null;
+  /** The last put. They are in order, so that the key has the last value. */
+  #written: Promise<unknown> = Promise.resolve();
+
+  private constructor(calls: Calls, space: KeySpace, key: Bytes, value: Value, ttl: number) {
+    if (!(ttl > 0)) throw new TypeError(`ttl is ${ttl}: it must be a positive number of seconds`);
+    this.#calls = calls;
+    this.#space = space;
+    this.#key = bytesOf(key);
+    this.#value = bytesOf(value);
+    this.#ttlSeconds = Math.ceil(ttl);
+    this.#over = new HangUp(Infinity, calls.closed);
+    this.signal = this.#over.signal;
+  }
+
+  /** See `presence` of the client. */
+  static async join(
+    calls: Calls,
+    space: KeySpace,
+    key: Bytes,
+    value: Value,
+    { ttl = TTL_SECONDS, ...options }: PresenceOptions,
+  ): Promise<Presence> {
+    const limits = calls.limits(options);
+    const presence = new Presence(calls, space, key, value, ttl);
+    try {
+      const joined = new Promise<void>((resolve, reject) => presence.#run(resolve).catch(reject));
+      await calls.before(within(joined, limits));
+      return presence;
+    } catch (error) {
+      presence.#over.abort(error);
+      throw error;
+    }
+  }
+
+  /** Changes the value. Without a connection, the key gets it when it returns. @throws EtcdError */
+  async update(value: Value): Promise<void> {
+    this.signal.throwIfAborted();
+    this.#value = bytesOf(value);
+    await this.#put().catch((error: unknown) => {
+      if (!(error instanceof EtcdLeaseInvalidError)) throw error;
+    });
+  }
+
+  /** Deletes the key, unless another client has written it since. @throws EtcdError */
+  async leave(options?: CallOptions): Promise<void> {
+    const id = this.#leaseId;
+    this.#over.abort(new EtcdLeaseInvalidError('the client has left'));
+    if (id !== null) await new Lease(this.#calls, this.#space, 0, {}, id).revoke(options);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.leave();
+  }
+
+  async #run(joined: () => void): Promise<void> {
+    let refusals = 0;
+    for (let tries = 1; ; tries++) {
+      const round = new HangUp(Infinity, this.signal);
+      try {
+        // The first socket may have failed just before the network returned.
+        this.#leaseId = await (refusals < 2 ? this.#hold(round) : this.#renewItself(round));
+        await this.#stay(round.signal, () => {
+          [tries, refusals] = [0, 0];
+          joined();
+        });
+      } catch (error) {
+        if (error instanceof EtcdError && error.code === Code.unimplemented && refusals < 2) {
+          refusals++;
+        } else if (!mayPass(error)) {
+          this.#over.abort(error);
+        }
+      } finally {
+        this.#leaseId = null;
+        round.abort();
+      }
+      await sleep(Calls.pauseMs(tries + 1), this.signal);
+    }
+  }
+
+  /** A lease that the member renews while the socket pings. The round ends with it. */
+  async #hold(round: HangUp): Promise<bigint> {
+    const { signal } = round;
+    let ping = (): void => {};
+    const onSocket = (given: () => void): void => {
+      ping = given;
+    };
+    const request = { TTL: this.#ttlSeconds };
+    const responses = this.#calls.stream('/v3/lease/hold', request, { signal, onSocket });
+    const { value: granted } = await responses.next();
+    if (!granted) throw new EtcdLeaseInvalidError();
+    const keepPinging = async (): Promise<void> => {
+      for (;;) {
+        await sleepBy(this.#calls.clock, (1_000 * granted.TTL) / PINGS_PER_TTL, signal);
+        ping();
+      }
+    };
+    const ended = responses.next().then(() => new EtcdLeaseInvalidError());
+    Promise.race([ended, keepPinging()]).then(
+      (reason) => round.abort(reason),
+      (error: unknown) => round.abort(error),
+    );
+    return granted.ID;
+  }
+
+  /** An ordinary lease, where the server or the network has no other. */
+  #renewItself(round: HangUp): Promise<bigint> {
+    const lease = new Lease(this.#calls, this.#space, this.#ttlSeconds);
+    const revoke = (): void => void lease.revoke().catch(() => {});
+    const page = globalThis as Partial<EventTarget>;
+    page.addEventListener?.('pagehide', revoke, { signal: round.signal });
+    onAbort(lease.signal, (reason) => round.abort(reason));
+    onAbort(round.signal, () => lease.release());
+    return lease.grant({ signal: round.signal });
+  }
+
+  /**
+   * Writes the key, and again whenever it is deleted: another page of the same user may take it
+   * over and leave. @throws the reason for which the round has ended
+   */
+  async #stay(signal: AbortSignal, written: () => void): Promise<void> {
+    const revision = await within(this.#put(), { signal, deadlineMs: Infinity });
+    written();
+    const deletions = new WatchBuilder(this.#calls, this.#space).key(this.#key).only('delete');
+    try {
+      for await (const _ of deletions.startRevision(revision + 1).signal(signal)) await this.#put();
+    } catch (error) {
+      // A client that may only write the key cannot watch it.
+      if (!(error instanceof EtcdWatchCanceledError)) throw error;
+    }
+    await sleep(Infinity, signal);
+  }
+
+  /** @returns the revision of the put */
+  #put(): Promise<number> {
+    const put = async (): Promise<number> => {
+      const lease = this.#leaseId;
+      if (lease === null) throw new EtcdLeaseInvalidError();
+      const request = { key: this.#space.full(this.#key), value: this.#value, lease };
+      const options = { signal: this.signal, idempotent: true };
+      const { header } = await this.#calls.unary('/v3/kv/put', request, options);
+      return header?.revision ?? 0;
+    };
+    const written = this.#written.then(put, put);
+    this.#written = written;
+    return written;
+  }
+}
+
+/** Whether the key can return after this error, with a new lease and a new watch. */
+function mayPass(error: unknown): boolean {
+  const passing = [EtcdLeaseInvalidError, EtcdWatchCompactedError, EtcdClusterReplacedError];
+  if (isResumable(error) || passing.some((kind) => error instanceof kind)) return true;
+  return error instanceof EtcdError && error.code === Code.deadlineExceeded;
+}
