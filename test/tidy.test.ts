@@ -55,7 +55,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'node/proxy': {
     values: [
-      ...['api', 'config', 'metrics'],
+      ...['api', 'config', 'gateway', 'metrics'],
       ...['node/common', 'node/console', 'node/front', 'node/supervisor'],
     ],
     types: ['node/cli'],
@@ -71,7 +71,8 @@ const layers: Readonly<Record<string, Layer>> = {
     packages: [node, 'esbuild'],
   },
   'node/front': {
-    values: ['api', 'client', 'config', 'metrics', 'node/common', 'node/console'],
+    // The fast path reads the headers of a call with the gateway's code.
+    values: ['api', 'client', 'config', 'gateway', 'node/common', 'node/console'],
     packages: [node, 'ws'],
   },
   'node/tls': {

@@ -33,7 +33,7 @@ export async function certifiedName(token: string, key: string | null): Promise<
  * The token of the request's certificate. A browser presents its certificate for any page, like a
  * cookie, so the certificate counts only for programs and for pages of this server.
  */
-export function certificateTokenOf(headers: Headers): string | null {
+export function certificateTokenOf(headers: Pick<Headers, 'get'>): string | null {
   const token = headers.get(CERTIFICATE_HEADER);
   if (token === null) return null;
   const origin = headers.get('origin');

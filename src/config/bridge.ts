@@ -4,6 +4,8 @@ export const grpcProxyLimits = {
   messageBytesMax: 256 * 1024 * 1024,
   /** The bridge skips an endpoint that does not accept a connection within this time. */
   connectMs: 3_000,
+  /** A cluster that does not respond within this time is unhealthy. */
+  healthMs: 8_000,
   /**
    * Connections of the bridge for one token. With four, 64 writers get two to three times the
    * throughput of one; more than four change nothing. The bridge opens another one when each has
@@ -51,10 +53,6 @@ export const grpcProxyLimits = {
   goodbyeMs: 1_000,
   /** How long pending calls may take when the bridge stops; etcd allows 7 s. */
   drainMs: 5_000,
-  /** The silence after which the operating system probes whether a client is still there. */
-  keepAliveMs: 60_000,
-  /** How long a new connection may take to send the bytes that reveal its protocol. */
-  firstBytesMs: 60_000,
 } as const;
 
 /**

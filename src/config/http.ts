@@ -1,4 +1,4 @@
-/** Limits of a member's HTTP port in Node. Units are the last word of a name. */
+/** Limits of the ports in Node. Units are the last word of a name. */
 export const httpLimits = {
   /**
    * WebSockets to the member for clients' writes, and as many for their reads. The calls of one
@@ -8,12 +8,26 @@ export const httpLimits = {
   links: 2,
   /** Another WebSocket is opened when each has this many calls in flight. */
   callsPerLink: 16,
-  /** How long a call waits for the first WebSocket before it is sent as a plain request. */
-  connectMs: 250,
-  /** Calls that wait for it. Any further call is sent as a plain request at once. */
-  waitingMax: 4_096,
-  /** The delay after a failed attempt to connect. */
-  retryMs: 200,
+  /** How long calls wait for a new WebSocket before they are sent as plain requests. */
+  welcomeMs: 250,
+  /**
+   * Beyond this many WebSockets, the calls with further tokens are sent as plain requests: a script
+   * that logs in for each call must not use up the member's sessions.
+   */
+  sessionsMax: 256,
+  /** The longest token of a call by WebSocket, with which the member keeps it. */
+  tokenCharsMax: 1_024,
+  /**
+   * The most calls in a row that a connection must send before it returns to the WebSockets. A
+   * return costs as much as a few calls.
+   */
+  patienceMax: 256,
+  /** How long a new connection may take to send the bytes that reveal its protocol. */
+  firstBytesMs: 60_000,
+  /** The silence after which the operating system probes the other end of a connection. */
+  keepAliveMs: 30_000,
+  /** Idle connections kept to one member, as in etcd's proxy. */
+  idleConnectionsMax: 128,
   /** A request line with its headers: the same limit as in the member's runtime. */
   headBytesMax: 128 * 1024,
   /** A silent client must have sent a complete request head within this time. */

@@ -5,17 +5,6 @@ import { assert } from '../lib/assert.ts';
 export const proxyLimits = {
   /** Connections of clients, each with one to a member: as many as a member accepts streams. */
   connectionsMax: 8_192,
-  /** Idle connections kept to one member, as in etcd's proxy. */
-  idleConnectionsMax: 128,
-  /**
-   * How long they are kept: less than the 5 s of the members, so that no request is lost on a
-   * connection that the member is closing.
-   */
-  idleConnectionMs: 4_000,
-  /** How long a client's connection may stay open without a request. */
-  idleClientMs: 120_000,
-  /** The silence after which the operating system probes the other end of a connection. */
-  keepAliveMs: 30_000,
   /** Bytes of all request bodies in flight: each is kept until a member has responded. */
   bodiesBytesMax: 256 * 1024 * 1024,
   /** The members of one cluster and their URLs: far more than any cluster has. */

@@ -10,14 +10,14 @@ import { Parameters } from './parameters.ts';
 const BEARER = /^bearer /i;
 
 /** Reads the context of a call from its headers. @throws EtcdError for a malformed one */
-export function callContext(headers: Headers): CallContext {
+export function callContext(headers: Pick<Headers, 'get'>): CallContext {
   const context = connectionContext(headers);
   const idempotency = idempotencyOf(headers.get(IDEMPOTENCY_KEY), headers.get(IDEMPOTENCY_SINCE));
   return idempotency ? { ...context, idempotency } : context;
 }
 
 /** What all calls of a connection may share, which an idempotency key must not. */
-function connectionContext(headers: Headers): CallContext {
+function connectionContext(headers: Pick<Headers, 'get'>): CallContext {
   return {
     token: tokenOf(headers),
     timeoutMs: timeoutOf(headers.get('grpc-timeout')),
@@ -26,7 +26,7 @@ function connectionContext(headers: Headers): CallContext {
 }
 
 /** As in etcd, a token that the client sends wins over its certificate. */
-export function tokenOf(headers: Headers): string | null {
+export function tokenOf(headers: Pick<Headers, 'get'>): string | null {
   return sentToken(headers) ?? certificateTokenOf(headers);
 }
 
@@ -34,7 +34,7 @@ export function tokenOf(headers: Headers): string | null {
  * etcd checks the metadata `token` first and `authorization` second. The header Authorization
  * contains the bare token; like etcd since 3.5.32, the gateway removes the scheme `Bearer`.
  */
-function sentToken(headers: Headers): string | null {
+function sentToken(headers: Pick<Headers, 'get'>): string | null {
   const token = headers.get('grpc-metadata-token');
   if (token !== null) return token;
   const authorization = headers.get('authorization') ?? headers.get('grpc-metadata-authorization');

@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { methodOf } from '../../src/api/methods.ts';
+import { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/lib/assert.ts';
 import { REQUEST_FORMS, statusesFor } from '../../src/node/front/request_forms.test-util.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
@@ -107,6 +108,7 @@ async function expectSame(pieces: readonly string[], closes = false): Promise<st
   return front;
 }
 
+const CALLS = /^edgetcd_requests_total\{kind="call"\} (\d+)$/m;
 const PUT = '{"key":"Zm9v","value":"YmFy"}';
 const GET = '{"key":"Zm9v"}';
 
@@ -154,6 +156,88 @@ describe('the fast path gives the same response as the member', () => {
   );
 });
 
+describe('the fast path', () => {
+  /** The calls that have reached a member through the gateway. Those of sessions do not count. */
+  async function gatewayCalls(): Promise<number> {
+    // Not at the client port, where fetch would use the connections of the project's client.
+    const own = cluster.endpoints.map((url) => Number(new URL(url).port) + 1);
+    const pages = own.map(async (at) => (await fetch(`http://127.0.0.1:${at}/metrics`)).text());
+    const counts = (await Promise.all(pages)).map((page) => CALLS.exec(page)?.[1]);
+    return counts.reduce((sum, count) => sum + Number(count), 0);
+  }
+
+  /** Repeats the work until it goes by sessions alone: on a busy machine, a new one may be late. */
+  async function expectFast(work: () => Promise<unknown>): Promise<void> {
+    const slowCalls = async (): Promise<number> => {
+      const before = await gatewayCalls();
+      await work();
+      return (await gatewayCalls()) - before;
+    };
+    await expect.poll(slowCalls, { timeout: 20_000 }).toBe(0);
+  }
+
+  test('takes tokens, deadlines and the client of the project', async () => {
+    const endpoints = [`http://127.0.0.1:${port}`];
+    using open = new Etcd({ endpoints, transport: 'fetch' });
+    for (const name of ['root', 'guest'])
+      await open.call('/v3/auth/user/add', { name, password: 'pw' });
+    await open.call('/v3/auth/role/add', { name: 'root' });
+    await open.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await open.call('/v3/auth/enable', {});
+    const tokenOf = async (name: string) =>
+      (await open.call('/v3/auth/authenticate', { name, password: 'pw' })).token;
+    const [root, guest] = [await tokenOf('root'), await tokenOf('guest')];
+    using etcd = new Etcd({
+      endpoints,
+      transport: 'fetch',
+      auth: { username: 'root', password: 'pw' },
+    });
+    try {
+      const before = await gatewayCalls();
+      await exchange(port + 1, [request('/v3/kv/range', GET)]);
+      expect(await gatewayCalls()).toBe(before + 1);
+      for (const [status, ...headers] of [
+        ['200', `Authorization: ${root}`],
+        [
+          '200',
+          `Authorization: Bearer ${root}`,
+          'Grpc-Timeout: 30S',
+          'Grpc-Metadata-Hasleader: true',
+        ],
+        ['200', `Authorization: ${root}`, 'Idempotency-Key: one'],
+        ['403', `Authorization: ${guest}`],
+        ['401', 'Authorization: unknown.1'],
+        ['400', 'Grpc-Timeout: 30000m'],
+      ]) {
+        for (const sent of [
+          request('/v3/kv/put', PUT, headers),
+          request('/v3/kv/range', GET, headers),
+        ]) {
+          await expectFast(() => exchange(port, [sent]));
+          expect(await expectSame([sent])).toContain(`HTTP/1.1 ${status} `);
+        }
+      }
+      // The login has passed the client's connection to the member, from where it returns.
+      await expectFast(async () => {
+        await etcd.put('own', 'client');
+        await etcd.get('own');
+      });
+    } finally {
+      await etcd.call('/v3/auth/disable', {});
+    }
+  }, 120_000);
+
+  test.each(['1', '-1S', '1n', '0S', '9999999999H'])(
+    'leaves the deadline %s as it is',
+    async (text) => {
+      const sent = request('/v3/kv/range', '{"key":"Zm9v","serializable":true}', [
+        `Grpc-Timeout: ${text}`,
+      ]);
+      await expectSame([sent]);
+    },
+  );
+});
+
 describe('a connection', () => {
   test('may split a request at any point', async () => {
     const whole = request('/v3/kv/range', GET);
@@ -180,9 +264,10 @@ describe('a connection', () => {
 
   test('may mix requests for the fast path with others', async () => {
     const usual = request('/v3/kv/range', GET);
-    const unusual = request('/v3/kv/range', GET, ['Grpc-Metadata-Hasleader: true']);
-    const answers = await expectSame([usual, unusual, usual]);
-    expect(answers.match(/HTTP\/1\.1 200/g)).toHaveLength(3);
+    const unusual = request('/v3/kv/range', GET, ['Origin: http://localhost']);
+    const answers = await expectSame([usual, unusual, usual, unusual, usual]);
+    expect(answers.match(/HTTP\/1\.1 200/g)).toHaveLength(5);
+    await expectSame([unusual, usual], true);
   });
 
   test.each(REQUEST_FORMS)('may send $what', async (form) => {

@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { create, toBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { EtcdError } from '../../api/error.ts';
+import { Code } from '../../api/error.ts';
 import {
   LeaseKeepAliveResponseSchema,
   PutRequestSchema,
@@ -11,8 +11,8 @@ import {
 } from '../../api/gen/rpc_pb.ts';
 import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { textOf } from '../../lib/bytes.ts';
-import { HttpConnection } from './fast_http.ts';
-import type { CallListener } from './session_calls.ts';
+import { FastConnection, type FastPath } from './fast_http.ts';
+import type { Operation } from './session_client.ts';
 
 /** The server's side of a connection whose client reads only when the test allows it. */
 class SlowSocket extends Duplex {
@@ -49,21 +49,27 @@ const PUT_RESPONSE = toBinary(PutResponseSchema, create(PutResponseSchema));
 
 function connection() {
   const socket = new SlowSocket();
-  const calls: { request: Uint8Array; listener: CallListener }[] = [];
+  const calls: { request: Uint8Array; operation: Operation }[] = [];
   const spliced: string[] = [];
-  const session = {
-    call: (_path: string, request: Uint8Array, listener: CallListener) => {
-      calls.push({ request, listener });
-    },
+  const begin = (_method: number, request: Uint8Array, _timeoutMs: number, operation: Operation) =>
+    calls.push({ request, operation });
+  const pool: FastPath['pool'] = {
+    whenAccepted: (_identity, _lane, use) => use({ begin } as never),
   };
-  const passThrough = (_socket: unknown, first: Uint8Array) => spliced.push(textOf(first));
-  new HttpConnection(
-    socket as never,
-    { reads: session, lists: session, writes: session, passThrough } as never,
-  );
+  new FastConnection(socket, { pool, isLoopback: false }, (first) => spliced.push(textOf(first)));
+  const listener = (i: number) => {
+    const operation = calls[i]?.operation;
+    const last = { id: i, response: null, more: false, failure: null };
+    return {
+      answered: (response: Uint8Array) => operation?.answered({ ...last, response }),
+      failed: () =>
+        operation?.answered({ ...last, failure: { code: Code.unavailable, message: 'no' } }),
+      unsent: () => operation?.lost(false, 'closed'),
+    };
+  };
   const keys = () =>
     calls.map(({ request }) => textOf(decodeBinary(PutRequestSchema, request).key));
-  return { socket, spliced, keys, listener: (i: number) => calls[i]?.listener };
+  return { socket, spliced, keys, listener };
 }
 
 function post(path: string, body: string): string {
@@ -79,15 +85,15 @@ describe('a client that pipelines requests and reads slowly', () => {
   it('gets one response to each request, in order', async () => {
     const { socket, keys, listener } = connection();
     await socket.arrives(put('a'));
-    listener(0)?.answered(PUT_RESPONSE);
+    listener(0).answered(PUT_RESPONSE);
     await socket.arrives(put('b'), put('c'));
-    listener(1)?.answered(PUT_RESPONSE);
+    listener(1).answered(PUT_RESPONSE);
     // The client has not read the response to `a`. The one to `b` waits for it, and `c` for both.
     expect(keys()).toEqual(['a', 'b']);
     expect(countResponses(socket.answers)).toBe(1);
     await socket.clientReads();
     expect(keys()).toEqual(['a', 'b', 'c']);
-    listener(2)?.answered(PUT_RESPONSE);
+    listener(2).answered(PUT_RESPONSE);
     await socket.clientReads();
     await socket.clientReads();
     expect(keys()).toEqual(['a', 'b', 'c']);
@@ -97,9 +103,9 @@ describe('a client that pipelines requests and reads slowly', () => {
   it('has no request sent twice when the connection is passed through', async () => {
     const { socket, keys, listener, spliced } = connection();
     await socket.arrives(put('a'));
-    listener(0)?.answered(PUT_RESPONSE);
+    listener(0).answered(PUT_RESPONSE);
     await socket.arrives(put('b'), put('c'));
-    listener(1)?.unsent();
+    listener(1).unsent();
     await socket.clientReads();
     expect(keys()).toEqual(['a', 'b']);
     expect(spliced).toEqual([put('b') + put('c')]);
@@ -108,14 +114,14 @@ describe('a client that pipelines requests and reads slowly', () => {
   it('gets the last response after it has ended its side', async () => {
     const { socket, keys, listener } = connection();
     await socket.arrives(put('a'));
-    listener(0)?.answered(PUT_RESPONSE);
+    listener(0).answered(PUT_RESPONSE);
     await socket.arrives(put('b'));
     socket.push(null);
     await turn();
     await socket.clientReads();
     expect(keys()).toEqual(['a', 'b']);
     expect(socket.writableEnded).toBe(false);
-    listener(1)?.answered(PUT_RESPONSE);
+    listener(1).answered(PUT_RESPONSE);
     await socket.clientReads();
     expect(countResponses(socket.answers)).toBe(2);
     expect(socket.writableEnded).toBe(true);
@@ -130,7 +136,7 @@ describe('a list', () => {
   it.each([{ limit: 100 }, { countOnly: true }])('with %j uses a session', async (fields) => {
     const { socket, listener, spliced } = connection();
     await socket.arrives(list(fields));
-    listener(0)?.answered(toBinary(RangeResponseSchema, create(RangeResponseSchema)));
+    listener(0).answered(toBinary(RangeResponseSchema, create(RangeResponseSchema)));
     expect(countResponses(socket.answers)).toBe(1);
     expect(spliced).toEqual([]);
   });
@@ -149,7 +155,7 @@ describe('a keepalive', () => {
     const { socket, listener } = connection();
     await socket.arrives(keepAlive('{"ID": 7}'));
     const response = create(LeaseKeepAliveResponseSchema, { ID: 7n, TTL: 60n });
-    listener(0)?.answered(toBinary(LeaseKeepAliveResponseSchema, response));
+    listener(0).answered(toBinary(LeaseKeepAliveResponseSchema, response));
     const line = '{"result":{"ID":"7","TTL":"60"}}\n';
     const chunks = `\r\n\r\n${line.length.toString(16)}\r\n${line}\r\n0\r\n\r\n`;
     expect(socket.answers.slice(-chunks.length)).toBe(chunks);
@@ -162,7 +168,7 @@ describe('a keepalive', () => {
     expect(several.spliced).toEqual([keepAlive('{"ID":7}{"ID":8}')]);
     const failing = connection();
     await failing.socket.arrives(keepAlive('{"ID":7}'));
-    failing.listener(0)?.failed(EtcdError.of('noLeader'));
+    failing.listener(0).failed();
     expect(failing.spliced).toEqual([keepAlive('{"ID":7}')]);
   });
 });

@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http';
-import type { Socket } from 'node:net';
-import type { EtcdError } from '../../api/error.ts';
+import type { Duplex } from 'node:stream';
+import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import type {
   DeleteRangeRequest,
@@ -9,11 +9,17 @@ import type {
   TxnRequest,
 } from '../../api/gen/rpc_pb.ts';
 import { decodeJson, encodeJson } from '../../api/json/json.ts';
-import { type Method, methodOf } from '../../api/methods.ts';
+import type { Method } from '../../api/methods.ts';
 import { decodeBinary, encodeBinary } from '../../api/protobuf/protobuf.ts';
+import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
+import { Action } from '../../api/session/request.ts';
+import type { Answer } from '../../api/session/response.ts';
 import { must } from '../../lib/assert.ts';
-import { type HttpCall, RequestReader } from './http_request.ts';
-import type { CallListener, SessionCalls } from './session_calls.ts';
+import { EMPTY_BYTES } from '../../lib/bytes.ts';
+import { credentials } from './connection.ts';
+import { HeadReader } from './http_head.ts';
+import type { Operation } from './session_client.ts';
+import type { SessionPool } from './session_pool.ts';
 
 /** The most operations of a transaction on the fast path: more are not worth the check. */
 const OPERATIONS_MAX = 8;
@@ -44,62 +50,62 @@ const STREAM_END = [
   '\r\n',
 ].join('\r\n');
 
-/** How requests of a client reach the member. */
-export interface Upstreams {
-  /** Separate sessions for writes and reads, so that responses to one do not delay the other. */
-  readonly writes: SessionCalls;
-  readonly reads: SessionCalls;
-  /** Sessions for reads of several keys, which take longer. */
-  readonly lists: SessionCalls;
+export interface FastPath {
+  readonly pool: Pick<SessionPool, 'whenAccepted'>;
   /** Whether clients connect on loopback. */
   readonly isLoopback: boolean;
-  /** Passes the connection through to the member for good. @param first what the client has sent */
-  passThrough(socket: Socket, first: Buffer | null, hasEnded: boolean): void;
 }
 
 /**
- * An HTTP connection of a client. The most common kinds of request go to the member over sessions
- * that all clients share: a third of the cost of the runtime's own HTTP and the call into the
- * object. The first request of any other kind passes the connection through to the member, byte by
- * byte and for good, because only the member supports all of HTTP.
+ * An HTTP connection whose requests go to the member over sessions that all clients with the same
+ * token share: a third of the cost of the runtime's own HTTP and the call into the object. It
+ * serves the most common calls, if each arrives in one read, and gives the connection up at the
+ * first request of any other kind.
  */
-export class HttpConnection implements CallListener {
-  readonly #socket: Socket;
-  readonly #upstreams: Upstreams;
-  readonly #reader: RequestReader;
+export class FastConnection implements Operation {
+  readonly #socket: Duplex;
+  readonly #pool: FastPath['pool'];
+  readonly #declined: (unanswered: Buffer) => void;
+  readonly #heads: HeadReader;
   /** The request in flight as received, and its method. */
   #bytes: Buffer | null = null;
   #method: Method | null = null;
-  /** The bytes that the client has sent after it. */
+  /** The response of a stream, until the stream ends. */
+  #response: Uint8Array = EMPTY_BYTES;
+  /** The bytes that the client has sent after the request. */
   #pipelined: Buffer[] = [];
-  #ended = false;
   readonly #onData = (bytes: Buffer): void => this.#received(bytes);
   readonly #onEnd = (): void => this.#clientEnded();
 
-  constructor(socket: Socket, upstreams: Upstreams) {
+  /** @param declined takes over the connection, which is paused */
+  constructor(socket: Duplex, fast: FastPath, declined: (unanswered: Buffer) => void) {
     this.#socket = socket;
-    this.#upstreams = upstreams;
-    this.#reader = new RequestReader(upstreams.isLoopback);
-    socket.on('data', this.#onData);
-    socket.on('end', this.#onEnd);
-    socket.resume();
+    this.#pool = fast.pool;
+    this.#declined = declined;
+    this.#heads = new HeadReader(fast.isLoopback);
+    socket.on('data', this.#onData).on('end', this.#onEnd).resume();
   }
 
-  answered(response: Uint8Array): void {
+  answered({ response, failure, more }: Answer): void {
+    if (failure !== null) return this.#failed(EtcdError.reported(failure.code, failure.message));
+    if (response !== null) this.#response = response;
+    if (more) return;
     const { output, kind } = must(this.#method, 'a call is under way');
-    const json = encodeJson(output, decodeBinary(output, response));
+    const json = encodeJson(output, decodeBinary(output, this.#response));
+    this.#response = EMPTY_BYTES;
     this.#answer(kind === 'unary' ? successAnswer(json) : streamAnswer(json), 'latin1');
   }
 
-  failed(error: EtcdError): void {
-    // A stream reports errors in another way. The only one here is a keepalive, which may be sent
-    // twice.
-    if (this.#method?.kind !== 'unary') return this.#passThrough();
-    this.#answer(errorAnswer(error), 'utf8');
+  lost(sent: boolean): void {
+    if (sent) this.#failed(EtcdError.of('timeoutDueToConnectionLost'));
+    else this.#decline();
   }
 
-  unsent(): void {
-    this.#passThrough();
+  #failed(error: EtcdError): void {
+    // A stream reports errors in another way. The only one here is a keepalive, which may be sent
+    // twice.
+    if (this.#method?.kind !== 'unary') return this.#decline();
+    this.#answer(errorAnswer(error), 'utf8');
   }
 
   #received(bytes: Buffer): void {
@@ -110,13 +116,15 @@ export class HttpConnection implements CallListener {
       return;
     }
     this.#bytes = bytes;
-    const call = this.#reader.read(bytes);
-    if (call === null || !this.#call(call)) this.#passThrough();
+    if (!this.#call(bytes)) this.#decline();
   }
 
   /** @returns false when the member must see the original request */
-  #call({ path, body }: HttpCall): boolean {
-    const method = must(methodOf(path), 'a method of the gateway');
+  #call(bytes: Buffer): boolean {
+    const read = this.#heads.read(bytes);
+    if (!read?.head.call || bytes.length !== read.end + read.head.bodyBytes) return false;
+    const { method, context } = read.head.call;
+    const body = bytes.toString('utf8', read.end);
     if (method.kind !== 'unary' && !ONE_OBJECT.test(body)) return false;
     let request: Uint8Array;
     let isList = false;
@@ -130,9 +138,22 @@ export class HttpConnection implements CallListener {
       return false;
     }
     this.#method = method;
-    const { writes, reads, lists } = this.#upstreams;
-    const sessions = path !== '/v3/kv/range' ? writes : isList ? lists : reads;
-    sessions.call(path, request, this);
+    // Separate sessions, so that the responses of one kind do not delay those of another.
+    const lane = method.path !== '/v3/kv/range' ? 'writes' : isList ? 'lists' : 'reads';
+    const token = context.token ?? credentials.get(this.#socket) ?? null;
+    this.#pool.whenAccepted({ token, requireLeader: context.requireLeader }, lane, (session) => {
+      if (session === null) return this.#decline();
+      const timeoutMs = Math.ceil(context.timeoutMs ?? 0);
+      // The request is the only one, also of a method that is a stream.
+      session.begin(
+        methodNumber(method.path as SessionPath),
+        request,
+        timeoutMs,
+        this,
+        Action.finish,
+        context.idempotency,
+      );
+    });
     return true;
   }
 
@@ -154,25 +175,21 @@ export class HttpConnection implements CallListener {
       this.#pipelined = [];
       this.#received(bytes);
       if (this.#bytes !== null) socket.resume();
-    } else if (this.#ended) {
+    } else if (socket.readableEnded) {
       socket.end();
     }
   }
 
   #clientEnded(): void {
-    this.#ended = true;
     if (this.#bytes === null) this.#socket.end();
   }
 
-  /** Passes the connection through to the member, from the request in flight on. */
-  #passThrough(): void {
-    const socket = this.#socket;
-    socket.off('data', this.#onData);
-    socket.off('end', this.#onEnd);
-    socket.pause();
+  /** Gives the connection up, from the request in flight on. */
+  #decline(): void {
+    const socket = this.#socket.off('data', this.#onData).off('end', this.#onEnd).pause();
     const rest = this.#bytes === null ? this.#pipelined : [this.#bytes, ...this.#pipelined];
     this.#bytes = null;
-    if (!socket.destroyed) this.#upstreams.passThrough(socket, Buffer.concat(rest), this.#ended);
+    if (!socket.destroyed) this.#declined(Buffer.concat(rest));
   }
 }
 

@@ -1,4 +1,8 @@
-import type { SessionPath } from '../../api/session/methods.ts';
+import type { CallContext } from '../../api/call.ts';
+import { IDEMPOTENCY_KEY } from '../../api/idempotency.ts';
+import { type Method, methodOf } from '../../api/methods.ts';
+import { httpLimits } from '../../config/http.ts';
+import { callContext } from '../../gateway/call_context.ts';
 import { isRebindable } from '../../lib/host_name.ts';
 import { isForConsole } from '../console/console_path.ts';
 
@@ -7,8 +11,8 @@ export interface PlainHead {
   readonly bodyBytes: number;
   /** The client requests a WebSocket: what follows is not HTTP. */
   readonly isUpgrade: boolean;
-  /** The path of a call for a session; null when the member must see the original request. */
-  readonly path: SessionPath | null;
+  /** The call for a session; null when the member must see the original request. */
+  readonly call: { readonly method: Method; readonly context: CallContext } | null;
 }
 
 const HEAD_END = Buffer.from('\r\n\r\n');
@@ -17,10 +21,16 @@ const REQUEST_LINE = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS) (\/[!-~\x80-\xff]*) HT
 const HEADER = /^([\w!#$%&'*+.^`|~-]+): *([ -~\x80-\xff]*?) *$/;
 const HOST = /^[\w.~:[\]-]+$/;
 const LENGTH = /^\d{1,15}$/;
+const TOKEN = /^[!-~]+$/;
 const SESSION_PATH = /^\/v3\/(kv\/(put|range|deleterange|txn)|lease\/keepalive)$/;
 
-/** Headers that do not affect a call. */
-const IGNORED: ReadonlySet<string> = new Set([
+/** Headers that a session can carry, and those that do not affect a call. */
+const KNOWN: ReadonlySet<string> = new Set([
+  'authorization',
+  'grpc-timeout',
+  'grpc-metadata-hasleader',
+  'grpc-metadata-token',
+  IDEMPOTENCY_KEY,
   'host',
   'user-agent',
   'accept',
@@ -48,7 +58,10 @@ export class HeadReader {
   #head: PlainHead | null = null;
   readonly #isLoopback: boolean;
 
-  /** @param isLoopback see {@link RequestReader} */
+  /**
+   * @param isLoopback whether to leave requests for host names that a web page could choose (DNS
+   * rebinding) to the member
+   */
   constructor(isLoopback = false) {
     this.#isLoopback = isLoopback;
   }
@@ -77,9 +90,10 @@ function parseHead(text: string, isLoopback: boolean): PlainHead | null {
   for (const line of lines) {
     const [, given, value = ''] = HEADER.exec(line) ?? [];
     const name = given?.toLowerCase() ?? '';
-    const isTwice = headers.has(name) && SINGLE.has(name);
-    if (given === undefined || FRAMING.has(name) || isTwice) return null;
-    headers.set(name, value);
+    const before = headers.get(name);
+    if (given === undefined || FRAMING.has(name)) return null;
+    if (before !== undefined && SINGLE.has(name)) return null;
+    headers.set(name, before === undefined ? value : `${before}, ${value}`);
   }
   // The member does not have the console.
   if (isForConsole(method, target, headers.get('accept'))) return null;
@@ -94,8 +108,24 @@ function parseHead(text: string, isLoopback: boolean): PlainHead | null {
   }
   const isRebound = isLoopback && isRebindable(host.toLowerCase().replace(/:\d+$/, ''));
   const isCall = method === 'POST' && length !== undefined && SESSION_PATH.test(target);
-  const path =
-    isCall && !isRebound && [...headers.keys()].every((name) => IGNORED.has(name)) ? target : null;
-  // The pattern matches only paths of sessions.
-  return { bodyBytes: Number(length ?? 0), isUpgrade, path: path as SessionPath | null };
+  const call = isCall && !isRebound ? callOf(target, headers) : null;
+  return { bodyBytes: Number(length ?? 0), isUpgrade, call };
+}
+
+/** Reads the headers as the gateway does. @returns null if a session cannot carry their meaning */
+function callOf(path: string, headers: ReadonlyMap<string, string>): PlainHead['call'] {
+  const method = methodOf(path);
+  if (method === undefined || ![...headers.keys()].every((name) => KNOWN.has(name))) return null;
+  try {
+    const context = callContext({ get: (name) => headers.get(name) ?? null });
+    const { token, timeoutMs } = context;
+    const isTokenPlain =
+      token === null || (token.length <= httpLimits.tokenCharsMax && TOKEN.test(token));
+    // A session counts whole milliseconds, and has no deadline that has already passed.
+    const isTimeoutPlain = timeoutMs === null || (timeoutMs >= 1 && timeoutMs < 2 ** 31);
+    return isTokenPlain && isTimeoutPlain ? { method, context } : null;
+  } catch {
+    // The member responds with etcd's error.
+    return null;
+  }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { endToEndHeaders, headText, requestHeaders } from './http_headers.ts';
+import { endToEndHeaders, requestHeaders } from './http_headers.ts';
 
 const raw = [
   ...['Host', 'proxy.example', 'Connection', 'close, X-Private', 'X-Private', '1'],
@@ -15,11 +15,11 @@ test('headers of a single connection are removed; others keep their spelling', (
 
 test('a member gets the address of the client', () => {
   const sender = { address: '10.0.0.9', scheme: 'http' } as const;
-  expect(requestHeaders(raw, 'member:2379', sender, 3)).toEqual([
+  expect(requestHeaders(raw, 'member:2379', sender)).toEqual([
     ...['Host', 'member:2379'],
     ...['Accept', 'a', 'accept', 'b', 'Authorization', 'token'],
     ...['X-Forwarded-For', '10.0.0.9', 'X-Forwarded-Host', 'proxy.example'],
-    ...['X-Forwarded-Proto', 'http', 'Content-Length', '3'],
+    ...['X-Forwarded-Proto', 'http'],
   ]);
 });
 
@@ -29,14 +29,8 @@ test('each of several proxies adds its client', () => {
     ...['X-Forwarded-Host', 'first', 'X-Forwarded-Proto', 'https', 'Content-Length', '9'],
   ];
   const sender = { address: '2.2.2.2', scheme: 'http' } as const;
-  expect(requestHeaders(before, 'm', sender, null)).toEqual([
+  expect(requestHeaders(before, 'm', sender)).toEqual([
     ...['Host', 'm', 'X-Forwarded-For', '1.1.1.1, 2.2.2.2'],
     ...['X-Forwarded-Host', 'first', 'X-Forwarded-Proto', 'https'],
   ]);
-});
-
-test('formats a head as text', () => {
-  expect(headText(101, 'Switching Protocols', ['A', 'b'], 'C: d')).toBe(
-    'HTTP/1.1 101 Switching Protocols\r\nA: b\r\nC: d\r\n\r\n',
-  );
 });

@@ -41,41 +41,27 @@ export function endToEndHeaders(
 
 /** The sender of a request, which the proxy reports to the member. */
 export interface Sender {
-  readonly address: string;
+  /** Undefined for a connection without an address. */
+  readonly address: string | undefined;
   readonly scheme: 'http' | 'https';
 }
 
-/**
- * The headers of a request to a member: those of the client, and the X-Forwarded headers about it.
- * @param bodyBytes null for a request without a body, which has no Content-Length
- */
-export function requestHeaders(
-  raw: RawHeaders,
-  host: string,
-  sender: Sender,
-  bodyBytes: number | null,
-): string[] {
+/** The headers of a request to a member, without those that say where its body ends. */
+export function requestHeaders(raw: RawHeaders, host: string, sender: Sender): string[] {
   const before = values(raw, 'x-forwarded-for');
   const headers = ['Host', host, ...endToEndHeaders(raw, REPLACED)];
-  headers.push('X-Forwarded-For', [...before, sender.address].join(', '));
+  headers.push('X-Forwarded-For', [...before, sender.address ?? 'unknown'].join(', '));
   // Of several proxies in a row, the first one knows the host that the client requested.
   const [requested] = [...values(raw, 'x-forwarded-host'), ...values(raw, 'host')];
   if (requested !== undefined) headers.push('X-Forwarded-Host', requested);
   const [scheme = sender.scheme] = values(raw, 'x-forwarded-proto');
   headers.push('X-Forwarded-Proto', scheme);
-  if (bodyBytes !== null) headers.push('Content-Length', String(bodyBytes));
   return headers;
 }
 
-/** A response head as text, for a connection that Node's HTTP server no longer writes to. */
-export function headText(
-  status: number,
-  text: string,
-  headers: RawHeaders,
-  ...more: readonly string[]
-): string {
-  const lines = [...pairs(headers)].map(([name, value]) => `${name}: ${value}`);
-  return [`HTTP/1.1 ${status} ${text}`, ...lines, ...more, '', ''].join('\r\n');
+/** The headers whose names do not match. */
+export function without(raw: RawHeaders, names: RegExp): string[] {
+  return [...pairs(raw)].filter(([name]) => !names.test(name)).flat();
 }
 
 export function values(raw: RawHeaders, wanted: string): string[] {
@@ -89,6 +75,6 @@ function namedByConnection(raw: RawHeaders): ReadonlySet<string> {
   return new Set(names.map((name) => name.trim()));
 }
 
-function* pairs(raw: RawHeaders): Generator<readonly [name: string, value: string]> {
+export function* pairs(raw: RawHeaders): Generator<readonly [name: string, value: string]> {
   for (let i = 0; i + 1 < raw.length; i += 2) yield [raw[i] ?? '', raw[i + 1] ?? ''];
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { RequestReader } from './http_request.ts';
+import { HeadReader } from './http_head.ts';
+import { RequestFollower } from './http_request.ts';
 
 const BODY = '{"key":"Zm9v"}';
 const HEAD = [
@@ -11,8 +12,11 @@ const HEAD = [
   'Content-Type: application/x-www-form-urlencoded',
 ];
 
-function read(lines: readonly string[], body = BODY, newline = '\r\n') {
-  return new RequestReader().read(Buffer.from([...lines, '', body].join(newline)));
+const bytesOf = (lines: readonly string[], newline = '\r\n'): Buffer =>
+  Buffer.from([...lines, '', BODY].join(newline));
+
+function read(lines: readonly string[], reader = new HeadReader()) {
+  return reader.read(bytesOf(lines))?.head.call ?? null;
 }
 
 /** HEAD with one line replaced or added. */
@@ -24,27 +28,30 @@ function head(change: string, instead = ''): string[] {
 
 describe('a request in the usual form', () => {
   it('is parsed', () => {
-    expect(read(HEAD)).toEqual({ path: '/v3/kv/range', body: BODY });
+    expect(read(HEAD)).toMatchObject({
+      method: { path: '/v3/kv/range' },
+      context: { token: null, timeoutMs: null },
+    });
   });
 
   it('may have Connection: keep-alive, which is the default', () => {
     expect(read(head('Connection: keep-alive'))).not.toBeNull();
   });
 
-  it('has a UTF-8 body, whose length is in bytes', () => {
-    const body = '{"key":"ü"}';
-    const length = `Content-Length: ${Buffer.byteLength(body)}`;
-    expect(read(head(length, HEAD[4]), body)?.body).toBe(body);
+  it.each([
+    ['Authorization: abc.1', { token: 'abc.1' }],
+    ['authorization: Bearer abc.1', { token: 'abc.1' }],
+    ['Grpc-Timeout: 2S', { timeoutMs: 2_000 }],
+    ['Grpc-Timeout: 0m', { timeoutMs: null }],
+    ['Grpc-Metadata-Hasleader: true', { requireLeader: true }],
+  ])('may have %s', (line, context) => {
+    expect(read(head(line))?.context).toMatchObject(context);
   });
 
   it('is parsed again after another head', () => {
-    const reader = new RequestReader();
-    const next = (lines: readonly string[], body: string) =>
-      reader.read(Buffer.from([...lines, '', body].join('\r\n')));
-    expect(next(HEAD, BODY)?.body).toBe(BODY);
-    expect(next(HEAD, '{"key":"YmFy"}')?.body).toBe('{"key":"YmFy"}');
-    expect(next(head('X-Etcd-Endpoint: m2'), BODY)).toBeNull();
-    expect(next(HEAD, BODY)?.body).toBe(BODY);
+    const reader = new HeadReader();
+    const heads = [head('Authorization: a'), head('Authorization: b'), HEAD];
+    expect(heads.map((lines) => read(lines, reader)?.context.token)).toEqual(['a', 'b', null]);
   });
 });
 
@@ -54,8 +61,12 @@ describe('requests that only the member handles', () => {
     'another version': head('POST /v3/kv/range HTTP/1.0', HEAD[0]),
     'a path without a fast path': head('POST /v3/kv/compaction HTTP/1.1', HEAD[0]),
     'a query': head('POST /v3/kv/range?a=b HTTP/1.1', HEAD[0]),
-    'a token': head('Authorization: abc'),
-    'a deadline': head('Grpc-Timeout: 1S'),
+    'an empty token': head('Authorization:'),
+    'two tokens': [...head('Authorization: a'), 'Authorization: b'],
+    'a long token': head(`Authorization: ${'a'.repeat(2_000)}`),
+    'a malformed deadline': head('Grpc-Timeout: 1'),
+    'a deadline that has passed': head('Grpc-Timeout: -1S'),
+    'a deadline in a million hours': head('Grpc-Timeout: 1000000H'),
     'an origin': head('Origin: http://example.com'),
     'two lengths': head(`content-length: ${BODY.length}`),
     'a length with a sign': head(`Content-Length: +${BODY.length}`, HEAD[4]),
@@ -76,18 +87,31 @@ describe('requests that only the member handles', () => {
   });
 
   it('a host name that is not local, at a port on loopback', () => {
-    const named = Buffer.from([...head('Host: evil.example:2379', HEAD[1]), '', BODY].join('\r\n'));
-    expect(new RequestReader(true).read(named)).toBeNull();
-    expect(new RequestReader(false).read(named)?.body).toBe(BODY);
-    expect(
-      new RequestReader(true).read(Buffer.from([...HEAD, '', BODY].join('\r\n'))),
-    ).not.toBeNull();
+    const named = head('Host: evil.example:2379', HEAD[1]);
+    expect(read(named, new HeadReader(true))).toBeNull();
+    expect(read(named)).not.toBeNull();
+    expect(read(HEAD, new HeadReader(true))).not.toBeNull();
   });
 
-  it('an incomplete request, or several requests', () => {
-    expect(read(HEAD, BODY.slice(1))).toBeNull();
-    expect(read(HEAD, `${BODY}P`)).toBeNull();
-    expect(new RequestReader().read(Buffer.from('POST /v3/kv/range HTTP/1.1\r\n'))).toBeNull();
-    expect(read(HEAD, BODY, '\n')).toBeNull();
+  it('an incomplete head', () => {
+    expect(new HeadReader().read(Buffer.from('POST /v3/kv/range HTTP/1.1\r\n'))).toBeNull();
+    expect(new HeadReader().read(bytesOf(HEAD, '\n'))).toBeNull();
+  });
+});
+
+describe('the requests that pass to the member', () => {
+  const [call, other] = [bytesOf(HEAD), bytesOf(head('Origin: null'))];
+
+  it('end at the last of enough calls in a row', () => {
+    const follower = new RequestFollower(2);
+    const rests = [call, call, other, call, call].map((bytes) => follower.follow(bytes).rest);
+    expect([rests, follower.isAtCall]).toEqual([[null, null, null, null, call], true]);
+  });
+
+  it('each get the credential of the connection, wherever their bodies are split', () => {
+    const follower = new RequestFollower(Infinity, 'me');
+    const pieces = [call.subarray(0, -3), Buffer.concat([call.subarray(-3), call, call])];
+    const passed = Buffer.concat(pieces.map((bytes) => follower.follow(bytes).passed));
+    expect(String(passed)).toBe(String(bytesOf(head('x-edgetcd-certificate: me'))).repeat(3));
   });
 });

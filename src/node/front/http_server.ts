@@ -2,59 +2,128 @@ import {
   createServer,
   type IncomingMessage,
   type Server,
-  type ServerOptions,
-  type ServerResponse,
+  ServerResponse,
   STATUS_CODES,
 } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { httpLimits } from '../../config/http.ts';
+import { messageOf } from '../../lib/error.ts';
 import { hostInUrl } from '../common/listen_url.ts';
+import { closeSoon } from './connection.ts';
+import { pairs, values, without } from './http_headers.ts';
+import type { Adapter } from './port.ts';
 
 const HOST = /^[\w.~:[\]%-]*$/;
 
-/** Handles requests whose target is a path and that have exactly one Host. */
-export interface HttpHandler {
-  request(request: IncomingMessage, response: ServerResponse): void;
-  /** The client requests a WebSocket. */
-  upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void;
+/** Handles a request whose target is a path and that has exactly one Host. */
+export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
+
+export interface HttpServerOptions {
+  /** How long a client may take to send a request. Without it a body may be an endless stream. */
+  readonly requestTimeout?: number;
+  /** Whether a client that has ended its side still gets its response. */
+  readonly isHalfOpen?: boolean;
+  /** Reports an error of the handler, which concerns a single connection and closes it. */
+  readonly warning?: (text: string) => void;
 }
 
-/** Node's HTTP server. It responds to malformed requests and `OPTIONS *` itself. */
-export function httpServer(options: ServerOptions, handler: HttpHandler): Server {
-  const server = createServer({
-    maxHeaderSize: httpLimits.headBytesMax,
-    // normalize() checks for the header, which HTTP/1.0 does not require.
-    requireHostHeader: false,
-    ...options,
-  });
-  /** The response to the latest request of each connection. */
-  const newest = new WeakMap<Duplex, ServerResponse>();
-  server.on('request', (request, response) => {
-    newest.set(request.socket, response);
+/**
+ * Node's HTTP server on the connections of a port. It responds to malformed requests and
+ * `OPTIONS *` itself. A request for a WebSocket reaches the handler like any other.
+ */
+export class HttpServer implements Adapter {
+  readonly #server: Server;
+  readonly #handler: HttpHandler;
+  readonly #warning: (text: string) => void;
+  /** The response to the latest request of each open connection. */
+  readonly #newest = new Map<Duplex, ServerResponse>();
+
+  constructor(handler: HttpHandler, options: HttpServerOptions = {}) {
+    const { requestTimeout = 0, isHalfOpen = false, warning = console.warn } = options;
+    this.#handler = handler;
+    this.#warning = warning;
+    const server = createServer({
+      maxHeaderSize: httpLimits.headBytesMax,
+      // normalize() checks for the header, which HTTP/1.0 does not require.
+      requireHostHeader: false,
+      requestTimeout,
+      headersTimeout: httpLimits.headMs,
+      keepAliveTimeout: httpLimits.idleClientMs,
+    });
+    // Node's types lack the option.
+    this.#server = Object.assign(server, { httpAllowHalfOpen: isHalfOpen });
+    server.on('request', (request, response) => this.#serve(request, response));
+    server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
+    server.on('connect', (_request, socket) => closeWith(socket, 405, 'this is not a proxy'));
+    server.on('clientError', (error, socket) => this.#malformed(error, socket));
+    // Node enforces the timeouts from this event on.
+    server.emit('listening');
+  }
+
+  take(socket: Duplex): void {
+    this.#server.emit('connection', socket);
+    socket.resume();
+  }
+
+  /** Waits for the responses that have not begun or have an end. Streams could take forever. */
+  drain(): Promise<unknown> {
+    this.#server.closeIdleConnections();
+    const finite = [...this.#newest.values()].filter((response) => {
+      return !response.closed && !isUpgrade(response.req) && !response.chunkedEncoding;
+    });
+    return Promise.all(
+      finite.map((response) => new Promise((sent) => response.once('close', sent))),
+    );
+  }
+
+  close(): void {
+    this.#server.close();
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request;
+    if (!this.#newest.has(socket)) socket.once('close', () => this.#newest.delete(socket));
+    this.#newest.set(socket, response);
     const fault = normalize(request);
     if (fault !== null) return refuse(response, 400, fault);
-    if (request.url !== '*') return handler.request(request, response);
-    if (request.method !== 'OPTIONS') return refuse(response, 400, 'malformed request target');
-    response.writeHead(200, { 'Content-Length': '0' }).end();
-  });
-  server.on('upgrade', (request, socket, head) => {
-    const fault = normalize(request);
-    if (fault !== null) return closeWith(socket, 400, fault);
-    if (/^websocket$/i.test(request.headers.upgrade ?? '')) {
-      return handler.upgrade(request, socket, head);
+    if (request.url === '*') {
+      if (request.method !== 'OPTIONS') return refuse(response, 400, 'malformed request target');
+      return void response.writeHead(200, { 'Content-Length': '0' }).end();
     }
-    // No other protocol is supported. Without these headers it is an ordinary request.
-    const { rawHeaders } = request;
-    request.rawHeaders = rawHeaders.filter((_, i) => {
-      return !/^(upgrade|connection)$/i.test(rawHeaders[i - (i % 2)] ?? '');
+    this.#handler(request, response).catch((error: unknown) => {
+      this.#warning(`a request failed: ${messageOf(error)}`);
+      response.destroy();
     });
-    takeConnection(server, socket, Buffer.concat([headOf(request), head]));
-  });
-  server.on('connect', (_request, socket) => closeWith(socket, 405, 'this is not a proxy'));
-  server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
+  }
+
+  #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    socket.unshift(head);
+    if (!isUpgrade(request)) {
+      // No other protocol is supported. Without these headers it is an ordinary request.
+      const { method, url, httpVersion, rawHeaders } = request;
+      const kept = [...pairs(without(rawHeaders, /^(upgrade|connection)$/i))].map((pair) =>
+        pair.join(': '),
+      );
+      socket.unshift(
+        [`${method} ${url} HTTP/${httpVersion}`, ...kept, '\r\n'].join('\r\n'),
+        'latin1',
+      );
+      return this.take(socket);
+    }
+    // Node's server has let go of the connection, which ends with a response other than 101.
+    const response = new ServerResponse(request);
+    response.shouldKeepAlive = false;
+    response.assignSocket(socket as Socket);
+    socket.on('drain', () => response.emit('drain'));
+    response.once('finish', () => closeSoon(socket));
+    this.#serve(request, response);
+  }
+
+  #malformed(error: NodeJS.ErrnoException, socket: Duplex): void {
     const status = STATUS_OF[error.code ?? ''] ?? (error.code?.startsWith('HPE_') ? 400 : null);
-    if (status === null) return socket.destroy();
-    const response = newest.get(socket);
+    if (status === null) return void socket.destroy();
+    const response = this.#newest.get(socket);
     // The last response of the connection is already being sent.
     if (response?.headersSent === true && !response.shouldKeepAlive) return;
     // Earlier requests get their responses first, or the client would take the error for one.
@@ -62,8 +131,18 @@ export function httpServer(options: ServerOptions, handler: HttpHandler): Server
       closeWith(socket, status, error.message);
     else if (!response.req.complete) refuse(response, status, error.message);
     else response.once('close', () => closeWith(socket, status, error.message));
-  });
-  return server;
+  }
+}
+
+/** Whether the client requests a WebSocket. */
+export function isUpgrade({ method, headers }: IncomingMessage): boolean {
+  const isAsked = /\bupgrade\b/i.test(headers.connection ?? '');
+  return isAsked && method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket';
+}
+
+/** The path without the query. */
+export function pathOf({ url = '' }: IncomingMessage): string {
+  return url.split('?', 1)[0] ?? '';
 }
 
 /**
@@ -74,7 +153,7 @@ export function httpServer(options: ServerOptions, handler: HttpHandler): Server
  */
 function normalize(request: IncomingMessage): string | null {
   const { url = '', rawHeaders, headers, httpVersion } = request;
-  const hosts = rawHeaders.filter((name, i) => i % 2 === 0 && name.toLowerCase() === 'host');
+  const hosts = values(rawHeaders, 'host');
   if (hosts.length > 1) return 'too many Host headers';
   if (hosts.length === 0 && httpVersion !== '1.0') return 'missing required Host header';
   const coding = headers['transfer-encoding'];
@@ -91,25 +170,8 @@ function normalize(request: IncomingMessage): string | null {
   if (host === headers.host && host !== '') return null;
   const { localAddress = 'localhost', localPort = 80 } = request.socket;
   headers.host = host === '' ? `${hostInUrl(localAddress)}:${localPort}` : host;
-  request.rawHeaders = rawHeaders.filter((_, i) => {
-    return rawHeaders[i - (i % 2)]?.toLowerCase() !== 'host';
-  });
-  request.rawHeaders.push('Host', headers.host);
+  request.rawHeaders = [...without(rawHeaders, /^host$/i), 'Host', headers.host];
   return null;
-}
-
-/** Hands the server a connection after some of its bytes have been read. */
-export function takeConnection(server: Server, socket: Duplex, first: Buffer): void {
-  socket.unshift(first);
-  server.emit('connection', socket);
-  socket.resume();
-}
-
-/** The head of a request as bytes. */
-export function headOf({ method, url, rawHeaders }: IncomingMessage): Buffer {
-  const lines = [`${method} ${url} HTTP/1.1`];
-  for (let i = 0; i < rawHeaders.length; i += 2) lines.push(rawHeaders.slice(i, i + 2).join(': '));
-  return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
 }
 
 const STATUS_OF: Readonly<Record<string, number>> = {

@@ -1,91 +1,119 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import { httpLimits } from '../../config/http.ts';
+import { messageOf, StartError } from '../common/start_error.ts';
+import { credentials } from './connection.ts';
 
 /** The start of every HTTP/2 connection. No HTTP/1 method has the same first three bytes. */
-const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n');
-const DISTINCT_BYTES = 3;
+const PREFACE = Buffer.from('PRI');
 
-/** In order of preference, as in etcd: a gRPC client may offer both. */
-const PROTOCOLS = ['h2', 'http/1.1'];
-
-export interface PortMuxOptions {
-  readonly host: string;
-  readonly port: number;
-  /** Null for unencrypted connections. */
-  readonly tls: TlsOptions | null;
-  /** Take over a connection with all bytes that the client has sent. */
-  http2(socket: Socket): void;
-  http1(socket: Socket): void;
+/** Serves one protocol of a port. */
+export interface Adapter {
+  /** Takes over a connection, from which it can still read everything that the client has sent. */
+  take(socket: Duplex): void;
+  /** Completes the pending calls, and asks the clients to go elsewhere. */
+  drain?(): Promise<unknown>;
+  close?(): void;
 }
 
-/** Serves gRPC and HTTP on one port, as etcd does: the first bytes of a connection decide. */
-export class PortMux {
-  readonly #options: PortMuxOptions;
-  readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+/**
+ * Serves HTTP/1 with its WebSockets, and HTTP/2, on one port, as etcd does: the first bytes of a
+ * connection decide.
+ */
+export class Port {
+  readonly #http1: Adapter;
+  readonly #http2: Adapter | null;
+  readonly #connectionsMax: number;
+  readonly #servers: Server[] = [];
+  readonly #sockets = new Set<Duplex>();
 
-  constructor(options: PortMuxOptions) {
-    this.#options = options;
-    const accept = (socket: Socket): void => this.#accept(socket);
-    const { tls } = options;
-    this.#server =
-      tls === null
-        ? createServer({ noDelay: true, allowHalfOpen: true }, accept)
-        : createTlsServer({ ...tls, ALPNProtocols: PROTOCOLS }, accept);
-  }
-
-  /** @throws Error if the port is not available */
-  listen(): Promise<void> {
-    const { host, port } = this.#options;
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen({ host, port }, () => {
-        this.#server.off('error', reject);
-        resolve();
-      });
-    });
+  constructor(http1: Adapter, http2: Adapter | null = null, connectionsMax = Infinity) {
+    this.#http1 = http1;
+    this.#http2 = http2;
+    this.#connectionsMax = connectionsMax;
   }
 
   get connectionCount(): number {
     return this.#sockets.size;
   }
 
-  /** Accepts no more connections. */
-  stopListening(): void {
-    this.#server.close();
-  }
-
-  /** Also closes the existing connections. */
-  close(): void {
-    this.stopListening();
-    for (const socket of this.#sockets) socket.destroy();
-  }
-
-  #accept(socket: Socket): void {
-    this.#sockets.add(socket);
-    socket.on('close', () => this.#sockets.delete(socket));
-    const ignore = (): void => undefined;
-    socket.on('error', ignore);
-    socket.setTimeout(grpcProxyLimits.firstBytesMs, () => socket.destroy());
-    let head: Buffer = Buffer.alloc(0);
-    const detect = (): void => {
-      const bytes: Buffer | null = socket.read();
-      if (bytes === null) return;
-      // Returning bytes to the socket makes it readable again at once, so they are returned only
-      // when there are enough of them to decide.
-      head = Buffer.concat([head, bytes]);
-      const isPreface = PREFACE.subarray(0, head.length).equals(head.subarray(0, PREFACE.length));
-      if (isPreface && head.length < DISTINCT_BYTES) return;
-      socket.off('readable', detect);
-      socket.unshift(head);
-      socket.setTimeout(0);
-      socket.removeAllListeners('timeout');
-      // HTTP/2 has no half-open connections: when the client ends its side, the connection ends.
-      socket.allowHalfOpen = !isPreface;
-      if (isPreface) this.#options.http2(socket);
-      else this.#options.http1(socket);
+  /**
+   * Accepts connections at one more address.
+   * @returns the number of the port @throws StartError if the address is not available
+   */
+  async listen(address: ListenOptions, tls: TlsOptions | null = null): Promise<number> {
+    const accept = (socket: Duplex): void => this.accept(socket);
+    const options = {
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: httpLimits.keepAliveMs,
     };
-    socket.on('readable', detect);
+    // In order of preference, as in etcd: a gRPC client may offer both.
+    const ALPNProtocols = this.#http2 === null ? ['http/1.1'] : ['h2', 'http/1.1'];
+    const server =
+      tls === null
+        ? createServer({ ...options, allowHalfOpen: true }, accept)
+        : createTlsServer({ ...options, ...tls, ALPNProtocols }, accept);
+    this.#servers.push(server);
+    await once(server.listen(address), 'listening').catch((error: unknown) => {
+      throw new StartError(`cannot listen: ${messageOf(error)}`);
+    });
+    return (server.address() as AddressInfo).port;
+  }
+
+  /** @throws StartError if an address is not available, after it has closed the port */
+  async listenAtAll(addresses: readonly ListenOptions[]): Promise<this> {
+    try {
+      for (const address of addresses) await this.listen(address);
+      return this;
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** Serves a connection of any kind. @param credential see {@link credentials} */
+  accept(socket: Duplex, credential: string | null = null): void {
+    if (this.#sockets.size >= this.#connectionsMax) return void socket.destroy();
+    this.#sockets.add(socket);
+    credentials.set(socket, credential);
+    const silence = setTimeout(() => socket.destroy(), httpLimits.firstBytesMs);
+    const detect = (): void => {
+      // All bytes go back in one piece, because the fast path needs a whole request in one read.
+      const start: Buffer | null = socket.read(Math.max(socket.readableLength, PREFACE.length));
+      if (start === null) return;
+      if (start.length < PREFACE.length) return void socket.destroy();
+      clearTimeout(silence);
+      socket.off('readable', detect).unshift(start);
+      const http2 = start.subarray(0, PREFACE.length).equals(PREFACE) ? this.#http2 : null;
+      // HTTP/2 has no half-open connections: when the client ends its side, the connection ends.
+      socket.allowHalfOpen = http2 === null;
+      (http2 ?? this.#http1).take(socket);
+    };
+    socket.on('readable', detect).on('error', () => undefined);
+    // A probe may connect and leave without a byte.
+    socket.once('end', () => socket.readableDidRead || socket.destroy());
+    socket.on('close', () => {
+      clearTimeout(silence);
+      this.#sockets.delete(socket);
+    });
+  }
+
+  /** Accepts no more connections, and gives the pending calls a bounded time. */
+  async drain(timeoutMs: number): Promise<void> {
+    for (const server of this.#servers.splice(0)) server.close();
+    const drained = Promise.all([this.#http1.drain?.(), this.#http2?.drain?.()]);
+    await Promise.race([drained, sleep(timeoutMs, undefined, { ref: false })]);
+  }
+
+  /** Frees the addresses at once, and closes all connections. */
+  close(): void {
+    for (const server of this.#servers.splice(0)) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+    this.#http1.close?.();
+    this.#http2?.close?.();
   }
 }

@@ -10,54 +10,69 @@ import {
   type SessionSocket,
 } from '../../client/session_connection.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { httpLimits } from '../../config/http.ts';
+import type { Endpoint } from './endpoints.ts';
 
 export type { Operation } from '../../client/session_connection.ts';
 
 /** A session with a member, for one identity. */
 export class SessionClient extends SessionConnection {
-  readonly #refusal: Refusal;
+  readonly #fate: Fate;
 
-  /**
-   * @param ended called when the session accepts no more operations, before the pending ones fail
-   * @param welcomed called when the member has accepted the session
-   */
-  constructor(
-    url: string,
-    identity: SessionIdentity,
-    ended: (wasOpen: boolean) => void,
-    welcomed: () => void = () => undefined,
-  ) {
-    const refusal: Refusal = { error: null };
+  /** @param ended called when the session takes no more operations, before the pending ones fail */
+  constructor(endpoint: Endpoint, identity: SessionIdentity, ended: (wasOpen: boolean) => void) {
+    const fate: Fate = { refusal: null, waiting: [] };
+    const stopWaiting = (): void => {
+      clearTimeout(patience);
+      const { waiting } = fate;
+      fate.waiting = null;
+      for (const callback of waiting ?? []) callback();
+    };
+    const patience = setTimeout(stopWaiting, httpLimits.welcomeMs);
     super({
       identity,
-      open: (connection) => connect(url, identity.token, connection, refusal),
+      open: (connection) => connect(endpoint, identity.token, connection, fate),
       afterTurn: (callback) => void setImmediate(callback),
       // A member that is starting accepts the socket at once, and sends its welcome later.
       welcomeMs: Infinity,
       idleMs: grpcProxyLimits.idleMs,
-      ended,
-      welcomed,
+      ended: (wasOpen) => {
+        ended(wasOpen);
+        stopWaiting();
+      },
+      welcomed: stopWaiting,
     });
-    this.#refusal = refusal;
+    this.#fate = fate;
   }
 
   /** The error with which the server rejected the session itself; null if it did not. */
   get refusal(): EtcdError | null {
-    return this.#refusal.error;
+    return this.#fate.refusal;
+  }
+
+  /** Calls back when the server has accepted the session; with null if it does not do so soon. */
+  whenAccepted(callback: (session: SessionClient | null) => void): void {
+    const { waiting } = this.#fate;
+    if (waiting !== null) waiting.push(() => this.whenAccepted(callback));
+    else callback(this.welcome === null || this.over ? null : this);
   }
 }
 
-interface Refusal {
-  error: EtcdError | null;
+interface Fate {
+  refusal: EtcdError | null;
+  /** The calls that wait for the welcome; null when no call waits for it any more. */
+  waiting: (() => void)[] | null;
 }
 
 function connect(
-  url: string,
+  endpoint: Endpoint,
   token: string | null,
   connection: SessionConnection,
-  refusal: Refusal,
+  fate: Fate,
 ): SessionSocket {
+  const { url } = endpoint;
   const socket = new WebSocket(url.replace(/^http/, 'ws') + SESSION_PATH, {
+    createConnection: () => endpoint.connect(),
     // A deployment checks who may use a named cluster before it accepts the session.
     headers: token === null ? {} : { authorization: token },
     handshakeTimeout: grpcProxyLimits.connectMs,
@@ -73,7 +88,7 @@ function connect(
   socket.on('error', () => undefined);
   socket.on('unexpected-response', (_request, response) => {
     void refusalOf(url, response).then((error) => {
-      refusal.error = error;
+      fate.refusal = error;
       // Ends the request, and with it the socket.
       connection.lost('the server refused the session');
     });

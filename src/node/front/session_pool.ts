@@ -6,32 +6,53 @@ import { isRead } from '../../api/read_methods.ts';
 import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
 import { Action } from '../../api/session/request.ts';
 import type { Answer } from '../../api/session/response.ts';
+import type { SessionIdentity } from '../../client/session_connection.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
+import { httpLimits } from '../../config/http.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
-import type { Endpoints } from './endpoints.ts';
+import type { FixedEndpoints } from './endpoints.ts';
 import { type Operation, SessionClient } from './session_client.ts';
 import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
 
+/** The calls of a lane share sessions only with each other. */
+export type Lane = 'grpc' | 'writes' | 'reads' | 'lists';
+
 /**
- * Relays calls to a cluster through sessions: all calls with the same token share a few WebSockets.
+ * The sessions with a cluster (docs/PROTOCOL.md): calls with the same token share a few of them.
  * Streams that may carry much data have their own session, so that they can be paused.
  *
  * One shared WebSocket would be slower: the member responds to all operations of a frame in one
  * frame, and would be idle while all clients wait for it.
  */
-export class SessionUpstream implements Upstream {
-  readonly #endpoints: Endpoints;
+export class SessionPool implements Upstream {
+  readonly #endpoints: FixedEndpoints;
   readonly #shared = new Map<string, SessionClient[]>();
   readonly #sessions = new Set<SessionClient>();
 
-  constructor(endpoints: Endpoints) {
+  constructor(endpoints: FixedEndpoints) {
     this.#endpoints = endpoints;
   }
 
   open(method: Method, context: CallContext, listener: CallListener): UpstreamCall {
     const session = (): SessionClient =>
-      DEDICATED.has(method.path) ? this.#connect(context, null) : this.#sharedSession(context);
-    return new SessionCall(method, context, listener, session, this.#endpoints.count);
+      DEDICATED.has(method.path)
+        ? this.#connect(context, null)
+        : this.#sharedSession(context, 'grpc');
+    return new SessionCall(method, context, listener, session, this.#endpoints.available.length);
+  }
+
+  /**
+   * Finds a session for a call that can also go to the member by other means. It calls back with
+   * null if the member does not accept one soon, or if too many tokens have sessions.
+   */
+  whenAccepted(
+    identity: SessionIdentity,
+    lane: Lane,
+    callback: (session: SessionClient | null) => void,
+  ): void {
+    const isFull = this.#sessions.size >= httpLimits.sessionsMax;
+    if (isFull && !this.#shared.has(nameOf(identity, lane))) callback(null);
+    else this.#sharedSession(identity, lane).whenAccepted(callback);
   }
 
   get isIdle(): boolean {
@@ -42,27 +63,32 @@ export class SessionUpstream implements Upstream {
     for (const session of this.#sessions) session.close();
   }
 
-  #sharedSession(context: CallContext): SessionClient {
-    const { token, requireLeader } = context;
-    const name = `${requireLeader}${token === null ? '' : `=${token}`}`;
+  /** The least busy session. Another one opens meanwhile if all are busy. */
+  #sharedSession(identity: SessionIdentity, lane: Lane): SessionClient {
+    const name = nameOf(identity, lane);
     const sessions = this.#shared.get(name) ?? [];
     let least = sessions[0];
+    if (least === undefined) return this.#connect(identity, name);
     for (const session of sessions) {
-      if (least === undefined || session.openCount < least.openCount) least = session;
+      if (session.welcome !== null && session.openCount < least.openCount) least = session;
     }
-    const isEnough = least !== undefined && least.openCount < grpcProxyLimits.callsPerLink;
-    if (least !== undefined && (isEnough || sessions.length === grpcProxyLimits.links))
-      return least;
-    return this.#connect(context, name);
+    const { links, callsPerLink } = lane === 'grpc' ? grpcProxyLimits : httpLimits;
+    const mayGrow = sessions.length < links && sessions.at(-1)?.welcome !== null;
+    if (mayGrow && least.openCount >= callsPerLink) this.#connect(identity, name);
+    return least;
   }
 
-  #connect({ token, requireLeader }: CallContext, name: string | null): SessionClient {
-    const url = this.#endpoints.current;
-    const session: SessionClient = new SessionClient(url, { token, requireLeader }, (wasOpen) => {
-      this.#sessions.delete(session);
-      if (name !== null) this.#unshare(name, session);
-      if (!wasOpen) this.#endpoints.failed(url);
-    });
+  #connect({ token, requireLeader }: SessionIdentity, name: string | null): SessionClient {
+    const endpoint = this.#endpoints.first;
+    const session: SessionClient = new SessionClient(
+      endpoint,
+      { token, requireLeader },
+      (wasOpen) => {
+        this.#sessions.delete(session);
+        if (name !== null) this.#unshare(name, session);
+        if (!wasOpen) this.#endpoints.failed(endpoint);
+      },
+    );
     this.#sessions.add(session);
     if (name !== null) this.#shared.set(name, [...(this.#shared.get(name) ?? []), session]);
     return session;
@@ -73,6 +99,10 @@ export class SessionUpstream implements Upstream {
     if (left.length > 0) this.#shared.set(name, left);
     else this.#shared.delete(name);
   }
+}
+
+function nameOf({ token, requireLeader }: SessionIdentity, lane: Lane): string {
+  return `${lane} ${requireLeader}${token === null ? '' : `=${token}`}`;
 }
 
 /** The methods whose calls have their own session. */

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { TcpProxy } from './splice.ts';
+import { Endpoint } from './endpoints.ts';
+import { type Gate, splice } from './splice.ts';
 
 const HOST = '127.0.0.1';
 const CLIENTS = 12;
@@ -47,8 +48,9 @@ async function isOwn(socket: Socket, byte: number): Promise<boolean> {
 }
 
 it('sends each client its own bytes, even if other clients read slowly', async () => {
-  const splicer = new TcpProxy(HOST, await listen(echo));
-  const port = await listen((socket) => splicer.splice(socket));
+  const server = new Endpoint(`http://${HOST}:${await listen(echo)}`);
+  const gate: Gate = { pass: (passed) => ({ passed, rest: null }), stopped: () => undefined };
+  const port = await listen((socket) => splice(socket, server, gate));
   const clients = Array.from({ length: CLIENTS }, (_, byte) => {
     const socket = connect({ host: HOST, port });
     closing.push(() => socket.destroy());

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { httpLimits } from '../../config/http.ts';
 
 /** A line may end with a line feed alone: RFC 9112 allows it, and Go's server accepts it. */
@@ -9,11 +9,12 @@ const HEAD_END = /\r?\n\r?\n/;
  * @param client paused, before and after the call
  * @param first the bytes of the head that have been read
  */
-export function readHead(client: Socket, first: Buffer, done: (bytes: Buffer) => void): void {
+export function readHead(client: Duplex, first: Buffer, done: (bytes: Buffer) => void): void {
   let text = first.toString('latin1');
   const isComplete = (from: number): boolean => HEAD_END.test(text.slice(Math.max(from - 3, 0)));
   const finish = (): void => {
-    client.pause().off('data', onData).off('end', onEnd).off('timeout', onTimeout).setTimeout(0);
+    client.pause().off('data', onData).off('end', onEnd);
+    clearTimeout(timer);
     done(Buffer.from(text, 'latin1'));
   };
   const onData = (bytes: Buffer): void => {
@@ -23,10 +24,9 @@ export function readHead(client: Socket, first: Buffer, done: (bytes: Buffer) =>
     if (isComplete(from) || text.length > httpLimits.headBytesMax) finish();
   };
   const onEnd = (): void => void client.end();
-  const onTimeout = (): void => void client.destroy();
   if (isComplete(0)) return done(first);
-  client.on('data', onData).on('end', onEnd).on('timeout', onTimeout);
-  client.setTimeout(httpLimits.headMs).resume();
+  const timer = setTimeout(() => client.destroy(), httpLimits.headMs).unref();
+  client.on('data', onData).on('end', onEnd).resume();
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type EventEmitter, once } from 'node:events';
-import { createServer } from 'node:http';
 import { connect } from 'node:http2';
+import { connect as connectTcp } from 'node:net';
+import { duplexPair } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
@@ -9,7 +10,9 @@ import { Code, EtcdError } from '../../api/error.ts';
 import { WatchRequestSchema, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
 import { limits } from '../../config.ts';
-import { freePort, HOST } from '../supervisor/ports.ts';
+import { HttpServer } from '../front/http_server.ts';
+import { Port } from '../front/port.ts';
+import { HOST } from '../supervisor/ports.ts';
 import { FakeCluster } from './fake_cluster.ts';
 import { GrpcProxy } from './grpc_proxy.ts';
 
@@ -17,7 +20,7 @@ const asIs = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 const asBuffer = (bytes: Buffer): Buffer => bytes;
 
 /** Responds with a summary of the request. */
-const pages = createServer(async (request, response) => {
+const pages = new HttpServer(async (request, response) => {
   let bytes = 0;
   for await (const chunk of request) bytes += (chunk as Buffer).length;
   const { method, url, headers } = request;
@@ -29,32 +32,30 @@ let cluster: FakeCluster;
 /** The named clusters that calls have reached. */
 let named: Map<string, FakeCluster>;
 let proxy: GrpcProxy;
+let front: Port;
+let port: number;
 let client: Client;
 
 beforeEach(async () => {
   cluster = new FakeCluster();
   named = new Map();
-  const port = await freePort();
   proxy = new GrpcProxy({
-    host: HOST,
-    port,
-    tls: null,
     upstream: cluster,
     named: (name) => {
       const opened = new FakeCluster();
       named.set(name, opened);
       return opened;
     },
-    http1: (socket) => pages.emit('connection', socket),
-    pages: (connection) => pages.emit('connection', connection),
+    pages: () => pages,
     isHealthy: async () => true,
   });
-  await proxy.listen();
+  front = new Port(pages, proxy);
+  port = await front.listen({ host: HOST, port: 0 });
   client = new Client(`${HOST}:${port}`, credentials.createInsecure());
 });
 afterEach(() => {
   client.close();
-  proxy.close();
+  front.close();
 });
 
 /** Starts a unary call, whose result is a response or an error. */
@@ -102,7 +103,7 @@ describe('a unary call', () => {
     cluster.last.message(Uint8Array.of(4, 5));
     cluster.last.end(null);
     expect(await answer).toEqual(Buffer.of(4, 5));
-    expect(proxy.metrics.render()).toContain(
+    expect(proxy.metrics.render(0)).toContain(
       'grpc_service="etcdserverpb.KV",grpc_method="Range",grpc_code="OK"} 1',
     );
   });
@@ -181,7 +182,7 @@ describe('a call with the name of a cluster', () => {
     }
     const clusters = () => [named.get('a'), named.get('b'), cluster];
     await until('the watches', () => clusters().every((each) => each?.calls.length === 1));
-    expect(proxy.metrics.render()).toContain('edgetcd_bridge_shared_watches 3');
+    expect(proxy.metrics.render(0)).toContain('edgetcd_bridge_shared_watches 3');
   });
 
   it('is rejected if the name is invalid', async () => {
@@ -242,7 +243,7 @@ describe('a stream with a slow client', () => {
       code: Code.unavailable,
       details: 'edgetcd: the client does not read what it asked for',
     });
-    expect(proxy.metrics.render()).toContain('edgetcd_bridge_streams 0');
+    expect(proxy.metrics.render(0)).toContain('edgetcd_bridge_streams 0');
   });
 });
 
@@ -283,7 +284,7 @@ describe('the gRPC port', () => {
     const ended = endOf(stream);
     stream.write(Uint8Array.of(1));
     await until('the stream', () => cluster.calls.length === 2);
-    const drained = proxy.drain();
+    const drained = front.drain(grpcProxyLimits.drainMs);
     expect(await ended).toMatchObject({
       code: Code.unavailable,
       details: 'etcdserver: server stopped',
@@ -292,6 +293,30 @@ describe('the gRPC port', () => {
     put.end(null);
     expect(await answer).toEqual(Buffer.of(7));
     await drained;
+  });
+
+  it('stops without an error if a client resets its connection meanwhile', async () => {
+    const socket = connectTcp(port, HOST);
+    socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+    await once(socket, 'data');
+    socket.resetAndDestroy();
+    await expect(front.drain(60_000)).resolves.toBeUndefined();
+  });
+
+  it('takes the credential of a connection for a call without a token', async () => {
+    const [near, far] = duplexPair();
+    front.accept(far, 'certified');
+    const session = connect('http://member', { createConnection: () => near });
+    const call = {
+      ':method': 'POST',
+      ':path': '/etcdserverpb.KV/Put',
+      'content-type': 'application/grpc',
+    };
+    for (const own of [{}, { token: 'own' }])
+      session.request({ ...call, ...own }).on('error', () => undefined);
+    await until('the calls', () => cluster.calls.length === 2);
+    expect(cluster.calls.map(({ context }) => context.token)).toEqual(['certified', 'own']);
+    session.destroy();
   });
 
   it('survives a malformed watch request', async () => {

@@ -6,17 +6,11 @@ import { type Family, Registry } from '../../metrics/registry.ts';
 
 const LABELS = ['grpc_service', 'grpc_method', 'grpc_code'] as const;
 
-/** Returns the current counts. */
-interface Counts {
-  sharedWatches(): number;
-  connections(): number;
-}
-
 /** The metrics of the gRPC proxy. */
 export class GrpcProxyMetrics {
   readonly streams: Gauge;
   readonly #registry = new Registry();
-  readonly #counts: Counts;
+  readonly #sharedWatches: () => number;
   readonly #handled: Family<Counter, typeof LABELS>;
   /** The same counters by method and code, which saves building label strings for every call. */
   readonly #byMethod = new Map<Method, Map<Code, Counter>>();
@@ -25,9 +19,9 @@ export class GrpcProxyMetrics {
   readonly #memory: Gauge;
   readonly #cpu: Gauge;
 
-  constructor(counts: Counts) {
+  constructor(sharedWatches: () => number) {
     const registry = this.#registry;
-    this.#counts = counts;
+    this.#sharedWatches = sharedWatches;
     this.#handled = registry.counters('edgetcd_bridge_handled_total', 'Completed calls.', LABELS);
     this.streams = registry.gauge('edgetcd_bridge_streams', 'Open streams.');
     this.#connections = registry.gauge('edgetcd_bridge_connections', 'Client connections.');
@@ -51,12 +45,12 @@ export class GrpcProxyMetrics {
     counter.inc();
   }
 
-  render(): string {
+  render(connections: number): string {
     const { user, system } = process.cpuUsage();
     this.#cpu.set((user + system) / 1e6);
     this.#memory.set(process.memoryUsage.rss());
-    this.#watches.set(this.#counts.sharedWatches());
-    this.#connections.set(this.#counts.connections());
+    this.#watches.set(this.#sharedWatches());
+    this.#connections.set(connections);
     return this.#registry.render();
   }
 }

@@ -1,9 +1,8 @@
-import { once } from 'node:events';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Code, EtcdError } from '../../api/error.ts';
 import { messageOf } from '../../lib/error.ts';
+import { credentials } from '../front/connection.ts';
+import type { Adapter } from '../front/port.ts';
 import { relayToHttp1 } from './http1_relay.ts';
 import { encodeHeaders, type Headers } from './http2/hpack.ts';
 import { Http2Connection } from './http2/http2_connection.ts';
@@ -11,13 +10,13 @@ import type { ServerStream } from './http2/http2_stream.ts';
 import { ServerCall, type Service } from './server_call.ts';
 
 /** A gRPC server on connections that its owner accepts. Services get messages as raw bytes. */
-export class GrpcServer {
+export class GrpcServer implements Adapter {
   readonly #services = new Map<string, Service>();
-  readonly #connections = new Map<Socket, Http2Connection>();
-  readonly #pages: ((connection: Duplex) => void) | null;
+  readonly #connections = new Map<Duplex, Http2Connection>();
+  readonly #pages: (socket: Duplex) => Adapter | null;
 
   /** @param pages serves other requests as HTTP/1; null rejects them, as etcd without TLS does */
-  constructor(pages: ((connection: Duplex) => void) | null = null) {
+  constructor(pages: (socket: Duplex) => Adapter | null = () => null) {
     this.#pages = pages;
   }
 
@@ -26,34 +25,37 @@ export class GrpcServer {
     this.#services.set(path, service);
   }
 
-  /** Takes over an HTTP/2 connection of which nothing has been read. */
-  connected(socket: Socket): void {
+  take(socket: Duplex): void {
     const connection = new Http2Connection(socket, (stream, headers) =>
-      this.#accept(stream, headers),
+      this.#accept(socket, stream, headers),
     );
     this.#connections.set(socket, connection);
     socket.on('close', () => this.#connections.delete(socket));
   }
 
-  /** Lets pending calls complete. Returns when all clients have disconnected, or at the timeout. */
-  async drain(timeoutMs: number): Promise<void> {
+  /**
+   * Lets pending calls complete, and ends streams with an error that makes their clients switch to
+   * another endpoint. Resolves when all clients have disconnected, also by a reset.
+   */
+  drain(): Promise<unknown> {
     const closed = [...this.#connections].map(([socket, connection]) => {
       connection.drain();
-      return once(socket, 'close');
+      return new Promise((resolve) => socket.once('close', resolve));
     });
-    await Promise.race([Promise.all(closed), sleep(timeoutMs, undefined, { ref: false })]);
+    return Promise.all(closed);
   }
 
-  #accept(stream: ServerStream, headers: Headers) {
+  #accept(socket: Duplex, stream: ServerStream, headers: Headers) {
     if (headers.get('content-type')?.startsWith('application/grpc') !== true) {
-      if (this.#pages !== null) return relayToHttp1(stream, headers, this.#pages);
+      const pages = this.#pages(socket);
+      if (pages !== null) return relayToHttp1(socket, stream, headers, pages);
       stream.out.end(NOT_GRPC);
       return NO_RECEIVER;
     }
     const path = headers.get(':path') ?? '';
     const service = this.#services.get(path);
     try {
-      const call = new ServerCall(stream, headers);
+      const call = new ServerCall(stream, headers, credentials.get(socket));
       if (service !== undefined) call.serve(service);
       else call.end(new EtcdError(Code.unimplemented, `unknown method ${path}`));
       return call;

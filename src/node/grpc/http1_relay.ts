@@ -1,35 +1,33 @@
-import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
+import { type IncomingMessage, request } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
+import { credentials } from '../front/connection.ts';
+import { endToEndHeaders, pairs } from '../front/http_headers.ts';
+import type { Adapter } from '../front/port.ts';
 import { encodeHeaders, type Headers } from './http2/hpack.ts';
 import type { ServerStream, StreamReceiver } from './http2/http2_stream.ts';
 
-/** Headers that concern an HTTP/1 connection rather than a request. */
-const HOP_BY_HOP: ReadonlySet<string> = new Set([
-  'connection',
-  'keep-alive',
-  'proxy-connection',
-  'transfer-encoding',
-  'upgrade',
-]);
 const BAD_REQUEST = encodeHeaders([[':status', '400']]);
 const BAD_GATEWAY = encodeHeaders([[':status', '502']]);
 
 /**
  * Serves an HTTP/2 request with an HTTP/1 server over an in-memory connection, so that both
  * protocols return the same pages.
- * @param connected gives the server its end of the connection
+ * @param socket the HTTP/2 connection
  */
 export function relayToHttp1(
+  socket: Duplex,
   stream: ServerStream,
   headers: Headers,
-  connected: (connection: Duplex) => void,
+  server: Adapter,
 ): StreamReceiver {
   const [near, far] = duplexPair();
+  near.once('close', () => far.destroy());
+  far.once('close', () => near.destroy());
+  credentials.set(far, credentials.get(socket) ?? null);
   const { out } = stream;
   let hasBegun = false;
   const fail = (status: Buffer): void => {
     near.destroy();
-    far.destroy();
     if (hasBegun) out.abort();
     else out.end(status);
   };
@@ -46,7 +44,7 @@ export function relayToHttp1(
       out.headers(encodeHeaders(responseHeaders(response)));
       relayBody(response, stream).catch(() => fail(BAD_GATEWAY));
     });
-    connected(far);
+    server.take(far);
     return {
       data: (bytes, isLast) => {
         if (bytes.length > 0) {
@@ -81,11 +79,7 @@ function requestHeaders(headers: Headers): Record<string, string> {
   return passed;
 }
 
-function responseHeaders({ statusCode = 502, headers }: IncomingMessage): [string, string][] {
-  const fields: [string, string][] = [[':status', String(statusCode)]];
-  for (const [name, value] of Object.entries(headers satisfies IncomingHttpHeaders)) {
-    if (value === undefined || HOP_BY_HOP.has(name)) continue;
-    for (const each of [value].flat()) fields.push([name, each]);
-  }
-  return fields;
+function responseHeaders({ statusCode = 502, rawHeaders }: IncomingMessage): [string, string][] {
+  const fields = [...pairs([':status', String(statusCode), ...endToEndHeaders(rawHeaders)])];
+  return fields.map(([name, value]) => [name.toLowerCase(), value]);
 }

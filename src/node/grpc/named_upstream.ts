@@ -2,8 +2,8 @@ import type { CallContext } from '../../api/call.ts';
 import { clusterUrl } from '../../api/clusters/url.ts';
 import { Code } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
-import { Endpoints } from '../front/endpoints.ts';
-import { SessionUpstream } from '../front/session_pool.ts';
+import { type Dial, FixedEndpoints } from '../front/endpoints.ts';
+import { SessionPool } from '../front/session_pool.ts';
 import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts';
 
 /**
@@ -13,10 +13,14 @@ import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts'
 export function namedUpstreams(
   urls: readonly string[],
   deployment: Upstream,
+  dial?: Dial,
 ): (name: string) => Upstream {
   return (name) => {
-    const endpoints = new Endpoints(urls.map((url) => clusterUrl(url, name)));
-    return new NamedUpstream(new SessionUpstream(endpoints), deployment);
+    const endpoints = new FixedEndpoints(
+      urls.map((url) => clusterUrl(url, name)),
+      dial,
+    );
+    return new NamedUpstream(new SessionPool(endpoints), deployment);
   };
 }
 

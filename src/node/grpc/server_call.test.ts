@@ -32,7 +32,7 @@ beforeEach(async () => {
       cancelled: () => noted.push('cancelled'),
     };
   });
-  server = createServer((socket) => grpc.connected(socket)).listen(0, '127.0.0.1');
+  server = createServer((socket) => grpc.take(socket)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   client = new RawClient(connect((server.address() as AddressInfo).port, '127.0.0.1'));
   client.greet();

@@ -43,6 +43,8 @@ export class ServerCall implements StreamReceiver {
   readonly headers: Headers;
   /** The client's timeout; null without one. */
   readonly timeoutMs: number | null;
+  /** The credential of the connection, which counts if the call has no token. */
+  readonly credential: string | null;
   readonly #stream: ServerStream;
   #receiver: CallReceiver | null = null;
   /** The received parts of an incomplete message. */
@@ -53,8 +55,9 @@ export class ServerCall implements StreamReceiver {
   #timer: NodeJS.Timeout | null = null;
 
   /** @throws EtcdError if the timeout is malformed */
-  constructor(stream: ServerStream, headers: Headers) {
+  constructor(stream: ServerStream, headers: Headers, credential: string | null = null) {
     this.#stream = stream;
+    this.credential = credential;
     this.headers = headers;
     this.timeoutMs = timeoutOf(headers.get('grpc-timeout'));
   }

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Code, type EtcdError } from '../../api/error.ts';
 import { methodOf } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
-import { Endpoints } from '../front/endpoints.ts';
-import { SessionUpstream } from '../front/session_pool.ts';
+import { FixedEndpoints } from '../front/endpoints.ts';
+import { SessionPool } from '../front/session_pool.ts';
 
 /** What the server was asked, with the credential. */
 const asked: string[] = [];
@@ -31,7 +31,7 @@ afterAll(() => server.close());
 
 /** The error of a read. */
 function failureAt(path: string, token: string | null): Promise<EtcdError | null> {
-  const upstream = new SessionUpstream(new Endpoints([url + path]));
+  const upstream = new SessionPool(new FixedEndpoints([url + path]));
   const range = must(methodOf('/v3/kv/range'), 'ranges are served');
   return new Promise((resolve) => {
     const context = { token, timeoutMs: null, requireLeader: false };

@@ -21,32 +21,26 @@ import {
   ServerReflectionResponseSchema,
 } from '../../api/gen/reflection_pb.ts';
 import { METHODS } from '../../api/methods.ts';
-import { freePort, HOST } from '../supervisor/ports.ts';
+import { Port } from '../front/port.ts';
+import { HOST } from '../supervisor/ports.ts';
 import { FakeCluster } from './fake_cluster.ts';
 import { GrpcProxy } from './grpc_proxy.ts';
 
 /** What tools request from any gRPC server: its health, and a description of its services. */
 
-let proxy: GrpcProxy;
+let front: Port;
 let client: Client;
 let healthy = true;
 
 beforeAll(async () => {
-  const port = await freePort();
-  proxy = new GrpcProxy({
-    host: HOST,
-    port,
-    tls: null,
-    upstream: new FakeCluster(),
-    http1: (socket) => socket.destroy(),
-    isHealthy: async () => healthy,
-  });
-  await proxy.listen();
+  const proxy = new GrpcProxy({ upstream: new FakeCluster(), isHealthy: async () => healthy });
+  front = new Port({ take: (socket) => socket.destroy() }, proxy);
+  const port = await front.listen({ host: HOST, port: 0 });
   client = new Client(`${HOST}:${port}`, credentials.createInsecure());
 });
 afterAll(() => {
   client.close();
-  proxy.close();
+  front.close();
 });
 
 const encoder =

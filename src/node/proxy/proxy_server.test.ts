@@ -10,7 +10,7 @@ import type { ProxyOptions } from '../cli/local/proxy_options.ts';
 import { REQUEST_FORMS, statusesFor } from '../front/request_forms.test-util.ts';
 import { freePort } from '../supervisor/ports.ts';
 import { FakeMember } from './fake_member.ts';
-import { ProxyServer } from './proxy_server.ts';
+import { startProxy } from './proxy_server.ts';
 
 const open: { stop(): Promise<void> }[] = [];
 afterEach(async () => {
@@ -40,8 +40,8 @@ async function proxyFor(
     notes: [],
     ...options,
   };
-  const server = await ProxyServer.open(all, { line: () => {}, warning: () => {} });
-  open.push({ stop: () => server.close() });
+  const stop = await startProxy(all, { line: () => {}, warning: () => {} });
+  open.push({ stop });
   return `http://127.0.0.1:${port}`;
 }
 

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import { grpcProxyLimits } from '../../config/bridge.ts';
 import {
   distinctListeners,
   isLoopback,
@@ -6,12 +6,10 @@ import {
   type Listener,
   reachableHost,
 } from '../common/listen_url.ts';
-import { messageOf, StartError } from '../common/start_error.ts';
-import { Endpoints } from '../front/endpoints.ts';
-import { HttpConnection, type Upstreams } from '../front/fast_http.ts';
-import { Passthrough } from '../front/passthrough.ts';
-import { SessionCalls } from '../front/session_calls.ts';
-import { SessionUpstream } from '../front/session_pool.ts';
+import { FixedEndpoints } from '../front/endpoints.ts';
+import { MemberHttp } from '../front/member_http.ts';
+import { Port } from '../front/port.ts';
+import { SessionPool } from '../front/session_pool.ts';
 import { GrpcProxy } from '../grpc/grpc_proxy.ts';
 import { namedUpstreams } from '../grpc/named_upstream.ts';
 import { freePort, HOST } from './ports.ts';
@@ -25,11 +23,8 @@ const probeTimeoutMs = 2_000;
  * sends the most common HTTP calls over sessions, and passes all other connections through to the
  * member.
  */
-export class ClientPort {
-  readonly #name: string;
-  readonly #grpcProxy: GrpcProxy;
-  readonly #passthrough: Passthrough;
-  readonly #calls: readonly SessionCalls[];
+export class ClientPort extends Port {
+  readonly #listener: Listener;
 
   /**
    * @param listener the address for clients
@@ -37,55 +32,34 @@ export class ClientPort {
    * @param environment the member's variables; some require the gateway to process every request
    */
   constructor(
-    name: string,
     listener: Listener,
     memberPort: number,
     environment: Readonly<Record<string, string | undefined>>,
   ) {
     const url = memberUrl(memberPort);
-    const passthrough = new Passthrough(HOST, memberPort);
-    const [writes, reads, lists] = [
-      new SessionCalls(url),
-      new SessionCalls(url),
-      new SessionCalls(url),
-    ];
-    const passThrough: Upstreams['passThrough'] = (...connection) =>
-      passthrough.take(...connection);
-    const upstreams = { writes, reads, lists, passThrough, isLoopback: isLoopback(listener.host) };
-    const upstream = new SessionUpstream(new Endpoints([url]));
-    this.#name = name;
-    this.#passthrough = passthrough;
-    this.#calls = [writes, reads, lists];
-    this.#grpcProxy = new GrpcProxy({
-      ...listener,
-      tls: null,
-      upstream,
-      named: namedUpstreams([url], upstream),
-      http1: needsGateway(environment)
-        ? (socket: Socket) => passThrough(socket, null, false)
-        : (socket: Socket) => void new HttpConnection(socket, upstreams),
+    const endpoints = new FixedEndpoints([url]);
+    const pool = new SessionPool(endpoints);
+    const fast = needsGateway(environment) ? null : { pool, isLoopback: isLoopback(listener.host) };
+    const http = new MemberHttp(endpoints, fast);
+    const grpc = new GrpcProxy({
+      upstream: pool,
+      named: namedUpstreams([url], pool),
+      // Like etcd, the port serves pages by HTTP/2 only with TLS.
+      pages: (socket) => ('encrypted' in socket ? http.server : null),
       isHealthy: async () => (await probeMember(url, probeTimeoutMs)).state === 'ready',
     });
+    super(http, grpc);
+    this.#listener = listener;
   }
 
   /** @throws StartError when the port is unavailable */
-  async listen(): Promise<void> {
-    try {
-      await this.#grpcProxy.listen();
-    } catch (error) {
-      throw new StartError(`${this.#name}: ${messageOf(error)}`);
-    }
+  async open(): Promise<void> {
+    await this.listen(this.#listener);
   }
 
   /** Waits a bounded time for gRPC calls in flight, while the member still runs. */
-  drain(): Promise<void> {
-    return this.#grpcProxy.drain();
-  }
-
-  close(): void {
-    this.#grpcProxy.close();
-    this.#passthrough.close();
-    for (const calls of this.#calls) calls.close();
+  override drain(): Promise<void> {
+    return super.drain(grpcProxyLimits.drainMs);
   }
 }
 
@@ -95,13 +69,11 @@ export class ClientPort {
  * Client ports reach the member by its peer port on loopback, or else by a random port.
  */
 export async function divideListeners({
-  name,
   clientListeners,
   peerListeners,
   grpc,
   variables,
 }: {
-  readonly name: string;
   readonly clientListeners: readonly Listener[];
   readonly peerListeners: readonly Listener[];
   readonly grpc: boolean;
@@ -123,7 +95,7 @@ export async function divideListeners({
     listeners.push(own);
   }
   const { port } = own;
-  const clientPorts = clients.map((listener) => new ClientPort(name, listener, port, variables));
+  const clientPorts = clients.map((listener) => new ClientPort(listener, port, variables));
   return { clientPorts, listeners };
 }
 

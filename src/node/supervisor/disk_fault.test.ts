@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it, test } from 'vitest';
 import { diskFaultIn, findDiskFault } from './disk_fault.ts';
 import { freePort, HOST } from './ports.ts';
-import { UnavailableServer } from './unavailable_server.ts';
+import { serveUnavailable } from './unavailable_server.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'edgetcd-disk-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -51,7 +51,7 @@ test.each([
 test('the server of an unavailable member responds 503 with the reason, and frees its port', async () => {
   const listener = { host: HOST, port: await freePort() };
   const url = `http://${listener.host}:${listener.port}`;
-  const standIn = await UnavailableServer.listen([listener], 'the disk is full', 'starting');
+  const standIn = await serveUnavailable([listener], 'the disk is full', 'starting');
   const health = await fetch(`${url}/health`);
   expect(health.status).toBe(503);
   expect(health.headers.get('x-etcd-member-state')).toBe('starting');
@@ -59,6 +59,6 @@ test('the server of an unavailable member responds 503 with the reason, and free
   const call = await fetch(`${url}/v3/kv/range`, { method: 'POST', body: '{}' });
   expect(call.status).toBe(503);
   expect(await call.json()).toMatchObject({ code: 14, message: 'etcdserver: the disk is full' });
-  await standIn.close();
-  await (await UnavailableServer.listen([listener], 'again', 'failed')).close();
+  standIn.close();
+  (await serveUnavailable([listener], 'again', 'failed')).close();
 });

@@ -115,7 +115,7 @@ export class LocalCluster {
 
   /** @throws StartError when a member's process does not start */
   async start(): Promise<void> {
-    for (const port of this.clientPorts) await port.listen();
+    for (const port of this.clientPorts) await port.open();
     const starts = this.members.map((member) =>
       member.start().catch((error) => {
         throw new StartError(`${member.name} does not start: ${messageOf(error)}`);

@@ -11,7 +11,7 @@ import {
 import { handOver } from './hand_over.ts';
 import { type Probe, probeMember } from './probe.ts';
 import { sendSignal } from './process.ts';
-import { UnavailableServer } from './unavailable_server.ts';
+import { serveUnavailable } from './unavailable_server.ts';
 import { describeExit, startWorkerd, type WorkerdProcess, type WorkerdSpec } from './workerd.ts';
 
 /** How often to check the disk of a member that cannot run because of it. */
@@ -177,7 +177,7 @@ export class SupervisedMember {
     const { spec, console } = this.options;
     const { signal } = this.stopping;
     this.reportRefusal(reason);
-    const standIn = await UnavailableServer.listen(
+    const standIn = await serveUnavailable(
       spec.listeners,
       reason,
       isFinal ? 'failed' : 'starting',
@@ -191,7 +191,7 @@ export class SupervisedMember {
         : findDiskFault(spec.persistPath, FREE_BYTES_MIN) !== null;
     do await sleep(diskTrialMs, undefined, { signal }).catch(() => undefined);
     while (!signal.aborted && isFaulty());
-    await standIn?.close();
+    standIn?.close();
     this.lastRefusal = null;
   }
 

@@ -1,11 +1,13 @@
 import { once } from 'node:events';
 import { deploymentUrl, isClusterUrl } from '../../../api/clusters/url.ts';
+import { grpcProxyLimits } from '../../../config/bridge.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
-import { messageOf, StartError } from '../../common/start_error.ts';
-import { Endpoints } from '../../front/endpoints.ts';
-import { SessionUpstream } from '../../front/session_pool.ts';
+import { FixedEndpoints } from '../../front/endpoints.ts';
+import { HttpServer } from '../../front/http_server.ts';
+import { Port } from '../../front/port.ts';
+import { SessionPool } from '../../front/session_pool.ts';
 import { GrpcProxy, type GrpcProxyOptions } from '../../grpc/grpc_proxy.ts';
-import { HttpEndpoints } from '../../grpc/http_endpoints.ts';
+import { httpEndpoints, pageOf } from '../../grpc/http_endpoints.ts';
 import { NamedUpstream, namedUpstreams } from '../../grpc/named_upstream.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
@@ -17,24 +19,20 @@ async function run(argv: readonly string[]): Promise<void> {
   const options = readProxyCommandLine(argv);
   const { host, port, tls } = options;
   countBuffersAsObjects();
-  const endpoints = new Endpoints(options.endpoints);
-  const httpEndpoints: HttpEndpoints = new HttpEndpoints(endpoints, () => proxy.metrics.render());
-  const proxy: GrpcProxy = new GrpcProxy({
-    host,
-    port,
-    tls,
-    ...upstreamsOf(options.endpoints, new SessionUpstream(endpoints)),
-    http1: (socket) => httpEndpoints.connected(socket),
-    pages: (connection) => httpEndpoints.connected(connection),
-    isHealthy: () => httpEndpoints.isHealthy(),
+  const endpoints = new FixedEndpoints(options.endpoints);
+  const metrics = (): string => grpc.metrics.render(front.connectionCount);
+  const http = new HttpServer(httpEndpoints(endpoints, metrics));
+  const grpc = new GrpcProxy({
+    ...upstreamsOf(options.endpoints, new SessionPool(endpoints)),
+    pages: () => http,
+    isHealthy: async () => (await pageOf(endpoints, '/health')).status === 200,
   });
-  await proxy.listen().catch((error: unknown) => {
-    throw new StartError(messageOf(error));
-  });
+  const front = new Port(http, grpc);
+  await front.listen({ host, port }, tls);
   console.log(`gRPC at ${host}:${port}, for ${options.endpoints.join(', ')}`);
   await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
-  await proxy.drain();
-  proxy.close();
+  await front.drain(grpcProxyLimits.drainMs);
+  front.close();
 }
 
 /**
@@ -43,9 +41,9 @@ async function run(argv: readonly string[]): Promise<void> {
  */
 function upstreamsOf(
   urls: readonly string[],
-  upstream: SessionUpstream,
+  upstream: SessionPool,
 ): Pick<GrpcProxyOptions, 'upstream' | 'named'> {
   if (!urls.some(isClusterUrl)) return { upstream, named: namedUpstreams(urls, upstream) };
-  const deployment = new SessionUpstream(new Endpoints(urls.map(deploymentUrl)));
+  const deployment = new SessionPool(new FixedEndpoints(urls.map(deploymentUrl)));
   return { upstream: new NamedUpstream(upstream, deployment) };
 }

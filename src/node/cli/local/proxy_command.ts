@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Console } from '../../common/console.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
-import { ProxyServer } from '../../proxy/proxy_server.ts';
+import { startProxy } from '../../proxy/proxy_server.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { PROXY, readProxyOptions } from './proxy_options.ts';
 
@@ -18,10 +18,10 @@ async function run(argv: readonly string[]): Promise<void> {
     process.on(signal, () => stop.abort());
   }
   const stopped = once(stop.signal, 'abort');
-  const server = await ProxyServer.open(options, console);
+  const close = await startProxy(options, console);
   const urls = options.listen.map(({ host, port }) => `${host}:${port}`).join(', ');
   console.line(`proxy is ready: ${options.isReadonly ? 'reads' : 'all requests'} on ${urls}`);
   if (!stop.signal.aborted) await stopped;
   console.line('stopping …');
-  await server.close();
+  await close();
 }

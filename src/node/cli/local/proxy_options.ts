@@ -21,7 +21,7 @@ import {
 } from '../../common/endpoint_flags.ts';
 import { oneOf, textValue } from '../../common/flag_values.ts';
 import { type Listener, readListenUrls } from '../../common/listen_url.ts';
-import type { Timeouts } from '../../front/upstream_request.ts';
+import type { Timeouts } from '../../front/forwarder.ts';
 import type { Start } from '../../proxy/member_discovery.ts';
 import { originOf } from '../../proxy/member_list.ts';
 import { readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';

@@ -19,13 +19,6 @@ export class FakeSocket extends Duplex {
     return this as unknown as Socket;
   }
 
-  setKeepAlive(): void {}
-
-  destroySoon(): void {
-    this.end();
-    this.once('finish', () => this.destroy());
-  }
-
   /** Accepts no bytes until {@link release}. */
   block(): void {
     this.#isBlocked = true;

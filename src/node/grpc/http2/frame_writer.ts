@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { grpcProxyLimits } from '../../../config/bridge.ts';
 import {
   ConnectionError,
@@ -20,7 +20,7 @@ import {
  * waits for the flow-control windows of the client, and for the socket.
  */
 export class FrameWriter {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #unread: () => void;
   #frames: Buffer[] = [];
   #framesBytes = 0;
@@ -34,7 +34,7 @@ export class FrameWriter {
   frameBytesMax = FRAME_BYTES_MAX;
 
   /** @param unread called when the client causes responses that it does not read */
-  constructor(socket: Socket, unread: () => void) {
+  constructor(socket: Duplex, unread: () => void) {
     this.#socket = socket;
     this.#unread = unread;
   }

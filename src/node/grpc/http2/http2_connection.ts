@@ -1,5 +1,6 @@
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { grpcProxyLimits } from '../../../config/bridge.ts';
+import { closeSoon } from '../../front/connection.ts';
 import { FrameReader, type TakeFrame } from './frame_reader.ts';
 import { FrameWriter, StreamOutlet } from './frame_writer.ts';
 import { type Headers, HpackDecoder, HpackError, isRequest, MalformedHeaders } from './hpack.ts';
@@ -28,7 +29,7 @@ import { ReceiveWindow } from './receive_window.ts';
  * time.
  */
 export class Http2Connection {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #accept: (stream: ServerStream, headers: Headers) => StreamReceiver;
   readonly #writer: FrameWriter;
   readonly #hpack = new HpackDecoder(grpcProxyLimits.headersBytesMax);
@@ -48,13 +49,12 @@ export class Http2Connection {
   );
 
   /** @param accept called for each request with valid headers */
-  constructor(socket: Socket, accept: (stream: ServerStream, headers: Headers) => StreamReceiver) {
+  constructor(socket: Duplex, accept: (stream: ServerStream, headers: Headers) => StreamReceiver) {
     this.#socket = socket;
     this.#accept = accept;
     this.#writer = new FrameWriter(socket, () =>
       this.#fail(new ConnectionError(CALM, 'the client does not read its responses')),
     );
-    socket.setKeepAlive(true, grpcProxyLimits.keepAliveMs);
     socket.on('data', (chunk: Buffer) => this.#guarded(() => this.#reader.read(chunk, this.#take)));
     socket.on('end', () => socket.end());
     socket.on('close', () => this.#over());
@@ -98,7 +98,7 @@ export class Http2Connection {
   /** Closes the socket after the pending writes, or at a timeout if the client does not read. */
   #closeSocket(): void {
     this.#writer.flush();
-    this.#socket.destroySoon();
+    closeSoon(this.#socket);
     setTimeout(() => this.#socket.destroy(), grpcProxyLimits.goodbyeMs).unref();
   }
 

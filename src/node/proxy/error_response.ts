@@ -1,6 +1,7 @@
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
+import { CORS_HEADERS } from '../../gateway/cors.ts';
 
 /** A response that the proxy creates itself. */
 export interface ErrorResponse {
@@ -9,24 +10,7 @@ export interface ErrorResponse {
   readonly body: string;
 }
 
-const CORS = [
-  ...['Access-Control-Allow-Headers', 'accept, content-type, authorization'],
-  ...['Access-Control-Allow-Methods', 'POST, GET, OPTIONS, PUT, DELETE'],
-  ...['Access-Control-Allow-Origin', '*'],
-];
-
-const STATUS_TEXTS: Readonly<Record<number, string>> = {
-  200: 'OK',
-  405: 'Method Not Allowed',
-  413: 'Payload Too Large',
-  501: 'Not Implemented',
-  502: 'Bad Gateway',
-  503: 'Service Unavailable',
-};
-
-export function statusText(status: number): string {
-  return STATUS_TEXTS[status] ?? '';
-}
+const CORS = Object.entries(CORS_HEADERS).flat();
 
 /**
  * An error with the text of etcd's proxy. Clients of v3 get it in their own format; if the request

@@ -1,6 +1,7 @@
 import { proxyLimits } from '../../config/proxy.ts';
 import type { Console } from '../common/console.ts';
-import { Endpoint, inOrder } from './endpoint.ts';
+import type { Dial, Endpoint, Endpoints } from '../front/endpoints.ts';
+import { inOrder, ProbedEndpoint } from './probed_endpoint.ts';
 
 /** The state of a reachable member. */
 export interface ProbeResult {
@@ -13,10 +14,9 @@ export interface DirectorOptions {
   readonly find: () => Promise<readonly string[]>;
   readonly refreshIntervalMs: number;
   readonly failureWaitMs: number;
-  /** 0 for no timeout. */
-  readonly writeTimeoutMs: number;
+  readonly dial?: Dial;
   readonly console: Pick<Console, 'line' | 'warning'>;
-  readonly probe?: (url: string) => Promise<ProbeResult | null>;
+  readonly probe?: (endpoint: Endpoint) => Promise<ProbeResult | null>;
   readonly nowMs?: () => number;
 }
 
@@ -24,14 +24,13 @@ export interface DirectorOptions {
  * Tracks the members and the order in which to try them. A member that fails is excluded until the
  * failure wait is over and it responds again.
  */
-export class Director {
+export class Director implements Endpoints {
   readonly #options: DirectorOptions;
-  readonly #probe: (url: string) => Promise<ProbeResult | null>;
+  readonly #probe: (endpoint: Endpoint) => Promise<ProbeResult | null>;
   readonly #now: () => number;
-  #endpoints: readonly Endpoint[] = [];
+  #endpoints: readonly ProbedEndpoint[] = [];
   #refreshedMs = Number.NEGATIVE_INFINITY;
   #refreshing: Promise<void> | null = null;
-  #timer: NodeJS.Timeout | undefined;
 
   constructor(options: DirectorOptions) {
     this.#options = options;
@@ -40,22 +39,12 @@ export class Director {
   }
 
   /** The members to try, in order. */
-  get available(): readonly Endpoint[] {
+  get available(): readonly ProbedEndpoint[] {
     return this.#endpoints.filter(({ isAvailable }) => isAvailable);
   }
 
-  /** Starts the search for members. Resolves after the first attempt, even if it finds none. */
-  async start(): Promise<void> {
-    await this.refresh();
-    this.#timer = setInterval(() => this.tick(), proxyLimits.tickMs);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-
   /** The member was unreachable, or its connection broke during a request. */
-  failed(endpoint: Endpoint, reason: string): void {
+  failed(endpoint: ProbedEndpoint, reason: string): void {
     const { console } = this.#options;
     if (endpoint.fail(this.#now())) {
       console.warning(`marked endpoint ${endpoint.url} unavailable: ${reason}`);
@@ -70,19 +59,16 @@ export class Director {
     return this.#refreshing;
   }
 
-  /** Starts the searches and probes that are due, and ends requests that are stuck. */
+  /** Starts the searches and probes that are due. */
   tick(): void {
     const nowMs = this.#now();
     const isLost = this.available.length === 0;
-    const { refreshIntervalMs, failureWaitMs, writeTimeoutMs } = this.#options;
+    const { refreshIntervalMs, failureWaitMs } = this.#options;
     const { searchIntervalMs } = proxyLimits;
     const intervalMs = isLost ? Math.min(searchIntervalMs, refreshIntervalMs) : refreshIntervalMs;
     if (nowMs - this.#refreshedMs >= intervalMs) void this.refresh();
     for (const endpoint of this.#endpoints) {
       const [oldest] = endpoint.inFlight;
-      for (const attempt of endpoint.inFlight) {
-        if (attempt.isStuck(nowMs, writeTimeoutMs)) attempt.end('i/o timeout');
-      }
       const waitsMs = endpoint.failedMs ?? oldest?.startedMs ?? nowMs;
       const isDue = nowMs - Math.max(waitsMs, endpoint.probedMs) >= failureWaitMs;
       if (isDue && (endpoint.failedMs !== null || oldest !== undefined))
@@ -103,12 +89,14 @@ export class Director {
     const isSame = urls.length === known.size && urls.every((url) => known.has(url));
     if (isSame) return;
     this.#options.console.line(`endpoints found: ${urls.join(', ') || 'none'}`);
-    this.#endpoints = urls.map((url) => known.get(url) ?? new Endpoint(url, Math.random()));
+    this.#endpoints = urls.map(
+      (url) => known.get(url) ?? new ProbedEndpoint(url, Math.random(), this.#options.dial),
+    );
   }
 
-  async #probeEndpoint(endpoint: Endpoint): Promise<void> {
+  async #probeEndpoint(endpoint: ProbedEndpoint): Promise<void> {
     endpoint.probedMs = this.#now();
-    const seen = await this.#probe(endpoint.url);
+    const seen = await this.#probe(endpoint);
     if (seen === null) return this.failed(endpoint, 'no response');
     endpoint.latencyMs = seen.latencyMs;
     endpoint.isHealthy = seen.isHealthy;
@@ -120,27 +108,21 @@ export class Director {
 }
 
 /** Measures the latency of a member and checks its health. Returns null if it is unreachable. */
-async function probe(url: string): Promise<ProbeResult | null> {
+async function probe(endpoint: Endpoint): Promise<ProbeResult | null> {
+  const ask = (path: string) => endpoint.get(path, proxyLimits.probeTimeoutMs);
   try {
     // The first request may have to open a connection.
-    await ask(`${url}/version`);
+    await ask('/version');
     const startMs = performance.now();
-    await ask(`${url}/version`);
+    await ask('/version');
     const latencyMs = performance.now() - startMs;
     // A proxy without clients must not keep a deployment awake.
-    const isHealthy = await ask(`${url}/health?wake=false`).then(
-      (status) => status === 200,
+    const isHealthy = await ask('/health?wake=false').then(
+      ({ status }) => status === 200,
       () => false,
     );
     return { latencyMs, isHealthy };
   } catch {
     return null;
   }
-}
-
-async function ask(url: string): Promise<number> {
-  const signal = AbortSignal.timeout(proxyLimits.probeTimeoutMs);
-  const response = await fetch(url, { redirect: 'manual', signal });
-  await response.arrayBuffer();
-  return response.status;
 }

@@ -1,12 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { proxyLimits } from '../../config/proxy.ts';
 import { Director, type ProbeResult } from './director.ts';
-import { Endpoint, inOrder } from './endpoint.ts';
+import { inOrder, ProbedEndpoint } from './probed_endpoint.ts';
+
+const urlOf = (host: string): string => `http://${host}`;
 
 describe('endpoint order', () => {
   const endpoint = (url: string, lot: number, latencyMs: number | null, isHealthy = true) =>
-    Object.assign(new Endpoint(url, lot), { latencyMs, isHealthy });
-  const order = (...endpoints: Endpoint[]) => inOrder(endpoints, 10).map(({ url }) => url);
+    Object.assign(new ProbedEndpoint(urlOf(url), lot), { latencyMs, isHealthy });
+  const order = (...endpoints: ProbedEndpoint[]) => inOrder(endpoints, 10).map(({ host }) => host);
 
   test('healthy members come first, at any distance', () => {
     expect(order(endpoint('a', 0, 1, false), endpoint('b', 1, 500))).toEqual(['b', 'a']);
@@ -35,13 +37,12 @@ function directed(urls: readonly string[]) {
   const director = new Director({
     find: async () => {
       world.finds++;
-      return world.urls;
+      return world.urls.map(urlOf);
     },
     refreshIntervalMs: 30_000,
     failureWaitMs: 5_000,
-    writeTimeoutMs: 0,
     console: { line: () => {}, warning: () => {} },
-    probe: async (url) => {
+    probe: async ({ host: url }) => {
       world.probed.push(url);
       const seen = world.sightings.get(url);
       return seen === undefined ? { latencyMs: 1, isHealthy: true } : seen;
@@ -53,7 +54,7 @@ function directed(urls: readonly string[]) {
     director.tick();
     await new Promise(setImmediate);
   };
-  const available = () => director.available.map(({ url }) => url).sort();
+  const available = () => director.available.map(({ host }) => host).sort();
   return { director, world, tickAt, available };
 }
 
@@ -61,7 +62,7 @@ describe('the director', () => {
   test('excludes a failed member until the wait is over and it responds again', async () => {
     const { director, world, tickAt, available } = directed(['a', 'b']);
     await director.refresh();
-    const [a] = director.available.filter(({ url }) => url === 'a');
+    const [a] = director.available.filter(({ host }) => host === 'a');
     if (a) director.failed(a, 'gone');
     expect(available()).toEqual(['b']);
     world.sightings.set('a', null);
@@ -97,6 +98,6 @@ describe('the director', () => {
     const { director, world } = directed(['a', 'b', 'c']);
     for (const url of ['a', 'b']) world.sightings.set(url, { latencyMs: 1, isHealthy: false });
     await director.refresh();
-    expect(director.available[0]?.url).toBe('c');
+    expect(director.available[0]?.host).toBe('c');
   });
 });

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { proxyLimits } from '../../config/proxy.ts';
 import { limits } from '../../config.ts';
+import { hasBody } from '../front/forwarder.ts';
 
 /** Why a body was rejected. */
 export type BodyFailure = 'too large' | 'too many' | 'gone';
@@ -18,10 +19,8 @@ export class BodyBuffer {
 
   /** Returns null without a body. The bytes count towards the limit until their release. */
   async read(request: IncomingMessage): Promise<Buffer | BodyFailure | null> {
-    const { headers } = request;
-    const length = headers['content-length'];
-    if (length === undefined && headers['transfer-encoding'] === undefined) return null;
-    if (Number(length ?? 0) > limits.bodyBytesMax) return 'too large';
+    if (!hasBody(request)) return null;
+    if (Number(request.headers['content-length'] ?? 0) > limits.bodyBytesMax) return 'too large';
     const chunks: Buffer[] = [];
     let bytes = 0;
     let failure: BodyFailure | null = null;

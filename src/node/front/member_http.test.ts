@@ -1,32 +1,24 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { duplexPair } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FakeMember } from '../proxy/fake_member.ts';
-import { Passthrough } from './passthrough.ts';
+import { FixedEndpoints } from './endpoints.ts';
+import { MemberHttp } from './member_http.ts';
+import { Port } from './port.ts';
 import { REQUEST_FORMS, statusesFor } from './request_forms.test-util.ts';
 
 let member: FakeMember;
-let passthrough: Passthrough;
-let server: Server;
-const sockets = new Set<Socket>();
+let front: Port;
 let port = 0;
 
 beforeAll(async () => {
   member = await FakeMember.start();
-  passthrough = new Passthrough('127.0.0.1', Number(new URL(member.url).port));
-  server = createServer({ allowHalfOpen: true }, (socket) => {
-    sockets.add(socket.on('error', () => undefined));
-    passthrough.take(socket, null, false);
-  });
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  port = (server.address() as AddressInfo).port;
+  front = new Port(new MemberHttp(new FixedEndpoints([member.url]), null));
+  port = await front.listen({ host: '127.0.0.1', port: 0 });
 });
 
 afterAll(async () => {
-  for (const socket of sockets) socket.destroy();
-  server.close();
-  passthrough.close();
+  front.close();
   await member.stop();
 });
 
@@ -53,6 +45,20 @@ describe('a client port responds to', () => {
     expect(member.seen.at(-1)?.url).toBe('/v2/keys/%C3%BC');
   });
 });
+
+it.each(['1.1', '1.0'])(
+  'gives the member the credential of an HTTP/%s connection',
+  async (version) => {
+    const [near, far] = duplexPair();
+    front.accept(far, 'certified');
+    near.write(`GET /v2/keys/a HTTP/${version}\r\nHost: a\r\n\r\n`);
+    await once(near, 'data');
+    expect(member.seen.at(-1)?.headers).toMatchObject({
+      host: 'a',
+      'x-edgetcd-certificate': 'certified',
+    });
+  },
+);
 
 it('serves the console between requests for the member, which never sees it', async () => {
   const [head, page] = [' HTTP/1.1\r\nHost: localhost\r\n', 'Accept: text/html\r\n'];

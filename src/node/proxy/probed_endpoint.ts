@@ -1,16 +1,7 @@
-/** A request that a member has not answered yet. */
-export interface RequestInFlight {
-  readonly startedMs: number;
-  readonly isRepeatable: boolean;
-  /** Whether the member has not read the complete request within the timeout. */
-  isStuck(nowMs: number, writeMs: number): boolean;
-  end(reason: string): void;
-}
+import { type Dial, Endpoint } from '../front/endpoints.ts';
 
-/** A member at its client URL, with what the proxy has observed of it. */
-export class Endpoint {
-  /** Without a trailing slash. */
-  readonly url: string;
+/** A member, with what the proxy has observed of it. */
+export class ProbedEndpoint extends Endpoint {
   /** The order among equally good members. It is random, so that proxies choose different ones. */
   readonly tieBreak: number;
   /** The latency of a short request on an open connection, or null before the first probe. */
@@ -19,12 +10,10 @@ export class Endpoint {
   isHealthy = true;
   /** When the last probe began. */
   probedMs = 0;
-  /** Requests without a response, oldest first. */
-  readonly inFlight = new Set<RequestInFlight>();
   #failedMs: number | null = null;
 
-  constructor(url: string, tieBreak: number) {
-    this.url = url;
+  constructor(url: string, tieBreak: number, dial?: Dial) {
+    super(url, dial);
     this.tieBreak = tieBreak;
   }
 
@@ -59,12 +48,12 @@ export class Endpoint {
 }
 
 /** The order in which to try members: healthy ones first, and near ones before far ones. */
-export function inOrder(endpoints: readonly Endpoint[], nearMs: number): Endpoint[] {
+export function inOrder(endpoints: readonly ProbedEndpoint[], nearMs: number): ProbedEndpoint[] {
   const measured = endpoints.flatMap(({ latencyMs, isHealthy }) =>
     latencyMs === null || !isHealthy ? [] : [latencyMs],
   );
   const best = measured.length === 0 ? 0 : Math.min(...measured);
-  const distance = ({ latencyMs }: Endpoint): number => {
+  const distance = ({ latencyMs }: ProbedEndpoint): number => {
     if (latencyMs === null || latencyMs <= 2 * best + nearMs) return 0;
     return Math.ceil(Math.log2(latencyMs / Math.max(best, 1)));
   };
