@@ -6,13 +6,28 @@ import type { Entry, Expiry } from './source.ts';
 
 type Planned = ChangeTo<Entry>;
 
+/** Reads at the same time, so that the client and a distant member do not wait for each other. */
+const LANES = 4;
+const LANE_KEYS_MIN = 1_000;
+
 /** The keys that differ, and all that expire: those need their lease. */
-export function plan(
+export async function plan(
   etcd: Etcd,
   entries: readonly Entry[],
   progress?: Progress,
 ): Promise<Planned[]> {
-  return changesTo(etcd, entries, { isForced: ({ expiry }) => expiry !== undefined, progress });
+  const size = Math.max(LANE_KEYS_MIN, Math.ceil(entries.length / LANES));
+  const done: number[] = [];
+  const lanes = Array.from({ length: Math.ceil(entries.length / size) }, (_, lane) =>
+    changesTo(etcd, entries.slice(lane * size, (lane + 1) * size), {
+      isForced: ({ expiry }) => expiry !== undefined,
+      progress: (count) => {
+        done[lane] = count;
+        progress?.(done.reduce((sum, each) => sum + each));
+      },
+    }),
+  );
+  return (await Promise.all(lanes)).flat();
 }
 
 /**

@@ -66,11 +66,15 @@ export interface Entry {
 /** In seconds: from the write on, or since 1970. */
 export type Expiry = { readonly ttl: number } | { readonly time: number };
 
+const BLOCK_BYTES = 64 * 1024;
+
 /** The text of a file, and what its readers have to say about places in it. */
 export class Source {
   readonly text: string;
   readonly options: ImportOptions;
   readonly #notes = new Map<string, { readonly at: number; count: number }>();
+  #block = new Uint8Array(BLOCK_BYTES);
+  #used = 0;
 
   constructor(text: string, options: ImportOptions) {
     this.text = text;
@@ -103,7 +107,7 @@ export class Source {
 
   /** @throws ImportError where an encoder would write a replacement character */
   utf8(at: number, text: string): Uint8Array {
-    if (!/\p{Surrogate}/u.test(text)) return utf8(text);
+    if (!/\p{Surrogate}/u.test(text)) return this.#packed(utf8(text));
     throw this.error(at, 'the text has half of a surrogate pair, which UTF-8 cannot hold');
   }
 
@@ -111,11 +115,24 @@ export class Source {
   base64(at: number, text: string, what: string, ways?: readonly Choice[]): Uint8Array {
     const digits = text.replace(/\s/g, '');
     try {
-      return decodeBase64(digits.padEnd(4 * Math.ceil(digits.length / 4), '='));
+      return this.#packed(decodeBase64(digits.padEnd(4 * Math.ceil(digits.length / 4), '=')));
     } catch (error) {
       if (error instanceof Base64Error) throw this.error(at, `${what} must be base64`, ways);
       throw error;
     }
+  }
+
+  /** A buffer of its own takes more memory than a usual key or value, so these share blocks. */
+  #packed(bytes: Uint8Array): Uint8Array {
+    if (bytes.length > BLOCK_BYTES / 16) return bytes;
+    if (this.#used + bytes.length > BLOCK_BYTES) {
+      this.#block = new Uint8Array(BLOCK_BYTES);
+      this.#used = 0;
+    }
+    const from = this.#used;
+    this.#block.set(bytes, from);
+    this.#used += bytes.length;
+    return this.#block.subarray(from, this.#used);
   }
 }
 

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { setFlagsFromString } from 'node:v8';
 import { plan, withLeases } from '../../../browse/import/plan.ts';
 import { type KeyFile, readKeyFile } from '../../../browse/import/read_file.ts';
 import { ImportError, type ImportOptions, OPTIONS } from '../../../browse/import/source.ts';
@@ -60,6 +61,8 @@ async function keyFileOf(task: Task): Promise<KeyFile> {
   const [name = '-', ...more] = task.args;
   if (more.length > 0) throw badArguments('import accepts one file');
   const options = optionsOf(task);
+  // V8 lets garbage pile up while the data grows: the peak would be over 100 MB higher.
+  setFlagsFromString('--semi-space-growth-factor=1 --heap-growing-percent=20');
   try {
     return await readKeyFile(
       await (name === '-' ? readInput(task) : readFile(name)),
