@@ -1,11 +1,22 @@
+import type { KeyValue } from '../api/gen/messages.ts';
+import { concatBytes, textOf, utf8 } from '../lib/bytes.ts';
 import { Calls } from './calls.ts';
-import { EtcdLeaseInvalidError, EtcdLockFailedError, isResumable } from './error.ts';
-import type { KeySpace } from './key_space.ts';
+import {
+  Code,
+  EtcdError,
+  EtcdLeaseInvalidError,
+  EtcdLockFailedError,
+  isResumable,
+} from './error.ts';
+import { endOfPrefix, type KeySpace } from './key_space.ts';
 import { Lease } from './lease.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
 
 /** How long the client tries to revoke the lease of a failed attempt. The lease expires anyway. */
 const REVOKE_MS = 3_000;
+
+/** After this long in a queue, the client checks once that the queue can move. */
+const SUSPICIOUS_MS = 1_000;
 
 /** Joins the queue of a lock or an election, and returns when it has won. */
 export type Enter<T> = (lease: Lease, limits: Limits) => Promise<T>;
@@ -42,6 +53,33 @@ export async function contend<T>(
     }
     await sleep(Math.min(Calls.pauseMs(tries), deadlineMs - nowMs()), signal, calls.closed);
   }
+}
+
+/** Every key below the name is a place in the queue, and one without a lease never leaves it. */
+export function blockedBy({ key }: KeyValue): EtcdError {
+  const text = `the key ${textOf(key)} has no lease, and blocks the lock or election above it`;
+  return new EtcdError(Code.failedPrecondition, `${text}: keep data under another name`);
+}
+
+/** Waits for the call, unless data is ahead of the lease in the queue. @throws EtcdError */
+export function unlessBlocked<T>(
+  calls: Calls,
+  { name, lease }: { readonly name: Uint8Array; readonly lease: bigint },
+  limits: Limits,
+  waiting: Promise<T>,
+): Promise<T> {
+  const key = concatBytes([name, utf8('/')]);
+  const queue = { key, rangeEnd: endOfPrefix(key), keysOnly: true, limit: 100 };
+  const request = { ...queue, sortTarget: 'CREATE', sortOrder: 'ASCEND' } as const;
+  return new Promise((resolve, reject) => {
+    const check = async (): Promise<void> => {
+      const { kvs } = await calls.unary('/v3/kv/range', request, limits);
+      const first = kvs.find((kv) => kv.lease === 0n || kv.lease === lease);
+      if (first?.lease === 0n) reject(blockedBy(first));
+    };
+    const timer = setTimeout(() => check().catch(() => {}), SUSPICIOUS_MS);
+    waiting.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
 }
 
 function mayWinLater(error: unknown): boolean {

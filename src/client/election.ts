@@ -1,6 +1,6 @@
 import type * as api from '../api/gen/messages.ts';
 import { Calls } from './calls.ts';
-import { contend } from './contest.ts';
+import { contend, unlessBlocked } from './contest.ts';
 import { EtcdNoLeaderError, isResumable } from './error.ts';
 import { bytesOf, type KeySpace, type Value } from './key_space.ts';
 import { KeyValue } from './key_value.ts';
@@ -28,7 +28,8 @@ export class Election {
     const own = bytesOf(value);
     const enter = async (lease: Lease, limits: Limits): Promise<Campaign> => {
       const request = { name: this.#name, lease: await lease.grant(limits), value: own };
-      const { leader } = await this.#calls.wait('/v3/election/campaign', request, limits);
+      const waiting = this.#calls.wait('/v3/election/campaign', request, limits);
+      const { leader } = await unlessBlocked(this.#calls, request, limits, waiting);
       if (leader === undefined) throw new EtcdNoLeaderError();
       return new Campaign(this.#calls, leader, lease);
     };

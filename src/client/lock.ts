@@ -1,7 +1,7 @@
 import type { KeyValue, RangeRequest } from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
-import { contend, type Enter } from './contest.ts';
+import { blockedBy, contend, type Enter, unlessBlocked } from './contest.ts';
 import { EtcdLockFailedError, EtcdLockHeldError } from './error.ts';
 import type { EncodedRange, KeySpace } from './key_space.ts';
 import { Lease } from './lease.ts';
@@ -13,7 +13,10 @@ import { type Comparison, comparison } from './txn.ts';
 /** How long a lock survives a holder that has crashed, in seconds. */
 const TTL_SECONDS = 30;
 
-/** Configures a lock, and acquires it. */
+/**
+ * Configures a lock, and acquires it. Every key below `<name>/` counts as a holder, so keep data
+ * elsewhere. A call that such a key would block for ever fails, and names the key.
+ */
 export class LockBuilder {
   readonly #calls: Calls;
   readonly #space: KeySpace;
@@ -45,7 +48,8 @@ export class LockBuilder {
   async tryAcquire(options: CallOptions = {}): Promise<Lock> {
     const limits = this.#calls.limits(options);
     // The lock is often held, and this read needs no lease.
-    if (await this.#holder(limits)) throw new EtcdLockHeldError(this.#name);
+    const holder = await this.#holder(limits);
+    if (holder) throw this.#heldBy(holder);
     return this.#contend(limits, (lease, own) => this.#takeWith(lease, own));
   }
 
@@ -85,8 +89,9 @@ export class LockBuilder {
 
   async #acquireWith(lease: Lease, limits: Limits): Promise<Lock> {
     const id = await lease.grant(limits);
-    const name = this.#space.full(this.#name);
-    const { key } = await this.#calls.wait('/v3/lock/lock', { name, lease: id }, limits);
+    const request = { name: this.#space.full(this.#name), lease: id };
+    const waiting = this.#calls.wait('/v3/lock/lock', request, limits);
+    const { key } = await unlessBlocked(this.#calls, request, limits, waiting);
     const { kvs } = await this.#calls.unary('/v3/kv/range', { key }, limits);
     const [kv] = kvs;
     if (kv === undefined || kv.lease !== id) throw new EtcdLockFailedError();
@@ -107,8 +112,12 @@ export class LockBuilder {
     const options = { ...limits, idempotent: true };
     const { responses } = await this.#calls.unary('/v3/kv/txn', request, options);
     const holder = responses.at(-1)?.responseRange?.kvs[0];
-    if (holder?.lease !== id) throw new EtcdLockHeldError(this.#name);
+    if (holder?.lease !== id) throw this.#heldBy(holder);
     return new Lock(key, holder.createRevision, lease);
+  }
+
+  #heldBy(holder?: KeyValue): Error {
+    return holder?.lease === 0n ? blockedBy(holder) : new EtcdLockHeldError(this.#name);
   }
 
   /** The keys of the holder and of the clients that wait. */
