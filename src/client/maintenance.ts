@@ -34,10 +34,13 @@ export class Maintenance {
     return withToJson(await this.#calls.unary('/v3/maintenance/alarm', {}, options)).alarms;
   }
 
-  /** Deactivates an alarm. */
+  /** Deactivates an alarm of all members that have raised it. */
   async disarm(alarm: 'NOSPACE' | 'CORRUPT', options?: CallOptions): Promise<void> {
-    const request = { action: 'DEACTIVATE', alarm } as const;
-    await this.#calls.unary('/v3/maintenance/alarm', request, options);
+    const limits = this.#calls.limits(options ?? {});
+    for (const raised of await this.alarms(limits)) {
+      const request = { ...raised, action: 'DEACTIVATE' } as const;
+      if (raised.alarm === alarm) await this.#calls.unary('/v3/maintenance/alarm', request, limits);
+    }
   }
 
   /**
