@@ -26,6 +26,13 @@ export const clusterLimits = {
   copyStepChars: 32 * 1024 * 1024,
   /** The users and roles that a copy takes along are part of its definition, one row of 2 MB. */
   copyAuthBytesMax: 1024 * 1024,
+  /**
+   * The least growth between two compactions that make room. A full cluster would otherwise compact
+   * at each write, and a watcher that is a moment behind would lose its place.
+   */
+  compactionStepBytesMin: 256 * 1024,
+  /** The usual growth between them: the history then costs about a cent a month. */
+  compactionStepBytes: 32 * 1024 * 1024,
   /** How long a deletion may take. Members that are far away take the longest. */
   clusterDeletionMs: 20_000,
 } as const;

@@ -20,6 +20,7 @@ export type ValueName =
   | 'leaseDeadlines'
   | 'heldLeases'
   | 'compactionSamples'
+  | 'compactionMark'
   | 'keyComparison'
   | 'lastBackup'
   | 'tokenSweep'

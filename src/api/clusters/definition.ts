@@ -19,6 +19,8 @@ export interface ClusterDefinition {
   readonly limits: ClusterLimits;
   /** Null: authentication is disabled at first. */
   readonly auth: InitialAuth | null;
+  /** It discards old versions to make room. A cluster of an earlier release keeps them all. */
+  readonly compacts?: true;
   /** Present until a copy has all keys of its source. It serves no client until then. */
   readonly source?: CopySource;
 }

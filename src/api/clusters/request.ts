@@ -67,6 +67,8 @@ export interface MemberDescription {
   readonly members: readonly MemberHint[] | null;
   /** The cost of this month so far, at list prices. */
   readonly monthDollars: number;
+  /** The usage of a month like the last hour. Absent in earlier releases. */
+  readonly projection?: Readonly<Record<string, number>>;
   /** The cluster is a copy that does not have all keys yet. */
   readonly isIncomplete?: boolean;
 }

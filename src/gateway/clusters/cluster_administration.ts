@@ -27,6 +27,8 @@ export interface ClusterView {
   readonly jurisdiction: string | null;
   readonly limits: object;
   readonly month_dollars: number;
+  /** The usage of a month like the last hour, by the kinds of docs/METRICS.md. */
+  readonly projection: Readonly<Record<string, number>>;
   /** Members that did not respond, whose size and cost the figures lack. */
   readonly unreachable?: readonly string[];
   /** The cluster is a copy that does not have all keys yet. */
@@ -140,6 +142,12 @@ export class ClusterAdministration {
     const request = { kind: 'changeLimits', createdMs, limits: given } as const;
     const reply = await ask(this.#firstOf(name, record), request);
     if (reply.outcome !== 'exists') throw failed(name, reply);
+    // The members restart with the new limits. An empty change succeeds once they have.
+    for (const lastMs = Date.now() + SERVING_MS_MAX; Date.now() < lastMs; ) {
+      const { outcome } = await ask(this.#firstOf(name, record), { ...request, limits: {} });
+      if (outcome !== 'stopping' && outcome !== 'failed') break;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
     return this.#existing(name, reply.definition);
   }
 
@@ -218,10 +226,17 @@ export class ClusterAdministration {
       jurisdiction,
       limits: limitsToJson(known[0]?.limits ?? {}),
       month_dollars: known.reduce((sum, { monthDollars }) => sum + monthDollars, 0),
+      projection: sumOf(known.map(({ projection = {} }) => projection)),
       ...(lost.length > 0 && { unreachable: lost.map((member) => member.name) }),
       ...(known.some(({ isIncomplete }) => isIncomplete) && { incomplete: true }),
     };
   }
+}
+
+function sumOf(all: readonly ClusterView['projection'][]): ClusterView['projection'] {
+  const sums: Record<string, number> = {};
+  for (const [kind, used] of all.flatMap(Object.entries)) sums[kind] = (sums[kind] ?? 0) + used;
+  return sums;
 }
 
 function byName(members: readonly Place[]): readonly Place[] {

@@ -82,6 +82,8 @@ export class NamedCluster implements NamedEnvironment {
   #definition: ClusterDefinition | null;
   /** This instance runs a member, whose timers may write rows. */
   #isRunning = false;
+  /** That member has the limits from before a change, and ends in a moment. */
+  #isOutdated = false;
   #last: Promise<unknown> = Promise.resolve();
 
   /** Returns null for an object that belongs to no named cluster. */
@@ -168,6 +170,8 @@ export class NamedCluster implements NamedEnvironment {
       case 'changeLimits': {
         if (definition?.createdMs !== request.createdMs) return { outcome: 'absent' };
         if (!this.#isRunning) return interrupted(definition.name);
+        const isQuestion = Object.keys(request.limits).length === 0;
+        if (isQuestion && this.#isOutdated) return { outcome: 'stopping' };
         const changed = { ...definition, limits: changeLimits(definition.limits, request.limits) };
         await this.#share(changed, members);
         return this.#join(changed);
@@ -217,7 +221,10 @@ export class NamedCluster implements NamedEnvironment {
     if (JSON.stringify(definition) !== JSON.stringify(own)) {
       await this.#save(definition);
       const hasOtherLimits = JSON.stringify(definition.limits) !== JSON.stringify(own?.limits);
-      if (this.#isRunning && hasOtherLimits) this.#object.restart('the limits have changed');
+      if (this.#isRunning && hasOtherLimits) {
+        this.#isOutdated = true;
+        this.#object.restart('the limits have changed');
+      }
     }
     return this.#started(definition);
   }
@@ -250,6 +257,7 @@ export class NamedCluster implements NamedEnvironment {
       members: registered,
       jurisdiction,
       replacedMs: known.deletedMs,
+      compacts: true,
       limits,
       auth: copy?.auth ?? (auth && (await hashUsers(auth))),
       ...(copy && { source: copy.source }),

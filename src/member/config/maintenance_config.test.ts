@@ -16,6 +16,7 @@ describe('maintenance settings', () => {
       quotaBackendBytes: 2 * 1024 ** 3,
       quotaNotice: null,
       autoCompaction: null,
+      hasRetention: false,
       corruptCheckMs: defaults.corruptCheckMs,
       initialCorruptCheck: false,
       backupIntervalMs: 86_400_000,

@@ -31,6 +31,8 @@ export interface MaintenanceConfig {
   readonly quotaNotice: string | null;
   /** Null if it is off. */
   readonly autoCompaction: AutoCompactionPlan | null;
+  /** Whether the operator has chosen a retention, also that of all versions. */
+  readonly hasRetention: boolean;
   /** The interval between two comparisons of all keys; 0: never. */
   readonly corruptCheckMs: number;
   readonly initialCorruptCheck: boolean;
@@ -50,6 +52,7 @@ export function maintenanceConfig(read: EnvReader<keyof MaintenanceEnv>): Mainte
     quotaBackendBytes: quota.bytes,
     quotaNotice: quota.notice,
     autoCompaction: read.attempt(() => autoCompaction(read)),
+    hasRetention: read.text('ETCD_AUTO_COMPACTION_RETENTION') !== null,
     corruptCheckMs: read.durationMs('ETCD_CORRUPT_CHECK_TIME', older),
     initialCorruptCheck:
       read.flag('ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK', false) || initialCheckGate(read),

@@ -1,10 +1,9 @@
-import { EtcdError } from '../../api/error.ts';
 import { textOf, utf8 } from '../../lib/bytes.ts';
 import type { AutoCompactionPlan } from '../config/auto_compaction_plan.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { type CompactionSchedule, compactionSchedule } from './compaction_schedule.ts';
-import { proposeAsLeader } from './own_commands.ts';
+import { compactAsLeader } from './own_commands.ts';
 
 /**
  * Compacts automatically. Only the leader compacts, but every member samples revisions, so a new
@@ -49,7 +48,7 @@ export class AutoCompactor implements TimedTask {
     const environment = this.#environment;
     this.#isCompacting = true;
     try {
-      await this.#propose(revision);
+      await compactAsLeader(environment, this.#node, revision);
       environment.log('info', `compacted revision ${revision} automatically`);
       this.#schedule.compacted(environment.nowMs(), revision);
     } catch (error) {
@@ -60,20 +59,5 @@ export class AutoCompactor implements TimedTask {
       );
     }
     this.#isCompacting = false;
-  }
-
-  async #propose(revision: number): Promise<void> {
-    const value = {
-      $typeName: 'etcdserverpb.CompactionRequest',
-      revision: BigInt(revision),
-      physical: false,
-    } as const;
-    try {
-      await proposeAsLeader(this.#environment, this.#node, { case: 'compaction', value });
-    } catch (error) {
-      // An earlier command has compacted the revision.
-      if (error instanceof EtcdError && error.message === EtcdError.of('compacted').message) return;
-      throw error;
-    }
   }
 }

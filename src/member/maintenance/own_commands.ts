@@ -1,7 +1,12 @@
 import { create } from '@bufbuild/protobuf';
 import { EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
-import { AlarmRequest_AlarmAction, AlarmRequestSchema, AlarmType } from '../../api/gen/rpc_pb.ts';
+import {
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
+  AlarmType,
+  CompactionRequestSchema,
+} from '../../api/gen/rpc_pb.ts';
 import { ETCD_CLUSTER_VERSION } from '../../config/etcd_version.ts';
 import { requestTimeoutMs } from '../../config.ts';
 import type { MemberId } from '../../raft/message.ts';
@@ -31,6 +36,21 @@ export function setClusterVersion(
   const version = ETCD_CLUSTER_VERSION;
   const value = { $typeName: 'edgetcd.ClusterVersionSet', version, featureLevel } as const;
   return proposeAsLeader(environment, node, { case: 'clusterVersionSet', value });
+}
+
+/** Discards the history before the revision, unless that is done. @throws EtcdError */
+export async function compactAsLeader(
+  environment: MemberEnvironment,
+  node: Node,
+  revision: number,
+): Promise<void> {
+  const value = create(CompactionRequestSchema, { revision: BigInt(revision) });
+  try {
+    await proposeAsLeader(environment, node, { case: 'compaction', value });
+  } catch (error) {
+    if (error instanceof EtcdError && error.message === EtcdError.of('compacted').message) return;
+    throw error;
+  }
 }
 
 /** Raises the alarm that this member has no space. @throws EtcdError */

@@ -16,6 +16,7 @@ import { CompactionTask } from '../maintenance/compaction_task.ts';
 import { LargeValuesTask } from '../maintenance/large_values_task.ts';
 import { Maintenance } from '../maintenance/maintenance.ts';
 import { Quota } from '../maintenance/quota.ts';
+import { SpaceCompactor } from '../maintenance/space_compaction.ts';
 import { ClusterMembership } from '../membership/cluster_membership.ts';
 import { LeadershipTransfer } from '../membership/leadership_transfer.ts';
 import { Consensus } from '../raft_node/consensus.ts';
@@ -40,6 +41,7 @@ export class RunningMember {
   readonly largeValues: LargeValuesTask;
   readonly maintenance: Maintenance;
   readonly quota: Quota;
+  readonly spaceCompactor: SpaceCompactor | null;
   readonly membership: ClusterMembership;
   readonly leadershipTransfer: LeadershipTransfer;
   readonly authentication: Authentication;
@@ -65,6 +67,7 @@ export class RunningMember {
     this.leadershipTransfer = new LeadershipTransfer(environment, node);
     this.maintenance = new Maintenance(environment, node);
     this.quota = new Quota(environment, node);
+    this.spaceCompactor = SpaceCompactor.of(environment, node, this.compaction);
     this.membership = new ClusterMembership(environment, node);
     this.authentication = new Authentication(environment, node);
     this.requests = new RaftRequests(environment, node, this.authentication, this.quota);

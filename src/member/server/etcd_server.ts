@@ -85,6 +85,7 @@ export class EtcdServer extends RunningMember {
     const { command, error } = result;
     if (error) return;
     this.quota.applied(command.request);
+    this.spaceCompactor?.applied();
     const { case: kind } = command.request;
     // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
     if (beginsTtl(result)) this.#schedule.setWatchdog();

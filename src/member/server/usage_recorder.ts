@@ -116,10 +116,11 @@ export class UsageRecorder {
   }
 
   /** What the list of clusters shows. */
-  get summary(): Pick<MemberDescription, 'usedMs' | 'monthDollars' | 'members'> {
+  get summary(): Pick<MemberDescription, 'usedMs' | 'monthDollars' | 'projection' | 'members'> {
     const history = this.#current();
     const members = this.memberHints?.() ?? history.members;
-    return { usedMs: history.usedMs, monthDollars: totalCost(history.month), members };
+    const monthDollars = totalCost(history.month);
+    return { usedMs: history.usedMs, monthDollars, projection: history.projection(), members };
   }
 
   /** The saved usage, with the storage until now, which needs no row. */
