@@ -35,7 +35,10 @@ const parts = [
 const member = { types: [...parts, 'raft', 'state', 'storage', 'transport', 'watch'] };
 const layers: Readonly<Record<string, Layer>> = {
   index: { values: ['gateway', 'worker'] },
-  package: { values: ['console', 'node/tools'], packages: [node, 'cloudflare:workers'] },
+  package: {
+    values: ['console', 'index', 'node/tools', 'testing'],
+    packages: [node, 'cloudflare:workers'],
+  },
   worker: { values: ['gateway', 'member/server'], packages: ['cloudflare:workers'] },
   'node/bootstrap': { values: ['node/run_program', 'node/toolchain'], packages: [node] },
   'node/worker_bundle': { values: [] },
@@ -92,7 +95,7 @@ const layers: Readonly<Record<string, Layer>> = {
     values: ['api', 'browse', 'client'],
     packages: ['preact', '@preact/signals', 'lucide-preact', '@codemirror', '@lezer/highlight'],
   },
-  browse: { values: ['api', 'client'], packages: ['js-yaml'] },
+  browse: { values: ['api', 'client', 'metrics'], packages: ['js-yaml'] },
   client: { values: ['api'] },
   // The app brings the client.
   adapters: { values: ['api', 'config'], types: ['client'] },

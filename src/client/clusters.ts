@@ -33,6 +33,8 @@ export interface NamedCluster {
   readonly limits: ClusterLimits;
   /** Its cost in this month so far, in dollars, at list prices. */
   readonly monthDollars: number;
+  /** What a month like the last hour would use, by the kinds of cost in docs/METRICS.md. */
+  readonly projection?: Readonly<Record<string, number>>;
   /** Members that did not respond, whose size and cost the figures lack. */
   readonly unreachable?: readonly string[];
   /** It is a copy that does not have all keys yet, and serves no client. */

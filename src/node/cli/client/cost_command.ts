@@ -1,4 +1,5 @@
 import { describeReason, type MemberCost, PLAN_DOLLARS, readCost } from '../../../browse/cost.ts';
+import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../../browse/named_cost.ts';
 import type { Commands } from '../command.ts';
 import { Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
@@ -10,6 +11,7 @@ export const commands: Commands = {
     usage: '[flags]',
     formats: ['simple', 'json'],
     flags: [
+      { flag: 'all', meaning: `Add up all named clusters, not only the first ${NAMED_MAX}` },
       {
         flag: 'metrics-token',
         value: '<secret>',
@@ -19,6 +21,7 @@ export const commands: Commands = {
     ],
     notes: [
       'The figures are those of /metrics: docs/METRICS.md explains them.',
+      'The sums include the named clusters, which need a credential such as EDGETCD_OPERATOR_TOKEN.',
       'Where clients log in, the user needs the role root.',
     ],
     examples: ['cost'],
@@ -29,12 +32,14 @@ export const commands: Commands = {
 async function cost(task: Task): Promise<void> {
   const { environment, out, format } = task;
   const secret = task.text('metrics-token') ?? environment['EDGETCD_METRICS_TOKEN'] ?? null;
-  const found = readCost(await metricsOf(task, secret));
-  if (found.monthSoFar === null) {
+  const own = readCost(await metricsOf(task, secret));
+  if (own.monthSoFar === null) {
     throw new Failure(
       `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member does not respond`,
     );
   }
+  const named = await namedOf(task);
+  const found = withNamed(own, named);
   const { leases, watches } = found;
   if (format === 'json') {
     const sums = {
@@ -42,6 +47,9 @@ async function cost(task: Task): Promise<void> {
       month: found.month,
       month_asleep: found.monthAsleep,
       month_bill: found.monthBill === null ? null : found.monthBill - PLAN_DOLLARS,
+      ...(named && {
+        named_clusters: { count: named.count, so_far: named.monthSoFar, complete: !named.lacking },
+      }),
     };
     const members = found.members.map(({ name, isAwake, reasons, wakesAtMs }) => ({
       name,
@@ -59,9 +67,24 @@ async function cost(task: Task): Promise<void> {
   out.line(`a month like the last hour   ${dollars(found.month)}`);
   out.line(`a month asleep               ${dollars(found.monthAsleep)}`);
   out.line(`the bill, with the $${PLAN_DOLLARS} plan   ${dollars(found.monthBill)}`);
+  if (named?.count) {
+    const share = `${dollars(named.monthSoFar)} so far`;
+    out.line(`these sums include ${counted(named.count, 'named cluster')}, with ${share}`);
+  }
   for (const member of found.members) out.line(`${member.name} ${stateOf(member)}`);
   if (leases === null) return;
   out.line(`open now: ${counted(leases, 'lease')}, ${watches} watches at this member`);
+}
+
+/** null: there are none, or the command is about one of them. */
+async function namedOf(task: Task): Promise<NamedCost | null> {
+  if (task.target.access.cluster !== undefined) return null;
+  // Without the operator's token, the same target does not ask for a password again.
+  const target = task.environment['EDGETCD_OPERATOR_TOKEN'] ? task.asOperator() : task.target;
+  const countMax = task.line.isOn('all') ? Number.POSITIVE_INFINITY : NAMED_MAX;
+  const named = await namedCost(await target.etcd(), countMax);
+  if (named?.lacking) task.err.line(`the sums lack named clusters: ${named.lacking}`);
+  return named;
 }
 
 function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
