@@ -33,6 +33,15 @@ const { metafile } = await build({
   legalComments: 'none',
 });
 copyFileSync(join(root, 'src', 'package', 'index.d.ts'), join(dist, 'index.d.ts'));
+const builtWorker = () => ({ path: './index.js', external: true });
+await build({
+  ...workerBundle,
+  entryPoints: [join(root, 'src', 'package', 'node_entry.ts')],
+  outfile: join(dist, 'node.js'),
+  plugins: [
+    { name: 'worker', setup: (at) => at.onResolve({ filter: /^\.\.\/index\.ts$/ }, builtWorker) },
+  ],
+});
 await build({
   ...workerBundle,
   entryPoints: [join(root, 'src', 'node', 'conditions', 'with_conditions.ts')],

@@ -22,10 +22,18 @@ export interface ClusterBinding {
   fetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
 }
 
+/** The environment of a Worker that contains edgetcd: the variables, and the members' namespace. */
+export interface ClusterEnv {
+  // biome-ignore lint/suspicious/noExplicitAny: it must fit the type that each project generates
+  readonly MEMBER: any;
+}
+
 /** A cluster in the process of a test. */
 export interface Cluster {
   /** For code under test that creates its own client: `new Etcd({ binding })`. */
   readonly binding: ClusterBinding;
+  /** For a Worker under test that has edgetcd inside: `worker.fetch(request, cluster.env)`. */
+  readonly env: ClusterEnv;
   readonly clock: TestClock;
   /** The names of the members. */
   readonly members: readonly string[];

@@ -1,6 +1,6 @@
 import type { CallContext, MemberRpc } from '../api/call.ts';
 import { Etcd, type EtcdOptions } from '../client/index.ts';
-import type { Cluster, ClusterBinding, ClusterOptions } from './api.ts';
+import type { Cluster, ClusterBinding, ClusterEnv, ClusterOptions } from './api.ts';
 import { ClusterClock } from './clock.ts';
 import { Deployment } from './platform/deployment.ts';
 
@@ -52,6 +52,7 @@ interface Variables extends Readonly<Record<string, string>> {
 class InProcessCluster implements Cluster {
   readonly clock = new ClusterClock();
   readonly binding: ClusterBinding;
+  readonly env: ClusterEnv;
   readonly #deployment: Deployment;
   /** What the names of the objects begin with. */
   readonly #prefix: string;
@@ -60,6 +61,7 @@ class InProcessCluster implements Cluster {
   constructor(variables: Variables) {
     const deployment = new Deployment(this.clock, variables);
     this.#deployment = deployment;
+    this.env = deployment.env;
     this.#prefix = `${variables.EDGETCD_CLUSTER}/`;
     for (const founder of variables.ETCD_INITIAL_CLUSTER.split(',')) {
       deployment.object(this.#prefix + founder.split('=')[0]);

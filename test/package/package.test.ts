@@ -139,7 +139,7 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
       filter: (path) => !path.includes('starter'),
     });
     const output = run(directory, 'npm', 'test');
-    expect(output).toMatch(/Test Files .*6 passed/);
+    expect(output).toMatch(/Test Files .*7 passed/);
     for (const resolution of RESOLUTIONS) run(directory, 'npx', 'tsc', ...resolution);
     for (const example of readdirSync(join(directory, 'examples'))) {
       run(directory, 'npx', 'tsc', '-p', join('examples', example));

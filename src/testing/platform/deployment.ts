@@ -1,5 +1,7 @@
 import type { MemberRpc } from '../../api/call.ts';
+import type { ClusterEnv } from '../api.ts';
 import type { ClusterClock } from '../clock.ts';
+import { GATEWAY, type LinkedGateway } from '../gateway_link.ts';
 import { cuttable, WorkerRequest, WorkerResponse } from './http.ts';
 import { Isolate } from './isolate.ts';
 import { MemberObject } from './member_object.ts';
@@ -14,13 +16,16 @@ export class Deployment {
   readonly #variables: Variables;
   readonly #objects = new Map<string, MemberObject>();
   readonly #gateway: Isolate;
-  readonly #env: object;
+  /** What the Worker gets from the platform. */
+  readonly env: ClusterEnv;
 
   constructor(clock: ClusterClock, variables: Variables) {
     this.#clock = clock;
     this.#variables = variables;
     this.#gateway = new Isolate(clock);
-    this.#env = this.#bindings(this.#gateway);
+    this.env = this.#bindings(this.#gateway);
+    const serve: LinkedGateway = (...values) => this.fetch(...values);
+    Object.assign(this.env.MEMBER, { [GATEWAY]: serve });
   }
 
   /** The objects in the order of their creation. */
@@ -53,7 +58,12 @@ export class Deployment {
   }
 
   /** Serves a client. The process keeps running until the response is complete. */
-  async fetch(input: string | URL | Request, init: RequestInit = {}): Promise<Response> {
+  async fetch(
+    input: string | URL | Request,
+    init: RequestInit = {},
+    env: object = this.env,
+    context?: object,
+  ): Promise<Response> {
     const caller = init.signal ?? (input instanceof Request ? input.signal : null);
     caller?.throwIfAborted();
     // A client does not repeat a call after this status.
@@ -72,7 +82,7 @@ export class Deployment {
     try {
       const request = new WorkerRequest(input, { ...init, signal });
       const response = await Promise.race([
-        this.#gateway.worker.default.fetch(request, this.#env),
+        this.#gateway.worker.default.fetch(request, env, context),
         new Promise<never>((_, reject) => {
           signal.addEventListener('abort', () => reject(signal.reason));
         }),
@@ -100,7 +110,7 @@ export class Deployment {
     this.#clock.close();
   }
 
-  #bindings(caller: Isolate): object {
+  #bindings(caller: Isolate): ClusterEnv {
     const objectsOf = (restriction?: string) => ({
       getByName: (name: string) => this.object(name, restriction).stub(caller),
       jurisdiction: objectsOf,

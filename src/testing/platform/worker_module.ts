@@ -2,7 +2,7 @@ import type { MemberRpc } from '../../api/call.ts';
 
 /** What the product's entry exports, as far as a cluster of a test uses it. */
 export interface WorkerModule {
-  readonly default: { fetch(request: Request, env: object): Promise<Response> };
+  readonly default: { fetch(request: Request, env: object, context?: object): Promise<Response> };
   readonly EtcdMember: new (ctx: object, env: object) => ObjectHandlers;
 }
 

@@ -1,0 +1,39 @@
+import { GATEWAY, type LinkedGateway } from '../testing/gateway_link.ts';
+
+/**
+ * `edgetcd` in Node, which has no `cloudflare:workers`. A test can import a Worker that contains
+ * edgetcd, and run it with `cluster.env`: its gateway is then that of the test's cluster.
+ */
+
+/** A framework may resolve packages as Node does, and then deploy its bundle to Workers. */
+const real = 'WebSocketPair' in globalThis ? await import('../index.ts') : null;
+
+const ADVICE =
+  'outside of Workers, edgetcd needs cluster.env of edgetcd/testing as its environment';
+
+interface Env {
+  readonly MEMBER?: { readonly [GATEWAY]?: LinkedGateway };
+}
+
+/** @throws TypeError at once, because a client would repeat a failed request until its deadline */
+function binding(env: Env | undefined, context?: object) {
+  const gateway = env?.MEMBER?.[GATEWAY];
+  if (env === undefined || gateway === undefined) throw new TypeError(ADVICE);
+  return {
+    fetch: (input: string | URL | Request, init?: RequestInit) =>
+      gateway(input, init, env, context),
+  };
+}
+
+const linked = {
+  fetch: async (request: Request, env: Env, context?: object) =>
+    binding(env, context).fetch(request),
+  binding,
+};
+
+export const createGateway = real?.createGateway ?? (() => linked);
+
+/** Only the platform creates members. */
+export const EtcdMember = real?.EtcdMember ?? class {};
+
+export default real?.default ?? linked;
