@@ -17,6 +17,8 @@ export interface Change {
   readonly content: string;
   /** What the change adds to an existing file; null for a new file. */
   readonly adds: string | null;
+  /** Settings that suit edgetcd, but that would change the rest of the Worker too. */
+  readonly tips?: readonly string[];
 }
 
 /** An edit that only the user can make, as text that says what is missing and why. */

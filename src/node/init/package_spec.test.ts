@@ -21,6 +21,8 @@ it.each([
 ])('a new project gets the package from where it came: %j', (manifest, spec) => {
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest));
   expect(packageSpec(installed, '1.2.3', project)).toBe(spec);
+  const byPnpm = join(directory, 'node_modules', '.pnpm', 'edgetcd@1', 'node_modules', 'edgetcd');
+  expect(packageSpec(byPnpm, '1.2.3', project)).toBe(spec);
 });
 
 it('a new project links to a checkout', () => {

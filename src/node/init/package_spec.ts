@@ -15,7 +15,8 @@ interface Manifest {
 export function packageSpec(installed: string, version: string, project: string): string {
   const fileSpec = (path: string): string =>
     `file:${relative(project, path).replaceAll('\\', '/')}`;
-  const modules = dirname(installed);
+  // pnpm keeps the package in node_modules/.pnpm, and links to it.
+  const modules = dirname(installed).replace(/[\\/]\.pnpm[\\/].*/, '');
   // A checkout, or a link to one.
   if (basename(modules) !== 'node_modules') return fileSpec(installed);
   const path = join(modules, '..', 'package.json');

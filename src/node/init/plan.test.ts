@@ -6,6 +6,7 @@ import { parse as parseToml } from 'smol-toml';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { templateDirectory } from '../tools.ts';
 import { writeChange } from './change.ts';
+import { nextSteps } from './next_steps.ts';
 import { planProject } from './plan.ts';
 
 let directory = '';
@@ -45,7 +46,8 @@ describe('edgetcd init', () => {
     const [created, changed] = apply();
     expect(created).toEqual([
       ...['package.json', '.gitignore', 'tsconfig.json', 'wrangler.toml'],
-      ...['src/index.ts', 'src/visits.ts', 'test/visits.test.ts', 'test/edgetcd.test.ts'],
+      ...['src/index.ts', 'src/visits.ts', 'test/visits.test.ts', 'test/worker.test.ts'],
+      'test/edgetcd.test.ts',
     ]);
     expect(changed).toEqual([]);
     expect(parseToml(read('wrangler.toml'))).toMatchObject(members);
@@ -141,7 +143,7 @@ enabled = true
     write({ [path]: text, 'src/w.js': 'export default {};', 'package.json': '{}' });
     const [created, changed] = apply();
     expect([created, changed]).toEqual([
-      ['test/edgetcd.test.ts'],
+      ['.gitignore', 'test/edgetcd.test.ts'],
       ['package.json', path, 'src/w.js'],
     ]);
     expect(read(path)).toContain('Mine');
@@ -171,6 +173,45 @@ enabled = true
   ])('says what else an existing Worker needs: %s', (text, reasons) => {
     write({ 'wrangler.toml': `main = "w.js"\n${text}`, 'w.js': '' });
     expect(plan().manual).toEqual(reasons.map((reason) => expect.stringMatching(reason)));
+  });
+
+  it.each([
+    ['wrangler.toml', parseToml, 'main = "w.js"\n[exports.R]\ntype = "durable-object"'],
+    ['wrangler.json', parseJson, '{"main":"w.js","exports":{"R":{"type":"durable-object"}}}'],
+  ])('declares the class beside the others in the exports of %s', (path, parse, text) => {
+    write({ [path]: text, 'w.js': '' });
+    apply();
+    const { migrations, exports } = parse(read(path));
+    expect([migrations, Object.keys(exports)]).toEqual([undefined, ['R', 'EtcdMember']]);
+    expect(exports.EtcdMember).toEqual({ type: 'durable-object', storage: 'sqlite' });
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it('names the settings that it leaves to the user', () => {
+    write({ 'wrangler.toml': 'main = "w.js"\n[observability]\nenabled = true', 'w.js': '' });
+    const tips = plan().changes.flatMap((change) => change.tips ?? []);
+    expect(tips.join()).toMatch(/invocation_logs.*request_signal_passthrough/);
+  });
+
+  it.each([
+    [null, /^\.dev\.vars\*$/m],
+    ['dist\r\n# .dev.vars', /^dist\r\n# \.dev\.vars\r\n\.dev\.vars\*\r\n$/],
+    ['/.dev.vars\n', /^\/\.dev\.vars\n$/],
+  ])('keeps the local secrets out of git, with the .gitignore %j', (before, after) => {
+    if (before !== null) write({ '.gitignore': before });
+    apply();
+    expect(read('.gitignore')).toMatch(after);
+  });
+
+  it('names the next steps with the tools of the project', () => {
+    apply();
+    expect(nextSteps(directory).join()).toBe('npm install,npx vitest run,npm run dev');
+    expect(nextSteps(directory, 'yarn/4.1.0')[0]).toBe('yarn install');
+    const manifest = { devDependencies: { '@cloudflare/vite-plugin': '1' } };
+    write({ 'pnpm-lock.yaml': '', 'package.json': JSON.stringify(manifest) });
+    expect(nextSteps(directory, 'npm/11').join()).toBe(
+      'pnpm install,pnpm exec vitest run,pnpm exec vite',
+    );
   });
 
   it('keeps the line ends of a file', () => {

@@ -13,6 +13,9 @@ const MAIN = 'src/index.ts';
 /** The first test of a Worker that has its own code. */
 const FIRST_TEST = 'test/edgetcd.test.ts';
 
+/** The test of that module, which would fail with any other. */
+const WORKER_TEST = 'test/worker.test.ts';
+
 /** The files of a new project, besides package.json and .gitignore. */
 const FILES = [
   'tsconfig.json',
@@ -20,6 +23,7 @@ const FILES = [
   MAIN,
   'src/visits.ts',
   'test/visits.test.ts',
+  WORKER_TEST,
   FIRST_TEST,
 ];
 
@@ -77,15 +81,15 @@ export function planProject(directory: string, template: string, spec: string): 
   const manifest = fromTemplate('package.json').replace('my-worker', nameOf(directory));
   const only = configuration === undefined ? null : FOR_A_WORKER;
   attempt(() => [planManifest(read('package.json'), manifest, only, spec)]);
+  // The package has it under another name, because npm leaves out files named .gitignore.
+  const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
+  attempt(() => [planIgnored(read('.gitignore'), fromTemplate(ignored))]);
   if (configuration === undefined) {
-    // The package has it under another name, because npm leaves out files named .gitignore.
-    const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
-    for (const path of ['.gitignore', ...FILES]) {
-      const source = fromTemplate(path === '.gitignore' ? ignored : path);
-      const content = source.replace('my-worker', nameOf(directory));
+    const own = read(MAIN);
+    for (const path of FILES.filter((each) => own === null || each !== WORKER_TEST)) {
+      const content = fromTemplate(path).replace('my-worker', nameOf(directory));
       if (read(path) === null) changes.push({ path, content, adds: null });
     }
-    const own = read(MAIN);
     if (own !== null) attempt(() => [exportMember(MAIN, own)]);
     return { changes, manual };
   }
@@ -99,6 +103,14 @@ export function planProject(directory: string, template: string, spec: string): 
     return [exported, isNew ? test : null];
   });
   return { changes, manual };
+}
+
+/** Keeps the file with the secrets for local development out of git. */
+function planIgnored(text: string | null, template: string): Change | null {
+  const path = '.gitignore';
+  if (text === null) return { path, content: template, adds: null };
+  if (/^(\*\*)?\/?(\.dev\.vars\*?|\.dev\.?\*|\*\.vars)\s*$/m.test(text)) return null;
+  return { path, content: `${text.trimEnd()}\n.dev.vars*\n`.trimStart(), adds: '.dev.vars' };
 }
 
 /** The name of a Worker: letters, digits and dashes. */

@@ -14,7 +14,12 @@ interface Configuration {
   main?: string;
   durable_objects?: { bindings?: Binding[] };
   migrations?: Migration[];
+  exports?: Record<string, { readonly type?: string }>;
   vars?: Record<string, unknown>;
+  readonly observability?: {
+    readonly enabled?: boolean;
+    readonly logs?: { readonly enabled?: boolean; readonly invocation_logs?: boolean };
+  };
   readonly compatibility_date?: string;
   readonly compatibility_flags?: readonly string[];
   readonly env?: Readonly<Record<string, Configuration>>;
@@ -32,6 +37,8 @@ interface Migration {
 
 const BINDING: Binding = { name: 'MEMBER', class_name: 'EtcdMember' };
 const MIGRATION = { tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] };
+/** Instead of the migration: a Worker declares all its classes in one of the two ways. */
+const DECLARATION = { type: 'durable-object', storage: 'sqlite' };
 const VARIABLES: Readonly<Record<string, string>> = {
   ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
 };
@@ -40,14 +47,23 @@ const VARIABLES: Readonly<Record<string, string>> = {
 const DATE_MIN = '2026-11-17';
 
 /** What the user adds to a configuration that this program cannot change. */
-const BY_HAND =
-  `the binding ${JSON.stringify(BINDING)}, the migration ${JSON.stringify(MIGRATION)} and the ` +
-  `variables ${JSON.stringify(VARIABLES)}`;
+function byHand(configuration: Configuration): string {
+  const json = JSON.stringify;
+  const made = declaresClasses(configuration)
+    ? `the export ${json({ EtcdMember: DECLARATION })}`
+    : `the migration ${json(MIGRATION)}`;
+  return `the binding ${json(BINDING)}, ${made} and the variables ${json(VARIABLES)}`;
+}
+
+function declaresClasses({ exports = {} }: Configuration): boolean {
+  return Object.values(exports).some(({ type }) => type === DECLARATION.type);
+}
 
 /** What a configuration lacks. */
 interface Missing {
   readonly binding: boolean;
   readonly migration: boolean;
+  readonly declaration: boolean;
   readonly variables: readonly [name: string, value: string][];
 }
 
@@ -67,20 +83,34 @@ export function configureWorker(
   const main = before.main ?? null;
   const manual = manualSteps(path, before);
   const missing = missingIn(path, before);
-  const { binding, migration, variables } = missing;
-  if (!binding && !migration && variables.length === 0) return { change: null, main, manual };
+  const adds = [
+    ...(missing.binding ? ['the binding MEMBER'] : []),
+    ...(missing.migration ? [`the migration ${MIGRATION.tag}`] : []),
+    ...(missing.declaration ? ['the export EtcdMember'] : []),
+    ...missing.variables.map(([name]) => `the variable ${name}`),
+  ].join(', ');
+  if (adds === '') return { change: null, main, manual };
   const content = isToml ? extendToml(text, missing) : extendJson(text, before, missing);
   if (!isDeepStrictEqual(plain(safely(read, content)), plain(extended(before, missing)))) {
     throw new ManualEdit(
-      `${path} has another form than usual: add ${BY_HAND}, and export EtcdMember from the Worker`,
+      `${path} has another form than usual: add ${byHand(before)}, and export EtcdMember from the Worker`,
     );
   }
-  const adds = [
-    ...(binding ? ['the binding MEMBER'] : []),
-    ...(migration ? [`the migration ${MIGRATION.tag}`] : []),
-    ...variables.map(([name]) => `the variable ${name}`),
-  ].join(', ');
-  return { change: { path, content, adds }, main, manual };
+  return { change: { path, content, adds, tips: tipsFor(before) }, main, manual };
+}
+
+function tipsFor({ observability, compatibility_flags: flags = [] }: Configuration): string[] {
+  const { enabled = observability?.enabled, invocation_logs } = observability?.logs ?? {};
+  const logs =
+    'set observability.logs.invocation_logs to false, or the platform logs and bills each message ' +
+    'between the members';
+  const signal =
+    'add request_signal_passthrough to compatibility_flags, so that a member learns at once that ' +
+    'the client of a stream has hung up';
+  return [
+    ...(enabled && invocation_logs !== false ? [logs] : []),
+    ...(flags.includes('request_signal_passthrough') ? [] : [signal]),
+  ];
 }
 
 /** The path of the Worker's main module, as the configuration has it. @throws ManualEdit */
@@ -103,7 +133,7 @@ function manualSteps(path: string, configuration: Configuration): string[] {
   const steps = Object.entries(env).flatMap(([name, { durable_objects }]) =>
     durable_objects?.bindings?.some((binding) => binding.name === BINDING.name)
       ? []
-      : [`add to env.${name} in ${path}, which inherits none of them: ${BY_HAND}`],
+      : [`add to env.${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
   );
   if (isOld) steps.push(`raise compatibility_date in ${path} to ${DATE_MIN} or later`);
   return steps;
@@ -118,7 +148,8 @@ function readJson(text: string): Configuration {
   throw new SyntaxError(`${printParseErrorCode(first.error)} at offset ${first.offset}`);
 }
 
-function missingIn(path: string, { durable_objects, migrations, vars }: Configuration): Missing {
+function missingIn(path: string, configuration: Configuration): Missing {
+  const { durable_objects, migrations, exports, vars } = configuration;
   const bound = durable_objects?.bindings?.find(({ name }) => name === BINDING.name);
   if (bound !== undefined && bound.class_name !== BINDING.class_name) {
     throw new ManualEdit(
@@ -129,25 +160,27 @@ function missingIn(path: string, { durable_objects, migrations, vars }: Configur
   const isMigrated = migrations?.some((each) => each.new_sqlite_classes?.includes('EtcdMember'));
   return {
     binding: bound === undefined,
-    migration: isMigrated !== true,
+    migration: !declaresClasses(configuration) && isMigrated !== true,
+    declaration: declaresClasses(configuration) && exports?.['EtcdMember'] === undefined,
     variables: Object.entries(VARIABLES).filter(([name]) => vars?.[name] === undefined),
   };
 }
 
 /** The configuration as it should be read after the change. */
-function extended(before: Configuration, { binding, migration, variables }: Missing) {
+function extended(before: Configuration, { binding, migration, declaration, variables }: Missing) {
   const after = structuredClone(before);
   if (binding) {
     after.durable_objects ??= {};
     after.durable_objects.bindings = [...(after.durable_objects.bindings ?? []), BINDING];
   }
   if (migration) after.migrations = [...(after.migrations ?? []), MIGRATION];
+  if (declaration) after.exports = { ...after.exports, EtcdMember: DECLARATION };
   if (variables.length > 0) after.vars = { ...after.vars, ...Object.fromEntries(variables) };
   return after;
 }
 
 /** Adds tables at the end. TOML allows that unless the file has the same tables in another form. */
-function extendToml(text: string, { binding, migration, variables }: Missing): string {
+function extendToml(text: string, { binding, migration, declaration, variables }: Missing): string {
   const linesOf = (entries: object): string =>
     Object.entries(entries)
       .map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)
@@ -160,6 +193,7 @@ function extendToml(text: string, { binding, migration, variables }: Missing): s
     `${start.trimEnd()}\n`,
     ...(binding ? [`[[durable_objects.bindings]]\n${linesOf(BINDING)}`] : []),
     ...(migration ? [`[[migrations]]\n${linesOf(MIGRATION)}`] : []),
+    ...(declaration ? [`[exports.EtcdMember]\n${linesOf(DECLARATION)}`] : []),
     ...(hasVars || added === '' ? [] : [`[vars]\n${added}`]),
   ].join('\n');
 }
@@ -171,6 +205,7 @@ function extendJson(text: string, before: Configuration, missing: Missing): stri
   const edits: Edit[] = [
     ...(missing.binding ? [append(['durable_objects', 'bindings'], bindings, BINDING)] : []),
     ...(missing.migration ? [append(['migrations'], before.migrations, MIGRATION)] : []),
+    ...(missing.declaration ? [[['exports', 'EtcdMember'], DECLARATION] as Edit] : []),
     ...missing.variables.map(([name, value]): Edit => [['vars', name], value]),
   ];
   const formattingOptions = { insertSpaces: !/^\t/m.test(text), tabSize: 2 };

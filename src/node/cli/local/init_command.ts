@@ -6,6 +6,7 @@ import { Console } from '../../common/console.ts';
 import { StartError } from '../../common/start_error.ts';
 import { version } from '../../common/version.ts';
 import { writeChange } from '../../init/change.ts';
+import { nextSteps } from '../../init/next_steps.ts';
 import { packageSpec } from '../../init/package_spec.ts';
 import { type Plan, planProject } from '../../init/plan.ts';
 import { packageDirectory, templateDirectory } from '../../tools.ts';
@@ -42,9 +43,8 @@ async function run(argv: readonly string[]): Promise<void> {
   if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return;
   for (const change of plan.changes) writeChange(directory, change);
   const place = relative(process.cwd(), directory);
-  console.line(
-    `\nNext:${place === '' ? '' : ` cd ${place},`} npm install, npx vitest run, npm run dev`,
-  );
+  const steps = nextSteps(directory, process.env['npm_config_user_agent']);
+  console.line(`\nNext: ${[...(place === '' ? [] : [`cd ${place}`]), ...steps].join(', ')}`);
 }
 
 function show({ changes, manual }: Plan): void {
@@ -52,6 +52,7 @@ function show({ changes, manual }: Plan): void {
   for (const { path, adds } of changes) {
     console.line(adds === null ? `create  ${path}` : `change  ${path}: add ${adds}`);
   }
+  for (const tip of changes.flatMap(({ tips = [] }) => tips)) console.line(`tip     ${tip}`);
   for (const step of manual) console.warning(`by hand ${step}`);
 }
 

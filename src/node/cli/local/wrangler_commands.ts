@@ -1,4 +1,6 @@
 import type { Command } from '../../../lib/command.ts';
+import { Console } from '../../common/console.ts';
+import { usesVite } from '../../init/next_steps.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { withConditions } from './conditions_option.ts';
 import { runWrangler, WRANGLER_FLAGS, WRANGLER_NOTES } from './wrangler.ts';
@@ -64,6 +66,9 @@ const isOnLoopback = (argv: readonly string[]): boolean =>
   !argv.some((arg) => /^--(ip|remote)\b/.test(arg));
 
 function dev(argv: readonly string[]): Promise<number> {
+  if (usesVite(process.cwd())) {
+    new Console('info').warning('Vite builds this Worker: `npx vite` runs it, with its cluster');
+  }
   // Development needs no login. The second variable holds only if all clients are on this machine.
   const variables = ['--var', 'ALLOW_NONE_AUTHENTICATION:yes'];
   // The local runtime has no jurisdictions.
