@@ -1,4 +1,4 @@
-import { LogOut, Pencil, Radio, Unplug } from 'lucide-preact';
+import { LogOut, Radio, Unplug } from 'lucide-preact';
 import { ClusterChooser } from './cluster_chooser.tsx';
 import { identity, isEditing, logOut } from './connection.ts';
 import { isReachable } from './reach.ts';
@@ -23,8 +23,7 @@ export function Header() {
             isEditing.value = event.currentTarget.checked;
           }}
         />
-        <Pencil size={14} aria-hidden />
-        <span>Editing</span>
+        <span>Allow editing</span>
       </label>
       {identity.value !== null && (
         <button type="button" class="quiet" onClick={logOut} title="Log out">

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/lib/bytes.ts';
-import { allowEditing, Site, write } from './site.ts';
+import { allowEditing, keyPane, Site, write } from './site.ts';
 
 let site: Site;
 
@@ -11,15 +11,46 @@ beforeAll(async () => {
 afterAll(() => site?.close());
 
 describe('keys', () => {
+  it('shows the beginning of each value, and warns before it saves broken JSON', async () => {
+    const { revision } = await site.etcd.put('flags/banner').json({ on: true });
+    const page = await site.visit('#/keys?prefix=flags/&key=flags/banner');
+    await page.getByRole('option', { name: `banner {"on":true} rev ${revision}` }).waitFor();
+    await allowEditing(page);
+    await page.getByRole('button', { name: 'Edit' }).click();
+    await write(page, '{"on":yes}');
+    await page.getByText(/not valid JSON/).waitFor();
+    await page.getByRole('button', { name: 'Save anyway' }).waitFor();
+    await write(page, '{"on":false}');
+    await page.getByRole('button', { name: 'Save', exact: true }).click();
+    await page.getByRole('option', { name: '{"on":false}' }).waitFor();
+  });
+
+  it('imports a file after the user has said how to read it, and can undo that', async () => {
+    const page = await site.visit('#/keys?prefix=shop/');
+    await allowEditing(page);
+    const buffer = Buffer.from('\ufeffdb:\r\n  version: 1.10\r\n', 'utf16le');
+    await page.locator('[type=file]').setInputFiles({ name: 'a.yaml', mimeType: '', buffer });
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('button', { name: /a key for each inner value/ }).click();
+    await dialog.getByRole('checkbox').check();
+    await dialog.getByText('shop/db/version').waitFor();
+    await dialog.getByRole('button', { name: 'Import' }).click();
+    await page.getByText('1 key written', { exact: true }).waitFor();
+    expect(await site.etcd.get('shop/db/version')).toBe('1.10');
+    await page.getByRole('button', { name: 'Undo' }).click();
+    await page.getByText('1 key as before').waitFor();
+    expect(await site.etcd.get('shop/db/version')).toBeNull();
+  });
+
   it('shows folders and values, and what others change, by itself', async () => {
     const { etcd } = site;
     await etcd.put('config/color').value('blue');
     const page = await site.visit('#/keys');
     await page.getByRole('option', { name: 'config/' }).click();
     await page.getByRole('option', { name: 'color' }).click();
-    await page.getByText('blue', { exact: true }).waitFor();
+    await keyPane(page).getByText('blue', { exact: true }).waitFor();
     await etcd.put('config/color').value('green');
-    await page.getByText('green', { exact: true }).waitFor();
+    await keyPane(page).getByText('green', { exact: true }).waitFor();
     await etcd.put('config/app/name').value('shop');
     await page.getByRole('option', { name: 'app/' }).waitFor();
     await etcd.delete().key('config/app/name');
@@ -30,14 +61,14 @@ describe('keys', () => {
     const { etcd } = site;
     await etcd.put('shared/text').value('old');
     const page = await site.visit('#/keys?prefix=shared/&key=shared/text');
-    await page.getByText('old', { exact: true }).waitFor();
+    await keyPane(page).getByText('old', { exact: true }).waitFor();
     expect(await page.getByRole('button', { name: 'Edit' }).count()).toBe(0);
     await allowEditing(page);
     await page.getByRole('button', { name: 'Edit' }).click();
     await write(page, 'mine');
     await etcd.put('shared/text').value('theirs');
     await page.getByRole('button', { name: 'Show both' }).click();
-    await page.getByText('theirs', { exact: true }).waitFor();
+    await keyPane(page).getByText('theirs', { exact: true }).waitFor();
     expect(await etcd.get('shared/text')).toBe('theirs');
     await write(page, 'theirs and mine');
     await page.keyboard.press('Control+s');
@@ -54,7 +85,7 @@ describe('keys', () => {
     await page.getByRole('button', { name: 'Edit' }).click();
     await write(page, 'not saved yet');
     await page.getByRole('option', { name: 'b' }).click();
-    await page.getByText('2', { exact: true }).first().waitFor();
+    await keyPane(page).getByText('2', { exact: true }).first().waitFor();
     await page.getByRole('option', { name: 'a' }).click();
     await page.getByText('not saved yet').waitFor();
     expect(await etcd.get('drafts/a')).toBe('1');
@@ -187,7 +218,7 @@ describe('large stores', () => {
     await page.getByRole('option', { name: '099999' }).waitFor();
     expect(await page.getByRole('option').count()).toBeLessThan(100);
     await page.keyboard.press('Enter');
-    await page.getByText('x', { exact: true }).waitFor();
+    await keyPane(page).getByText('x', { exact: true }).waitFor();
   }, 240_000);
 
   it('show the beginning of a value of 1 MB', async () => {

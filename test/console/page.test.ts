@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { SCREENS } from '../../src/console/screens.ts';
-import { allowEditing, obstacles, PHONE, Site, write } from './site.ts';
+import { allowEditing, keyPane, obstacles, PHONE, Site, write } from './site.ts';
 
 let site: Site;
 
@@ -38,11 +38,11 @@ describe('the page', () => {
     try {
       await other.etcd.put('a').value('still shown');
       const page = await other.visit('#/keys?key=a');
-      await page.getByText('still shown').waitFor();
+      await keyPane(page).getByText('still shown').waitFor();
       await allowEditing(page);
       await other.cluster.killEverything();
       await page.getByText('No connection').waitFor();
-      expect(await page.getByText('still shown').count()).toBe(1);
+      expect(await keyPane(page).getByText('still shown').count()).toBe(1);
       await page.getByRole('button', { name: 'Edit' }).click();
       await page.getByText(/could not be loaded/).waitFor();
     } finally {
@@ -60,7 +60,7 @@ describe('the page', () => {
     await page.getByRole('listbox').focus();
     await page.keyboard.press('Home');
     await page.keyboard.press('Enter');
-    await page.getByText('blue', { exact: true }).waitFor();
+    await keyPane(page).getByText('blue', { exact: true }).waitFor();
   });
 
   it('stays live while the cluster sleeps', async () => {
@@ -72,7 +72,7 @@ describe('the page', () => {
     await expect.poll(metrics, { timeout: 30_000 }).toMatch(/^edgetcd_member_awake\{.*\} 0$/m);
     expect(await metrics()).toMatch(/^etcd_debugging_mvcc_watcher_total [1-9]/m);
     await site.etcd.put('config/color').value('after the sleep');
-    await page.getByText('after the sleep').waitFor();
+    await keyPane(page).getByText('after the sleep').waitFor();
   });
 
   it('reads again what has changed while it was hidden', async () => {
@@ -84,9 +84,9 @@ describe('the page', () => {
         document.dispatchEvent(new Event('visibilitychange'));`);
     await turn('hidden');
     await site.etcd.put('config/color').value('changed meanwhile');
-    expect(await page.getByText('changed meanwhile').count()).toBe(0);
+    expect(await keyPane(page).getByText('changed meanwhile').count()).toBe(0);
     await turn('visible');
-    await page.getByText('changed meanwhile').waitFor();
+    await keyPane(page).getByText('changed meanwhile').waitFor();
   });
 });
 

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Etcd } from '../../src/client/index.ts';
-import { allowEditing, Site } from './site.ts';
+import { allowEditing, keyPane, Site } from './site.ts';
 
 /**
  * Makes the pictures of the README from a running cluster: `npm run document:console [DIRECTORY]`.
@@ -19,7 +19,8 @@ try {
   await page.getByLabel('User').fill('root');
   await page.getByLabel('Password').fill(PASSWORD);
   await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByText('"currency"').waitFor();
+  await keyPane(page).getByText('"currency"').waitFor();
+  await page.getByRole('option', { name: /search.*image/ }).waitFor();
   await allowEditing(page);
   await page.screenshot({ path: join(directory, 'console-keys.png') });
   await page.goto(`${site.url}#/changes?prefix=config/`);

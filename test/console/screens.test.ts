@@ -1,10 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { must } from '../../src/lib/assert.ts';
+import { StartedCommand } from '../e2e/cluster.ts';
 import { allowEditing, Site } from './site.ts';
+
+const TOKEN = 'the token of the operator of this test';
 
 let site: Site;
 
 beforeAll(async () => {
-  site = await Site.open();
+  site = await Site.open({ EDGETCD_CLUSTERS: 'open', EDGETCD_OPERATOR_TOKEN: TOKEN });
 });
 
 afterAll(() => site?.close());
@@ -53,6 +57,7 @@ describe('each screen does its work', () => {
     const page = await site.visit('#/members');
     const cards = page.getByRole('article');
     await cards.nth(2).waitFor();
+    await page.getByText(/ of 2\.0 GiB used$/).waitFor();
     const leader = await page.getByRole('article').filter({ hasText: 'leader' }).textContent();
     await allowEditing(page);
     await page.getByRole('button', { name: /lead/i }).first().click();
@@ -84,5 +89,32 @@ describe('each screen does its work', () => {
     await page.getByText(/awake now|The cluster sleeps/).waitFor();
     await page.getByRole('cell', { name: /Rows written/ }).waitFor();
     expect(site.reports).toEqual([]);
+  });
+});
+
+describe('named clusters', () => {
+  beforeAll(async () => {
+    const roles = { reader: [{ permission: 'Read', all: true }] } as const;
+    await site.etcd.clusters.create('room', { roles });
+  });
+
+  it('have their size and cost in the list, and count in the bill', async () => {
+    const page = await site.visit('#/cost');
+    await page.getByText(/^The sums include 1 named cluster/).waitFor();
+    await page.getByRole('button', { name: 'main cluster' }).click();
+    await page.getByRole('link', { name: /^room .*KiB.*this month/ }).waitFor();
+  });
+
+  it('show their name and their authentication to the operator', async () => {
+    const flags = ['--endpoints', site.cluster.endpoints.join(), '--cluster', 'room'];
+    const command = new StartedCommand(['console', ...flags, '--token', TOKEN], {}, 'edgetcd');
+    try {
+      await command.waitFor(/console\/\S*\n/, 60_000);
+      const page = await site.visit(`${must(/http:\S+/.exec(command.output), 'a URL')[0]}#/access`);
+      await page.getByText(/^Authentication is on/).waitFor();
+      await page.getByRole('banner').getByText('room').waitFor();
+    } finally {
+      await command.stop('SIGINT');
+    }
   });
 });

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import axe from 'axe-core';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/lib/assert.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from '../e2e/cluster.ts';
@@ -30,10 +30,10 @@ export class Site {
     this.etcd = new Etcd({ endpoints: cluster.endpoints });
   }
 
-  static async open(flags: readonly string[] = []): Promise<Site> {
+  static async open(env: Readonly<Record<string, string>> = {}): Promise<Site> {
     const workshop = new Workshop();
     const dataDir = workshop.dataDir();
-    const cluster = await workshop.launch({ dataDir, port: await freeFirstPort(), flags });
+    const cluster = await workshop.launch({ dataDir, port: await freeFirstPort(), env });
     const browser = await chromium.launch({ executablePath: browserProgram() });
     return new Site(workshop, cluster, browser);
   }
@@ -50,7 +50,7 @@ export class Site {
       if (/content security policy|trusted/i.test(message.text()))
         this.reports.push(message.text());
     });
-    await page.goto(this.url + hash);
+    await page.goto(new URL(hash, this.url).href);
     return page;
   }
 
@@ -70,7 +70,12 @@ function browserProgram(): string {
 
 /** Lets the page write. */
 export async function allowEditing(page: Page): Promise<void> {
-  await page.getByRole('switch', { name: 'Editing' }).check();
+  await page.getByRole('switch', { name: 'Allow editing' }).check();
+}
+
+/** The open key. Its row in the list has the beginning of the value, too. */
+export function keyPane(page: Page): Locator {
+  return page.getByRole('region', { name: 'Key', exact: true });
 }
 
 /** Replaces the text in the editor. */

@@ -1,6 +1,6 @@
 import { LockOpen } from 'lucide-preact';
 import { useRef } from 'preact/hooks';
-import { identity, isEditing } from '../connection.ts';
+import { isEditing, userName } from '../connection.ts';
 import { textParam } from '../route.ts';
 import { Problem, ScreenHead } from '../ui/screen.tsx';
 import { Text } from '../ui/text.tsx';
@@ -48,9 +48,12 @@ export function Access() {
 function Status({ accounts }: { readonly accounts: Accounts }) {
   const { isEnabled, isRoot } = accounts;
   if (!isEnabled) return <>Authentication is off: nobody needs a login.</>;
+  if (userName.value === undefined) {
+    return <>Authentication is on. Your token may change users and roles.</>;
+  }
   const user = (
     <strong>
-      <Text text={identity.value?.user ?? ''} />
+      <Text text={userName.value} />
     </strong>
   );
   if (isRoot) return <>Authentication is on. You are {user}, and may change users and roles.</>;
@@ -72,7 +75,7 @@ function OpenCluster() {
           Everybody who can reach it may read and write all keys. That is fine on your own machine.
           For others, add roles and users, give your programs a login, then enable authentication.
         </p>
-        {!isEditing.value && <p class="muted">Switch on Editing to begin.</p>}
+        {!isEditing.value && <p class="muted">Allow editing to begin.</p>}
       </div>
     </div>
   );

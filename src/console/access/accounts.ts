@@ -113,8 +113,7 @@ export async function readAccounts(etcd: Etcd, last: Accounts | null): Promise<A
       etcd.call('/v3/auth/user/list', {}, limit),
       etcd.call('/v3/auth/role/list', {}, limit),
     ]);
-    // With authentication, the lists would have needed a login.
-    const isEnabled = user !== undefined && (await requiresLogin(etcd));
+    const isEnabled = await requiresLogin(etcd);
     return new Accounts(etcd, { isEnabled, isRoot: true, users, roles }, last);
   } catch (error) {
     if (user === undefined || !isOf(error, Code.permissionDenied)) throw error;
@@ -123,12 +122,12 @@ export async function readAccounts(etcd: Etcd, last: Accounts | null): Promise<A
   }
 }
 
-/** etcd 3.4 cannot say it; there, this page has logged in because it had to. */
+/** etcd 3.4 cannot say it; there, the page has a user only if it needs one. */
 async function requiresLogin(etcd: Etcd): Promise<boolean> {
   try {
     return (await etcd.call('/v3/auth/status', {})).enabled;
   } catch (error) {
-    if (isOf(error, Code.unimplemented)) return true;
+    if (isOf(error, Code.unimplemented)) return userName.value !== undefined;
     throw error;
   }
 }

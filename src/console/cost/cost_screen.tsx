@@ -1,15 +1,18 @@
 import { CircleDollarSign, RefreshCw } from 'lucide-preact';
 import { type Cost as Costs, PLAN_DOLLARS } from '../../browse/cost.ts';
+import { type NamedCost, withNamed } from '../../browse/named_cost.ts';
 import { Empty, Problem, ScreenHead } from '../ui/screen.tsx';
+import { counted } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
 import { Awake } from './awake.tsx';
 import { dollars } from './causes.ts';
-import { costOf } from './read_cost.ts';
+import { costsOf } from './read_cost.ts';
 import { Shares } from './shares.tsx';
 
 /** What the cluster costs, awake and asleep, and what keeps it awake. */
 export function Cost() {
-  const { value, problem, reload } = useData(costOf);
+  const { value: read, problem, reload } = useData(costsOf);
+  const { own: value = null, named = null } = read ?? {};
   return (
     <div class="cost">
       <ScreenHead
@@ -29,7 +32,8 @@ export function Cost() {
       )}
       {value !== null && value.members.length > 0 && (
         <>
-          <Sums cost={value} />
+          <Sums cost={withNamed(value, named)} />
+          {named !== null && <NamedShare named={named} />}
           {value.members.length === 1 && (
             <p class="muted">
               These are the figures of the member {value.members[0]?.name}. Members that have
@@ -57,9 +61,20 @@ function Sums({ cost }: { readonly cost: Costs }) {
       <Sum
         title="The bill"
         sum={monthBill}
-        note={`like the last hour: the plan of $${PLAN_DOLLARS}, and what it does not include`}
+        note={`for a month like the last hour: $${PLAN_DOLLARS} for the plan, plus the use above its allowance`}
       />
     </div>
+  );
+}
+
+function NamedShare({ named: { count, monthSoFar, lacking } }: { readonly named: NamedCost }) {
+  if (count === 0 && lacking === null) return null;
+  return (
+    <p class="muted">
+      {count > 0 &&
+        `The sums include ${counted(count, 'named cluster')}, with ${dollars(monthSoFar)} so far. The details below are those of the main cluster. `}
+      {lacking !== null && `The sums lack named clusters: ${lacking}.`}
+    </p>
   );
 }
 

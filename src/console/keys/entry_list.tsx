@@ -5,6 +5,7 @@ import { goTo } from '../route.ts';
 import { Bytes, number } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';
 import type { Folder } from './folder.ts';
+import { Preview } from './preview.tsx';
 
 interface Props {
   readonly folder: Folder;
@@ -42,8 +43,13 @@ function Row({ entry, depth }: { readonly entry: Entry | undefined; readonly dep
       <span class="name">
         <Bytes bytes={name.subarray(depth)} />
       </span>
+      {kv !== null && <Preview entry={entry} />}
       {kv !== null && kv.lease !== 0n && <Clock3 size={13} aria-label="expires with its lease" />}
-      {kv !== null && <span class="muted revision">{number(kv.modRevision)}</span>}
+      {kv !== null && (
+        <span class="muted revision" title="The revision of the last change">
+          rev {number(kv.modRevision)}
+        </span>
+      )}
     </>
   );
 }

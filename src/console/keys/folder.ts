@@ -4,6 +4,7 @@ import { keysWith, keyValueOf } from '../../browse/keys.ts';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
 import { compareBytes, EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
 import { noteHeader, problemOf } from '../connection.ts';
+import { keepPreview } from './preview.tsx';
 
 /** A folder with more entries is read on only when the user asks for it: each key read costs. */
 const READ_AT_ONCE = 200_000;
@@ -147,6 +148,7 @@ export class Folder {
       isFolder,
       kv: isFolder ? null : { ...keyValueOf(kv), value: EMPTY_BYTES },
     };
+    if (!isFolder) keepPreview(entry, kv.valueBytes);
     const place = this.find(name);
     if (place < 0) this.entries.splice(-place - 1, 0, entry);
     else this.entries[place] = entry;

@@ -49,9 +49,10 @@ export function ImportFile({ file, prefix, close }: Props) {
           </p>
         ))}
       {prefix.length > 0 && (
-        <label>
+        <label class="inline">
           <input type="checkbox" checked={isInFolder} onChange={() => setInFolder(!isInFolder)} />
           <span>
+            {' '}
             Put <Bytes bytes={prefix} /> in front of each key
           </span>
         </label>

@@ -3,7 +3,7 @@ import type { messages } from '../../client/index.ts';
 import { textOf, utf8 } from '../../lib/bytes.ts';
 import type { TextEditor } from '../editor/editor.ts';
 import { TextPane } from '../editor/text_pane.tsx';
-import { indentJson } from '../ui/format.ts';
+import { brokenJson, indentJson, jsonFault } from '../ui/format.ts';
 import { notify } from '../ui/notices.tsx';
 import { number } from '../ui/text.tsx';
 import { writeWithUndo } from '../write_with_undo.ts';
@@ -21,8 +21,8 @@ interface Props {
  * both versions, and saves one that takes account of both.
  */
 export function ValueEditor(props: Props) {
-  const { base, text, isComparing, isBusy, changed, ready, save, compare, discard, indent } =
-    useEditing(props);
+  const editing = useEditing(props);
+  const { base, text, isComparing, isBusy, changed, ready, save, compare } = editing;
   const { current } = props;
   const isOutdated = revisionOf(current) !== revisionOf(base);
   const label = 'Your version';
@@ -58,6 +58,24 @@ export function ValueEditor(props: Props) {
         {...(isComparing ? { compare: compared } : { edit: { text, label, save, changed } })}
         ready={ready}
       />
+      <Ending editing={editing} canSave={!isBusy && !isOutdated} />
+    </div>
+  );
+}
+
+interface EndingProps {
+  readonly editing: ReturnType<typeof useEditing>;
+  readonly canSave: boolean;
+}
+
+function Ending({ editing: { text, fault, indent, discard, save }, canSave }: EndingProps) {
+  return (
+    <>
+      {fault !== null && (
+        <p class="error" role="status">
+          This is not valid JSON, so programs that expect JSON will fail: {fault}
+        </p>
+      )}
       <div class="buttons">
         {/^\s*[[{]/.test(text) && (
           <button type="button" class="quiet" onClick={indent}>
@@ -67,11 +85,16 @@ export function ValueEditor(props: Props) {
         <button type="button" onClick={discard}>
           Discard
         </button>
-        <button type="button" class="primary" disabled={isBusy || isOutdated} onClick={save}>
-          Save
+        <button
+          type="button"
+          class={fault === null ? 'primary' : 'danger'}
+          disabled={!canSave}
+          onClick={save}
+        >
+          {fault === null ? 'Save' : 'Save anyway'}
         </button>
       </div>
-    </div>
+    </>
   );
 }
 
@@ -83,10 +106,12 @@ function useEditing({ name, current, close }: Props) {
   const [isBusy, setBusy] = useState(false);
   const editor = useRef<TextEditor | null>(null);
   const text = useRef(draft?.text ?? textIn(base));
+  const [fault, setFault] = useState(() => brokenJson(textIn(base), text.current));
 
   const keep = (on: messages.KeyValue | null): void => {
     text.current = editor.current?.text() ?? text.current;
     keepDraft(name, { text: text.current, base: on });
+    setFault(brokenJson(textIn(on), text.current));
   };
   const save = async (): Promise<void> => {
     keep(base);
@@ -99,7 +124,7 @@ function useEditing({ name, current, close }: Props) {
     close();
   };
   return {
-    ...{ base, isComparing, isBusy, text: text.current },
+    ...{ base, isComparing, isBusy, fault, text: text.current },
     changed: () => keep(base),
     save: () => void save(),
     ready: (opened: TextEditor) => {
@@ -117,22 +142,14 @@ function useEditing({ name, current, close }: Props) {
       const typed = editor.current.text();
       const indented = indentJson(typed);
       if (indented !== null) editor.current.replace(indented);
-      else notify(`This is no JSON: ${whyNoJson(typed)}`, null, true);
+      else
+        notify(`This is no JSON: ${jsonFault(typed) ?? 'it has neither { } nor [ ]'}`, null, true);
     },
     discard: () => {
       keepDraft(name, null);
       close();
     },
   };
-}
-
-function whyNoJson(text: string): string {
-  try {
-    JSON.parse(text);
-    return 'it has neither { } nor [ ]';
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
 }
 
 function revisionOf(kv: messages.KeyValue | null): number {

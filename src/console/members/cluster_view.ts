@@ -22,6 +22,8 @@ export interface ClusterView {
   readonly voters: Quorum;
   /** Whether every member has responded or failed to. */
   readonly isComplete: boolean;
+  /** Absent if the user may not read the metrics, which have it. */
+  readonly quotaBytes?: number;
 }
 
 export interface Quorum {

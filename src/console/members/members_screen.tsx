@@ -13,6 +13,7 @@ import {
 } from './cluster_view.ts';
 import { Compact, Disarm, Snapshot } from './maintenance_dialogs.tsx';
 import { MemberCard } from './member_card.tsx';
+import { Overview } from './overview.tsx';
 import { useCluster } from './use_cluster.ts';
 
 /** The members of the cluster, how they are, and what can be done with them. */
@@ -28,6 +29,7 @@ export function Members() {
       </ScreenHead>
       {problem !== null && <Problem text={problem} retry={reload} />}
       {view && <Health cluster={view} reload={reload} />}
+      {view && <Overview cluster={view} />}
       <div class="cards">
         {view?.members.map((member) => (
           <MemberCard key={member.ID.toString()} member={member} cluster={view} reload={reload} />

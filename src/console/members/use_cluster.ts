@@ -45,7 +45,9 @@ async function readCluster(
   const statuses = new Map<bigint, Status>();
   const places = new Map<string, string>();
   let alarms: readonly messages.AlarmMember[] = [];
-  const showAll = (): void => show(viewOf(members, statuses, alarms, places));
+  let quotaBytes = 0;
+  const showAll = (): void =>
+    show({ ...viewOf(members, statuses, alarms, places), ...(quotaBytes > 0 && { quotaBytes }) });
   showAll();
   const options = { signal, timeoutMs: RESPONSE_MS };
   const readAlarms = async (): Promise<void> => {
@@ -58,17 +60,18 @@ async function readCluster(
     statuses.set(ID, await statusOf(etcd, ID, options));
     showAll();
   };
-  const readPlaces = async (): Promise<void> => {
-    if (kindOf(members) !== 'objects') return;
+  const readMetrics = async (): Promise<void> => {
     // Only root may read them.
     const metrics = await etcd.maintenance.metrics(options).catch(() => '');
-    for (const { name, location, jurisdiction } of readCost(metrics).members) {
+    quotaBytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics)?.[1]);
+    const placed = kindOf(members) === 'objects' ? readCost(metrics).members : [];
+    for (const { name, location, jurisdiction } of placed) {
       const place = [location, jurisdiction].filter((part) => part !== null).join(', ');
       if (place !== '') places.set(name, place);
     }
     showAll();
   };
-  await Promise.all([readAlarms(), readPlaces(), ...members.map(readStatus)]);
+  await Promise.all([readAlarms(), readMetrics(), ...members.map(readStatus)]);
 }
 
 async function statusOf(

@@ -3,12 +3,7 @@
  * digits. @returns null if the text is no JSON object or array
  */
 export function indentJson(text: string): string | null {
-  if (!/^\s*[[{]/.test(text)) return null;
-  try {
-    JSON.parse(text);
-  } catch {
-    return null;
-  }
+  if (!isJson(text)) return null;
   let depth = 0;
   let out = '';
   const tokens = text.match(/"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g) ?? [];
@@ -25,6 +20,25 @@ export function indentJson(text: string): string | null {
     }
   });
   return out;
+}
+
+function isJson(text: string): boolean {
+  return /^\s*[[{]/.test(text) && jsonFault(text) === null;
+}
+
+/** Why the text is not JSON; null if it is. */
+export function jsonFault(text: string): string | null {
+  try {
+    JSON.parse(text);
+    return null;
+  } catch (error) {
+    return (error as SyntaxError).message;
+  }
+}
+
+/** The fault of an edit that should be JSON: the value was JSON before, or now begins like it. */
+export function brokenJson(before: string, after: string): string | null {
+  return isJson(before) || /^\s*(?:\{\s*"|\[\s*["{])/.test(after) ? jsonFault(after) : null;
 }
 
 /** Lines of sixteen bytes: place, digits, and the characters that are printable. */

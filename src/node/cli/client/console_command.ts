@@ -52,8 +52,10 @@ async function runConsole(task: Task): Promise<void> {
   const server = await ConsoleServer.open(options).catch((error: unknown) => {
     throw new Failure(messageOf(error));
   });
-  // The page cannot ask who the user is, and shows what the user may do.
-  const url = user === null ? server.url : `${server.url}?user=${encodeURIComponent(user)}`;
+  // The page can ask neither for its user nor for the name of its cluster.
+  const { cluster: name } = target.access;
+  const query = new URLSearchParams({ ...(user !== null && { user }), ...(name && { name }) });
+  const url = query.size === 0 ? server.url : `${server.url}?${query}`;
   task.out.line(url);
   task.out.flush();
   if (task.line.isOn('open')) await openBrowser(url, console.warning);
