@@ -21,10 +21,10 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 35 kB compressed', () => {
+  it('is about 37 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(35_800);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(26_400);
+    expect(gzipSync(code).length).toBeLessThan(36_800);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(26_900);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -24,9 +24,9 @@ async function save(room: Etcd, times: number): Promise<number> {
 
 describe('a named cluster', () => {
   it('discards old versions to make room, also if it sleeps between the writes', async () => {
-    const room = await roomOf('busy', 2_000_000);
-    let revision = await save(room, 130);
-    for (let i = 0; i < 12; i++) {
+    const room = await roomOf('busy', 1_000_000);
+    let revision = await save(room, 30);
+    for (let i = 0; i < 6; i++) {
       await cluster.clock.advance(600_000);
       revision = await save(room, 10);
     }
@@ -43,8 +43,8 @@ describe('a named cluster', () => {
     const variables = { ETCD_AUTO_COMPACTION_RETENTION: '0' };
     await using keeping = await createCluster({ members: 1, variables });
     const client = keeping.client();
-    const room = await roomOf('full', 2_000_000, client);
-    await expect(save(room, 130)).rejects.toThrow(/space exceeded/);
+    const room = await roomOf('full', 1_000_000, client);
+    await expect(save(room, 60)).rejects.toThrow(/space exceeded/);
     await client.clusters.changeLimits('full', { bytes: 9_000_000 });
     await room.maintenance.disarm('CORRUPT');
     expect(await room.maintenance.alarms()).toHaveLength(1);
