@@ -29,6 +29,7 @@ function callsOf(door: string): string[] {
 const ROUTES: Record<string, readonly string[] | string> = {
   'POST /v3/*': ['Hono JSON', 'Node fast path'],
   'GET /v3/*': ['WebSocket', 'server-sent events', 'session', 'gRPC'],
+  'ALL /v3/keys': ['keys at URLs', 'keys at URLs, by the front'],
   'ALL /v2/*': ['v2'],
   'ALL /backups': ['operator routes'],
   'ALL /snapshot': ['operator routes'],
@@ -40,6 +41,7 @@ const ROUTES: Record<string, readonly string[] | string> = {
   'ALL /members': 'only for peers: gateway/members_page.test.ts',
   'GET /metrics': 'has a secret of its own: workerd/metrics.test.ts',
   'POST /metrics': 'has a secret of its own: workerd/metrics.test.ts',
+  'GET /openapi.json': 'reaches no member',
   'OPTIONS *': 'reaches no member',
   ...Object.fromEntries(['/version', ...HEALTH_PATHS].map((path) => [`GET ${path}`, 'public'])),
 };

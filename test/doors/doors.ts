@@ -8,7 +8,7 @@ import {
   session,
   webSocket,
 } from './method_doors.ts';
-import { operatorRoutes, v2 } from './route_doors.ts';
+import { keysAtUrls, operatorRoutes, v2 } from './route_doors.ts';
 import type { ShapeName } from './site.ts';
 
 export interface Door {
@@ -26,8 +26,10 @@ export const DOORS: Record<string, Door> = {
   'gRPC-Web': { shape: 'deployed', open: grpcWeb },
   WebSocket: { shape: 'deployed', open: webSocket },
   'server-sent events': { shape: 'deployed', open: events },
+  'keys at URLs': { shape: 'deployed', open: keysAtUrls },
   v2: { shape: 'deployed', open: v2, needsOperator: ({ cluster }) => cluster !== null },
   'operator routes': { shape: 'deployed', open: operatorRoutes, needsOperator: () => true },
   'Node fast path': { shape: 'start', open: json },
+  'keys at URLs, by the front': { shape: 'start', open: keysAtUrls },
   gRPC: { shape: 'start', open: grpc },
 };

@@ -25,6 +25,16 @@ const V2: readonly Route[] = [
   ['DELETE /v2/auth/roles/unknown', root],
 ];
 
+/** A page becomes shorter, so it is never too large. */
+const KEYS: readonly Route[] = [
+  ['GET /v3/keys/*key', { needs: 'keys' }],
+  ['GET /v3/keys/*?prefix', { needs: 'keys' }],
+  ['PUT /v3/keys/*key', { needs: 'keys', grows: true }, padded('value')],
+  ['PUT /v3/keys/*timed?ttl=600', { needs: 'keys', grows: true }, padded('value')],
+  ['DELETE /v3/keys/*absent', { needs: 'keys' }],
+  ['DELETE /v3/keys/*absent/?prefix', { needs: 'keys' }],
+];
+
 const operator: Traits = { needs: 'operator', isAboutDeployment: true, onLearner: true };
 
 /** The routes of one cluster. */
@@ -50,6 +60,10 @@ export function v2(visitor: Visitor): OpenDoor {
   const basic = login === null ? {} : { authorization: `Basic ${btoa(login)}` };
   const headers = { ...headersOf(visitor), ...basic };
   return doorOf(V2.map((route) => callOf(clusterUrl(visitor), headers, route)));
+}
+
+export function keysAtUrls(visitor: Visitor): OpenDoor {
+  return doorOf(KEYS.map((route) => callOf(clusterUrl(visitor), headersOf(visitor), route)));
 }
 
 export function operatorRoutes(visitor: Visitor): OpenDoor {
