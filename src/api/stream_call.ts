@@ -9,7 +9,7 @@ import type { CallContext } from './call.ts';
 /**
  * How the frames of a stream are delivered: `stream` as lines of JSON, `events` as server-sent
  * events, `socket` over a WebSocket. `wait` is a unary method that responds after an event. `keys`
- * is a waiting request of the v2 API, with a KeysWait of v2/call.ts as its body.
+ * is a waiting request of the v2 API, with a KeysWait of v2/v2_call.ts as its body.
  */
 export type Delivery = 'stream' | 'events' | 'socket' | 'wait' | 'keys';
 

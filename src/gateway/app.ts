@@ -1,5 +1,5 @@
 import { type Context, Hono } from 'hono';
-import type { MemberRpc } from '../api/call.ts';
+import { ANONYMOUS, type MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { IDEMPOTENCY_SINCE, takesIdempotencyKey } from '../api/idempotency.ts';
 import { PORT_HEADER } from '../api/member_port.ts';
@@ -12,7 +12,7 @@ import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { isLogged, logged } from './access_log.ts';
 import { billOf } from './bill.ts';
 import { type BodyBounds, readText } from './body.ts';
-import { ANONYMOUS, admitted, callContext, pageContext, withQuery } from './call_context.ts';
+import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
 import { mayUseCookie, restrictOrigins } from './cors.ts';

@@ -50,9 +50,6 @@ export function withQuery(context: CallContext, query: string): CallContext {
   return new Parameters(query).flag('utf8') ? { ...context, utf8: true } : context;
 }
 
-/** The context of a call that has no token and no deadline. */
-export const ANONYMOUS: CallContext = { token: null, timeoutMs: null, requireLeader: false };
-
 /** Adds the rights that the deployment has given the request. */
 export function admitted(context: CallContext, { admission }: Deployment): CallContext {
   return admission ? { ...context, admission } : context;

@@ -1,3 +1,4 @@
+import { ANONYMOUS } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { isRebindable, isThisMachine } from '../lib/host_name.ts';
 import { isListed } from './cors.ts';
@@ -94,10 +95,9 @@ function hostOf(url: string): string {
  * token.
  */
 async function requiresLogin({ cluster }: Deployment): Promise<boolean> {
-  const context = { token: null, timeoutMs: null, requireLeader: false };
   const anywhere = { ...ANYWHERE, read: true };
   const { status, body } = await callWithFailover(cluster, anywhere, (member) =>
-    member.call('/v3/auth/status', '{}', context),
+    member.call('/v3/auth/status', '{}', ANONYMOUS),
   );
   if (status >= 500) throw EtcdError.of('noLeader');
   return status !== 200 || (JSON.parse(body) as { enabled?: boolean }).enabled === true;

@@ -1,8 +1,8 @@
-import type { MemberRpc } from '../api/call.ts';
+import { ANONYMOUS, type MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { utf8 } from '../lib/bytes.ts';
 import { equalInConstantTime } from '../lib/constant_time.ts';
-import { ANONYMOUS, admitted, tokenOf } from './call_context.ts';
+import { admitted, tokenOf } from './call_context.ts';
 import type { Deployment } from './deployment.ts';
 import { ANYWHERE, callWithFailover } from './member_call.ts';
 import { textError } from './responses.ts';

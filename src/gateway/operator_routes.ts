@@ -1,11 +1,12 @@
 import { type BackupList, listBackups } from '../api/backup/backup.ts';
 import type { RestoredMember, RestoreStatus, RestoreStep } from '../api/backup/restore_step.ts';
 import type { MemberRpc } from '../api/call.ts';
-import { FIRST_MEMBER, roleOf } from '../api/clusters/objects.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
 import { limits } from '../config.ts';
 import { messageOf } from '../lib/error.ts';
+import { within } from '../lib/timers.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
+import { ownBackupsAfterMs } from './clusters/named_clusters.ts';
 import type { Deployment } from './deployment.ts';
 import type { GatewayEnv } from './gateway_config.ts';
 import { hasSecret } from './metrics_auth.ts';
@@ -44,17 +45,6 @@ export async function showBackups(
   const ofDeleted = all.slice(0, all.length - backups.length);
   const list: BackupList = { backups, ...(ofDeleted.length > 0 && { ofDeleted }) };
   return Response.json(list);
-}
-
-/** Asks the members of a named cluster, without waking them. Null if none responds. */
-async function ownBackupsAfterMs({ settings, cluster }: Deployment): Promise<number | null> {
-  if (roleOf(`${settings.cluster}/${FIRST_MEMBER}`).kind !== 'named') return 0;
-  for (const name of cluster.names) {
-    const member: MemberRpc = cluster.object(name);
-    const reply = await member.cluster({ kind: 'describe' }).catch(() => null);
-    if (reply !== null) return reply.outcome === 'described' ? (reply.ownBackupsAfterMs ?? 0) : 0;
-  }
-  return null;
 }
 
 /**
@@ -110,21 +100,14 @@ function noMember(): Response {
   return textError(404, 'X-Etcd-Endpoint has to name a member of this deployment');
 }
 
-/** @throws Error if the member does not respond in time */
-function inTime(status: Promise<RestoreStatus>): Promise<RestoreStatus> {
-  return new Promise((resolve, reject) => {
-    const late = () => reject(new Error('it does not respond'));
-    const timer = setTimeout(late, limits.restoreStatusMs);
-    status.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
-}
-
 /** A member that cannot be reached has a status without members. */
 async function take(site: Deployment, name: string, step: RestoreStep): Promise<RestoreStatus> {
   try {
     const member: MemberRpc = site.cluster.object(name);
     const status = member.restoreInPlace(step);
-    return await (step.kind === 'status' ? inTime(status) : status);
+    const reply = await (step.kind === 'status' ? within(limits.restoreStatusMs, status) : status);
+    if (reply === 'late') throw new Error('it does not respond');
+    return reply;
   } catch (error) {
     return {
       name,

@@ -6,7 +6,7 @@ import {
   findRequest,
   readRecords,
 } from '../../api/clusters/directory.ts';
-import { clusterPath, directoryObject, FIRST_MEMBER } from '../../api/clusters/objects.ts';
+import { clusterPath, directoryObject, FIRST_MEMBER, roleOf } from '../../api/clusters/objects.ts';
 import { type ClusterPlan, mergeOptions } from '../../api/clusters/options.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
@@ -177,6 +177,17 @@ export async function ask(member: MemberRpc, request: ClusterRequest): Promise<C
   } catch (error) {
     return { outcome: 'failed', reason: messageOf(error) };
   }
+}
+
+/** Asks the members of a named cluster, without waking them. Null if none responds. */
+export async function ownBackupsAfterMs({ settings, cluster }: Deployment): Promise<number | null> {
+  if (roleOf(`${settings.cluster}/${FIRST_MEMBER}`).kind !== 'named') return 0;
+  for (const name of cluster.names) {
+    const reply = await ask(cluster.object(name), { kind: 'describe' });
+    if (reply.outcome === 'described') return reply.ownBackupsAfterMs ?? 0;
+    if (reply.outcome !== 'failed') return 0;
+  }
+  return null;
 }
 
 /** The error for a request that could not be carried out. */

@@ -1,4 +1,5 @@
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
+import { roleOf } from '../../api/clusters/objects.ts';
 import { bucketIn, type Jurisdiction } from '../../api/placement/jurisdiction.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { MemberEnv } from '../config/member_config.ts';
@@ -73,6 +74,11 @@ export function clusterVariables(
     ALLOW_NONE_AUTHENTICATION: 'yes',
     definition,
   };
+}
+
+/** The variables of an object that belongs to no named cluster. */
+export function ownVariables(name: string, bindings: MemberBindings): MemberBindings {
+  return roleOf(name).kind === 'directory' ? directoryVariables(bindings) : bindings;
 }
 
 /** The variables of the directory: a cluster of one member, which only the deployment can reach. */

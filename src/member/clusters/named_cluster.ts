@@ -1,4 +1,5 @@
 import type { Call } from '../../api/admission.ts';
+import { ownBackupsAfterMs } from '../../api/backup/backup.ts';
 import type { MemberRpc, Sponsor } from '../../api/call.ts';
 import type { ClusterDefinition, FoundingMember } from '../../api/clusters/definition.ts';
 import {
@@ -21,10 +22,15 @@ import {
   roleOf,
 } from '../../api/clusters/objects.ts';
 import { changeLimits } from '../../api/clusters/options.ts';
-import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
+import type {
+  ClusterReply,
+  ClusterRequest,
+  MemberDescription,
+} from '../../api/clusters/request.ts';
 import { objectsIn } from '../../api/placement/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
+import { pause } from '../../lib/timers.ts';
 import { currentAuth } from '../../state/auth/initial_auth.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
@@ -125,6 +131,16 @@ export class NamedCluster implements NamedEnvironment {
   get isFounded(): boolean {
     if (this.#definition === null || this.#isBeingDeleted) return false;
     return this.#meta.number(FOUNDING_ROW) !== 1;
+  }
+
+  /** Needs only the rows of the member, which need not have started. */
+  describe(usage: { readonly summary: Omit<MemberDescription, 'limits' | 'bytes'> }): ClusterReply {
+    const definition = this.#definition;
+    if (definition === null) return { outcome: 'absent' };
+    const { databaseBytes: bytes } = this.#object.sql;
+    const { isIncomplete } = this;
+    const description = { limits: definition.limits, bytes, ...usage.summary, isIncomplete };
+    return { outcome: 'described', ownBackupsAfterMs: ownBackupsAfterMs(definition), description };
   }
 
   /** The variables for the member; null if there is none to run. */
@@ -381,7 +397,7 @@ export class NamedCluster implements NamedEnvironment {
         .cluster(request)
         .catch(() => null);
       if (reply?.outcome === 'absent') return;
-      await pause();
+      await pause(RESTART_MS);
     }
     throw new Error(`${member} could not be deleted`);
   }
@@ -423,7 +439,7 @@ export class NamedCluster implements NamedEnvironment {
     const name = directoryObject(this.#role.deployment);
     const open = () => objectsIn(bindings.MEMBER, jurisdictionOf(bindings)).getByName(name);
     try {
-      return await callDirectory(open, request, pause);
+      return await callDirectory(open, request, () => pause(RESTART_MS));
     } catch (error) {
       throw new Error(`the directory of clusters: ${messageOf(error)}`);
     }
@@ -433,8 +449,4 @@ export class NamedCluster implements NamedEnvironment {
 function interrupted(name: string): ClusterReply {
   const reason = `its creation was interrupted: repeat PUT /clusters/${name}`;
   return { outcome: 'failed', reason };
-}
-
-function pause(ms = RESTART_MS): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -15,7 +15,7 @@ import { watchService } from './watch_service.ts';
 /** All unary methods by full gRPC name, such as `etcdserverpb.KV/Range`. */
 export function routesOf(member: RunningMember): ReadonlyMap<string, Route> {
   const queue = new LockQueue(member);
-  const routes = [
+  return byName([
     ...kvService(member),
     ...leaseService(member),
     ...lockService(member, queue),
@@ -23,22 +23,20 @@ export function routesOf(member: RunningMember): ReadonlyMap<string, Route> {
     ...maintenanceService(member),
     ...clusterService(member),
     ...authService(member),
-  ];
-  return new Map(
-    routes.map((route) => [`${route.method.parent.typeName}/${route.method.name}`, route]),
-  );
+  ]);
 }
 
 /** All streaming methods by full gRPC name. */
 export function streamRoutesOf(member: RunningMember): ReadonlyMap<string, StreamRoute> {
-  const routes = [
+  return byName([
     watchService(member),
     leaseKeepAlive(member),
     leaseHold(member),
     observeElection(member),
     snapshotService(member),
-  ];
-  return new Map(
-    routes.map((route) => [`${route.method.parent.typeName}/${route.method.name}`, route]),
-  );
+  ]);
+}
+
+function byName<R extends Route | StreamRoute>(routes: readonly R[]): Map<string, R> {
+  return new Map(routes.map((r) => [`${r.method.parent.typeName}/${r.method.name}`, r]));
 }

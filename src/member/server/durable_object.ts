@@ -1,10 +1,7 @@
 import { DurableObject } from 'cloudflare:workers';
 import { hasEnded } from '../../api/admission.ts';
-import { ownBackupsAfterMs } from '../../api/backup/backup.ts';
 import type { RestoreStatus, RestoreStep, SnapshotReply } from '../../api/backup/restore_step.ts';
 import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
-import type { ClusterDefinition } from '../../api/clusters/definition.ts';
-import { roleOf } from '../../api/clusters/objects.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
@@ -20,8 +17,8 @@ import { type Activity, ASLEEP } from '../../metrics/activity.ts';
 import { encodeReply } from '../../transport/frame.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
 import { serveSocket } from '../../transport/peer_socket.ts';
-import { directoryVariables } from '../clusters/cluster_variables.ts';
-import { ABSENT, type ClusterObject, NamedCluster } from '../clusters/named_cluster.ts';
+import { ownVariables } from '../clusters/cluster_variables.ts';
+import { ABSENT, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { EventLoopYield } from '../platform/event_loop_yield.ts';
 import { recordedName } from '../platform/object_name.ts';
@@ -41,7 +38,6 @@ import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endp
 export class EtcdMember extends DurableObject<MemberBindings> implements MemberRpc {
   readonly #lifecycle: MemberLifecycle;
   readonly #meter: MetricsRecorder;
-  /** Null for a member of the deployment's own cluster, and before the start. */
   #cluster: NamedCluster | null = null;
   #opening: Promise<void> | null = null;
   #isOpen = false;
@@ -61,31 +57,44 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
    */
   #open(): Promise<void> {
     this.#opening ??= this.ctx.blockConcurrencyWhile(async () => {
-      const name = this.ctx.id.name ?? recordedName(this.#lifecycle.platform.sql);
-      this.#cluster ??= NamedCluster.of(name, this.#clusterObject);
-      const cluster = this.#cluster;
+      const cluster = this.#named;
       this.#lifecycle.named = cluster;
-      await this.#lifecycle.open(name, variablesOf(name, this.env, cluster));
+      const variables = cluster ? cluster.start() : ownVariables(this.#name, this.env);
+      await this.#lifecycle.open(this.#name, variables);
       this.#isOpen = true;
     });
     return this.#opening;
   }
 
-  get #clusterObject(): ClusterObject {
-    const restart = (reason: string): void => {
-      this.#lifecycle.streams.stop();
-      this.#lifecycle.platform.restart(reason);
-    };
-    const { sql } = this.#lifecycle.platform;
-    const nowMs = () => Date.now();
-    const server = () => this.#lifecycle.server;
-    const call = this.call.bind(this);
-    return { sql, storage: this.ctx.storage, bindings: this.env, call, server, nowMs, restart };
+  get #name(): string {
+    return this.ctx.id.name ?? recordedName(this.#lifecycle.platform.sql);
+  }
+
+  /** The object's named cluster, also before the member has started; null if it is in none. */
+  get #named(): NamedCluster | null {
+    const lifecycle = this.#lifecycle;
+    this.#cluster ??= NamedCluster.of(this.#name, {
+      sql: lifecycle.platform.sql,
+      storage: this.ctx.storage,
+      bindings: this.env,
+      call: (...call) => this.call(...call),
+      server: () => lifecycle.server,
+      nowMs: () => Date.now(),
+      restart: (reason) => {
+        lifecycle.streams.stop();
+        lifecycle.platform.restart(reason);
+      },
+    });
+    return this.#cluster;
   }
 
   /** Creates, describes, changes or deletes the named cluster of this object. */
   async cluster(request: ClusterRequest): Promise<ClusterReply> {
-    if (request.kind === 'describe') return this.#describe();
+    if (request.kind === 'describe') {
+      const { usage } = this.#meter;
+      if (!this.#isOpen && this.#named?.definition) usage.load();
+      return this.#named?.describe(usage) ?? { outcome: 'absent' };
+    }
     if (!this.#isOpen) await this.#open();
     return this.#cluster ? this.#change(this.#cluster, request) : { outcome: 'absent' };
   }
@@ -100,42 +109,14 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return reply;
   }
 
-  /** Whether the object belongs to no cluster: it must not write rows then. */
-  get #isAbsent(): boolean {
-    if (this.#isOpen) return this.#lifecycle.status.kind === 'absent';
-    const cluster = NamedCluster.of(this.ctx.id.name ?? '', this.#clusterObject);
-    return cluster !== null && !cluster.isFounded;
-  }
-
-  /** The definition of the object's named cluster, also before the member has started. */
-  get #definition(): ClusterDefinition | null {
-    const cluster = this.#cluster ?? NamedCluster.of(this.ctx.id.name ?? '', this.#clusterObject);
-    return cluster?.definition ?? null;
-  }
-
   /** Checks an admission where no method of v3 does. @returns the error for one that has ended */
   #refusal(admission: Admission | undefined): PlainReply | null {
-    if (admission === undefined || !hasEnded(admission, this.#definition, Date.now())) return null;
+    if (
+      admission === undefined ||
+      !hasEnded(admission, this.#named?.definition ?? null, Date.now())
+    )
+      return null;
     return { contentType: 'application/json', ...encodeError(EtcdError.of('invalidAuthToken')) };
-  }
-
-  /** Reads the rows of a member without starting it. */
-  #describe(): ClusterReply {
-    const { sql } = this.#lifecycle.platform;
-    const definition = this.#definition;
-    if (definition === null) return { outcome: 'absent' };
-    const { usage } = this.#meter;
-    if (!this.#isOpen) usage.load();
-    return {
-      outcome: 'described',
-      ownBackupsAfterMs: ownBackupsAfterMs(definition),
-      description: {
-        limits: definition.limits,
-        bytes: sql.databaseBytes,
-        ...usage.summary,
-        isIncomplete: definition.source !== undefined,
-      },
-    };
   }
 
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
@@ -184,7 +165,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     const { inspections, usageRequests } = this.#meter.metrics.edge;
     (path === '/usage' ? usageRequests : inspections).inc();
     const isScrape = path === '/metrics' || path === '/usage';
-    if (this.#isAbsent) {
+    if (
+      this.#isOpen ? this.#lifecycle.status.kind === 'absent' : this.#named?.isFounded === false
+    ) {
+      // An object that belongs to no cluster must not write rows.
       return { status: 404, contentType: 'text/plain; charset=utf-8', body: `${ABSENT}\n` };
     }
     const refusal = this.#refusal(caller?.admission);
@@ -312,13 +296,4 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     }
     return replyBytes;
   }
-}
-
-function variablesOf(
-  name: string,
-  bindings: MemberBindings,
-  cluster: NamedCluster | null,
-): MemberBindings | null {
-  if (cluster !== null) return cluster.start();
-  return roleOf(name).kind === 'directory' ? directoryVariables(bindings) : bindings;
 }

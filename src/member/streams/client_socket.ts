@@ -1,7 +1,6 @@
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { type Method, methodOf } from '../../api/methods.ts';
-import { limits } from '../../config.ts';
 import { textOf } from '../../lib/bytes.ts';
 import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { ServerStream } from './server_stream.ts';
@@ -38,6 +37,7 @@ export interface SocketClient {
   provisional(): Attachment;
   /** The member has started. @param attached the saved state of a socket that existed before */
   start(service: SocketService, attached: Attachment | null): void;
+  /** Called only after `start`. */
   receive(data: string | ArrayBuffer): void;
   /** The member stops. The client may connect to another one. */
   stop(): void;
@@ -58,7 +58,6 @@ export class ClientSocket implements SocketClient {
   #stream: ServerStream | null = null;
   readonly #hungUp = new AbortController();
   #sink: WebSocketSink | null = null;
-  #queue: string[] = [];
   #service: SocketService | null = null;
 
   /** @param changed called when the result of {@link attachment} has changed */
@@ -95,18 +94,10 @@ export class ClientSocket implements SocketClient {
     } else if (method.kind === 'bidi_streaming') {
       this.#open(method);
     }
-    const queue = this.#queue;
-    this.#queue = [];
-    for (const text of queue) this.receive(text);
   }
 
   receive(data: string | ArrayBuffer): void {
     const text = typeof data === 'string' ? data : textOf(new Uint8Array(data));
-    if (this.#service === null) {
-      if (this.#queue.length < limits.socketQueueMessagesMax) this.#queue.push(text);
-      else this.socket.close(1013, 'etcdserver: too many requests');
-      return;
-    }
     const method = methodOf(this.#path);
     if (method === undefined) return;
     if (method.kind === 'bidi_streaming') return this.#stream?.receive(text);

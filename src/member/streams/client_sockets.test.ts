@@ -236,7 +236,7 @@ describe('hibernation', () => {
     next.sockets.received(socket.webSocket, CREATE);
     expect(socket.record).toEqual(['close 1013 etcdserver: too many requests']);
     next.start();
-    expect(next.record).toHaveLength(1 + limits.socketQueueMessagesMax);
+    expect(next.record).toEqual([]);
   });
 
   it('leaves no socket open when the member stops', () => {

@@ -30,6 +30,8 @@ export class ClientSockets implements SocketPings {
   readonly #sockets = new Map<WebSocket, SocketClient>();
   readonly #byId = new Map<number | undefined, WebSocket>();
   readonly #dirty = new Set<SocketClient>();
+  /** Messages that arrived before the member started. */
+  readonly #early = new Map<WebSocket, (string | ArrayBuffer)[]>();
   #saving: ReturnType<typeof setTimeout> | null = null;
   #service: SocketService | null = null;
 
@@ -47,12 +49,17 @@ export class ClientSockets implements SocketPings {
   start(service: SocketService): void {
     this.#service = service;
     for (const [socket, client] of this.#sockets) client.start(service, attachmentOf(socket));
+    for (const [socket, early] of this.#early) {
+      for (const data of early) this.received(socket, data);
+    }
+    this.#early.clear();
   }
 
   /** The member stops. Its streams have ended with an error; this closes the remaining sockets. */
   stop(): void {
     this.#service = null;
     this.#dirty.clear();
+    this.#early.clear();
     const clients = [...this.#sockets.values()];
     this.#sockets.clear();
     this.#byId.clear();
@@ -70,7 +77,13 @@ export class ClientSockets implements SocketPings {
   }
 
   received(socket: WebSocket, data: string | ArrayBuffer): void {
-    this.#sockets.get(socket)?.receive(data);
+    const client = this.#sockets.get(socket);
+    if (client === undefined || this.#service !== null) return client?.receive(data);
+    const early = this.#early.get(socket) ?? [];
+    this.#early.set(socket, early);
+    if (early.push(data) <= limits.socketQueueMessagesMax) return;
+    socket.close(CloseCode.tryAgainLater, 'etcdserver: too many requests');
+    this.closed(socket, null);
   }
 
   pingedMs(socketId: number): number | null {
@@ -87,6 +100,7 @@ export class ClientSockets implements SocketPings {
     if (!client) return;
     this.#sockets.delete(socket);
     this.#dirty.delete(client);
+    this.#early.delete(socket);
     client.closed();
   }
 

@@ -67,8 +67,6 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   #context: CallContext;
   readonly #changed: () => void;
   #service: SocketService | null = null;
-  /** Frames that arrived before the member started. */
-  #early: (string | ArrayBuffer)[] = [];
   #greeted = false;
   #takesPieces = false;
   #over = false;
@@ -117,14 +115,10 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     // lost.
     if (attached?.phase === 'open') return this.stop();
     if (attached?.phase === 'saved') this.#resume(service, attached.session as SavedSession);
-    const early = this.#early;
-    this.#early = [];
-    for (const data of early) this.receive(data);
   }
 
   receive(data: string | ArrayBuffer): void {
-    if (this.#over) return;
-    if (this.#service === null) return this.#putOff(data);
+    if (this.#over || this.#service === null) return;
     if (typeof data === 'string') return this.#close(CloseCode.unsupported, 'frames are binary');
     if (data.byteLength > SESSION_FRAME_BYTES_MAX) {
       return this.#close(CloseCode.tooLarge, `a frame of ${data.byteLength} bytes is too large`);
@@ -177,11 +171,6 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   cutOff(): void {
     this.#close(CloseCode.tryAgainLater, 'the client does not read');
-  }
-
-  #putOff(data: string | ArrayBuffer): void {
-    if (this.#early.length < limits.socketQueueMessagesMax) this.#early.push(data);
-    else this.#close(CloseCode.tryAgainLater, 'etcdserver: too many requests');
   }
 
   #perform({ sections, receivedBytes }: ClientFrame, service: SocketService): void {

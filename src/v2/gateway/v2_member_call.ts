@@ -1,10 +1,10 @@
-import type { MemberRpc } from '../../api/call.ts';
+import { ANONYMOUS, type MemberRpc } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeStreamCall } from '../../api/stream_call.ts';
 import type { KeysWait, V2Call } from '../../api/v2/v2_call.ts';
 import { encodeV2Error, V2Error } from '../../api/v2/v2_error.ts';
 import { type BodyBounds, readBuffer } from '../../gateway/body.ts';
-import { ANONYMOUS, admitted } from '../../gateway/call_context.ts';
+import { admitted } from '../../gateway/call_context.ts';
 import { CORS_HEADERS } from '../../gateway/cors.ts';
 import type { Deployment } from '../../gateway/deployment.ts';
 import { callWithFailover, destinationOf, type RoutingHints } from '../../gateway/member_call.ts';
