@@ -9,7 +9,7 @@ const home = mkdtempSync(join(tmpdir(), 'edgetcd-'));
 const path = join(home, 'etcd.conf.yml');
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
-function read(text: string, argv: readonly string[] = [], environment = {}) {
+function read(text: string | Buffer, argv: readonly string[] = [], environment = {}) {
   writeFileSync(path, text);
   return readMemberCommandLine(['--config-file', path, ...argv], environment);
 }
@@ -35,7 +35,7 @@ client-transport-security:
   cert-file:
   client-cert-auth: false
 peer-transport-security: null
-`.replace('10_000', '10000'),
+`,
   );
   expect(options).toMatchObject({
     name: 'm1',
@@ -54,6 +54,31 @@ peer-transport-security: null
   });
   expect(options.variables).not.toHaveProperty('ETCD_WAL_DIR');
   expect(options.variables).not.toHaveProperty('ETCD_DISCOVERY');
+});
+
+test.each([
+  'snapshot-count: 5.0e+03',
+  'snapshot-count: 5e3',
+  'snapshot-count: +5_000',
+  'snapshot-count: 0x1388',
+  'snapshot-count: 011610',
+  'snapshot-count: !!int 5000',
+  'Snapshot-Count: 5000',
+  'snapshot-count: 1\nsnapshot-count: 5000',
+  '%YAML 1.1\n---\nsnapshot-count: 5000\n...\n',
+  'snapshot-count: 5000\n---\n',
+  'snapshot-count: 5000\n---\nsnapshot-count: [',
+  'shared: &shared {snapshot-count: 5000}\n<<: *shared',
+  '{"snapshot-count": 5000, "wal-dir": null}',
+  '\ufeffsnapshot-count: 5000\r\n',
+  Buffer.from('\ufeffsnapshot-count: 5000', 'utf16le'),
+])('reads %j as etcd does', (text) => {
+  expect(read(text).variables).toMatchObject({ ETCD_SNAPSHOT_COUNT: '5000' });
+});
+
+test('reads a file without settings, and tells a quoted word from null', () => {
+  for (const text of ['', '# nothing\n', '---\n']) expect(read(text).notes).toEqual([]);
+  expect(read('name: "null"').name).toBe('null');
 });
 
 test("the file replaces etcd's variables, and a note names each ignored one", () => {
@@ -84,7 +109,7 @@ test.each([
   ['a: [', 'must be a YAML file'],
   ['- a', 'must be a YAML file of "key: value" lines'],
   ['name: {a: b}', 'in which "name" has a plain value'],
-  ['name: a\nname: b', 'Map keys must be unique'],
+  ['snapshot-count: 1.5', 'snapshot-count in'],
   ['heartbeat-interval: 1s', `heartbeat-interval in ${path} must be a number of milliseconds`],
   ['peer-transport-security: {auto-tls: yes}', `peer-auto-tls in ${path} must be false here`],
 ])('rejects %j', (text, message) => {

@@ -38,11 +38,12 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'socket-options': { 'reuse-port': 'socket-reuse-port', 'reuse-address': 'socket-reuse-address' },
 };
 
-type Entries = Readonly<Record<string, unknown>>;
+/** The kinds of flags whose values are numbers. Those without an effect have the kind `<value>`. */
+const NUMERIC = /^<(n|ms|seconds|duration|value)>$/;
 
 /**
- * Reads a file. Values become the text of the equivalent flag, with two exceptions in etcd's files:
- * a duration may be a number of nanoseconds, and a boolean may be `yes` or `no`.
+ * Reads a file. As in etcd, it is YAML 1.1 of which only the first document counts, keys have any
+ * case, and the last of equal keys wins. Values become the text of the equivalent flag.
  * @param settings the known flags and the kinds of their values
  * @throws Wanted
  */
@@ -60,14 +61,15 @@ export function readConfigFile(
       return;
     }
     const text = textOf(key, value);
-    if (text !== '') variables[variableOf(flag)] = asFlag(text, setting.value);
+    if (text === '') delete variables[variableOf(flag)];
+    else variables[variableOf(flag)] = asFlag(text, setting.value);
   };
-  for (const [key, value] of Object.entries(entriesOf(parse(path)))) {
+  for (const [key, value] of entriesOf(parse(path))) {
     const section = SECTIONS[key];
     if (section === undefined) take(key, key, value);
     else {
-      const below = Object.entries(entriesOf(value));
-      for (const [name, each] of below) take(section[name] ?? `${key}.${name}`, name, each);
+      for (const [name, each] of entriesOf(value))
+        take(section[name] ?? `${key}.${name}`, name, each);
     }
   }
   return { variables, notes };
@@ -76,7 +78,9 @@ export function readConfigFile(
 function parse(path: string): unknown {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    const bytes = readFileSync(path);
+    const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
+    text = new TextDecoder(encoding).decode(bytes);
   } catch (error) {
     throw new Wanted(`a file that can be read (${systemCode(error) ?? messageOf(error)})`);
   }
@@ -84,34 +88,57 @@ function parse(path: string): unknown {
   const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
   try {
     // Every scalar stays as written, including `007`.
-    return yaml.parse(text, { schema: 'failsafe' });
+    const [document] = yaml.parseAllDocuments(text, {
+      schema: 'failsafe',
+      merge: true,
+      uniqueKeys: false,
+    });
+    if (document === undefined) return null;
+    if (document.errors[0] !== undefined) throw document.errors[0];
+    yaml.visit(document, {
+      Scalar: (_, node) => {
+        const isNull = node.type === 'PLAIN' && /^(~|null|Null|NULL|)$/.test(node.source ?? '');
+        if (isNull && !node.tag?.endsWith(':str')) node.value = null;
+      },
+    });
+    return document.toJS();
   } catch (error) {
     const [reason = ''] = messageOf(error).split(':\n');
     throw new Wanted(`a YAML file (${reason})`);
   }
 }
 
-function entriesOf(value: unknown): Entries {
-  if (isNull(value)) return {};
-  if (typeof value === 'object' && !Array.isArray(value)) return value as Entries;
+function entriesOf(value: unknown): [key: string, value: unknown][] {
+  if (value === null) return [];
+  if (typeof value === 'object' && !Array.isArray(value)) {
+    return Object.entries(value).map(([key, each]) => [key.toLowerCase(), each]);
+  }
   throw new Wanted('a YAML file of "key: value" lines, as etcd.conf.yml is');
-}
-
-function isNull(value: unknown): value is null | undefined | string {
-  return value === undefined || value === null || /^(~|null|)$/i.test(String(value));
 }
 
 /** A list becomes its items, separated by commas. */
 function textOf(key: string, value: unknown): string {
-  if (isNull(value)) return '';
+  if (value === null) return '';
   if (Array.isArray(value)) return value.map((item) => textOf(key, item)).join(',');
   if (typeof value === 'string') return value;
   throw new Wanted(`a YAML file in which "${key}" has a plain value`);
 }
 
+/** A duration may be a number of nanoseconds, and a boolean may be `yes` or `no`. */
 function asFlag(text: string, kind: string | undefined): string {
-  if (kind === '<duration>' && /^\d+$/.test(text)) return `${text}ns`;
+  const integer = NUMERIC.test(kind ?? '') ? integerOf(text) : null;
+  if (integer !== null) return kind === '<duration>' ? `${integer}ns` : `${integer}`;
   if (kind !== undefined) return text;
-  if (/^(y|yes|on)$/i.test(text)) return 'true';
-  return /^(n|no|off)$/i.test(text) ? 'false' : text;
+  if (/^(y|yes|on|true)$/i.test(text)) return 'true';
+  return /^(n|no|off|false)$/i.test(text) ? 'false' : text;
+}
+
+/** A whole number in any of YAML's forms, such as 10_000, 0x10, 010 or 8.589934592e+09. */
+function integerOf(text: string): bigint | null {
+  const [, sign, digits = ''] = /^([-+]?)([\d.].*)$/.exec(text.replaceAll('_', '')) ?? [];
+  const literal = digits.replace(/^0(?=[0-7]+$)/, '0o');
+  const number = Number(literal);
+  if (sign === undefined || !Number.isInteger(number)) return null;
+  const integer = BigInt(/^(\d+|0[box].+)$/i.test(literal) ? literal : number);
+  return sign === '-' ? -integer : integer;
 }
