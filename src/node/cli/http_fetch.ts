@@ -5,6 +5,19 @@ import type { Profile } from './profiles.ts';
 
 export type Fetch = NonNullable<EtcdOptions['fetch']>;
 
+const BY_SOCKET = /^https?:\/\/unix\.invalid\/([^/]+)(\/.*)$/;
+
+/**
+ * The URL by which {@link fetchWith} reaches an endpoint of etcdctl such as `unix:///run/etcd` or
+ * `unixs://etcd:2379`, which name files. @returns null for any other endpoint
+ */
+export function socketUrl(endpoint: string): string | null {
+  const [, secure, path] = /^unix(s?):(?:\/\/)?(.+)$/.exec(endpoint) ?? [];
+  // `unix:2379` is a host with its port.
+  if (path === undefined || /^unixs?:\d+$/.test(endpoint)) return null;
+  return `http${secure}://unix.invalid/${encodeURIComponent(path)}`;
+}
+
 /**
  * A fetch for the client. The platform's takes no certificates, and as long to load as the rest of
  * a command.
@@ -15,7 +28,9 @@ export function fetchWith(profile: Profile): Fetch {
     const isTls = url.startsWith('https:');
     // An import would also load the platform's fetch, for an export of this module.
     const { request } = process.getBuiltinModule(isTls ? 'node:https' : 'node:http');
+    const [, socket, path] = BY_SOCKET.exec(url) ?? [];
     const options = {
+      ...(socket && { socketPath: decodeURIComponent(socket), hostname: 'localhost', path }),
       method,
       headers: headers as Record<string, string>,
       ...(signal && { signal }),

@@ -6,7 +6,7 @@ import { endpointOf } from '../common/endpoint_flags.ts';
 import { textValue } from '../common/flag_values.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
 import { ALL_MEMBERS } from './global_flags.ts';
-import { type Fetch, fetchWith } from './http_fetch.ts';
+import { type Fetch, fetchWith, socketUrl } from './http_fetch.ts';
 import type { Parsed } from './parsed.ts';
 import { type Profile, profileFor } from './profiles.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
@@ -163,7 +163,8 @@ export class Target {
 
   #urlOf(endpoint: string): string {
     const { cacert, cert, key } = this.access;
-    const url = endpointOf(endpoint, cacert || cert || key ? 'https' : 'http');
+    const url =
+      socketUrl(endpoint) ?? endpointOf(endpoint, cacert || cert || key ? 'https' : 'http');
     if (url !== null) return url;
     throw badArguments(`an endpoint must be like http://127.0.0.1:2379, not "${endpoint}"`);
   }
