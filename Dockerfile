@@ -1,14 +1,19 @@
 # A member, or a proxy: docker-compose.yml says which. See docs/SELF-HOSTING.md.
+FROM node:24-bookworm-slim AS build
+
+WORKDIR /build
+# The dependencies are a layer of their own: they change less often than the code.
+COPY package.json package-lock.json ./
+RUN npm ci --include=dev --no-audit --no-fund
+COPY . .
+RUN node src/package/build.mjs && node src/package/image.mjs /image
+
+# Only the built package and workerd, without the sources and the development tools.
 FROM node:24-bookworm-slim
 
 WORKDIR /opt/edgetcd
-# The dependencies are a layer of their own: they change less often than the code.
-COPY package.json package-lock.json ./
-RUN npm ci --include=dev --no-audit --no-fund && npm cache clean --force
-COPY . .
-# Notes that everything is installed, so that nothing is written here when a member starts.
-RUN node src/node/bootstrap.mjs member --help \
-  && node src/console/build.mjs \
+COPY --from=build /image .
+RUN ln -s /opt/edgetcd/dist/cli/edgetcd.js /usr/local/bin/edgetcd \
   && install -d -o node -g node -m 0700 /var/lib/edgetcd
 
 ENV NODE_ENV=production \

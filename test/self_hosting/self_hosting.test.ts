@@ -101,6 +101,13 @@ describe('the Dockerfile', () => {
     expect(JSON.parse(of('CMD')[0] ?? '')).toEqual(['npm', 'run', 'member']);
   });
 
+  test('ends with a stage that has only what the build has prepared', () => {
+    const last = instructions.slice(instructions.findLastIndex(([name]) => name === 'FROM'));
+    expect(last.filter(([name]) => name === 'COPY')).toEqual([['COPY', '--from=build /image .']]);
+    expect(last.filter(([name, rest]) => name === 'RUN' && /\bnpm\b/.test(rest ?? ''))).toEqual([]);
+    expect(of('RUN')).toContain('node src/package/build.mjs && node src/package/image.mjs /image');
+  });
+
   test('exposes the ports on which the member listens', () => {
     const variables = (of('ENV')[0] ?? '')
       .trim()
