@@ -1,7 +1,8 @@
-import { once } from 'node:events';
 import { deploymentUrl, isClusterUrl } from '../../../api/clusters/url.ts';
 import { grpcProxyLimits } from '../../../config/bridge.ts';
+import { Console } from '../../common/console.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
+import { notifyReady, stopSignal, untilStopped } from '../../common/service.ts';
 import { FixedEndpoints } from '../../front/endpoints.ts';
 import { HttpServer } from '../../front/http_server.ts';
 import { Port } from '../../front/port.ts';
@@ -18,6 +19,8 @@ export const commands: Commands<LocalCommand> = { 'grpc-proxy': { ...GRPC_PROXY,
 async function run(argv: readonly string[]): Promise<void> {
   const options = readProxyCommandLine(argv);
   const { host, port, tls } = options;
+  const console = new Console('info');
+  const stop = stopSignal(console);
   countBuffersAsObjects();
   const endpoints = new FixedEndpoints(options.endpoints);
   const metrics = (): string => grpc.metrics.render(front.connectionCount);
@@ -29,8 +32,9 @@ async function run(argv: readonly string[]): Promise<void> {
   });
   const front = new Port(http, grpc);
   await front.listen({ host, port }, tls);
-  console.log(`gRPC at ${host}:${port}, for ${options.endpoints.join(', ')}`);
-  await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
+  console.line(`gRPC at ${host}:${port}, for ${options.endpoints.join(', ')}`);
+  void notifyReady(console);
+  await untilStopped(stop);
   await front.drain(grpcProxyLimits.drainMs);
   front.close();
 }
