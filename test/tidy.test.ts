@@ -58,7 +58,7 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'node/proxy': {
     values: [
-      ...['api', 'config', 'gateway', 'metrics'],
+      ...['api', 'config', 'gateway', 'member/bootstrap', 'metrics'],
       ...['node/common', 'node/console', 'node/front', 'node/supervisor'],
     ],
     types: ['node/cli'],

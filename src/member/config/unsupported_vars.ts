@@ -53,7 +53,7 @@ export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reas
   ETCD_PEER_CRL_FILE: ['', PEERS],
   ETCD_PEER_KEY_FILE: ['', TLS],
   ETCD_PEER_TRUSTED_CA_FILE: ['', TLS],
-  ETCD_PROXY: ['off', 'a proxy is started by npm run proxy'],
+  ETCD_PROXY: ['off', 'a proxy is started by npm run proxy or npm run member'],
   ETCD_TRUSTED_CA_FILE: ['', TLS],
   ETCD_UNSAFE_NO_FSYNC: ['false', 'nothing is acknowledged before it is durable'],
 };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MemberDiscovery, peersByDns } from './member_discovery.ts';
+import { MemberDiscovery, peersByDns, peersByToken } from './member_discovery.ts';
 import { type MemberList, originOf, readMemberList } from './member_list.ts';
 
 test('reads a list of members in each format', () => {
@@ -30,6 +30,20 @@ test.each([
   ['', null],
 ])('the origin of %j is %j', (text, origin) => {
   expect(originOf(text)).toBe(origin);
+});
+
+test('finds the peer URLs that members have registered at a discovery service', async () => {
+  const nodes = [
+    { key: '/t/2', value: 'b=http://b:2380,b=https://b:2381', createdIndex: 9 },
+    { key: '/t/_config', dir: true, createdIndex: 1 },
+    { key: '/t/3', value: 'rubbish', createdIndex: 3 },
+    { key: '/t/1', value: 'a=http://a:2380', createdIndex: 4 },
+  ];
+  const found = (response: Response) => peersByToken('http://d/t', async () => response);
+  expect(await found(Response.json({ action: 'get', node: { key: '/t', nodes } }))).toEqual([
+    ...['http://a:2380', 'http://b:2380', 'https://b:2381'],
+  ]);
+  expect(await found(new Response('busy', { status: 503 }))).toEqual([]);
 });
 
 /** A cluster whose URLs return the lists of the test. */

@@ -1,6 +1,8 @@
 import { proxyLimits } from '../../config/proxy.ts';
+import { DiscoveryClient } from '../../member/bootstrap/discovery_client.ts';
+import type { Fetch } from '../../member/bootstrap/http_body.ts';
 import type { Lookup } from '../supervisor/system_resolver.ts';
-import type { MemberList, Search } from './member_list.ts';
+import { type MemberList, originOf, type Search } from './member_list.ts';
 
 /** The DNS name of a cluster, from --discovery-srv and --discovery-srv-name. */
 export interface SrvName {
@@ -15,6 +17,8 @@ export type Start =
   | { readonly kind: 'clients'; readonly urls: readonly string[] }
   /** Peer URLs of members, from --initial-cluster. */
   | { readonly kind: 'peers'; readonly urls: readonly string[] }
+  /** The URL at which members have registered their peer URLs, from --discovery. */
+  | { readonly kind: 'token'; readonly url: string }
   /** A DNS name whose records contain peer URLs. */
   | { readonly kind: 'srv'; readonly name: SrvName };
 
@@ -60,7 +64,15 @@ export class MemberDiscovery {
     const search = this.#start.kind === 'clients' ? 'clients' : 'peers';
     const known = this.#known;
     const now = search === 'clients' ? known?.clientUrls : known?.peerUrls;
-    for (const url of new Set([...(now ?? []), ...(await this.#named())])) {
+    const list = await this.#firstList(now ?? [], search);
+    if (list !== null) return list;
+    // Only now, so that a running proxy does not depend on DNS or the discovery service.
+    const named = (await this.#named()).filter((url) => !now?.includes(url));
+    return this.#firstList(named, search);
+  }
+
+  async #firstList(urls: readonly string[], search: Search): Promise<MemberList | null> {
+    for (const url of new Set(urls)) {
       const list = await this.#lookups.list(url, search);
       if (list !== null && this.#isSameCluster(list) && list.peerUrls.length > 0) return list;
     }
@@ -69,6 +81,7 @@ export class MemberDiscovery {
 
   async #named(): Promise<readonly string[]> {
     const start = this.#start;
+    if (start.kind === 'token') return peersByToken(start.url);
     return start.kind === 'srv' ? this.#lookups.resolve(start.name) : start.urls;
   }
 
@@ -81,6 +94,15 @@ export class MemberDiscovery {
 
 function hasPath(url: string): boolean {
   return new URL(url).pathname !== '/';
+}
+
+/** The peer URLs that members have registered, oldest first; none if the service does not say. */
+export async function peersByToken(url: string, send: Fetch = fetch): Promise<readonly string[]> {
+  const registry = await new DiscoveryClient(url, send).get('').catch(() => null);
+  const nodes = [...(registry?.node.nodes ?? [])].sort((a, b) => a.createdIndex - b.createdIndex);
+  // Each value is a list of name=url, in which the name may repeat.
+  const pairs = nodes.flatMap(({ value }) => value.split(','));
+  return pairs.flatMap((pair) => originOf(pair.slice(pair.indexOf('=') + 1)) ?? []);
 }
 
 /** The members' current peer URLs in DNS: https before http, as in etcd. */

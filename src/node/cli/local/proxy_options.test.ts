@@ -54,7 +54,8 @@ test('reads a DNS name', () => {
 });
 
 test.each([
-  ['', {}, 'one of --endpoints, --initial-cluster, --discovery-srv is missing'],
+  ['', {}, 'one of --endpoints, --initial-cluster, --discovery, --discovery-srv is missing'],
+  ['--discovery token', {}, '--discovery must be a URL like'],
   ['--endpoints a --initial-cluster a=http://a:1', {}, 'exclude each other'],
   ['--endpoints a --proxy off', {}, '--proxy must be one of on, readonly, not "off"'],
   ['--endpoints http://a/?x', {}, '--endpoints must be URLs like'],
@@ -82,4 +83,9 @@ test('reads the name of a cluster, and endpoints with a path', () => {
 
 test('the help text lists every flag', () => {
   expect(helpText(PROXY)).toMatch(/--proxy-dial-timeout <ms> .*\(default: 1000\)/);
+});
+
+test('takes a discovery URL as etcd does', () => {
+  const { start } = read('-name p --proxy on -discovery https://d.example/token');
+  expect(start).toEqual({ kind: 'token', url: 'https://d.example/token' });
 });

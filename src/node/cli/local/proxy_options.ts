@@ -59,7 +59,7 @@ const FLAGS: readonly FlagSection[] = [
     ],
   ],
   [
-    'Where the cluster is (one of the three)',
+    'Where the cluster is (one of the four)',
     [
       {
         flag: 'endpoints',
@@ -71,6 +71,11 @@ const FLAGS: readonly FlagSection[] = [
         flag: 'initial-cluster',
         value: '<name=url,…>',
         meaning: 'Peer URLs of members, as in their own settings',
+      },
+      {
+        flag: 'discovery',
+        value: '<url>',
+        meaning: 'The discovery URL at which the members have met',
       },
       {
         flag: 'discovery-srv',
@@ -188,7 +193,7 @@ function checkOthers(line: CommandLine): void {
 
 /** Where to find the members; without URLs if the command line is invalid. */
 function startOf(line: CommandLine): Start {
-  const sources = ['endpoints', 'initial-cluster', 'discovery-srv'];
+  const sources = ['endpoints', 'initial-cluster', 'discovery', 'discovery-srv'];
   const [source, second] = sources.filter((flag) => line.has(flag));
   if (source === undefined) line.refuse(`one of --${sources.join(', --')} is missing`);
   if (second !== undefined) line.refuse(`--${source} and --${second} exclude each other`);
@@ -198,6 +203,7 @@ function startOf(line: CommandLine): Start {
     const suffix = line.optional('discovery-srv-name', textValue) ?? '';
     return { kind: 'srv', name: { domain, suffix } };
   }
+  if (source === 'discovery') return { kind: 'token', url: line.optional(source, httpUrl) ?? '' };
   if (source === 'endpoints') {
     const urls = line.optional(source, endpointUrls) ?? [];
     return { kind: 'clients', urls: urls.map(readCluster(line)) };
@@ -209,6 +215,11 @@ function peerUrls(text: string): string[] {
   const pairs = readPairs(text);
   if (typeof pairs === 'string') throw new Wanted(`a list of name=url (${pairs})`);
   return pairs.map(([, url]) => originOf(withScheme(url)) ?? notUrls());
+}
+
+function httpUrl(text: string): string {
+  if (/^https?:\/\//.test(text) && URL.canParse(text)) return text;
+  throw new Wanted('a URL like https://discovery.example/<token>');
 }
 
 function notUrls(): never {
