@@ -6,6 +6,8 @@ import { eventually, freeFirstPort, type RunningCluster, Workshop } from './clus
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';
 import { v2 } from './v2_client.ts';
 
+const program = new URL('../../src/node/bootstrap.mjs', import.meta.url).pathname;
+
 /** An unmodified etcd 3.4 with our discovery service. */
 describe.skipIf(withoutEtcd)(`real etcd members with our discovery service${skipNote}`, () => {
   const workshop = new Workshop();
@@ -22,7 +24,7 @@ describe.skipIf(withoutEtcd)(`real etcd members with our discovery service${skip
   async function bootstrap(url: string): Promise<void> {
     const others = new Workshop();
     try {
-      const ports = await freePorts(8);
+      const ports = await freePorts(9);
       const start = (i: number, flags: readonly string[] = []) => {
         const pair = [must(ports[2 * i], 'a port'), must(ports[2 * i + 1], 'a port')] as const;
         return new RealEtcd(others, `e${i + 1}`, pair, ['--discovery', url, ...flags]);
@@ -40,6 +42,13 @@ describe.skipIf(withoutEtcd)(`real etcd members with our discovery service${skip
       expect(all.map(({ peerURLs }) => peerURLs.join()).sort()).toEqual(
         members.map(({ peerUrl }) => peerUrl).sort(),
       );
+
+      // The command line of etcd's proxy, with our program.
+      const own = `http://127.0.0.1:${ports[8]}`;
+      const flags = ['--proxy', 'on', '-listen-client-urls', own, '-discovery', url];
+      const proxy = others.program(process.execPath, [program, 'member', ...flags]);
+      await proxy.waitFor(/proxy is ready/, 30_000);
+      expect((await v2(own, 'GET', path, { quorum: true })).node.value).toBe('yes');
 
       const late = start(3, ['--discovery-fallback', 'proxy']);
       await eventually('the fourth is a proxy', 30_000, () => isProxy(late, path));

@@ -161,6 +161,8 @@ describe('the gRPC proxy', () => {
     }
     expect(await (await fetch(`${url}/version`)).json()).toHaveProperty('etcdserver');
     expect((await fetch(`${url}/none`)).status).toBe(404);
+    // The reader of the log ends first, as in a pipeline at Ctrl-C.
+    child.stdout?.destroy();
     child.kill('SIGTERM');
     await once(child, 'exit');
     expect(child.exitCode).toBe(0);
