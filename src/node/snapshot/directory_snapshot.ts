@@ -16,6 +16,8 @@ import { hasDatabases } from '../supervisor/disk_fault.ts';
 import { saveSurvivor } from './save_snapshot.ts';
 import { withStoppedMembers } from './stopped_members.ts';
 
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
 /** Which data a snapshot of a directory has. */
 export interface DirectorySource {
   /** A data directory, or the directory of one member in it. */
@@ -28,27 +30,40 @@ export interface DirectorySource {
 /**
  * Saves a snapshot of a data directory that is not in use. The runtime writes to each database that
  * it opens, so it gets a copy: the directory may be the last one, on a failing or read-only disk.
- * @throws StartError
+ * @returns why it could not read other members @throws StartError
  */
-export async function saveDirectory(source: DirectorySource, path: string): Promise<void> {
+export async function saveDirectory(
+  source: DirectorySource,
+  path: string,
+): Promise<readonly string[]> {
   const { dataDir, member, named } = source;
   const isOfMember = hasDatabases(dataDir);
   const directory = new DataDirectory(isOfMember ? dirname(dataDir) : dataDir);
   directory.rejectEtcdDirectory();
   DirectoryLock.checkUnused(directory.path);
-  const names = isOfMember ? [basename(dataDir)] : directory.members;
-  if (names.length === 0) throw new StartError(`${dataDir} has no database of a member`);
+  const all = isOfMember ? [basename(dataDir)] : directory.members;
+  // All members of a named cluster are in one process.
+  const isChosen = (name: string) => member === undefined || named !== undefined || name === member;
+  const names = all.filter(isChosen);
+  if (names.length === 0) {
+    throw new StartError(`${dataDir} has no database of ${member ?? 'a member'}`);
+  }
   const cluster = directory.clusterName ?? defaults.clusterName;
   const copies = mkdtempSync(join(dirname(path), `${basename(path)}.copy-`));
+  const remove = () => rmSync(copies, { recursive: true, force: true });
+  const interrupt = () => process.once('exit', remove).exit(130);
+  for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     const paths = new Map(names.map((name) => [name, join(copies, name)]));
     for (const [name, copy] of paths) copyDatabases(directory.memberPath(name), copy);
-    const problem = await withStoppedMembers({ cluster, paths, named }, (client) =>
-      saveSurvivor(client, path, member),
-    );
-    if (problem !== null) throw new StartError(`cannot read ${dataDir}: ${problem}`);
+    return await withStoppedMembers({ cluster, paths, named }, async (client) => {
+      const { isSaved, problems } = await saveSurvivor(client, path, member);
+      if (!isSaved) throw new StartError(`cannot read ${dataDir}: ${problems.join('; ')}`);
+      return problems;
+    });
   } finally {
-    rmSync(copies, { recursive: true, force: true });
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+    remove();
   }
 }
 

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import type { RestoredMember } from '../../api/backup/restore_step.ts';
 import { BUMP_REVISION } from '../../config/restore.ts';
 import type { Console } from '../common/console.ts';
@@ -40,6 +40,8 @@ export async function recoverMember(member: StartingMember): Promise<void> {
       `${FLAG} has no effect, because the previous start had it too. ` +
         'To force another new cluster, start once without it',
     );
+  } else if (existsSync(directory.ownSnapshotPath)) {
+    throw new StartError(`a start with ${FLAG} was interrupted: start with it again`);
   }
   directory.recordForced(forceNewCluster);
   if (pending !== null) directory.removeRestore();
@@ -61,14 +63,14 @@ async function force(member: StartingMember): Promise<void> {
   const { directory, self, console } = member;
   const noData = () => console.warning(`${FLAG} has no effect: ${directory.path} has no data`);
   if (!hasDatabases(directory.memberPath(self.name))) return noData();
-  const path = directory.snapshotPath;
+  const path = directory.ownSnapshotPath;
   try {
     await withStoppedMembers(databaseOf(member), async (client) => {
       const { found } = await client.survivors();
       if (found[0]?.lastEntry?.index === 0 && found[0].restoredBy === null) return noData();
       console.line(`${FLAG}: making a new cluster of ${self.name} alone`);
-      const problem = await saveSurvivor(client, path);
-      if (problem !== null) throw new StartError(problem);
+      const { isSaved, problems } = await saveSurvivor(client, path);
+      if (!isSaved) throw new StartError(problems.join('; '));
       const snapshot = openSnapshot(path, false);
       const replaces = snapshot.info?.cluster;
       const plan = { id: newRestoreId(), members: [self], bumpRevision: BUMP_REVISION, replaces };

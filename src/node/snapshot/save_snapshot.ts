@@ -52,16 +52,16 @@ export function mostUpToDate(statuses: readonly RestoreStatus[]): RestoreStatus 
 /**
  * Saves all that the most up-to-date member has stored, with or without a quorum.
  * @param only the name of the one member to ask
- * @returns null, or why no member has responded to the operator @throws StartError
+ * @returns whether any member has responded to the operator, and why others have not
+ * @throws StartError
  */
 export async function saveSurvivor(
   client: DeploymentClient,
   path: string,
   only?: string,
-): Promise<string | null> {
+): Promise<{ readonly isSaved: boolean; readonly problems: readonly string[] }> {
   const { found, problems } = await client.survivors(only);
   const best = mostUpToDate(found);
-  if (best === undefined) return problems.join('; ');
-  await saveSnapshot((signal) => client.snapshot(best.name, signal), path);
-  return null;
+  if (best) await saveSnapshot((signal) => client.snapshot(best.name, signal), path);
+  return { isSaved: best !== undefined, problems };
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { StartError } from '../common/start_error.ts';
+import { messageOf, StartError } from '../common/start_error.ts';
 import { bundleWorker, workerEntry } from '../supervisor/bundle.ts';
 import type { DirectoryLock } from '../supervisor/directory_lock.ts';
 import { diskFaultIn } from '../supervisor/disk_fault.ts';
@@ -73,8 +73,8 @@ export async function withStoppedMembers<T>(
       ),
     );
   } catch (error) {
-    // Only the runtime's log has the cause of a failed write.
-    throw faults.size > 0 ? new StartError([...faults].join('; ')) : error;
+    // Only the runtime's log has the cause of a failure of SQLite.
+    throw faults.size > 0 ? new StartError([messageOf(error), ...faults].join('; ')) : error;
   } finally {
     await Promise.all(processes.map((each) => each.stop()));
     for (const name of paths.keys()) lock?.setMember(name, null);

@@ -168,6 +168,11 @@ export class DataDirectory {
     return join(this.path, 'restore.snapshot');
   }
 
+  /** The snapshot of the member's own data, while --force-new-cluster installs it. */
+  get ownSnapshotPath(): string {
+    return join(this.path, 'force.snapshot');
+  }
+
   /** @throws StartError */
   readRestore(): RestoreRecord | null {
     return this.readJson('restore.json', isRestoreRecord);

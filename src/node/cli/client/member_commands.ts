@@ -63,7 +63,7 @@ export const commands: Commands = {
 };
 
 /** An operator needs the list most when the quorum is lost. */
-async function readMembers(task: Task): Promise<messages.MemberListResponse> {
+export async function readMembers(task: Task): Promise<messages.MemberListResponse> {
   const consistency = task.text('consistency');
   if (consistency !== null && !['l', 's'].includes(consistency)) {
     throw new Failure(`unknown consistency flag "${consistency}"`, Exit.format);

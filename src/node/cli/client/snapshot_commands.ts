@@ -3,13 +3,14 @@ import { resolve } from 'node:path';
 import { isClusterUrl } from '../../../api/clusters/url.ts';
 import { EtcdError } from '../../../client/index.ts';
 import { DeploymentClient } from '../../snapshot/deployment_client.ts';
+import type { DirectorySource } from '../../snapshot/directory_snapshot.ts';
 import { isEtcdFile } from '../../snapshot/etcd_file.ts';
 import { unconfirmedNotice } from '../../snapshot/loss_notice.ts';
 import { saveSnapshot, saveSurvivor } from '../../snapshot/save_snapshot.ts';
 import { snapshotStatus } from '../../snapshot/snapshot_status.ts';
 import { StoredSnapshot } from '../../snapshot/stored_snapshot.ts';
 import type { Commands } from '../command.ts';
-import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
+import { badArguments, Exit, Failure, failureOf } from '../failure.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG } from '../global_flags.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Target } from '../target.ts';
@@ -59,9 +60,9 @@ export const commands: Commands = {
       if (path === undefined || more.length > 0) {
         throw badArguments('snapshot save expects one argument');
       }
-      await saveCluster(task, path);
+      const problems = await saveCluster(task, path);
       task.out.line(`Snapshot saved at ${path}`);
-      describe(task, path);
+      describe(task, path, problems);
     },
   },
   'snapshot status': {
@@ -84,16 +85,15 @@ async function snapshot(task: Task): Promise<void> {
   }
   task.check('<file>');
   const path = resolve(task.args[0] ?? '');
-  if (dataDir === null) await saveCluster(task, path, member);
-  else {
-    // Loaded on demand, because the installed package may have to install the runtime first.
-    const { saveDirectory } = await import('../../snapshot/directory_snapshot.ts');
-    const named = task.text('cluster') ?? undefined;
-    await saveDirectory({ dataDir: resolve(dataDir), member, named }, path);
-  }
+  const problems = await (dataDir === null
+    ? saveCluster(task, path, member)
+    : saveOffline(
+        { dataDir: resolve(dataDir), member, named: task.text('cluster') ?? undefined },
+        path,
+      ));
   const { revision } = isEtcdFile(path) ? snapshotStatus(path) : infoOf(path);
   task.out.line(`Snapshot saved at ${path}: ${statSync(path).size} bytes, revision ${revision}`);
-  describe(task, path);
+  describe(task, path, problems);
 }
 
 function infoOf(path: string): StoredSnapshot['info'] {
@@ -102,36 +102,44 @@ function infoOf(path: string): StoredSnapshot['info'] {
   return stored.info;
 }
 
-/** Warns of a snapshot that no quorum has confirmed. */
-function describe({ err }: Task, path: string): void {
-  if (!isEtcdFile(path)) for (const line of unconfirmedNotice(infoOf(path))) err.line(line);
+/** Warns of a snapshot that no quorum has confirmed. @param problems of the other members */
+function describe({ err }: Task, path: string, problems: readonly string[]): void {
+  const notice = isEtcdFile(path) ? [] : unconfirmedNotice(infoOf(path));
+  if (notice.length === 0) return;
+  for (const line of [...notice, ...problems.map((text) => `Not compared: ${text}`)])
+    err.line(line);
 }
 
-/** Saves as the operator if the token may be the operator's, and otherwise as a client. */
-async function saveCluster(task: Task, path: string, member?: string): Promise<void> {
+async function saveOffline(source: DirectorySource, path: string): Promise<readonly string[]> {
+  // Loaded on demand, because the installed package may have to install the runtime first.
+  const { saveDirectory } = await import('../../snapshot/directory_snapshot.ts');
+  return saveDirectory(source, path);
+}
+
+/**
+ * Saves as the operator if the token is the operator's, and otherwise as a client.
+ * @returns why other members have not responded
+ */
+async function saveCluster(task: Task, path: string, member?: string): Promise<readonly string[]> {
   const operator = task.asOperator();
-  const { token } = operator.access;
-  const problem =
-    token === undefined
-      ? "the operator's token, or snapshot --data-dir, saves a member without a quorum"
-      : await saveSurvivor(
-          new DeploymentClient(operator.urls, token, operator.fetch),
-          path,
-          member,
-        );
-  if (problem === null) return;
-  if (member !== undefined) throw new Failure(`cannot save ${member}: ${problem}`);
+  const { urls, fetch, access } = operator;
+  let advice = 'EDGETCD_OPERATOR_TOKEN or snapshot --data-dir saves one member without a quorum';
+  if (access.token !== undefined) {
+    const client = new DeploymentClient(urls, access.token, fetch);
+    const { isSaved, problems } = await saveSurvivor(client, path, member);
+    if (isSaved) return problems;
+    advice = `the operator's request has failed: ${problems.join('; ')}`;
+  }
+  if (member !== undefined) throw new Failure(`cannot choose ${member}: ${advice}`);
   try {
-    await saveAsClient(operator.urls.every(isClusterUrl) ? operator : task.target, path);
+    await saveAsClient(urls.every(isClusterUrl) ? operator : task.target, path);
+    return [];
   } catch (error) {
-    const failure = error instanceof EtcdError ? asFailure(error) : null;
-    // These exit codes have their own advice.
-    const isExplained = token === undefined && failure?.exit !== Exit.error;
-    if (failure === null || isExplained || failure.exit === Exit.connection) throw error;
-    throw new Failure(
-      `${failure.message}\n${token ? 'as the operator: ' : ''}${problem}`,
-      failure.exit,
-    );
+    const failure = error instanceof EtcdError ? failureOf(error) : null;
+    // A refused login or connection has advice of its own, unless a token was meant to replace it.
+    const isDenied = failure?.exit === Exit.denied && access.token !== undefined;
+    if (failure === null || (failure.exit !== Exit.error && !isDenied)) throw error;
+    throw new Failure(`${failure.message}\n${advice}`, failure.exit);
   }
 }
 
