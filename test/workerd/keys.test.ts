@@ -166,6 +166,28 @@ describe('a time to live', () => {
   });
 });
 
+describe('a repeat with an idempotency key', () => {
+  it('gets the first response, and has no effect', async () => {
+    const before = (await leases()) as object[];
+    const twice = async (method: string, url: string, key: string, others: Headers = {}) => {
+      const headers = { ...others, 'idempotency-key': key };
+      const once = () => send(method, url, headers).then((it) => [it.status, ...it.headers]);
+      const first = await once();
+      expect(await once()).toEqual(first);
+      return first[0];
+    };
+    const absent = { 'if-none-match': '*' };
+    expect(await twice('PUT', 'once?ttl=600', 'first', absent)).toBe(201);
+    expect(await twice('PUT', 'once?ttl=600', 'second', absent)).toBe(412);
+    expect(await statusOf(put('once?ttl=600', 'other', { 'idempotency-key': 'first' }))).toBe(400);
+    expect([await readValue('once'), await leases()]).toMatchObject([
+      '',
+      { length: before.length + 1 },
+    ]);
+    expect(await twice('DELETE', 'once', 'third')).toBe(204);
+  });
+});
+
 describe('a prefix', () => {
   it('is listed in pages of one revision, and deleted', async () => {
     for (const key of ['p.', 'p/a&b+', 'p/%ff', 'p/%ff%00', 'p0']) await put(key, 'old');
@@ -220,11 +242,12 @@ describe('a user', () => {
       await statusOf(put('life', 'a', ann)),
       await statusOf(send('DELETE', 'life', { ...ann, 'if-match': 'W/"1"' })),
       await statusOf(get('?prefix', ann)),
-      await statusOf(put('inbox?ttl=60', 'a', ann)),
+      await statusOf(put('inbox?ttl=60', 'a', { ...ann, 'idempotency-key': 'a' })),
+      await statusOf(put('inbox?ttl=60', 'a', { ...ann, 'idempotency-key': 'a' })),
       await statusOf(put('inbox', 'a', { ...ann, 'if-none-match': '*' })),
       await statusOf(get('inbox', { ...ann, 'if-none-match': '*' })),
       await statusOf(send('DELETE', 'inbox', ann)),
     ];
-    expect(statuses).toEqual([400, 401, 400, 404, 403, 403, 403, 204, 403, 403, 204]);
+    expect(statuses).toEqual([400, 401, 400, 404, 403, 403, 403, 204, 204, 403, 403, 204]);
   });
 });

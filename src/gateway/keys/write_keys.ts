@@ -29,8 +29,6 @@ export async function putKey(
   const idempotency = given && { ...given, key: keyOfLease(given.key) };
   const granting = { ...calls.context, idempotency };
   const { ID } = await calls.call<{ ID: string }>('/v3/lease/grant', { TTL }, granting);
-  // An earlier request with this idempotency key may have attached the key to the same lease.
-  if (given) return write(calls, { ...put, lease: ID }, conditions);
   // The lease expires anyway if this fails.
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
@@ -41,9 +39,9 @@ export async function putKey(
   } catch (error) {
     // After an unknown outcome the key may exist, and only its lease may delete it.
     const isNothingDone = error instanceof MemberError && error.isNothingDone;
-    if (error instanceof EtcdError && outcomeOfError(error, isNothingDone) === 'none') {
-      await revoke();
-    }
+    const isRefused = error instanceof EtcdError && outcomeOfError(error, isNothingDone) === 'none';
+    // Another request with this idempotency key may have attached a key to the same lease.
+    if (isRefused && !given) await revoke();
     throw error;
   }
 }
