@@ -22,7 +22,7 @@ export interface MemoryBudget {
   /** Changes that are applied and not written to state rows yet. */
   readonly overlayBytesMax: number;
   /**
-   * The record of idempotency keys, 20,000 keys for each MiB. Every member holds all of it, and a
+   * The record of idempotency keys, 25,000 keys for each MiB. Every member holds all of it, and a
    * hash table of up to half its size. A command carries this limit of its proposer.
    */
   readonly idempotencyBytesMax: number;
@@ -121,7 +121,7 @@ export const namedMemory: MemoryBudget = {
   historyCacheBytesMax: 128 * KiB,
   /** Some hundred puts: a flush writes one row for each key that changed, and some of history. */
   overlayBytesMax: 512 * KiB,
-  /** Reached only at more than eight writes a second. */
+  /** Reached only at more than ten writes a second. */
   idempotencyBytesMax: 256 * KiB,
   /** The largest request, and some small ones beside it. */
   pendingProposalBytesMax: 2 * MiB,

@@ -44,7 +44,7 @@ const error = (name: ErrorName) => ERRORS[name][1];
 /** Enough writes to displace all earlier keys. */
 function flood(afterMs = 0, prefix = ''): void {
   const request: Request = { case: 'put', value: put('flood') };
-  for (let i = 0; i < 800; i++) send(`flood ${prefix}${i}`, request, { afterMs });
+  for (let i = 0; i < 1_000; i++) send(`flood ${prefix}${i}`, request, { afterMs });
 }
 const rows = () => {
   member.machine.flush();
@@ -154,7 +154,7 @@ describe('a write with an idempotency key', () => {
   });
 
   it('does not repeat a dropped grant, which has no revision of its own', () => {
-    for (let id = 1n; id < 800n; id++) send(`${id}`, { case: 'leaseGrant', value: grant(id) });
+    for (let id = 1n; id < 899n; id++) send(`${id}`, { case: 'leaseGrant', value: grant(id) });
     const again = send('1', { case: 'leaseGrant', value: grant(900n) }, { since: 1 });
     expect(again).toBe(error('idempotencyKeyForgotten'));
   });
@@ -162,7 +162,12 @@ describe('a write with an idempotency key', () => {
   it('stops a first attempt that arrives long after its repeat', () => {
     send('k', COUNT, { since: 1 });
     flood();
+    const repeat = (key: string, afterMs = 0) =>
+      send(key, COUNT, { since: member.machine.revision, afterMs });
+    const results = Array.from({ length: 600 }, (_, i) => repeat(`other ${i}`));
+    expect(results.at(-1)).toBe(error('idempotencyKeyForgotten'));
     expect(send('k')).toMatchObject(counted(1));
+    expect(repeat('later', doubtMs + 1)).toHaveProperty('response');
   });
 
   it('is in a backup, with the writes that the backup has', () => {

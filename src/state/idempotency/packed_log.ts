@@ -76,6 +76,15 @@ export class PackedLog {
     this.#buildTable();
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether the log could drop a row and keep all items from that time on. */
+  hasRowBefore(timeMs: number): boolean {
+    return this.#segments.length > 1 && (this.#segments[0] as Segment).newest.timeMs < timeMs;
+  }
+
   /** The newest item with this digest. */
   get(digest: Uint8Array): LogItem | null {
     const place = (this.#slots[this.#slotOf(digest, 0)] as number) - 1;
@@ -106,14 +115,13 @@ export class PackedLog {
 
   /**
    * Drops the oldest rows, but never the last, while the log is too large or they have expired.
+   * @param keptMs items from this time on stay, however large the log is
    * @returns the newest of the dropped items, or null
    */
-  trim(bytesMax: number, expiredMs: number): Moment | null {
+  trim(bytesMax: number, expiredMs: number, keptMs = Number.POSITIVE_INFINITY): Moment | null {
     let dropped: Moment | null = null;
-    while (this.#segments.length > 1) {
-      const { writer, newest } = this.#segments[0] as Segment;
-      if (this.#bytes <= bytesMax && newest.timeMs >= expiredMs) break;
-      this.#segments.shift();
+    while (this.hasRowBefore(this.#bytes > bytesMax ? keptMs : expiredMs)) {
+      const { writer, newest } = this.#segments.shift() as Segment;
       this.#first++;
       this.#bytes -= writer.length;
       dropped = later(dropped ?? NEVER, newest);

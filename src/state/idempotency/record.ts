@@ -26,15 +26,21 @@ const UNNUMBERED = 4;
 
 const FORGOTTEN_KEY = Uint8Array.of(0);
 
-/** The share of each log in `bytesMax`, and the largest result. */
-const SHARE = { firsts: 5 / 8, repeats: 1 / 8, results: 1 / 4, result: 1 / 16 } as const;
+/** Shares of `bytesMax`. Both logs of keys have one together. */
+const SHARE = {
+  keys: 3 / 4,
+  repeats: 1 / 8,
+  recentRepeats: 1 / 2,
+  results: 1 / 4,
+  result: 1 / 16,
+} as const;
 
 interface Logs {
   /** Writes that their first attempt has applied. */
   readonly firsts: PackedLog;
   /**
    * Writes that a repeat has applied. Their first attempt may still arrive, and nothing but its key
-   * would stop it. They are rare, so their own log keeps them for the full time under any load.
+   * would stop it. So no load displaces a recent one: the record rather refuses further repeats.
    */
   readonly repeats: PackedLog;
   /** The results that are too large to stand beside their keys. */
@@ -69,16 +75,19 @@ export class IdempotencyRecord {
 
   /**
    * The earlier write with this key. `forgotten`: the request is a repeat, and the record cannot
-   * tell whether its first attempt was applied.
+   * rule out that its first attempt was applied, or will be.
    */
-  find({ digest, since }: Idempotency, timeMs: number): Recorded | 'forgotten' | null {
+  find({ digest, since, bytesMax }: Idempotency, timeMs: number): Recorded | 'forgotten' | null {
     const { firsts, repeats } = this.#logs;
     const item = newer(firsts.get(digest), repeats.get(digest));
     if (item && item.timeMs >= timeMs - idempotencyLimits.keepMs) return this.#read(digest, item);
     if (since === 0n) return null;
     if (item && item.revision > since) return 'forgotten';
+    const recentMs = timeMs - idempotencyLimits.doubtMs;
+    const isFull = repeats.bytes >= SHARE.recentRepeats * bytesMax;
+    if (isFull && !repeats.hasRowBefore(recentMs)) return 'forgotten';
     const forgotten = this.#newestForgotten;
-    const isRecent = forgotten.timeMs >= timeMs - idempotencyLimits.doubtMs;
+    const isRecent = forgotten.timeMs >= recentMs;
     return isRecent && forgotten.revision > since ? 'forgotten' : null;
   }
 
@@ -104,15 +113,16 @@ export class IdempotencyRecord {
     body[FINGERPRINT_BYTES] =
       (isInline ? INLINE : result ? APART : NOWHERE) + (isUnnumbered ? UNNUMBERED : 0);
     body.set(inline, FINGERPRINT_BYTES + 1);
-    const [log, share] = since === 0n ? [firsts, SHARE.firsts] : [repeats, SHARE.repeats];
+    const [log, share] = since === 0n ? [firsts, SHARE.keys] : [repeats, SHARE.repeats];
     this.#unflushedBytes += log.add(digest, { timeMs, revision, body }, share * bytesMax);
     if (result !== null && !isInline) {
       const item = { timeMs, revision, body: result };
       this.#unflushedBytes += results.add(digest, item, SHARE.results * bytesMax);
     }
     const expiredMs = timeMs - idempotencyLimits.keepMs;
-    this.forget(firsts.trim(SHARE.firsts * bytesMax, expiredMs));
-    this.forget(repeats.trim(SHARE.repeats * bytesMax, expiredMs));
+    const recentMs = timeMs - idempotencyLimits.doubtMs;
+    this.forget(repeats.trim(SHARE.repeats * bytesMax, expiredMs, recentMs));
+    this.forget(firsts.trim(SHARE.keys * bytesMax - repeats.bytes, expiredMs));
     results.trim(SHARE.results * bytesMax, expiredMs);
   }
 
