@@ -4,11 +4,15 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { fromBinary, fromJson, toBinary } from '@bufbuild/protobuf';
+import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { Etcd3, type IKeyValue, type Watcher } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { Counter } from '../../src/api/gen/counter_pb.ts';
 import { must } from '../../src/lib/assert.ts';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
+import { runEdgetcd } from './edgetcd.ts';
 import { Etcdctl, hasEtcd, hasEtcdctl } from './etcdctl.ts';
 import { freePorts } from './real_etcd.ts';
 
@@ -74,6 +78,36 @@ function note(watcher: Watcher): string[] {
  * imported). The stricter default reports a conflict in every transaction, with etcd as well.
  */
 const SERIALIZABLE = 1;
+
+it('an idempotency key counts once by gRPC, by the fast path and by `edgetcd incr`', async () => {
+  const [first = '', second = '', third = ''] = cluster.endpoints;
+  const { input, output } = Counter.method.increment;
+  const grpc = new Client(new URL(first).host, credentials.createInsecure());
+  const byGrpc = (more: Record<string, string> = {}) =>
+    new Promise((resolve) => {
+      const metadata = Metadata.fromHttp2Headers({ 'idempotency-key': 'once', ...more });
+      const request = Buffer.from(toBinary(input, fromJson(input, { key: btoa('n'), by: '-2' })));
+      const decode = (bytes: Buffer) => fromBinary(output, bytes).value;
+      const path = '/edgetcd.Counter/Increment';
+      grpc.makeUnaryRequest(path, Buffer.from, decode, request, metadata, (error, value) =>
+        resolve(error?.code ?? value),
+      );
+    });
+  expect(await byGrpc()).toBe(-2n);
+  expect(await byGrpc({ 'idempotency-since': '1' })).toBe(-2n);
+  expect(await byGrpc({ 'idempotency-since': 'now' })).toBe(3);
+  grpc.close();
+  const body = '{"key_utf8":"n","by":"-2"}';
+  const init = { method: 'POST', body, headers: { 'idempotency-key': 'once' } };
+  const response = await fetch(`${second}/v3/kv/increment`, init);
+  expect(await response.json()).toMatchObject({ value: '-2' });
+  const incr = (flags: string) => runEdgetcd(third, `incr n --by -2 ${flags}`.split(' '));
+  expect(await incr('--idempotency-key once')).toMatchObject({ code: 0, output: '-2\n' });
+  expect(await incr('--min -3')).toMatchObject({
+    errors: expect.stringContaining('below its min'),
+  });
+  expect((await incr('-w json')).output).toContain('"value":-4');
+});
 
 describe('the npm client etcd3', () => {
   it('puts, gets and deletes', async () => {

@@ -10,16 +10,7 @@ export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const votes = new Etcd({ binding: env.STORE }).namespace('votes/');
     if (request.method === 'GET') return Response.json(await votes.getAll().numbers());
-    const choice = new URL(request.url).pathname.slice(1);
-    for (;;) {
-      const kv = await votes.get(choice).kv();
-      const { succeeded } = await votes
-        .txn()
-        .if(choice, 'Mod', '==', kv?.modRevision ?? 0)
-        .then(votes.put(choice).value((kv?.number() ?? 0) + 1))
-        .commit();
-      // Otherwise another vote was counted in between.
-      if (succeeded) return new Response(null, { status: 204 });
-    }
+    await votes.increment(new URL(request.url).pathname.slice(1));
+    return new Response(null, { status: 204 });
   },
 };

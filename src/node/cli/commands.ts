@@ -133,6 +133,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
   },
   extra: {
     ls: ['list keys by folders', () => import('./client/folder_command.ts')],
+    incr: ['add to a counter', keys],
     edit: ['change a value in an editor', () => import('./client/edit_command.ts')],
     log: ['list past changes', history],
     diff: ['compare two revisions', history],

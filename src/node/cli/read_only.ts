@@ -11,7 +11,8 @@ const STREAMS = ['/v3/watch', '/v3/election/observe', '/v3/maintenance/snapshot'
 function isReading(url: string, { method = 'GET', body }: RequestInit = {}): boolean {
   if (method === 'GET') return true;
   const path = /\/v3\/.*$/.exec(url)?.[0] ?? '';
-  if (path === '/v3/kv/txn') return !/"request_(put|delete_range|txn)"/.test(String(body));
+  if (path === '/v3/kv/txn')
+    return !/"request_(put|increment|delete_range|txn)"/.test(String(body));
   // The request for the list of alarms is empty.
   if (path === '/v3/maintenance/alarm') return String(body) === '{}';
   return isRead(path) || STREAMS.includes(path);

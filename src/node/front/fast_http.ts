@@ -200,6 +200,7 @@ export class FastConnection implements Operation {
 function isFastPath(message: { readonly $typeName: string }): boolean {
   switch (message.$typeName) {
     case 'etcdserverpb.PutRequest':
+    case 'etcdserverpb.IncrementRequest':
     case 'etcdserverpb.LeaseKeepAliveRequest':
       return true;
     case 'etcdserverpb.RangeRequest':

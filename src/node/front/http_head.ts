@@ -22,7 +22,7 @@ const HEADER = /^([\w!#$%&'*+.^`|~-]+): *([ -~\x80-\xff]*?) *$/;
 const HOST = /^[\w.~:[\]-]+$/;
 const LENGTH = /^\d{1,15}$/;
 const TOKEN = /^[!-~]+$/;
-const SESSION_PATH = /^\/v3\/(kv\/(put|range|deleterange|txn)|lease\/keepalive)$/;
+const SESSION_PATH = /^\/v3\/(kv\/(put|range|deleterange|txn|increment)|lease\/keepalive)$/;
 
 /** Headers that a session can carry, and those that do not affect a call. */
 const KNOWN: ReadonlySet<string> = new Set([

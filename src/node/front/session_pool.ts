@@ -188,7 +188,8 @@ class SessionCall implements UpstreamCall, Operation {
     // Only methods of the gateway are registered, and all of them have a number in sessions.
     const method = methodNumber(this.#method.path as SessionPath);
     const timeoutMs = Math.ceil(this.#context.timeoutMs ?? 0);
-    this.#id = this.#session.begin(method, bytes, timeoutMs, this);
+    const idempotency = this.#method.kind === 'unary' ? this.#context.idempotency : undefined;
+    this.#id = this.#session.begin(method, bytes, timeoutMs, this, Action.send, idempotency);
   }
 
   #end(error: EtcdError | null): void {

@@ -1,4 +1,5 @@
 import type { messages } from '../../../client/index.ts';
+import { utf8 } from '../../../lib/bytes.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import { FORMATS as ALL_FORMATS } from '../global_flags.ts';
@@ -38,6 +39,20 @@ export const commands: Commands = {
     notes: ['Without a value the command reads it from the standard input.'],
     examples: ['put config/color blue', 'put config/page < page.html'],
     run: put,
+  },
+  incr: {
+    about: 'Adds to a counter, and prints its new value.',
+    usage: '<key> [flags]',
+    formats: ['simple', 'json', 'protobuf'],
+    flags: [
+      { flag: 'by', value: '<n>', meaning: 'What to add; it may be negative', fallback: '1' },
+      { flag: 'min', value: '<n>', meaning: 'Fail if the value would be below this' },
+      { flag: 'max', value: '<n>', meaning: 'Fail if the value would be above this' },
+      { flag: 'ttl', value: '<seconds>', meaning: 'A new counter is deleted after this time' },
+      { flag: 'idempotency-key', value: '<text>', meaning: 'Count only once under this name' },
+    ],
+    examples: ['incr visits', 'incr stock --by -1 --min 0', 'incr rate/ann --max 100 --ttl 60'],
+    run: increment,
   },
   txn: {
     about: 'Reads a transaction from the standard input, and runs it.',
@@ -115,6 +130,29 @@ async function putIfUnchanged(
   const [found] = responses[0]?.responseRange?.kvs ?? [];
   const now = found === undefined ? 'the key does not exist' : `revision ${found.modRevision}`;
   throw new Failure(`changed meanwhile: ${now}; nothing was written`, Exit.changed);
+}
+
+async function increment(task: Task): Promise<void> {
+  const [name, ...more] = task.args;
+  if (name === undefined || more.length > 0) {
+    throw badArguments('incr needs one key; --by says what to add');
+  }
+  const [by, min, max] = ['by', 'min', 'max'].map((flag) => integerOf(task, flag));
+  const request = { key: utf8(name), by, min, max, ttl: wholeNumber(task, 'ttl') };
+  const idempotencyKey = task.line.optional('idempotency-key', String) ?? undefined;
+  const etcd = await task.etcd();
+  const response = await etcd.call('/v3/kv/increment', request, { idempotencyKey });
+  if (isMessage(task)) printMessage(task, 'IncrementResponse', response);
+  else task.out.line(`${response.value}`);
+}
+
+/** @throws Failure */
+function integerOf({ line }: Task, flag: string): bigint | undefined {
+  const text = line.optional(flag, String);
+  if (text === null) return undefined;
+  if (/^[+-]?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text))
+    return BigInt(text);
+  throw badArguments(`--${flag} must be an integer of 64 bits, not "${text}"`);
 }
 
 async function txn(task: Task): Promise<void> {
