@@ -30,6 +30,78 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'idempotency-key-ignored',
+    origin: 'Raft thesis §6.3: a client repeats a command at another member',
+    effect: 'a repeat is applied again',
+    edits: [
+      {
+        file: 'src/state/idempotency/execute_once.ts',
+        find: 'if (first !== null) {',
+        replace: 'if (first !== null && !MUTATED) {',
+      },
+    ],
+  },
+  {
+    name: 'forgotten-key-applied',
+    origin: 'Raft thesis §6.3: a command of an expired session must fail',
+    effect: 'a repeat whose key the record has dropped is applied again',
+    edits: [
+      {
+        file: 'src/state/idempotency/record.ts',
+        find: 'return isRecent && ',
+        replace: 'return isRecent && !MUTATED && ',
+      },
+    ],
+  },
+  {
+    name: 'idempotency-keys-not-flushed',
+    origin: 'Raft thesis §6.3: sessions are a part of the state',
+    effect: 'a member that restarts has lost the keys',
+    edits: [
+      {
+        file: 'src/state/store.ts',
+        find: '    this.idempotency.flush();',
+        replace: '    if (!MUTATED) this.idempotency.flush();',
+      },
+    ],
+  },
+  {
+    name: 'idempotency-keys-not-in-snapshot',
+    origin: 'Raft thesis §5.1: a snapshot must contain the sessions',
+    effect: 'a member that installs a snapshot has lost the keys',
+    edits: [
+      {
+        file: 'src/state/idempotency/record.ts',
+        find: '  rows(): Row[] {',
+        replace: '  rows(): Row[] {\n    if (MUTATED) return [];',
+      },
+    ],
+  },
+  {
+    name: 'late-first-attempt-applied',
+    origin: 'a repeat may overtake its first attempt',
+    effect: 'other writes displace the key of a repeat, and the first attempt is applied as well',
+    edits: [
+      {
+        file: 'src/state/idempotency/record.ts',
+        find: 'since === 0n ? [firsts',
+        replace: 'since === 0n || MUTATED ? [firsts',
+      },
+    ],
+  },
+  {
+    name: 'repeat-has-new-revision',
+    origin: 'the Idempotency-Key draft: a repeat has the result of the first request',
+    effect: 'the response to a repeat has the current revision',
+    edits: [
+      {
+        file: 'src/member/rpc/kv_service.ts',
+        find: 'result.firstRevision ?? result.revision',
+        replace: '(MUTATED ? null : result.firstRevision) ?? result.revision',
+      },
+    ],
+  },
+  {
     name: 'compaction-drops-tombstone',
     origin: 'etcd #18089 and #19179',
     effect: 'compaction drops the deletion at the compact revision, so that a watch misses it',

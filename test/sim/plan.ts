@@ -34,6 +34,7 @@ export const PROFILES = [
   'locks',
   'auth',
   'v2',
+  'counters',
 ] as const;
 export type Profile = (typeof PROFILES)[number];
 
@@ -92,7 +93,7 @@ export interface MemberPlan {
 
 /** Whether the run uses complete members, not only their nodes. */
 export function isWhole({ profile }: Pick<Plan, 'profile'>): boolean {
-  return ['leases', 'watches', 'locks', 'v2'].includes(profile);
+  return ['leases', 'watches', 'locks', 'v2', 'counters'].includes(profile);
 }
 
 /** Options that override the seed's choice. The random draws stay the same. */
@@ -103,7 +104,8 @@ interface Given {
 
 export function planOf(seed: number, prng: Prng, given: Given): Plan {
   const drawn = pickWeighted(prng, PROFILE_WEIGHTS);
-  const profile = given.profile ?? drawn;
+  // Counters take a part of the plain runs, so that all other seeds keep their profiles.
+  const profile = given.profile ?? (drawn === 'plain' && seed % 7 < 2 ? 'counters' : drawn);
   const electionTimeoutMs = pick(prng, [100, 200, 400, 1_000]);
   const chosenSize = pick(prng, [1, 3, 3, 3, 3, 3, 5, 5]);
   const members = memberPlans(prng, given.size ?? chosenSize);

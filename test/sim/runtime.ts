@@ -26,10 +26,12 @@ export function configOf(plan: Plan, id: MemberId): MemberConfig {
     ALLOW_NONE_AUTHENTICATION: 'yes',
     ETCD_AUTO_COMPACTION_RETENTION: '1h',
   });
+  // Room for about 30 keys, or for all of a run.
+  const idempotencyBytesMax = plan.seed % 5 < 3 ? 1_200 : 100_000;
   return {
     ...config,
     // Of the limits that small_limits.ts may have changed.
-    memory: { ...limits, versionIndexBytesMax: VERSION_INDEX_BYTES },
+    memory: { ...limits, versionIndexBytesMax: VERSION_INDEX_BYTES, idempotencyBytesMax },
     heartbeatIntervalMs: plan.heartbeatIntervalMs,
     electionTimeoutMs: plan.electionTimeoutMs,
     quiesceAfterMs: plan.quiesceAfterMs,

@@ -7,6 +7,7 @@ import type { Profile } from './plan.ts';
 import { withSmallLimits } from './small_limits.ts';
 import { Violation } from './violation.ts';
 import { AdminWorkload } from './workloads/admin.ts';
+import { CounterWorkload } from './workloads/counters.ts';
 import { LeaseWorkload } from './workloads/leases.ts';
 import { LockWorkload } from './workloads/locks.ts';
 import { OperatorWorkload } from './workloads/operator.ts';
@@ -97,6 +98,8 @@ function workloadOf(scene: Scene, cluster: Cluster, clients: Clients): Workload 
       return new LockWorkload(scene, checkers.operations, checkers.locks);
     case 'auth':
       return new AdminWorkload(scene, clients);
+    case 'counters':
+      return new CounterWorkload(scene);
     case 'v2':
       return new V2Workload(scene, cluster, clients);
   }

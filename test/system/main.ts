@@ -24,6 +24,11 @@ const COMMAND: Command = {
           value: '<n>',
           meaning: 'Begin runs of fresh seeds for this long instead',
         },
+        {
+          flag: 'increments',
+          value: '<n>',
+          meaning: 'Count to this under faults, instead of the events',
+        },
         { flag: 'parallel', value: '<n>', meaning: 'Runs at the same time', fallback: '3' },
         { flag: 'port', value: '<n>', meaning: 'The first port', fallback: '2500' },
         { flag: 'checkout', value: '<directory>', meaning: 'Test the product of another checkout' },
@@ -45,6 +50,7 @@ async function main(line: CommandLine): Promise<number> {
     text.split(',').map((each) => intIn(each, 0, 2 ** 31)),
   );
   const minutes = line.optional('minutes', (text) => intIn(text, 1, 100_000));
+  const increments = line.optional('increments', (text) => intIn(text, 1, 1_000_000));
   const parallel = line.value('parallel', (text) => intIn(text, 1, 12));
   const firstPort = line.value('port', (text) => intIn(text, 1_024, 30_000));
   const checkout =
@@ -59,7 +65,7 @@ async function main(line: CommandLine): Promise<number> {
       const prng = seededPrng(seed);
       const plan = planOf(seed, prng);
       const beganMs = performance.now();
-      const { failure, summary } = await run({ plan, prng, checkout, port, print });
+      const { failure, summary } = await run({ plan, prng, checkout, port, increments, print });
       const seconds = Math.round((performance.now() - beganMs) / 1_000);
       console.log(`seed ${seed}: ${describePlan(plan)}\n  ${seconds} s, ${summary}`);
       if (failure !== null) console.log(`  FAILED ${failure}`);

@@ -6,6 +6,7 @@ import { intBetween, type Prng } from '../../src/lib/prng.ts';
 import { Violation } from '../sim/violation.ts';
 import { backUp, restore } from './backups.ts';
 import { Bounds } from './bounds.ts';
+import { count } from './counting.ts';
 import { CallError } from './doors/door.ts';
 import { EVENT_SCRIPTS } from './events.ts';
 import type { History } from './history.ts';
@@ -19,6 +20,8 @@ export interface RunOptions {
   readonly prng: Prng;
   readonly checkout: string;
   readonly port: number;
+  /** The run consists of so many increments under faults, instead of its events. */
+  readonly increments: number | null;
   readonly print: ((line: string) => void) | null;
 }
 
@@ -28,11 +31,15 @@ export interface Report {
   readonly summary: string;
 }
 
+/** At the end of every run, with lost responses. */
+const INCREMENTS = 200;
+
 /** No run needs this long; a command of the product or the test itself hangs. */
 const RUN_MS_MAX = 600_000;
 
 /** Runs one plan. A run that fails keeps its directory, with the log and the data. */
-export async function run({ plan, prng, checkout, port, print }: RunOptions): Promise<Report> {
+export async function run(options: RunOptions): Promise<Report> {
+  const { plan, prng, checkout, port, increments, print } = options;
   const directory = mkdtempSync(join(tmpdir(), `edgetcd-system-${plan.seed}-`));
   const logFile = join(directory, 'log');
   let isOver = false;
@@ -54,7 +61,9 @@ export async function run({ plan, prng, checkout, port, print }: RunOptions): Pr
   const scenes: Scene[] = [];
   log(describePlan(plan));
   const failure = await Promise.race([
-    play({ site, prng, log, fail }, directory, scenes),
+    increments === null
+      ? play({ site, prng, log, fail }, directory, scenes).then(() => count(site, INCREMENTS, log))
+      : site.found().then(() => count(site, increments, log)),
     failed,
   ]).then(
     () => null,
@@ -65,10 +74,8 @@ export async function run({ plan, prng, checkout, port, print }: RunOptions): Pr
   clearInterval(sampling);
   clearTimeout(limit);
   await Promise.all([site.shape.close(), ...scenes.map((scene) => scene.close())]);
-  const summary = summaryOf(
-    scenes.map(({ history }) => history),
-    bounds,
-  );
+  const histories = scenes.map(({ history }) => history);
+  const summary = increments === null ? summaryOf(histories, bounds) : `${increments} increments`;
   if (failure !== null) return { failure: `${failure}\n  the log is ${logFile}`, summary };
   rmSync(directory, { recursive: true, force: true });
   return { failure, summary };

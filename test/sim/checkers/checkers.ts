@@ -12,6 +12,7 @@ import { ConfigurationChecker } from './configurations.ts';
 import { ContactChecker } from './contact.ts';
 import { DurabilityChecker } from './durability.ts';
 import { ElectionChecker } from './elections.ts';
+import { IdempotencyChecker } from './idempotency.ts';
 import { LeaseChecker } from './leases.ts';
 import { LockChecker } from './locks.ts';
 import { LogChecker } from './log.ts';
@@ -47,7 +48,9 @@ export class Checkers implements Observer {
     const { coverage } = world;
     this.#world = world;
     const founders = world.plan.members.map(({ id }) => id);
-    this.committed = new CommittedLog(founders, coverage);
+    const once =
+      world.plan.profile === 'counters' ? new IdempotencyChecker(world.plan, coverage) : null;
+    this.committed = new CommittedLog(founders, coverage, once);
     this.configurations = new ConfigurationChecker(this.committed, coverage);
     this.leases = new LeaseChecker(world, this.committed);
     const shown = new ShownChecker(images);

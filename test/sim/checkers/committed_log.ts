@@ -9,6 +9,7 @@ import type { ModelAnswer } from '../model/answer.ts';
 import { type ModelRights, NO_RIGHTS } from '../model/auth.ts';
 import { ModelMachine, type ModelMoment } from '../model/machine.ts';
 import { holds } from '../violation.ts';
+import type { IdempotencyChecker } from './idempotency.ts';
 
 /** An entry that a member has reported as committed, and its effect on the model. */
 export interface CommittedEntry {
@@ -32,8 +33,15 @@ export class CommittedLog {
   /** The commands that made revisions. */
   readonly #makers = new Map<number, Command>();
   readonly #observers: ((entry: CommittedEntry) => void)[] = [];
+  readonly #once: IdempotencyChecker | null;
 
-  constructor(founders: readonly MemberId[], coverage: Coverage) {
+  /** @param once for runs whose clients use idempotency keys */
+  constructor(
+    founders: readonly MemberId[],
+    coverage: Coverage,
+    once: IdempotencyChecker | null = null,
+  ) {
+    this.#once = once;
     this.#coverage = coverage;
     this.model = new ModelMachine(founders.map((id) => BigInt(`0x${id}`)));
     // Every log begins after an initial entry that no member stores (member/raft_node/boot.ts).
@@ -98,6 +106,7 @@ export class CommittedLog {
 
   #replay(entry: Entry): CommittedEntry {
     const before = this.momentAt(entry.index - 1);
+    const recorded = this.#once?.decide(entry) ?? null;
     if (entry.kind === EntryKind.confChange && entry.data.length > 0) {
       const command = fromBinary(CommandSchema, contextOf(entry.data));
       const answer = this.model.changeMembers(command.request);
@@ -107,10 +116,11 @@ export class CommittedLog {
       return { entry, command: null, answer: null, moment: before, rights: this.model.rights };
     }
     const command = fromBinary(CommandSchema, entry.data);
-    const answer = this.model.apply(command, entry.term);
+    const answer = this.model.apply(command, entry.term, recorded);
     if (answer === null) this.#coverage.add('duplicateCommandsDropped');
     else this.#cover(command, answer);
     const { moment, rights } = this.model;
+    if (answer && !recorded) this.#once?.executed(command, answer, moment.revision);
     if (moment.revision > before.revision) this.#makers.set(moment.revision, command);
     return { entry, command, answer, moment, rights };
   }

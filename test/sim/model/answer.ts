@@ -20,6 +20,7 @@ export type ModelAnswer =
     }
   | { readonly type: 'txn'; readonly succeeded: boolean; readonly answers: readonly ModelAnswer[] }
   | { readonly type: 'tree'; readonly outcome: ModelOutcome }
+  | { readonly type: 'increment'; readonly value: bigint }
   | { readonly type: 'done' }
   /** Any error: the model does not predict which. */
   | { readonly type: 'refused' }
@@ -43,6 +44,7 @@ export interface ActualAnswer {
   readonly prevKv?: Kv | undefined;
   readonly prevKvs?: readonly Kv[];
   readonly deleted?: bigint;
+  readonly value?: bigint;
   readonly succeeded?: boolean;
   readonly responses?: readonly { readonly response: { readonly value?: ActualAnswer } }[];
 }
@@ -67,6 +69,8 @@ export function differenceOf(expected: ModelAnswer, actual: ActualAnswer): strin
       );
     case 'txn':
       return differenceOfTxn(expected.succeeded, expected.answers, actual);
+    case 'increment':
+      return differs('value', expected.value, actual.value);
     case 'done':
       return null;
     case 'tree':

@@ -4,6 +4,7 @@ import {
   type CompactionRequest,
   type Compare,
   type DeleteRangeRequest,
+  type IncrementRequest,
   type PutRequest,
   type RangeRequest,
   type RequestOp,
@@ -12,7 +13,8 @@ import {
   RangeRequest_SortTarget as SortTarget,
   type TxnRequest,
 } from '../../../src/api/gen/rpc_pb.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
+import { LEVEL_MARK } from '../../../src/api/protobuf/command_codec.ts';
+import { mapKey, utf8 } from '../../../src/lib/bytes.ts';
 import { ModelTree } from '../../../src/state/v2/testing/model_tree.ts';
 import type { ModelAnswer } from './answer.ts';
 import { type ModelRights, NO_RIGHTS, refusal, withChange } from './auth.ts';
@@ -67,8 +69,9 @@ export class ModelMachine {
   /**
    * The response to the command in an entry of this term; null if the command was applied before,
    * or is not valid in this term.
+   * @param recorded the response that its idempotency key decides, if it does
    */
-  apply(command: Command, term: number): ModelAnswer | null {
+  apply(command: Command, term: number, recorded: ModelAnswer | null = null): ModelAnswer | null {
     const { memberId, epoch, sequence, onlyInTerm } = command;
     const last = this.#origins.get(memberId);
     const isNext =
@@ -78,11 +81,12 @@ export class ModelMachine {
     if (!isNext) return null;
     this.#origins.set(memberId, { epoch, sequence });
     try {
-      if (onlyInTerm !== 0n && Number(onlyInTerm) !== term) throw new ModelError('notLeader');
+      const isBound = onlyInTerm !== 0n && onlyInTerm < LEVEL_MARK;
+      if (isBound && Number(onlyInTerm) !== term) throw new ModelError('notLeader');
       const keysOf = (id: bigint) => this.keysOf(id);
       const refused = refusal(this.rights, command, command.request, keysOf);
       if (refused !== null) throw new ModelError(refused);
-      const answer = this.#execute(command.request, Number(command.timeMs));
+      const answer = recorded ?? this.#execute(command.request, Number(command.timeMs));
       this.store.commit();
       return answer;
     } catch (error) {
@@ -125,6 +129,8 @@ export class ModelMachine {
         return this.#put(request.value);
       case 'deleteRange':
         return this.#delete(request.value);
+      case 'increment':
+        return this.#increment(request.value);
       case 'txn':
         return this.#txn(request.value);
       case 'compaction':
@@ -158,6 +164,14 @@ export class ModelMachine {
     this.#checkLease(request.lease);
     const previous = this.store.put(mapKey(request.key), request.value, request.lease);
     return { type: 'put', previous: request.prevKv ? previous : null };
+  }
+
+  /** The workloads keep only numbers in counters, and set no bounds. */
+  #increment({ key, step }: IncrementRequest): ModelAnswer {
+    const old = this.store.get(mapKey(key), this.store.visibleRevision);
+    const value = BigInt(old?.value ? mapKey(old.value) : 0) + (step.value ?? 1n);
+    this.store.put(mapKey(key), utf8(`${value}`), old?.lease ?? 0n);
+    return { type: 'increment', value };
   }
 
   #delete(request: DeleteRangeRequest): ModelAnswer {
@@ -229,6 +243,8 @@ export class ModelMachine {
         return this.#put(request.value);
       case 'requestDeleteRange':
         return this.#delete(request.value);
+      case 'requestIncrement':
+        return this.#increment(request.value);
       case 'requestTxn':
         if (branch !== null) return this.#run(branch);
     }
