@@ -16,6 +16,7 @@ import { type Bench, measureAll } from './measure.ts';
 import { measureObjects } from './objects/objects.ts';
 import { objectsGenerator } from './objects/objects_client.ts';
 import { renderObjects } from './objects/objects_table.ts';
+import { measureOnce } from './once/once.ts';
 import { help, type Options, readOptions, UsageError } from './options.ts';
 import { measureRegions } from './regions/regions.ts';
 import { renderFindings } from './scale/finding.ts';
@@ -50,6 +51,10 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
       ? await measureIdle(options.minutes ?? 10, signal, progress)
       : await measureRegions(options.seconds, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${tables}`);
+  }
+  if (options.once) {
+    const table = await measureOnce(options.seconds, signal, progress);
+    return console.log(`\n${renderFacts(facts)}\n\n${table}`);
   }
   if (options.isolate !== null) {
     const table = await measureIsolate(options.isolate, generator, signal, progress);

@@ -39,6 +39,8 @@ export interface Options {
   readonly idle: boolean;
   /** Measures distances instead of the usual comparison. */
   readonly regions: boolean;
+  /** Measures counters and idempotency keys instead of the usual comparison. */
+  readonly once: boolean;
   /** Uses the built-in generator even where wrk is installed. */
   readonly builtin: boolean;
   /** The options of `--scale`, which replaces the usual comparison; null: no `--scale`. */
@@ -140,6 +142,10 @@ npm run bench -- --regions [flags]    measures clients in five continents and me
                                       median and 99th percentile as markdown; --seconds 60 gives
                                       each continent at least a hundred requests
 
+npm run bench -- --once [--seconds N] compares, in short turns under Miniflare, a counter with a
+                                      Durable Object written by hand, and puts with and without an
+                                      idempotency key
+
 npm run bench -- --scale [flags]      measures the cost of large numbers, with a new cluster for each
                                       part
 
@@ -198,6 +204,7 @@ const flags = {
   minutes: { type: 'string' },
   idle: { type: 'boolean', default: false },
   regions: { type: 'boolean', default: false },
+  once: { type: 'boolean', default: false },
   builtin: { type: 'boolean', default: false },
   scale: { type: 'boolean', default: false },
   parts: { type: 'string', default: scaleParts.join(',') },
@@ -247,6 +254,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     minutes: values.minutes === undefined ? null : intIn(values.minutes, 1, 1_440, '--minutes'),
     idle: values.idle,
     regions: values.regions,
+    once: values.once,
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,
     isolate: values.isolate ? isolateOptions(values) : null,
