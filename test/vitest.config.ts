@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
 const root = new URL('..', import.meta.url).pathname;
@@ -25,8 +26,8 @@ const isolated = files.filter((path) => CHANGES_GLOBALS.test(readFileSync(root +
 export default defineConfig({
   root,
   test: {
-    // By default one core stays idle.
-    maxWorkers: '100%',
+    // Some files mostly wait for leases and elections.
+    maxWorkers: availableParallelism() + 1,
     projects: [
       { test: { ...shared, name: 'shared', isolate: false, include: files, exclude: isolated } },
       { test: { ...shared, name: 'isolated', include: isolated } },

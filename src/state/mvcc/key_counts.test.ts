@@ -7,8 +7,12 @@ import { KeyCounts } from './key_counts.ts';
 
 type Range = { start: Uint8Array; end: Uint8Array | null };
 
-const inRange = (name: string, { start, end }: Range) =>
-  name >= mapKey(start) && (end === null || name < mapKey(end));
+function countIn(keys: Iterable<string>, { start, end }: Range): number {
+  const [from, to] = [mapKey(start), end && mapKey(end)];
+  let count = 0;
+  for (const key of keys) if (key >= from && (to === null || key < to)) count++;
+  return count;
+}
 
 describe('counts of keys', () => {
   it.each([1, 2, 3])('are those of the keys, now and at past revisions (seed %i)', (seed) => {
@@ -18,8 +22,7 @@ describe('counts of keys', () => {
     const live = new Set<string>(Array.from({ length: 1_000 }, name));
     const counts = new KeyCounts(live.size, 1);
     const past = new Map([[1, new Set(live)]]);
-    const counted = ({ start, end }: Range, keys: Set<string> = live) =>
-      [...keys].filter((key) => inRange(key, { start, end })).length;
+    const counted = (wanted: Range, keys: Set<string> = live) => countIn(keys, wanted);
     for (let revision = 2; revision < 4_000; revision++) {
       const key = name();
       const by = live.delete(key) ? -1 : 1;
