@@ -59,7 +59,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/proxy': {
     values: [
       ...['api', 'config', 'gateway', 'member/bootstrap', 'metrics'],
-      ...['node/common', 'node/console', 'node/front', 'node/supervisor'],
+      ...['node/common', 'node/console', 'node/front', 'node/supervisor', 'node/tls'],
     ],
     types: ['node/cli'],
     packages: [node],
@@ -68,7 +68,7 @@ const layers: Readonly<Record<string, Layer>> = {
     values: [
       ...['api', 'client', 'config', 'metrics', 'transport'],
       ...['node/common', 'node/console', 'node/front', 'node/grpc'],
-      ...['node/tools', 'node/worker_bundle'],
+      ...['node/tls', 'node/tools', 'node/worker_bundle'],
     ],
     types: ['node/cli'],
     packages: [node, 'esbuild'],
@@ -76,6 +76,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/front': {
     // The fast path reads the headers of a call with the gateway's code.
     values: ['api', 'client', 'config', 'gateway', 'node/common', 'node/console'],
+    types: ['node/tls'],
     packages: [node, 'ws'],
   },
   'node/tls': {

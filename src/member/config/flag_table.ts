@@ -12,6 +12,7 @@ export const PROCESS_FLAGS: FlagSection = [
     flag('data-dir', '<dir>', 'The directory of its data', '.edgetcd-<name>'),
     flag('listen-client-urls', '<urls>', 'URLs to listen on for clients', 'http://localhost:2379'),
     flag('listen-peer-urls', '<urls>', 'URLs to listen on for peers', 'http://localhost:2380'),
+    flag('listen-metrics-urls', '<urls>', 'URLs that serve only /metrics and the health checks'),
     flag(
       'force-new-cluster',
       null,
@@ -25,6 +26,54 @@ export const PROCESS_FLAGS: FlagSection = [
       // ETCD_CONFIG_FILE is equivalent, and is read before all other variables.
       isOwn: true,
     },
+  ],
+];
+
+/** Settings of the process for TLS. On Cloudflare the platform serves it. */
+export const TLS_FLAGS: readonly FlagSection[] = [
+  [
+    'TLS for clients',
+    [
+      flag('cert-file', '<file>', 'The certificate of https URLs; it may be renewed at any time'),
+      flag('key-file', '<file>', 'Its key'),
+      flag('auto-tls', null, 'Make a self-signed certificate instead', 'false'),
+      flag('trusted-ca-file', '<file>', 'Require a client certificate by one of these authorities'),
+      flag('client-cert-auth', null, 'The common name of that certificate is the user', 'false'),
+      flag('client-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
+      flag('client-crl-file', '<file>', 'It must not be in this revocation list'),
+      flag('client-cert-file', '<file>', 'The certificate for requests to a client port'),
+      flag('client-key-file', '<file>', 'Its key'),
+    ],
+  ],
+  [
+    'TLS for peers',
+    [
+      flag('peer-cert-file', '<file>', 'The certificate for connections from and to peers'),
+      flag('peer-key-file', '<file>', 'Its key'),
+      flag('peer-auto-tls', null, 'Make a self-signed certificate, and verify no peer', 'false'),
+      flag(
+        'peer-trusted-ca-file',
+        '<file>',
+        'Peers need a certificate by one of these authorities',
+      ),
+      flag('peer-client-cert-auth', null, 'Require --peer-trusted-ca-file', 'false'),
+      flag('peer-cert-allowed-cn', '<names>', 'It must have one of these common names'),
+      flag('peer-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
+      flag('peer-crl-file', '<file>', 'It must not be in this revocation list'),
+      flag('peer-skip-client-san-verification', null, 'It need not name their address', 'false'),
+      flag('experimental-peer-skip-client-san-verification', null, 'The same, until 3.5', 'false'),
+      flag('peer-client-cert-file', '<file>', 'Another certificate for connections to peers'),
+      flag('peer-client-key-file', '<file>', 'Its key'),
+    ],
+  ],
+  [
+    'TLS for both',
+    [
+      flag('tls-min-version', '<version>', 'TLS1.2 or TLS1.3', 'TLS1.2'),
+      flag('tls-max-version', '<version>', 'TLS1.2 or TLS1.3', 'TLS1.3'),
+      flag('cipher-suites', '<names>', "The suites of TLS 1.2, by Go's names"),
+      flag('self-signed-cert-validity', '<years>', 'The life of a self-signed certificate', '1'),
+    ],
   ],
 ];
 

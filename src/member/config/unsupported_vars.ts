@@ -2,9 +2,7 @@ import { type FlagSection, nearest, variableOf } from '../../lib/flags.ts';
 import { isQuoted, parseBoolean } from '../../lib/values.ts';
 import { MEMBERSHIP_FLAGS, SHARED_FLAGS } from './flag_table.ts';
 
-const TLS = 'TLS ends in front of a member, see SELF-HOSTING.md';
-const NO_CLIENT_CERTIFICATE = 'users log in by password or token, not by certificate';
-const PEERS = 'peers show each other PEER_SECRET';
+const TLS = 'a deployment has its TLS from the platform; npm run member obeys it';
 const DISCOVERY_V2 = 'discovery is by ETCD_DISCOVERY, ETCD_DISCOVERY_SRV or ETCD_INITIAL_CLUSTER';
 const LEASES = 'a new leader grants every lease its full TTL again';
 
@@ -16,10 +14,10 @@ const LEASES = 'a new leader grants every lease its full TTL again';
 export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reason: string]>> = {
   ETCD_AUTO_TLS: ['false', TLS],
   ETCD_CERT_FILE: ['', TLS],
-  ETCD_CLIENT_CERT_ALLOWED_HOSTNAME: ['', NO_CLIENT_CERTIFICATE],
-  ETCD_CLIENT_CERT_AUTH: ['false', NO_CLIENT_CERTIFICATE],
+  ETCD_CLIENT_CERT_ALLOWED_HOSTNAME: ['', TLS],
+  ETCD_CLIENT_CERT_AUTH: ['false', TLS],
   ETCD_CLIENT_CERT_FILE: ['', TLS],
-  ETCD_CLIENT_CRL_FILE: ['', NO_CLIENT_CERTIFICATE],
+  ETCD_CLIENT_CRL_FILE: ['', TLS],
   ETCD_CLIENT_KEY_FILE: ['', TLS],
   ETCD_CONFIG_FILE: ['', 'a deployment has variables only; npm run member reads a file'],
   ETCD_DISCOVERY_CACERT: ['', DISCOVERY_V2],
@@ -41,16 +39,16 @@ export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reas
   ],
   ETCD_KEY_FILE: ['', TLS],
   ETCD_LISTEN_CLIENT_HTTP_URLS: ['', 'HTTP and gRPC are served on ETCD_LISTEN_CLIENT_URLS'],
-  ETCD_LISTEN_METRICS_URLS: ['', 'metrics are served on ETCD_LISTEN_CLIENT_URLS'],
+  ETCD_LISTEN_METRICS_URLS: ['', 'a deployment has one URL; npm run member obeys it'],
   ETCD_MAX_LEARNERS: ['1', 'all members must agree on it'],
   ETCD_PEER_AUTO_TLS: ['false', TLS],
-  ETCD_PEER_CERT_ALLOWED_CN: ['', PEERS],
-  ETCD_PEER_CERT_ALLOWED_HOSTNAME: ['', PEERS],
+  ETCD_PEER_CERT_ALLOWED_CN: ['', TLS],
+  ETCD_PEER_CERT_ALLOWED_HOSTNAME: ['', TLS],
   ETCD_PEER_CERT_FILE: ['', TLS],
-  ETCD_PEER_CLIENT_CERT_AUTH: ['false', PEERS],
+  ETCD_PEER_CLIENT_CERT_AUTH: ['false', TLS],
   ETCD_PEER_CLIENT_CERT_FILE: ['', TLS],
   ETCD_PEER_CLIENT_KEY_FILE: ['', TLS],
-  ETCD_PEER_CRL_FILE: ['', PEERS],
+  ETCD_PEER_CRL_FILE: ['', TLS],
   ETCD_PEER_KEY_FILE: ['', TLS],
   ETCD_PEER_TRUSTED_CA_FILE: ['', TLS],
   ETCD_PROXY: ['off', 'a proxy is started by npm run proxy or npm run member'],
@@ -111,7 +109,7 @@ export const NO_EFFECT: Readonly<Record<string, string>> = {
   ETCD_EXPERIMENTAL_DOWNGRADE_CHECK_TIME: 'a version is agreed on when members say theirs',
   ETCD_EXPERIMENTAL_ENABLE_DISTRIBUTED_TRACING: TRACES,
   ETCD_EXPERIMENTAL_MEMORY_MLOCK: MEMORY,
-  ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION: PEERS,
+  ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION: TLS,
   ETCD_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG: 'defragmenting stops nothing',
   ETCD_EXPERIMENTAL_TXN_MODE_WRITE_WITH_SHARED_BUFFER: SQLITE,
   ETCD_GRPC_KEEPALIVE_INTERVAL: CONNECTIONS,
@@ -130,7 +128,7 @@ export const NO_EFFECT: Readonly<Record<string, string>> = {
   ETCD_MAX_WALS: 'the log is a table',
   ETCD_MEMORY_MLOCK: MEMORY,
   ETCD_NEXT_CLUSTER_VERSION_COMPATIBLE: 'a version is agreed on when members say theirs',
-  ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: PEERS,
+  ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: TLS,
   ETCD_PRE_VOTE: 'elections always begin with a pre-vote',
   ETCD_PROXY_DIAL_TIMEOUT: PROXY,
   ETCD_PROXY_FAILURE_WAIT: PROXY,

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
-import type { EtcdOptions } from '../../client/index.ts';
+import { Code, EtcdError, type EtcdOptions } from '../../client/index.ts';
+import { systemCode } from '../common/start_error.ts';
 import type { Profile } from './profiles.ts';
+import { tlsAdvice } from './tls_advice.ts';
 
 export type Fetch = NonNullable<EtcdOptions['fetch']>;
 
@@ -38,7 +40,10 @@ export function fetchWith(profile: Profile): Fetch {
     };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const sent = request(url, options, resolve);
-      sent.on('error', (error) => reject(firstOf(error)));
+      sent.on('error', (error) => {
+        const isNew = isTls && !sent.reusedSocket;
+        reject(isNew ? explained(firstOf(error), url, profile) : firstOf(error));
+      });
       sent.end(body ?? undefined);
     });
     return responseOf(response) as unknown as Response;
@@ -53,6 +58,18 @@ export function tlsOptions({ cacert, cert, key, insecure_skip_tls_verify: isUnve
     ...(key !== undefined && { key: readFileSync(key) }),
     rejectUnauthorized: !isUnverified,
   };
+}
+
+/** The error of a new TLS connection, with the flag that may be wrong. */
+function explained(error: Error, url: string, profile: Profile): Error {
+  const advice = tlsAdvice(error, profile);
+  // With this code the client tries the other endpoints once, and repeats nothing.
+  if (advice !== null) return new EtcdError(Code.unimplemented, `${new URL(url).origin} ${advice}`);
+  // A server on Node can only close the connection, without an alert.
+  if (profile.cert !== undefined && systemCode(error) === 'ECONNRESET') {
+    error.message += ', perhaps because the server rejects --cert';
+  }
+  return error;
 }
 
 /** A host with several addresses has an error for each. */

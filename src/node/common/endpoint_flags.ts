@@ -32,8 +32,8 @@ export function endpointOf(text: string, scheme = 'http'): string | null {
 }
 
 /** Reads the value of `--endpoints`. @throws Wanted */
-export function endpointUrls(text: string): string[] {
-  const urls = text.split(',').map((item) => endpointOf(item));
+export function endpointUrls(text: string, scheme = 'http'): string[] {
+  const urls = text.split(',').map((item) => endpointOf(item, scheme));
   if (urls.every((url) => url !== null)) return urls;
   throw new Wanted('URLs like http://127.0.0.1:2379, separated by commas');
 }

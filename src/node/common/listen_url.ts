@@ -5,6 +5,16 @@ import { Wanted } from '../../lib/command.ts';
 export interface Listener {
   readonly host: string;
   readonly port: number;
+  /** Its URL begins with https. */
+  readonly isTls?: boolean;
+}
+
+/** An address of this machine, or a Unix socket. */
+export type Address = Listener | { readonly path: string };
+
+/** The URL at which this machine reaches a listener. */
+export function urlOf({ host, port, isTls }: Listener): string {
+  return `${isTls ? 'https' : 'http'}://${hostInUrl(reachableHost(host))}:${port}`;
 }
 
 /**
@@ -43,15 +53,12 @@ export function hostInUrl(host: string): string {
 function listenerOf(text: string): Listener {
   const [, scheme, host = '', port] =
     /^(\w+):\/\/(\[[\da-fA-F:.]+\]|[^\s/?#@:[\]]+):(\d{1,5})\/?$/.exec(text) ?? [];
-  if (scheme === 'https') {
-    throw new Wanted('an http URL (TLS ends at a proxy in front, as docs/SELF-HOSTING.md shows)');
-  }
-  if (scheme !== 'http' || Number(port) < 1 || Number(port) > 65_535) {
+  if ((scheme !== 'http' && scheme !== 'https') || Number(port) < 1 || Number(port) > 65_535) {
     throw new Wanted('like http://127.0.0.1:2379');
   }
   const address = host === 'localhost' ? '127.0.0.1' : host.replace(/^\[|\]$/g, '');
   if (isIP(address) === 0) {
     throw new Wanted(`an address of this machine (expected IP in URL for binding: ${text})`);
   }
-  return { host: address, port: Number(port) };
+  return { host: address, port: Number(port), ...(scheme === 'https' && { isTls: true }) };
 }

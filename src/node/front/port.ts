@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import { httpLimits } from '../../config/http.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
+import type { TlsContext } from '../tls/tls_context.ts';
 import { credentials } from './connection.ts';
 
 /** The start of every HTTP/2 connection. No HTTP/1 method has the same first three bytes. */
@@ -42,10 +42,14 @@ export class Port {
 
   /**
    * Accepts connections at one more address.
+   * @param credentialOf the credential for the user that a client's certificate names
    * @returns the number of the port @throws StartError if the address is not available
    */
-  async listen(address: ListenOptions, tls: TlsOptions | null = null): Promise<number> {
-    const accept = (socket: Duplex): void => this.accept(socket);
+  async listen(
+    address: ListenOptions,
+    tls: TlsContext | null = null,
+    credentialOf?: (user: string) => string | null,
+  ): Promise<number> {
     const options = {
       noDelay: true,
       keepAlive: true,
@@ -55,8 +59,10 @@ export class Port {
     const ALPNProtocols = this.#http2 === null ? ['http/1.1'] : ['h2', 'http/1.1'];
     const server =
       tls === null
-        ? createServer({ ...options, allowHalfOpen: true }, accept)
-        : createTlsServer({ ...options, ...tls, ALPNProtocols }, accept);
+        ? createServer({ ...options, allowHalfOpen: true }, (socket) => this.accept(socket))
+        : tls.createServer({ ...options, ALPNProtocols }, (socket, user) =>
+            this.accept(socket, user === null ? null : credentialOf?.(user)),
+          );
     this.#servers.push(server);
     await once(server.listen(address), 'listening').catch((error: unknown) => {
       throw new StartError(`cannot listen: ${messageOf(error)}`);
@@ -64,10 +70,16 @@ export class Port {
     return (server.address() as AddressInfo).port;
   }
 
-  /** @throws StartError if an address is not available, after it has closed the port */
-  async listenAtAll(addresses: readonly ListenOptions[]): Promise<this> {
+  /**
+   * @param tls for the addresses of https URLs
+   * @throws StartError if an address is not available, after it has closed the port
+   */
+  async listenAtAll(
+    addresses: readonly (ListenOptions & { readonly isTls?: boolean })[],
+    tls: TlsContext | null = null,
+  ): Promise<this> {
     try {
-      for (const address of addresses) await this.listen(address);
+      for (const address of addresses) await this.listen(address, address.isTls ? tls : null);
       return this;
     } catch (error) {
       this.close();

@@ -48,7 +48,10 @@ export class ConsoleServer {
     this.#options = options;
     this.#files = files;
     const route = {
-      endpoints: new FixedEndpoints(options.endpoints, dialer(tls)),
+      endpoints: new FixedEndpoints(
+        options.endpoints,
+        dialer(() => tls ?? {}),
+      ),
       timeouts: TIMEOUTS,
     };
     this.#proxy = new ReverseProxy({ ...route, isReadonly, isTransparent: true });

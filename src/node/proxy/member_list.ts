@@ -1,4 +1,6 @@
 import { proxyLimits } from '../../config/proxy.ts';
+import type { Dial } from '../front/endpoints.ts';
+import { type MemberRequest, requestMember } from '../supervisor/member_request.ts';
 
 /** The members of a cluster, as one server lists them. */
 export interface MemberList {
@@ -14,36 +16,25 @@ export type Search = 'peers' | 'clients';
  * Requests the list of members from one URL: at a peer URL like etcd's proxy, at a client URL by
  * every known endpoint. @returns null when the server has no list
  */
-export async function listMembers(url: string, search: Search): Promise<MemberList | null> {
-  const asPeer = await ask(`${url}/members`);
+export async function listMembers(
+  url: string,
+  search: Search,
+  dial: Dial,
+): Promise<MemberList | null> {
+  const asPeer = await ask(`${url}/members`, { dial });
   if (asPeer !== null) return asPeer;
   if (search === 'peers') return null;
-  const asClient = await ask(`${url}/v3/cluster/member/list`, { method: 'POST', body: '{}' });
-  return asClient ?? (await ask(`${url}/v2/members`));
+  const asClient = await ask(`${url}/v3/cluster/member/list`, { dial, body: '{}' });
+  return asClient ?? (await ask(`${url}/v2/members`, { dial }));
 }
 
-async function ask(url: string, init: RequestInit = {}): Promise<MemberList | null> {
-  try {
-    const signal = AbortSignal.timeout(proxyLimits.probeTimeoutMs);
-    const response = await fetch(url, { ...init, redirect: 'error', signal });
-    const text = await boundedText(response);
-    if (!response.ok || text === null) return null;
-    return readMemberList(text, response.headers.get('x-etcd-cluster-id'));
-  } catch {
-    return null;
-  }
-}
-
-async function boundedText(response: Response): Promise<string | null> {
-  const decoder = new TextDecoder();
-  let text = '';
-  for await (const chunk of response.body ?? []) {
-    text += decoder.decode(chunk, { stream: true });
-    if (text.length <= proxyLimits.memberListBytesMax) continue;
-    await response.body?.cancel();
-    return null;
-  }
-  return text + decoder.decode();
+async function ask(url: string, request: MemberRequest): Promise<MemberList | null> {
+  const { probeTimeoutMs, memberListBytesMax: bytesMax } = proxyLimits;
+  const answer = await requestMember(url, probeTimeoutMs, { ...request, bytesMax }).catch(
+    () => null,
+  );
+  if (answer?.status !== 200) return null;
+  return readMemberList(answer.body, answer.headers['x-etcd-cluster-id']?.toString() ?? null);
 }
 
 /**

@@ -30,6 +30,7 @@ async function proxyFor(
 ): Promise<string> {
   const port = await freePort();
   const all: ProxyOptions = {
+    tls: null,
     isReadonly: false,
     listen: [{ host: '127.0.0.1', port }],
     start: { kind: 'clients', urls: members.map(({ url }) => url) },

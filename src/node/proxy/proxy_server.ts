@@ -2,9 +2,12 @@ import { proxyLimits } from '../../config/proxy.ts';
 import { limits } from '../../config.ts';
 import type { ProxyOptions } from '../cli/local/proxy_options.ts';
 import type { Console } from '../common/console.ts';
+import { reachableHost } from '../common/listen_url.ts';
+import { dialerWith } from '../front/endpoints.ts';
 import { HttpServer } from '../front/http_server.ts';
 import { Port } from '../front/port.ts';
 import { systemLookup } from '../supervisor/system_resolver.ts';
+import { TlsContext } from '../tls/tls_context.ts';
 import { Director } from './director.ts';
 import { MemberDiscovery, peersByDns } from './member_discovery.ts';
 import { listMembers } from './member_list.ts';
@@ -21,24 +24,47 @@ export async function startProxy(
   console: Pick<Console, 'line' | 'warning'>,
 ): Promise<() => Promise<void>> {
   const { timeouts, isReadonly, failureWaitMs, refreshIntervalMs } = options;
+  const tls = await openTls(options, (text) => console.warning(text));
   const lookup = systemLookup(options.dnsServers);
   const discovery = new MemberDiscovery(options.start, {
-    list: listMembers,
+    list: (url, search) =>
+      listMembers(url, search, search === 'peers' ? tls.toPeers : tls.toClients),
     resolve: (name) => peersByDns(name, lookup),
   });
   const find = () => discovery.find();
-  const director = new Director({ find, failureWaitMs, refreshIntervalMs, console });
+  const director = new Director({
+    find,
+    failureWaitMs,
+    refreshIntervalMs,
+    console,
+    dial: tls.toClients,
+  });
   const proxy = new ReverseProxy({ endpoints: director, timeouts, isReadonly });
   const http = new HttpServer((request, response) => proxy.serve(request, response), {
     requestTimeout: limits.bodyTimeoutMs,
     warning: (text) => console.warning(text),
   });
   await director.refresh();
-  const port = await new Port(http, null, proxyLimits.connectionsMax).listenAtAll(options.listen);
+  const port = await new Port(http, null, proxyLimits.connectionsMax).listenAtAll(
+    options.listen,
+    tls.listening,
+  );
   const ticks = setInterval(() => director.tick(), proxyLimits.tickMs);
   return async () => {
     clearInterval(ticks);
     await port.drain(proxyLimits.stopTimeoutMs);
     port.close();
+  };
+}
+
+/** As in etcd, the settings for peers also reach the client URLs if there are no others. */
+async function openTls({ tls, listen }: ProxyOptions, warn: (text: string) => void) {
+  const around = { hosts: ['localhost', ...listen.map(({ host }) => reachableHost(host))], warn };
+  const clients = tls?.clients ? await TlsContext.open(tls.clients, around) : null;
+  const peers = tls?.peers ? await TlsContext.open(tls.peers, around) : null;
+  return {
+    listening: clients,
+    toClients: dialerWith(clients ?? peers),
+    toPeers: dialerWith(peers),
   };
 }

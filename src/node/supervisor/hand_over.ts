@@ -1,9 +1,7 @@
 import { encodeFrame } from '../../transport/frame.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
-import { reachableHost } from '../common/listen_url.ts';
+import type { Dial } from '../front/endpoints.ts';
 import { requestMember } from './member_request.ts';
-import { memberUrl } from './worker_bindings.ts';
-import type { WorkerdSpec } from './workerd.ts';
 
 /** A transfer takes two round trips. A member that hangs must not delay its stop for longer. */
 const timeoutMs = 2_000;
@@ -12,15 +10,17 @@ const timeoutMs = 2_000;
  * Asks a member that is about to stop to hand over its leadership, and waits for that. It never
  * throws: after a failure the other members elect a leader, as after a crash.
  */
-export async function handOver(spec: Pick<WorkerdSpec, 'bindings' | 'listeners'>): Promise<void> {
-  const { PEER_SECRET: secret, ETCD_HOST_WHITELIST: hosts = '' } = spec.bindings;
-  const [listener] = spec.listeners;
+export async function handOver(
+  url: string,
+  variables: Readonly<Record<string, string>>,
+  dial?: Dial,
+): Promise<void> {
+  const { PEER_SECRET: secret, ETCD_HOST_WHITELIST: hosts = '' } = variables;
   // A member without the secret has no peers.
-  if (!secret || listener === undefined) return;
-  const url = memberUrl(listener.port, reachableHost(listener.host)) + PEER_PATH;
+  if (!secret) return;
   const host = hosts.split(',')[0]?.trim();
   const headers = { authorization: `Bearer ${secret}`, ...(host && host !== '*' && { host }) };
   const sender = { clusterId: '', memberId: '', databaseId: '' };
   const body = encodeFrame({ sender, body: { kind: 'handOver' } });
-  await requestMember(url, timeoutMs, { body, headers }).catch(() => undefined);
+  await requestMember(url + PEER_PATH, timeoutMs, { body, headers, dial }).catch(() => undefined);
 }

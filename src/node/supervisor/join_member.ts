@@ -1,15 +1,19 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isPeerUrl } from '../../api/placement/peer_url.ts';
-import { Etcd, EtcdError, type messages } from '../../client/index.ts';
+import { Etcd, EtcdError, type EtcdOptions, type messages } from '../../client/index.ts';
 import { defaults } from '../../config.ts';
 import type { JoinOptions } from '../cli/local/join_options.ts';
 import type { Console } from '../common/console.ts';
+import { urlOf } from '../common/listen_url.ts';
 import { StartError } from '../common/start_error.ts';
+import { type Dial, dialerWith } from '../front/endpoints.ts';
 import type { DataDirectory, MemberRecord } from './data_directory.ts';
 import type { ClusterPlan } from './local_cluster.ts';
+import { requestMember } from './member_request.ts';
 import { freePort, planPeerPorts, portIsFree } from './ports.ts';
-import { joiningMemberBindings, listenersOf, memberUrl } from './worker_bindings.ts';
+import type { ProcessTls } from './process_tls.ts';
+import { joiningMemberBindings, listenerAt, listenersOf } from './worker_bindings.ts';
 
 const TIMEOUT_MS = 15_000;
 
@@ -18,11 +22,12 @@ export async function planJoiningMember(
   options: JoinOptions,
   directory: DataDirectory,
   console: Console,
+  tls: ProcessTls | null,
 ): Promise<ClusterPlan> {
   if (directory.readRecord() !== null) {
     throw new StartError(`${directory.path} contains an entire cluster; choose another --data-dir`);
   }
-  const record = directory.readMember() ?? (await registerMember(options, directory, console));
+  const record = directory.readMember() ?? (await registerMember(options, directory, console, tls));
   const { name, cluster } = record;
   const port = options.port ?? record.port;
   const peerPort = record.peerPort ?? port;
@@ -31,7 +36,7 @@ export async function planJoiningMember(
     throw new StartError(`port ${each} is in use; choose another with --port`);
   }
   const variables = joiningMemberBindings(record, port, options);
-  const member = { name, ...listenersOf({ port, peerPort }), variables };
+  const member = { name, ...listenersOf({ port, peerPort }, options.tls), variables };
   return { clusterName: cluster, members: [member], isSingleMember: true };
 }
 
@@ -40,6 +45,7 @@ async function registerMember(
   options: JoinOptions,
   directory: DataDirectory,
   console: Console,
+  tls: ProcessTls | null,
 ): Promise<MemberRecord> {
   const { join: url, name, variables } = options;
   if (url === null || name === null) {
@@ -50,11 +56,12 @@ async function registerMember(
   const secret = variables['PEER_SECRET'] || readPeerSecret(options.secretFrom);
   const port = options.port ?? (await freePort());
   const peerPort = options.grpc ? await choosePeerPort(port) : port;
-  const peerUrl = options.peerUrl ?? memberUrl(peerPort);
+  const peerUrl = options.peerUrl ?? urlOf(listenerAt(peerPort, options.tls?.peers));
   if (!isPeerUrl(peerUrl)) {
     throw new StartError(`--peer-url must name a host and a port, as http://10.0.0.4:${port}`);
   }
-  const members = await addMember(url, options, peerUrl, console).catch((error: unknown) => {
+  const dial = dialerWith(tls?.clients ?? null);
+  const members = await addMember(url, options, peerUrl, console, dial).catch((error: unknown) => {
     throw error instanceof EtcdError ? new StartError(`${url}: ${error.message}`) : error;
   });
   const peers = members
@@ -87,10 +94,11 @@ async function addMember(
   { learner, name, user }: JoinOptions,
   peerUrl: string,
   console: Console,
+  dial: Dial,
 ): Promise<readonly messages.Member[]> {
   const [, username, password = ''] = /^([^:]+):(.*)$/s.exec(user ?? '') ?? [];
   const login = username === undefined ? {} : { auth: { username, password } };
-  using etcd = new Etcd({ endpoints: url, timeoutMs: TIMEOUT_MS, ...login });
+  using etcd = new Etcd({ endpoints: url, timeoutMs: TIMEOUT_MS, fetch: fetchBy(dial), ...login });
   // The members as of this moment, not as one member has applied them.
   const { members } = await etcd.call('/v3/cluster/member/list', { linearizable: true });
   const known = members.find(({ peerURLs }) => peerURLs.includes(peerUrl));
@@ -114,6 +122,19 @@ async function addMember(
     `${name} is added to the cluster${learner ? ' as a learner' : ''}: ${id}, ${peerUrl}`,
   );
   return all;
+}
+
+/** A fetch for short calls, with the member's certificates. */
+function fetchBy(dial: Dial): NonNullable<EtcdOptions['fetch']> {
+  return async (url, init) => {
+    const request = {
+      body: String(init?.body),
+      headers: init?.headers as Record<string, string>,
+      dial,
+    };
+    const { status, headers, body } = await requestMember(url, TIMEOUT_MS, request);
+    return new Response(body, { status, headers: headers as Record<string, string> });
+  };
 }
 
 /** A process that can read the cluster's data directory may join as a member. */

@@ -1,27 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../lib/assert.ts';
+import { grpcProxyLimits } from '../../config/bridge.ts';
 import type { Console } from '../common/console.ts';
-import { type Listener, reachableHost } from '../common/listen_url.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
+import type { MemberTls } from '../tls/tls_settings.ts';
 import { bundleWorker, workerEntry } from './bundle.ts';
-import { type ClientPort, divideListeners } from './client_port.ts';
 import { DataDirectory } from './data_directory.ts';
 import { DirectoryLock, killOrphans } from './directory_lock.ts';
+import { MemberPorts, type PortPlan } from './member_ports.ts';
 import { SupervisedMember } from './member_process.ts';
+import { HOST } from './ports.ts';
+import { ProcessTls } from './process_tls.ts';
 import type { Lookup } from './system_resolver.ts';
-import { memberUrl } from './worker_bindings.ts';
 
 const stopTimeoutMs = 4_500;
 
 /** The configuration of a member that is about to start. */
-export interface MemberPlan {
-  readonly name: string;
-  readonly clientListeners: readonly Listener[];
-  readonly peerListeners: readonly Listener[];
-  /** Whether the client listeners also serve gRPC. */
-  readonly grpc: boolean;
-  /** The variables of the Worker. */
-  readonly variables: Readonly<Record<string, string>>;
+export interface MemberPlan extends PortPlan {
   /** Resolves the member's DNS queries. Without it the member sends them over HTTPS. */
   readonly lookup?: Lookup | undefined;
   /**
@@ -38,28 +32,42 @@ export interface ClusterPlan {
   readonly isSingleMember: boolean;
 }
 
+export interface ClusterOptions {
+  readonly dataDir: string;
+  readonly restart: boolean;
+  readonly tls: MemberTls | null;
+  /** The hosts that a self-signed certificate names; by default those of loopback. */
+  readonly hosts?: readonly string[];
+}
+
 /** The members on one data directory, each in a workerd process of its own. */
 export class LocalCluster {
   readonly name: string;
   readonly isSingleMember: boolean;
   readonly directory: DataDirectory;
   readonly members: readonly SupervisedMember[];
+  /** Whether the URLs of the members also serve the console. */
+  readonly hasConsole: boolean;
+  readonly tls: ProcessTls | null;
   private readonly lock: DirectoryLock;
-  private readonly clientPorts: readonly ClientPort[];
+  private readonly ports: readonly MemberPorts[];
 
   private constructor(
-    { clusterName, isSingleMember }: ClusterPlan,
+    { clusterName, isSingleMember, members: planned }: ClusterPlan,
     directory: DataDirectory,
     lock: DirectoryLock,
     members: readonly SupervisedMember[],
-    clientPorts: readonly ClientPort[],
+    ports: readonly MemberPorts[],
+    tls: ProcessTls | null,
   ) {
     this.name = clusterName;
     this.isSingleMember = isSingleMember;
     this.directory = directory;
     this.lock = lock;
     this.members = members;
-    this.clientPorts = clientPorts;
+    this.hasConsole = planned.some(({ grpc }) => grpc);
+    this.ports = ports;
+    this.tls = tls;
   }
 
   /**
@@ -68,32 +76,45 @@ export class LocalCluster {
    * @throws StartError after it has unlocked the directory
    */
   static async open(
-    options: { readonly dataDir: string; readonly restart: boolean },
+    options: ClusterOptions,
     console: Console,
-    plan: (directory: DataDirectory, lock: DirectoryLock) => Promise<ClusterPlan>,
+    plan: (
+      directory: DataDirectory,
+      lock: DirectoryLock,
+      tls: ProcessTls | null,
+    ) => Promise<ClusterPlan>,
   ): Promise<LocalCluster> {
     const directory = new DataDirectory(options.dataDir);
     directory.create();
     const lock = DirectoryLock.acquire(directory.path);
+    let tls: ProcessTls | null = null;
     try {
       await killOrphans(lock, console);
       directory.checkComplete();
       // Before the plan, which has lasting effects.
       const script = await bundleWorker(workerEntry);
-      const planned = await plan(directory, lock);
+      const warn = (text: string): void => console.warning(text);
+      const around = {
+        directory: directory.path,
+        hosts: options.hosts ?? [HOST, 'localhost'],
+        warn,
+      };
+      tls = options.tls && (await ProcessTls.open(options.tls, around));
+      const planned = await plan(directory, lock, tls);
       const members: SupervisedMember[] = [];
-      const clientPorts: ClientPort[] = [];
+      const allPorts: MemberPorts[] = [];
       for (const member of planned.members) {
-        const { name, clientListeners, variables: bindings, lookup, onRemoved } = member;
-        const { host, port } = must(clientListeners[0], 'a member has a client listener');
-        const own = await divideListeners(member);
+        const { name, lookup, onRemoved } = member;
+        const ports = await MemberPorts.of(member, tls);
+        const { url, dial, bindings, listeners, services } = ports;
         const persistPath = directory.memberPath(name);
-        clientPorts.push(...own.clientPorts);
+        allPorts.push(ports);
         members.push(
           new SupervisedMember({
             name,
-            url: memberUrl(port, reachableHost(host)),
-            spec: { script, bindings, persistPath, listeners: own.listeners, lookup },
+            url,
+            dial,
+            spec: { script, bindings, persistPath, listeners, services, lookup },
             restart: options.restart,
             console,
             onProcess: (pid) => recordProcess(directory, lock, name, pid),
@@ -101,21 +122,17 @@ export class LocalCluster {
           }),
         );
       }
-      return new LocalCluster(planned, directory, lock, members, clientPorts);
+      return new LocalCluster(planned, directory, lock, members, allPorts, tls);
     } catch (error) {
+      tls?.close();
       lock.release();
       throw error;
     }
   }
 
-  /** Whether the URLs of the members also serve the console. */
-  get hasConsole(): boolean {
-    return this.clientPorts.length > 0;
-  }
-
   /** @throws StartError when a member's process does not start */
   async start(): Promise<void> {
-    for (const port of this.clientPorts) await port.open();
+    for (const ports of this.ports) await ports.open();
     const starts = this.members.map((member) =>
       member.start().catch((error) => {
         throw new StartError(`${member.name} does not start: ${messageOf(error)}`);
@@ -128,7 +145,7 @@ export class LocalCluster {
 
   /** Stops all members, kills those that take too long, and unlocks the directory. */
   async stop(): Promise<void> {
-    await Promise.all(this.clientPorts.map((port) => port.drain()));
+    await Promise.all(this.ports.map((ports) => ports.drain(grpcProxyLimits.drainMs)));
     // Several members are the cluster, or most of it, and no successor could go on without them.
     if (this.members.length === 1) await this.members[0]?.handOver();
     const stops = Promise.allSettled(this.members.map((member) => member.stop()));
@@ -138,11 +155,12 @@ export class LocalCluster {
 
   /** Kills all members and unlocks the directory. */
   kill(): void {
-    for (const port of this.clientPorts) port.close();
+    for (const ports of this.ports) ports.close();
     for (const member of this.members) {
       member.kill();
       this.directory.removePid(member.name);
     }
+    this.tls?.close();
     this.lock.release();
   }
 }

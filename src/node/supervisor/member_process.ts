@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Console } from '../common/console.ts';
 import { messageOf } from '../common/start_error.ts';
+import type { Dial } from '../front/endpoints.ts';
 import {
   type DiskFault,
   diskFaultIn,
@@ -44,6 +45,8 @@ export interface SupervisedMemberOptions {
   readonly name: string;
   /** The URL for clients. */
   readonly url: string;
+  /** Connects to the member's process, if not by that URL. */
+  readonly dial?: Dial;
   readonly spec: Omit<WorkerdSpec, 'onLine'>;
   readonly restart: boolean;
   readonly console: Console;
@@ -85,7 +88,8 @@ export class SupervisedMember {
 
   /** Waits a bounded time until the member does not lead. */
   async handOver(): Promise<void> {
-    if (this.pid !== null) await handOver(this.options.spec);
+    const { spec, dial } = this.options;
+    if (this.pid !== null) await handOver(this.url, spec.bindings, dial);
   }
 
   /** Ends the process and the supervision. */
@@ -108,7 +112,7 @@ export class SupervisedMember {
     let refusals = 0;
     let closures = 0;
     while (!isOver() && !this.stopping.signal.aborted) {
-      probe = await probeMember(this.url, probeTimeoutMs);
+      probe = await probeMember(this.url, probeTimeoutMs, this.options.dial);
       refusals = probe.state === 'refused' ? refusals + 1 : 0;
       if (probe.state === 'ready' && !(probe.closed && ++closures < closedProbesMin)) {
         return probe;

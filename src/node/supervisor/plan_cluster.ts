@@ -5,6 +5,7 @@ import { type ClusterRecord, checkRecord, type DataDirectory } from './data_dire
 import type { ClusterPlan } from './local_cluster.ts';
 import { planPeerPorts, planPorts, portIsFree } from './ports.ts';
 import {
+  clustersHostOf,
   listenersOf,
   type MemberAddress,
   memberAddresses,
@@ -39,11 +40,13 @@ export async function planCluster(
     identityPorts: (kept ?? record).ports,
     peerSecret: directory.peerSecret(),
     logLevel: options.logLevel,
+    tls: options.tls,
     environment: options.variables,
   };
   const members = addresses.map((address) => ({
     name: address.name,
-    ...listenersOf(address),
+    ...listenersOf(address, options.tls),
+    clustersHost: clustersHostOf(address, shared)?.name,
     variables: memberBindings(address, shared),
     onRemoved: () => recordRemoval(directory, address.name, console),
   }));

@@ -1,5 +1,7 @@
 import { randomInt } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
+import type { Address } from '../common/listen_url.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 
 export const HOST = '127.0.0.1';
@@ -48,6 +50,11 @@ export function portIsFree(port: number, host: string = HOST): Promise<boolean> 
     });
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
   });
+}
+
+/** Removes the Unix sockets that an ended process has left, which would block their addresses. */
+export function freeSockets(addresses: readonly Address[]): void {
+  for (const at of addresses) if ('path' in at) rmSync(at.path, { force: true });
 }
 
 /** The range in which {@link freePort} searches, above all ports that fetch refuses. */

@@ -1,6 +1,7 @@
 import { ERRORS } from '../../api/error.ts';
 import { MEMBER_STATE_HEADER, memberStateIn } from '../../api/member_state.ts';
 import { messageOf } from '../common/start_error.ts';
+import type { Dial } from '../front/endpoints.ts';
 import { requestMember } from './member_request.ts';
 
 /** The state of a member, as seen from outside. */
@@ -21,11 +22,11 @@ export type Probe =
   | { readonly state: 'waiting'; readonly reason: string; readonly isStarting?: true };
 
 /** Requests /health and /v3/maintenance/status once. Never throws. */
-export async function probeMember(url: string, timeoutMs: number): Promise<Probe> {
+export async function probeMember(url: string, timeoutMs: number, dial?: Dial): Promise<Probe> {
   try {
-    const health = await requestMember(`${url}/health`, timeoutMs);
+    const health = await requestMember(`${url}/health`, timeoutMs, { dial });
     const state = memberStateIn(health.headers[MEMBER_STATE_HEADER]);
-    if (state === null) return await probeStatus(url, health.status === 200, timeoutMs);
+    if (state === null) return await probeStatus(url, health.status === 200, timeoutMs, dial);
     const reason = reasonOf(health.body) ?? state;
     if (state === 'starting') return { state: 'waiting', reason, isStarting: true };
     return { state: 'refused', reason, isRemoved: state === 'removed' };
@@ -34,9 +35,14 @@ export async function probeMember(url: string, timeoutMs: number): Promise<Probe
   }
 }
 
-async function probeStatus(url: string, healthy: boolean, timeoutMs: number): Promise<Probe> {
+async function probeStatus(
+  url: string,
+  healthy: boolean,
+  timeoutMs: number,
+  dial?: Dial,
+): Promise<Probe> {
   const path = '/v3/maintenance/status';
-  const { status, body } = await requestMember(url + path, timeoutMs, { body: '{}' });
+  const { status, body } = await requestMember(url + path, timeoutMs, { body: '{}', dial });
   // Authentication is enabled, or the member is closed until it is. /health responds in both cases.
   if (healthy && status !== 200) {
     const [, closed] = ERRORS.closed;

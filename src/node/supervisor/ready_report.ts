@@ -3,6 +3,7 @@ import { must } from '../../lib/assert.ts';
 import type { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
 import { CONSOLE_PATH } from '../console/console_path.ts';
+import type { TlsSettings } from '../tls/tls_settings.ts';
 import type { LocalCluster } from './local_cluster.ts';
 import type { SupervisedMember } from './member_process.ts';
 import type { Probe } from './probe.ts';
@@ -88,9 +89,20 @@ function showTable(cluster: LocalCluster, console: Console, states: readonly Mem
   if (cluster.hasConsole) console.line(`console: ${url}${CONSOLE_PATH}`);
   if (cluster.isSingleMember) return showMemberSteps(console, states);
   console.line();
-  for (const line of firstSteps(access, url)) console.line(line);
+  const curl = ['curl', ...curlFlags(cluster.tls?.clients?.settings)].join(' ');
+  for (const line of firstSteps(access, url)) console.line(line.replace(/^curl/, () => curl));
   console.line();
   console.line('Ctrl-C stops it; npm start with the same --data-dir starts it again');
+}
+
+function curlFlags(tls?: TlsSettings): string[] {
+  if (!tls?.keyPair) return [];
+  const authority = tls.selfSignedYears === null ? '<ca.crt>' : shownPath(tls.keyPair.certFile);
+  return [
+    '--cacert',
+    authority,
+    ...(tls.trustedCaFile ? ['--cert <client.crt> --key <client.key>'] : []),
+  ];
 }
 
 /** The access that the ready members grant to a client without a login. */

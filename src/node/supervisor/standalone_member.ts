@@ -12,11 +12,15 @@ export async function planStandaloneMember(
   options: MemberOptions,
   directory: DataDirectory,
 ): Promise<ClusterPlan> {
-  const { name, clientListeners, peerListeners, grpc, variables } = options;
+  const { name, clientListeners, peerListeners, metricsListeners, variables } = options;
   const clusterName = variables['EDGETCD_CLUSTER'] ?? defaults.clusterName;
   const record = { version: 1, cluster: clusterName, name } as const;
   checkDirectory(directory, record);
-  for (const { host, port } of distinctListeners([...clientListeners, ...peerListeners])) {
+  for (const { host, port } of distinctListeners([
+    ...clientListeners,
+    ...peerListeners,
+    ...metricsListeners,
+  ])) {
     if (await portIsFree(port, host)) continue;
     throw new StartError(`listen tcp ${host}:${port}: bind: address already in use`);
   }
@@ -26,7 +30,7 @@ export async function planStandaloneMember(
       ? systemLookup(variables['EDGETCD_DNS_SERVERS'] ?? null)
       : undefined;
   directory.writeStandalone(record);
-  const member = { name, clientListeners, peerListeners, grpc, variables, lookup };
+  const member = { ...options, lookup };
   return { clusterName, members: [member], isSingleMember: true };
 }
 

@@ -2,6 +2,7 @@ import { lookup, Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { Listener } from '../common/listen_url.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 import { HOST } from './ports.ts';
 
@@ -46,12 +47,12 @@ export function systemLookup(servers: string | null): Lookup {
 
 /** Responds to the queries of one member, on loopback. */
 export class ResolverServer {
-  readonly address: string;
+  readonly address: Listener;
   readonly #server: Server;
 
   private constructor(server: Server) {
     this.#server = server;
-    this.address = `${HOST}:${(server.address() as AddressInfo).port}`;
+    this.address = { host: HOST, port: (server.address() as AddressInfo).port };
   }
 
   static async listen(find: Lookup): Promise<ResolverServer> {

@@ -3,9 +3,10 @@ import { encodeError } from '../../api/error_body.ts';
 import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
 import { healthReply, isProbePath } from '../../metrics/health.ts';
-import type { Listener } from '../common/listen_url.ts';
+import type { Address } from '../common/listen_url.ts';
 import { HttpServer, pathOf } from '../front/http_server.ts';
 import { Port } from '../front/port.ts';
+import { freeSockets } from './ports.ts';
 
 /**
  * Responds on the ports of a member that cannot run: 503 with the reason, in the member's own
@@ -13,7 +14,7 @@ import { Port } from '../front/port.ts';
  * @throws StartError when a port is unavailable
  */
 export function serveUnavailable(
-  listeners: readonly Listener[],
+  listeners: readonly Address[],
   reason: string,
   state: MemberState,
 ): Promise<Port> {
@@ -23,6 +24,7 @@ export function serveUnavailable(
     // The next request needs a new connection, because the member may have started by then.
     response.writeHead(503, { 'content-type': contentType, connection: 'close' }).end(body);
   });
+  freeSockets(listeners);
   return new Port(server).listenAtAll(listeners);
 }
 

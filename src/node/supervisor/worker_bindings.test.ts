@@ -55,7 +55,7 @@ test('one member has the named clusters, not one that joins later', () => {
   const peers = [['m1', 'http://127.0.0.1:4001']] as const;
   const peerUrl = 'http://127.0.0.1:4004';
   const place = { name: 'm4', cluster: 'blue', port: 4004, peerUrl, peers, secret: 'secret' };
-  const options = { logLevel: 'warn', variables } as const;
+  const options = { logLevel: 'warn', tls: null, variables } as const;
   const joined = joiningMemberBindings({ version: 1, ...place }, 4004, options);
   expect(joined['EDGETCD_CLUSTERS']).toBe('off');
 });

@@ -1,5 +1,6 @@
 import type { JoinOptions } from '../cli/local/join_options.ts';
-import { hostInUrl } from '../common/listen_url.ts';
+import { hostInUrl, type Listener, urlOf } from '../common/listen_url.ts';
+import { hasCertificate, type MemberTls, type TlsSettings } from '../tls/tls_settings.ts';
 import type { MemberRecord } from './data_directory.ts';
 import { HOST } from './ports.ts';
 
@@ -27,11 +28,19 @@ export function memberUrl(port: number, host: string = HOST): string {
   return `http://${hostInUrl(host)}:${port}`;
 }
 
+/** A port on loopback, with TLS if its side has a certificate. */
+export function listenerAt(port: number, tls?: TlsSettings | null): Listener {
+  return { host: HOST, port, ...(hasCertificate(tls) && { isTls: true }) };
+}
+
 /** The listeners of a member on loopback. */
-export function listenersOf({ port, peerPort }: Pick<MemberAddress, 'port' | 'peerPort'>) {
+export function listenersOf(
+  { port, peerPort }: Pick<MemberAddress, 'port' | 'peerPort'>,
+  tls: MemberTls | null,
+) {
   return {
-    clientListeners: [{ host: HOST, port }],
-    peerListeners: [{ host: HOST, port: peerPort }],
+    clientListeners: [listenerAt(port, tls?.clients)],
+    peerListeners: [listenerAt(peerPort, tls?.peers)],
     grpc: port !== peerPort,
   };
 }
@@ -45,6 +54,7 @@ export interface BindingsInput {
   readonly identityPorts: readonly number[];
   readonly peerSecret: string;
   readonly logLevel: string;
+  readonly tls?: MemberTls | null;
   /** The supervisor's environment, whose ETCD_* and EDGETCD_* variables reach every member. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
@@ -63,13 +73,14 @@ const PER_MEMBER = 'ETCD_INITIAL_ADVERTISE_PEER_URLS';
  * ports.
  */
 export function memberBindings(self: MemberAddress, input: BindingsInput): Record<string, string> {
+  const host = clustersHostOf(self, input);
   return {
     ...inherited(input.environment),
     ETCD_NAME: self.name,
-    ETCD_INITIAL_CLUSTER: initialCluster(input.members),
+    ETCD_INITIAL_CLUSTER: initialCluster(input.members, input.tls?.peers),
     ETCD_INITIAL_CLUSTER_STATE: 'new',
     ETCD_INITIAL_CLUSTER_TOKEN: input.clusterToken,
-    ETCD_ADVERTISE_CLIENT_URLS: memberUrl(self.port),
+    ETCD_ADVERTISE_CLIENT_URLS: urlOf(listenerAt(self.port, input.tls?.clients)),
     ETCD_LOG_LEVEL: input.logLevel,
     EDGETCD_CLUSTER: input.clusterName,
     EDGETCD_IDENTITY_CLUSTER: initialCluster(memberAddresses(input.identityPorts)),
@@ -77,29 +88,30 @@ export function memberBindings(self: MemberAddress, input: BindingsInput): Recor
     // The member listens on loopback only, so its clients already run on this machine.
     ALLOW_NONE_AUTHENTICATION: input.environment['ALLOW_NONE_AUTHENTICATION'] ?? 'yes',
     EDGETCD_LOOPBACK_ONLY: 'yes',
-    ...namedClusters(self, input),
+    ...(host && { EDGETCD_CLUSTERS_URL: memberUrl(host.peerPort) }),
   };
 }
 
 /** The process of the first member has the named clusters. The others forward requests to it. */
-function namedClusters(
+export function clustersHostOf(
   { name }: MemberAddress,
   { members: [first], environment }: BindingsInput,
-): Record<string, string> {
+): MemberAddress | undefined {
   const isOn = (environment['EDGETCD_CLUSTERS'] ?? 'off') !== 'off';
-  if (!isOn || first === undefined || first.name === name) return {};
-  return { EDGETCD_CLUSTERS_URL: memberUrl(first.peerPort) };
+  return isOn && first?.name !== name ? first : undefined;
 }
 
-function initialCluster(members: readonly MemberAddress[]): string {
-  return members.map(({ name, peerPort }) => `${name}=${memberUrl(peerPort)}`).join(',');
+function initialCluster(members: readonly MemberAddress[], tls?: TlsSettings | null): string {
+  return members
+    .map(({ name, peerPort }) => `${name}=${urlOf(listenerAt(peerPort, tls))}`)
+    .join(',');
 }
 
 /** The variables of a joining member, with the peer URLs of the time when it was added. */
 export function joiningMemberBindings(
   { name, cluster, peers, peerUrl, secret }: MemberRecord,
   port: number,
-  { logLevel, variables }: Pick<JoinOptions, 'logLevel' | 'variables'>,
+  { logLevel, variables, tls }: Pick<JoinOptions, 'logLevel' | 'variables' | 'tls'>,
 ): Record<string, string> {
   const members = [...peers, [name, peerUrl] as const];
   return {
@@ -107,7 +119,7 @@ export function joiningMemberBindings(
     ETCD_NAME: name,
     ETCD_INITIAL_CLUSTER: members.map(([peer, url]) => `${peer}=${url}`).join(','),
     ETCD_INITIAL_CLUSTER_STATE: 'existing',
-    ETCD_ADVERTISE_CLIENT_URLS: memberUrl(port),
+    ETCD_ADVERTISE_CLIENT_URLS: urlOf(listenerAt(port, tls?.clients)),
     ETCD_LOG_LEVEL: logLevel,
     EDGETCD_CLUSTER: cluster,
     PEER_SECRET: secret,

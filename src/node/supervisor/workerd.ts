@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { must } from '../../lib/assert.ts';
-import type { Listener } from '../common/listen_url.ts';
-import { HOST } from './ports.ts';
+import type { Address } from '../common/listen_url.ts';
+import { freeSockets, HOST } from './ports.ts';
 import { type Lookup, ResolverServer } from './system_resolver.ts';
-import { workerdConfig } from './workerd_config.ts';
+import { type WorkerdSocket, workerdConfig } from './workerd_config.ts';
 import { workerdProgram } from './workerd_program.ts';
 
 /**
@@ -26,7 +26,9 @@ export interface WorkerdSpec {
   readonly bindings: Record<string, string>;
   /** The directory of the Durable Object's databases. */
   readonly persistPath: string;
-  readonly listeners: readonly Listener[];
+  readonly listeners: readonly WorkerdSocket[];
+  /** Further bindings of the Worker. */
+  readonly services?: Readonly<Record<string, Address>>;
   /** Resolves the member's DNS queries. Without it the member sends them over HTTPS. */
   readonly lookup?: Lookup | undefined;
   /** Flags of V8 instead of the usual ones. */
@@ -69,7 +71,10 @@ export async function startWorkerd(spec: WorkerdSpec): Promise<WorkerdProcess> {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-workerd-'));
   const resolver = spec.lookup ? await ResolverServer.listen(spec.lookup) : null;
   try {
-    const child = launch(directory, spec, resolver?.address ?? null);
+    const child = launch(directory, spec, {
+      ...spec.services,
+      ...(resolver && { RESOLVER: resolver.address }),
+    });
     let startLines: string[] | null = [];
     forwardLines(child, (stream, line) => {
       startLines?.push(line);
@@ -97,7 +102,11 @@ export async function startWorkerd(spec: WorkerdSpec): Promise<WorkerdProcess> {
 }
 
 /** Writes the configuration and starts the process. */
-function launch(directory: string, spec: WorkerdSpec, resolver: string | null): ChildProcess {
+function launch(
+  directory: string,
+  spec: WorkerdSpec,
+  services: Record<string, Address>,
+): ChildProcess {
   const { script, entry, persistPath, listeners, v8Flags, inspectorPort } = spec;
   const variables = { EDGETCD_VERSION_INDEX_BYTES: String(versionIndexBytes), ...spec.bindings };
   const files = { ...(entry === undefined ? {} : { 'entry.js': entry }), 'worker.js': script };
@@ -107,8 +116,9 @@ function launch(directory: string, spec: WorkerdSpec, resolver: string | null): 
     authorities: extraAuthorities(),
   };
   mkdirSync(persistPath, { recursive: true });
+  freeSockets(listeners);
   const path = join(directory, 'config.capnp');
-  writeFileSync(path, workerdConfig({ ...config, persistPath, listeners, resolver, v8Flags }));
+  writeFileSync(path, workerdConfig({ ...config, persistPath, listeners, services, v8Flags }));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const inspector =
     inspectorPort === undefined ? [] : [`--inspector-addr=${HOST}:${inspectorPort}`];

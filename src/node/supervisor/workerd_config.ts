@@ -1,4 +1,4 @@
-import { hostInUrl, type Listener } from '../common/listen_url.ts';
+import { type Address, hostInUrl } from '../common/listen_url.ts';
 import { DATABASES } from './data_directory.ts';
 
 /** The platform's behaviour as of this date, the same as in the deployment's wrangler.toml. */
@@ -22,6 +22,9 @@ const usualV8Flags = [
   '--external-memory-max-growing-factor=4',
 ];
 
+/** Where workerd listens. It sets the headers on every request, in place of those of the client. */
+export type WorkerdSocket = Address & { readonly headers?: Readonly<Record<string, string>> };
+
 export interface ConfigInput {
   /** The files of the Worker's modules beside the configuration. The first is the entry. */
   readonly modules: readonly string[];
@@ -29,25 +32,24 @@ export interface ConfigInput {
   readonly variables: readonly string[];
   /** The directory of the Durable Object's databases. */
   readonly persistPath: string;
-  readonly listeners: readonly Listener[];
+  readonly listeners: readonly WorkerdSocket[];
   /** Certificates of own authorities, as PEM. */
   readonly authorities: readonly string[];
-  /** The address of the member's resolver. */
-  readonly resolver: string | null;
+  /** The HTTP servers that the Worker reaches by a binding, by its name. */
+  readonly services: Readonly<Record<string, Address>>;
   /** Flags of V8 instead of the usual ones. */
   readonly v8Flags?: readonly string[] | undefined;
 }
 
 /** The configuration of workerd for one member, as Cap'n Proto text; see workerd.capnp. */
 export function workerdConfig(input: ConfigInput): string {
-  const { modules, variables, persistPath, listeners, authorities, resolver } = input;
+  const { modules, variables, persistPath, listeners, authorities, services } = input;
   const { v8Flags = usualV8Flags } = input;
   const bindings = [
     '(name = "MEMBER", durableObjectNamespace = "EtcdMember")',
     ...variables.map((name) => `(name = ${quote(name)}, fromEnvironment = ${quote(name)})`),
-    ...(resolver === null ? [] : ['(name = "RESOLVER", service = "resolver")']),
+    ...Object.keys(services).map((name) => `(name = ${quote(name)}, service = ${quote(name)})`),
   ];
-  const external = `(name = "resolver", external = (address = ${quote(resolver ?? '')}, http = ()))`;
   return `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   v8Flags = ${list(v8Flags.map(quote))},
@@ -58,7 +60,7 @@ const config :Workerd.Config = (
       tlsOptions = (trustBrowserCas = true, trustedCertificates = ${list(authorities.map(quote))})
     )),
     (name = "databases", disk = (path = ${quote(persistPath)}, writable = true)),
-    ${resolver === null ? '' : `${external},`}
+    ${Object.entries(services).map(external).join('')}
     (name = "edgetcd", worker = (
       modules = ${list(modules.map((name) => `(name = ${quote(name)}, esModule = embed ${quote(name)})`))},
       compatibilityDate = ${quote(compatibilityDate)},
@@ -76,9 +78,21 @@ const config :Workerd.Config = (
 `;
 }
 
-function socket({ host, port }: Listener): string {
-  const address = quote(`${hostInUrl(host)}:${port}`);
-  return `(name = ${address}, address = ${address}, http = (), service = "edgetcd")`;
+function socket(at: WorkerdSocket): string {
+  const headers = Object.entries(at.headers ?? {}).map(
+    ([name, value]) => `(name = ${quote(name)}, value = ${quote(value)})`,
+  );
+  const http = `(injectRequestHeaders = ${list(headers)})`;
+  return `(name = ${address(at)}, address = ${address(at)}, http = ${http}, service = "edgetcd")`;
+}
+
+function external([name, at]: readonly [string, Address]): string {
+  const http = '(forwardedProtoHeader = "x-forwarded-proto")';
+  return `(name = ${quote(name)}, external = (address = ${address(at)}, http = ${http})),`;
+}
+
+function address(at: Address): string {
+  return quote('path' in at ? `unix:${at.path}` : `${hostInUrl(at.host)}:${at.port}`);
 }
 
 function list(items: readonly string[]): string {

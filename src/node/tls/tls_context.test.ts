@@ -40,7 +40,7 @@ function open(settings: Partial<TlsSettings>, hosts = [HOST]): Promise<TlsContex
 async function serve(settings: Partial<TlsSettings> = {}): Promise<number> {
   const usual = { keyPair: pairOf(own), trustedCaFile: files.ca, namesUsers: true };
   const context = await open({ ...usual, ...settings });
-  const server = context.createServer([], (socket, user) => socket.end(`user ${user}`));
+  const server = context.createServer({}, (socket, user) => socket.end(`user ${user}`));
   servers.push(server);
   await once(server.listen(0, HOST), 'listening');
   return (server.address() as AddressInfo).port;
@@ -141,10 +141,11 @@ describe.skipIf(!hasOpenssl)('TLS', () => {
   it('presents its newest certificate to a server, which it verifies', async () => {
     const keyPair = pairOf(files.issue('peer'));
     const client = await open({ keyPair, trustedCaFile: files.ca });
+    const dial = (port: number) => connect({ host: HOST, port, ...client.connectOptions(HOST) });
     const port = await serve();
-    expect(await text(client.connect(HOST, port))).toBe('user peer');
+    expect(await text(dial(port))).toBe('user peer');
     files.issue('peer', { commonName: 'renewed' });
-    expect(await text(client.connect(HOST, port))).toBe('user renewed');
+    expect(await text(dial(port))).toBe('user renewed');
     const impostors = [
       [foreign.issue('server'), /unable to verify/],
       [files.issue('other', { hosts: 'IP:192.0.2.1' }), /does not match/],
@@ -152,7 +153,7 @@ describe.skipIf(!hasOpenssl)('TLS', () => {
     ] as const;
     for (const [impostor, reason] of impostors) {
       const at = await serve({ keyPair: pairOf(impostor) });
-      await expect(text(client.connect(HOST, at))).rejects.toThrow(reason);
+      await expect(text(dial(at))).rejects.toThrow(reason);
     }
   });
 

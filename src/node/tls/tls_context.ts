@@ -1,12 +1,14 @@
 import { constants, X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import {
   type ConnectionOptions,
   checkServerIdentity,
-  connect,
   createServer,
   type Server,
   type TLSSocket,
+  type TlsOptions,
 } from 'node:tls';
 import { tlsLimits } from '../../config/tls.ts';
 import { messageOf, systemCode } from '../common/start_error.ts';
@@ -16,8 +18,9 @@ import { type Credentials, TlsFiles } from './tls_files.ts';
 import type { TlsSettings } from './tls_settings.ts';
 
 export interface TlsSurroundings {
-  /** Where a self-signed certificate is kept, and the hosts that it names. */
-  readonly directory: string;
+  /** Keeps a self-signed certificate. Without it the certificate ends with the process. */
+  readonly directory?: string;
+  /** The hosts that it names. */
   readonly hosts: readonly string[];
   warn(text: string): void;
 }
@@ -42,7 +45,9 @@ export class TlsContext {
   static async open(given: TlsSettings, around: TlsSurroundings): Promise<TlsContext> {
     const { selfSignedYears: years } = given;
     const keyPair =
-      years === null ? given.keyPair : await selfSignedPair(around.directory, around.hosts, years);
+      years === null
+        ? given.keyPair
+        : await selfSignedPair(around.directory ?? temporary(), around.hosts, years);
     const settings = { ...given, keyPair };
     const warn = throttled(around.warn);
     return new TlsContext(settings, await TlsFiles.open(settings, warn), warn);
@@ -53,15 +58,14 @@ export class TlsContext {
     return this.settings.trustedCaFile !== null;
   }
 
-  /** A server that does not listen yet. @param protocols for ALPN, in order of preference */
-  createServer(protocols: readonly string[], accept: Accept): Server {
+  /** A server that does not listen yet. */
+  createServer(options: TlsOptions, accept: Accept): Server {
     let credentials = this.#files.current();
     const server = createServer({
+      ...options,
       ...serverOptions(credentials),
-      ALPNProtocols: [...protocols],
       requestCert: this.verifiesClients,
       handshakeTimeout: tlsLimits.handshakeMs,
-      noDelay: true,
     });
     server.prependListener('connection', () => {
       const current = this.#files.current();
@@ -83,17 +87,11 @@ export class TlsContext {
     return {
       secureContext: client,
       rejectUnauthorized: this.settings.verifiesServers,
-      ...(isIP(host) === 0 && { servername: host }),
       checkServerIdentity: (_, certificate) => {
         const exclusion = exclusionOf(new X509Certificate(certificate.raw), this.settings, revoked);
         return exclusion === null ? checkServerIdentity(host, certificate) : new Error(exclusion);
       },
     };
-  }
-
-  /** Nothing that is written to the socket leaves before the server is verified. */
-  connect(host: string, port: number): TLSSocket {
-    return connect({ host, port, ...this.connectOptions(host) }).setNoDelay();
   }
 
   async #admit(socket: TLSSocket, { revoked }: Credentials, accept: Accept): Promise<void> {
@@ -133,6 +131,12 @@ function serverOptions({ server }: Credentials) {
 function handshakeProblem(error: Error): string | null {
   if (systemCode(error) === 'ECONNRESET') return null;
   return (error as { reason?: string }).reason ?? error.message;
+}
+
+function temporary(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'edgetcd-'));
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
 function throttled(warn: (text: string) => void): (text: string) => void {

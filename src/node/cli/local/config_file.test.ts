@@ -111,7 +111,7 @@ test.each([
   ['name: {a: b}', 'in which "name" has a plain value'],
   ['snapshot-count: 1.5', 'snapshot-count in'],
   ['heartbeat-interval: 1s', `heartbeat-interval in ${path} must be a number of milliseconds`],
-  ['peer-transport-security: {auto-tls: yes}', `peer-auto-tls in ${path} must be false here`],
+  ['peer-transport-security: {auto-tls: maybe}', `peer-auto-tls in ${path} must be true or false`],
 ])('rejects %j', (text, message) => {
   expect(() => read(text)).toThrow(message);
 });

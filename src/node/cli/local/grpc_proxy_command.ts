@@ -2,14 +2,16 @@ import { deploymentUrl, isClusterUrl } from '../../../api/clusters/url.ts';
 import { grpcProxyLimits } from '../../../config/bridge.ts';
 import { Console } from '../../common/console.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
+import { reachableHost } from '../../common/listen_url.ts';
 import { notifyReady, stopSignal, untilStopped } from '../../common/service.ts';
-import { FixedEndpoints } from '../../front/endpoints.ts';
+import { type Dial, dialerWith, FixedEndpoints } from '../../front/endpoints.ts';
 import { HttpServer } from '../../front/http_server.ts';
 import { Port } from '../../front/port.ts';
 import { SessionPool } from '../../front/session_pool.ts';
 import { GrpcProxy, type GrpcProxyOptions } from '../../grpc/grpc_proxy.ts';
 import { httpEndpoints, pageOf } from '../../grpc/http_endpoints.ts';
 import { NamedUpstream, namedUpstreams } from '../../grpc/named_upstream.ts';
+import { TlsContext } from '../../tls/tls_context.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
 
@@ -18,15 +20,21 @@ export const commands: Commands<LocalCommand> = { 'grpc-proxy': { ...GRPC_PROXY,
 /** Runs a gRPC proxy for a cluster until a signal. */
 async function run(argv: readonly string[]): Promise<void> {
   const options = readProxyCommandLine(argv);
-  const { host, port, tls } = options;
+  const { host, port } = options;
   const console = new Console('info');
   const stop = stopSignal(console);
   countBuffersAsObjects();
-  const endpoints = new FixedEndpoints(options.endpoints);
+  const around = {
+    hosts: [reachableHost(host), 'localhost'],
+    warn: (text: string) => console.warning(text),
+  };
+  const tls = options.tls && (await TlsContext.open(options.tls, around));
+  const dial = dialerWith(await TlsContext.open(options.clusterTls, around));
+  const endpoints = new FixedEndpoints(options.endpoints, dial);
   const metrics = (): string => grpc.metrics.render(front.connectionCount);
   const http = new HttpServer(httpEndpoints(endpoints, metrics));
   const grpc = new GrpcProxy({
-    ...upstreamsOf(options.endpoints, new SessionPool(endpoints)),
+    ...upstreamsOf(options.endpoints, new SessionPool(endpoints), dial),
     pages: () => http,
     isHealthy: async () => (await pageOf(endpoints, '/health')).status === 200,
   });
@@ -46,8 +54,9 @@ async function run(argv: readonly string[]): Promise<void> {
 function upstreamsOf(
   urls: readonly string[],
   upstream: SessionPool,
+  dial: Dial,
 ): Pick<GrpcProxyOptions, 'upstream' | 'named'> {
-  if (!urls.some(isClusterUrl)) return { upstream, named: namedUpstreams(urls, upstream) };
-  const deployment = new SessionPool(new FixedEndpoints(urls.map(deploymentUrl)));
+  if (!urls.some(isClusterUrl)) return { upstream, named: namedUpstreams(urls, upstream, dial) };
+  const deployment = new SessionPool(new FixedEndpoints(urls.map(deploymentUrl), dial));
   return { upstream: new NamedUpstream(upstream, deployment) };
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { helpText } from '../../../lib/command.ts';
+import { DEFAULT_TLS } from '../../tls/tls_settings.ts';
 import { GRPC_PROXY, readProxyCommandLine } from './grpc_proxy_options.ts';
 
 const read = (line: string) => readProxyCommandLine(line.split(' '));
@@ -11,6 +12,7 @@ it("reads the endpoints, and listens on etcd's port by default", () => {
     host: '127.0.0.1',
     port: 2379,
     tls: null,
+    clusterTls: DEFAULT_TLS,
   });
 });
 
@@ -31,12 +33,12 @@ it('reads the name of a cluster, and endpoints with a path', () => {
 });
 
 it('reads certificates', () => {
-  const file = new URL('grpc_proxy_options.ts', import.meta.url).pathname;
-  const text = readFileSync(file, 'utf8');
-  const served = `--endpoints a:1 --cert-file ${file} --key-file ${file}`;
-  expect(read(served).tls).toEqual({ cert: text, key: text, minVersion: 'TLSv1.2' });
-  const mutual = read(`${served} --trusted-ca-file ${file}`).tls;
-  expect(mutual).toMatchObject({ ca: text, requestCert: true });
+  const served = '--cert-file /c --key-file /k --trusted-ca-file /ca';
+  expect(read(`--endpoints a:1 ${served} --cacert /other`)).toMatchObject({
+    endpoints: ['https://a:1'],
+    tls: { keyPair: { certFile: '/c', keyFile: '/k' }, trustedCaFile: '/ca', namesUsers: false },
+    clusterTls: { keyPair: null, trustedCaFile: '/other', verifiesServers: true },
+  });
 });
 
 it.each([
@@ -52,7 +54,7 @@ it.each([
   ['--endpoints a:1 --listen b:65536', 'not "b:65536"'],
   ['--endpoints a:1 --cert-file x', 'TLS takes both --cert-file and --key-file'],
   ['--endpoints a:1 --trusted-ca-file x', 'TLS takes both --cert-file and --key-file'],
-  ['--endpoints a:1 --cert-file /none --key-file /none', 'ENOENT'],
+  ['--endpoints a:1 --cert x', 'TLS takes both --cert and --key'],
   ['--endpoints a:1 --lisen b:1', 'lisen'],
   ['stop --endpoints a:1', 'unexpected argument "stop"'],
 ])('rejects "%s"', (line, message) => {

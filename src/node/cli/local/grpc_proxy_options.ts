@@ -1,16 +1,23 @@
-import { readFileSync } from 'node:fs';
-import type { TlsOptions } from 'node:tls';
-import { type Command, CommandLine, Wanted } from '../../../lib/command.ts';
-import { messageOf } from '../../../lib/error.ts';
+import { resolve } from 'node:path';
+import { allFlags, type Command, CommandLine, Wanted } from '../../../lib/command.ts';
+import { TLS_FLAGS } from '../../../member/config/flag_table.ts';
 import { CLUSTER_FLAG, endpointUrls, readCluster } from '../../common/endpoint_flags.ts';
+import { DEFAULT_TLS, hasCertificate, type TlsSettings } from '../../tls/tls_settings.ts';
+import { readKeyPair, readTls } from './tls_flags.ts';
 
 /** The options of `npm run grpc-proxy`. */
 export interface ProxyOptions {
   readonly endpoints: readonly string[];
   readonly host: string;
   readonly port: number;
-  readonly tls: TlsOptions | null;
+  readonly tls: TlsSettings | null;
+  readonly clusterTls: TlsSettings;
 }
+
+const LISTENER_FLAGS = [
+  ...['cert-file', 'key-file', 'auto-tls', 'trusted-ca-file', 'client-crl-file'],
+  ...['tls-min-version', 'tls-max-version', 'cipher-suites', 'self-signed-cert-validity'],
+];
 
 export const GRPC_PROXY: Command = {
   name: 'npm run grpc-proxy --',
@@ -32,17 +39,27 @@ export const GRPC_PROXY: Command = {
           meaning: 'Address for clients; also --listen-addr, as in etcd',
           fallback: '127.0.0.1:2379',
         },
+      ],
+    ],
+    [
+      'TLS for clients',
+      allFlags({ flags: TLS_FLAGS }).filter(({ flag }) => LISTENER_FLAGS.includes(flag)),
+    ],
+    [
+      'TLS to the cluster',
+      [
         {
-          flag: 'cert-file',
+          flag: 'cacert',
           value: '<file>',
-          meaning: 'Certificate of the listener; clients then need TLS',
+          meaning: 'Accept only members with a certificate by this CA',
         },
-        { flag: 'key-file', value: '<file>', meaning: 'Key of the certificate' },
         {
-          flag: 'trusted-ca-file',
+          flag: 'cert',
           value: '<file>',
-          meaning: 'CA that must have signed the certificates of clients',
+          meaning: 'The certificate of the proxy; it counts for all its clients',
         },
+        { flag: 'key', value: '<file>', meaning: 'Its key' },
+        { flag: 'insecure-skip-tls-verify', meaning: 'Accept any certificate' },
       ],
     ],
   ],
@@ -63,11 +80,15 @@ export function readProxyCommandLine(argv: readonly string[]): ProxyOptions {
   const [extra] = line.args.slice(line.args[0] === 'start' ? 1 : 0);
   if (extra !== undefined) line.refuse(`unexpected argument "${extra}"`);
   if (!line.has('endpoints')) line.refuse('--endpoints is missing');
-  const endpoints = (line.optional('endpoints', endpointUrls) ?? []).map(readCluster(line));
+  // As in etcdctl, a certificate makes https the scheme of an endpoint that has none.
+  const scheme = ['cacert', 'cert'].some((flag) => line.has(flag)) ? 'https' : 'http';
+  const endpoints = (line.optional('endpoints', (text) => endpointUrls(text, scheme)) ?? []).map(
+    readCluster(line),
+  );
   const address = line.optional('listen-addr', addressOf) ?? line.value('listen', addressOf);
-  const tls = tlsOf(line);
+  const tls = { tls: listenerTls(line), clusterTls: clusterTls(line) };
   line.check(line.args.length);
-  return { endpoints, ...address, tls };
+  return { endpoints, ...address, ...tls };
 }
 
 function addressOf(text: string): { host: string; port: number } {
@@ -79,23 +100,19 @@ function addressOf(text: string): { host: string; port: number } {
 }
 
 /** Returns null if the listener does not use TLS. */
-function tlsOf(line: CommandLine): TlsOptions | null {
-  const cert = line.optional('cert-file', fileText);
-  const key = line.optional('key-file', fileText);
-  const ca = line.optional('trusted-ca-file', fileText);
-  if (!['cert-file', 'key-file', 'trusted-ca-file'].some((flag) => line.has(flag))) return null;
-  if (!line.has('cert-file') || !line.has('key-file')) {
-    line.refuse('TLS takes both --cert-file and --key-file');
+function listenerTls(line: CommandLine): TlsSettings | null {
+  const tls = readTls(line)?.clients ?? null;
+  if (tls !== null && !hasCertificate(tls)) {
+    line.refuse('TLS takes both --cert-file and --key-file, or --auto-tls');
   }
-  if (cert === null || key === null) return null;
-  const clients = ca === null ? {} : { ca, requestCert: true };
-  return { cert, key, minVersion: 'TLSv1.2', ...clients };
+  return tls;
 }
 
-function fileText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new Wanted(`a file that can be read (${messageOf(error)})`);
-  }
+function clusterTls(line: CommandLine): TlsSettings {
+  return {
+    ...DEFAULT_TLS,
+    keyPair: readKeyPair(line, 'cert', 'key'),
+    trustedCaFile: line.optional('cacert', resolve),
+    verifiesServers: !line.isOn('insecure-skip-tls-verify'),
+  };
 }

@@ -17,6 +17,7 @@ test('the first start requires a cluster and a name', () => {
     logLevel: 'info',
     restart: true,
     grpc: true,
+    tls: null,
     variables: {},
     notes: [],
   });

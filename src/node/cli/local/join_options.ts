@@ -10,6 +10,7 @@ import {
   textValue,
   userAndPassword,
 } from '../../common/flag_values.ts';
+import type { MemberTls } from '../../tls/tls_settings.ts';
 import {
   LOG_LEVEL,
   logLevelOf,
@@ -36,6 +37,7 @@ export interface JoinOptions {
   readonly restart: boolean;
   /** Whether the client port also serves gRPC. Only the member's first start decides it. */
   readonly grpc: boolean;
+  readonly tls: MemberTls | null;
   /** Further settings of the member, from flags, variables or a configuration file. */
   readonly variables: Readonly<Record<string, string>>;
   /** Settings that have no effect, with the reasons. */
@@ -71,7 +73,7 @@ export function readJoinCommandLine(
   argv: readonly string[],
   environment: Environment = {},
 ): JoinOptions {
-  const { line, variables } = readSharedSettings(JOIN, argv, environment);
+  const { line, variables, tls } = readSharedSettings(JOIN, argv, environment);
   const name = line.optional('name', clusterName);
   if (!line.has('join') && !line.has('data-dir')) {
     line.refuse('--join and --name are missing, or the --data-dir of an earlier start');
@@ -91,5 +93,5 @@ export function readJoinCommandLine(
     grpc: line.value('grpc', onOff),
   };
   line.check();
-  return { ...options, variables, notes: line.notes };
+  return { ...options, variables, tls, notes: line.notes };
 }

@@ -28,6 +28,10 @@ test('the defaults are those of etcd', () => {
     peerUrl: 'http://localhost:2380',
     forceNewCluster: false,
     grpc: true,
+    metricsListeners: [],
+    tls: null,
+    hosts: ['127.0.0.1', 'localhost'],
+    trustsPeerCertificates: false,
     notes: [],
   });
 });
@@ -116,7 +120,6 @@ test("flags follow Go's rules", () => {
 });
 
 test.each([
-  ['--listen-client-urls https://127.0.0.1:1', 'TLS ends at a proxy in front'],
   ['--listen-client-urls http://example.com:1', 'expected IP in URL for binding'],
   ['--listen-client-urls 127.0.0.1:1', 'must be like http://127.0.0.1:2379'],
   ['--listen-client-urls http://127.0.0.1', 'must be like http://127.0.0.1:2379'],
@@ -127,8 +130,8 @@ test.each([
   ['--log-level loud', '--log-level must be one of'],
   ['--enable-v2=maybe', '--enable-v2 must be true or false, not "maybe"'],
   ['--client-cert-auth true', 'write --client-cert-auth=true'],
-  ['--client-cert-auth', '--client-cert-auth must be false here'],
-  ['--cert-file /a.pem', '--cert-file must not be set here, but is "/a.pem"'],
+  ['--unsafe-no-fsync', '--unsafe-no-fsync must be false here'],
+  ['--discovery-cert /a.pem', '--discovery-cert must not be set here, but is "/a.pem"'],
   ['--proxy on', '--proxy must be off here, not "on": a proxy is started by npm run proxy'],
   ['--lisen-client-urls http://127.0.0.1:1', 'did you mean --listen-client-urls?'],
   ['--max-txn-ops', '--max-txn-ops needs a value'],
@@ -142,9 +145,10 @@ test('one error lists all problems, by the names that the user gave', () => {
     ETCD_ADVERTISE_CLIENT_URLS: '"http://127.0.0.1:2379"',
     ETCD_ENABLE_V2: 'maybe',
   };
-  const wrong = () => read('--name a/b --heartbeat-interval 10s --auto-tls --nmae b', environment);
+  const wrong = () =>
+    read('--name a/b --heartbeat-interval 10s --unsafe-no-fsync --nmae b', environment);
   expect(wrong).toThrow(/^6 problems:\n/);
-  for (const name of ['name', 'heartbeat-interval', 'auto-tls']) {
+  for (const name of ['name', 'heartbeat-interval', 'unsafe-no-fsync']) {
     expect(wrong).toThrow(`  --${name} must be`);
   }
   expect(wrong).toThrow('  unknown flag --nmae; did you mean --name?');

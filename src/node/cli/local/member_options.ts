@@ -1,23 +1,33 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { defaults } from '../../../config.ts';
-import { allFlags, type Command, type Environment } from '../../../lib/command.ts';
+import {
+  allFlags,
+  type Command,
+  type CommandLine,
+  type Environment,
+} from '../../../lib/command.ts';
 import type { LogLevel } from '../../../lib/log_level.ts';
 import {
   MEMBERSHIP_FLAGS,
   PROCESS_FLAGS,
   SHARED_FLAGS,
+  TLS_FLAGS,
 } from '../../../member/config/flag_table.ts';
 import { memberConfig } from '../../../member/config/member_config.ts';
 import { clusterName, directory, logLevel } from '../../common/flag_values.ts';
 import {
-  hostInUrl,
+  distinctListeners,
   isLoopback,
   isOnAll,
   type Listener,
   readListenUrls,
+  urlOf,
 } from '../../common/listen_url.ts';
+import type { MemberTls, TlsSettings } from '../../tls/tls_settings.ts';
 import { checkSettings, readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';
+import { checkListeners, readTls, TLS_VARIABLES } from './tls_flags.ts';
 
 /** The options of a member that runs alone, like etcd: its peers run elsewhere. */
 export interface MemberOptions {
@@ -25,6 +35,12 @@ export interface MemberOptions {
   readonly dataDir: string;
   readonly clientListeners: readonly Listener[];
   readonly peerListeners: readonly Listener[];
+  readonly metricsListeners: readonly Listener[];
+  readonly tls: MemberTls | null;
+  /** The hosts in its own URLs. */
+  readonly hosts: readonly string[];
+  /** Whether the certificates of peers stand in for PEER_SECRET. */
+  readonly trustsPeerCertificates: boolean;
   /** The member's settings, from flags, variables or a configuration file. */
   readonly variables: Readonly<Record<string, string>>;
   readonly logLevel: LogLevel;
@@ -49,6 +65,7 @@ const LISTED: Pick<Command, 'flags'> = {
       ],
     ],
     ...MEMBERSHIP_FLAGS,
+    ...TLS_FLAGS,
     ...SHARED_FLAGS,
   ],
 };
@@ -64,10 +81,10 @@ export const MEMBER: Command = {
     "together with its variable is an error. etcd's other flags are errors, or have no effect, and the",
     'log says why. docs/CONFIGURATION.md lists all of them.',
     '',
-    'PEER_SECRET authenticates the members of a cluster to each other. A member that listens beyond',
-    'loopback serves no client until authentication is on, unless ALLOW_NONE_AUTHENTICATION=yes. DNS',
-    'queries go to the resolver of this machine, or to EDGETCD_DNS_SERVERS=10.0.0.53,…, or to',
-    'EDGETCD_DNS_OVER_HTTPS=https://….',
+    'PEER_SECRET or --peer-trusted-ca-file authenticates the members of a cluster to each other. A',
+    'member that listens beyond loopback serves no client until authentication is on, unless it',
+    'requires client certificates or ALLOW_NONE_AUTHENTICATION=yes. DNS queries go to the resolver of',
+    'this machine, or to EDGETCD_DNS_SERVERS=10.0.0.53,…, or to EDGETCD_DNS_OVER_HTTPS=https://….',
   ],
   examples: [
     'npm run member',
@@ -85,7 +102,9 @@ const PROCESS_VARIABLES = [
   'ETCD_DATA_DIR',
   'ETCD_FORCE_NEW_CLUSTER',
   'ETCD_LISTEN_CLIENT_URLS',
+  'ETCD_LISTEN_METRICS_URLS',
   'ETCD_LISTEN_PEER_URLS',
+  ...TLS_VARIABLES,
 ];
 
 /** Without --data-dir, `snapshot restore` makes a directory with etcd's name. */
@@ -102,8 +121,10 @@ export function readMemberCommandLine(
 ): MemberOptions {
   const { line, variables } = readEtcdCommandLine(MEMBER, argv, environment);
   const name = line.value('name', clusterName);
-  const clientListeners = line.value('listen-client-urls', readListenUrls);
-  const peerListeners = line.value('listen-peer-urls', readListenUrls);
+  const ports = readPorts(line);
+  const { clientListeners, peerListeners, tls } = ports;
+  const trustsPeerCertificates =
+    !variables['PEER_SECRET'] && areVerified(peerListeners, tls?.peers);
   const level = line.value('log-level', logLevel);
   const dataDir = resolve(line.optional('data-dir', directory) ?? defaultDataDir(name));
   const onLoopback = [...clientListeners, ...peerListeners].every(({ host }) => isLoopback(host));
@@ -112,11 +133,12 @@ export function readMemberCommandLine(
   }
   const settings: Record<string, string> = {
     ETCD_INITIAL_ADVERTISE_PEER_URLS: 'http://localhost:2380',
-    ETCD_ADVERTISE_CLIENT_URLS: clientListeners
-      .map(({ host, port }) => `http://${hostInUrl(host)}:${port}`)
-      .join(','),
+    ETCD_ADVERTISE_CLIENT_URLS: clientListeners.map(urlOf).join(','),
     // On loopback, every client already runs on this machine.
     ...(onLoopback ? { ALLOW_NONE_AUTHENTICATION: 'yes', EDGETCD_LOOPBACK_ONLY: 'yes' } : {}),
+    ...(areVerified(clientListeners, tls?.clients) && { ALLOW_NONE_AUTHENTICATION: 'yes' }),
+    // No other member knows it: the peer port adds it to the requests of verified peers.
+    ...(trustsPeerCertificates && { PEER_SECRET: randomBytes(32).toString('hex') }),
     // On a machine of its own, a member saves nothing by sleeping.
     EDGETCD_QUIESCE_AFTER: '0',
     ...variables,
@@ -130,8 +152,9 @@ export function readMemberCommandLine(
   return {
     name,
     dataDir,
-    clientListeners,
-    peerListeners,
+    ...ports,
+    hosts: hostsOf([...clientListeners, ...peerListeners], settings),
+    trustsPeerCertificates,
     variables: settings,
     logLevel: level,
     restart: !line.isOn('no-restart'),
@@ -140,4 +163,44 @@ export function readMemberCommandLine(
     grpc: !line.isOn('no-grpc'),
     notes: line.notes,
   };
+}
+
+function readPorts(line: CommandLine) {
+  const clientListeners = line.value('listen-client-urls', readListenUrls);
+  const peerListeners = line.value('listen-peer-urls', readListenUrls);
+  const metricsListeners = line.optional('listen-metrics-urls', readListenUrls) ?? [];
+  const tls = readTls(line);
+  checkListeners(line, 'listen-client-urls', clientListeners, tls?.clients);
+  checkListeners(line, 'listen-peer-urls', peerListeners, tls?.peers);
+  const secureMetrics = metricsListeners.filter(({ isTls }) => isTls);
+  checkListeners(line, 'listen-metrics-urls', secureMetrics, tls?.clients);
+  if (tls !== null && line.isOn('no-grpc')) {
+    line.refuse('--no-grpc and TLS exclude each other: the process that serves gRPC serves TLS');
+  }
+  // Only without TLS does one port serve both clients and peers.
+  const both = [...distinctListeners(clientListeners), ...distinctListeners(peerListeners)];
+  const all = [...(tls === null ? distinctListeners(both) : both), ...metricsListeners];
+  if (distinctListeners(all).length < all.length) {
+    line.refuse('the URLs to listen on for clients, peers and metrics need ports of their own');
+  }
+  return { clientListeners, peerListeners, metricsListeners, tls };
+}
+
+function hostsOf(
+  listeners: readonly Listener[],
+  settings: Readonly<Record<string, string>>,
+): string[] {
+  const advertised = [
+    settings['ETCD_ADVERTISE_CLIENT_URLS'],
+    settings['ETCD_INITIAL_ADVERTISE_PEER_URLS'],
+  ];
+  const urls = [...listeners.map(urlOf), ...advertised.join().split(',')].filter((url) =>
+    URL.canParse(url),
+  );
+  return [...new Set(urls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, '')))];
+}
+
+/** Whether no connection to these listeners is accepted without a valid certificate. */
+function areVerified(listeners: readonly Listener[], settings?: TlsSettings | null): boolean {
+  return Boolean(settings?.trustedCaFile) && listeners.every(({ isTls }) => isTls);
 }

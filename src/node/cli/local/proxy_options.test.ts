@@ -8,6 +8,7 @@ const read = (argv: string, environment = {}) =>
 test('the defaults are those of etcd', () => {
   expect(read('--endpoints 10.0.0.1:2379,https://e.example/')).toEqual({
     isReadonly: false,
+    tls: null,
     listen: [{ host: '127.0.0.1', port: 2379 }],
     start: { kind: 'clients', urls: ['http://10.0.0.1:2379', 'https://e.example'] },
     dnsServers: null,
@@ -32,6 +33,7 @@ test('reads every variable', () => {
   };
   expect(read('', environment)).toEqual({
     isReadonly: true,
+    tls: null,
     listen: [
       { host: '0.0.0.0', port: 1 },
       { host: '::1', port: 2 },
@@ -66,7 +68,7 @@ test.each([
   ['--endpoints a --proxy-read-timeout 1s', {}, '--proxy-read-timeout must be a number of'],
   ['--endpoints a --proxy-failure-wait 0', {}, 'from 1 to'],
   ['--endpoints a --size 3', {}, '--size'],
-  ['--endpoints a --cert-file x', {}, '--cert-file must not be set here'],
+  ['--endpoints a --cert-file x', {}, 'TLS takes both --cert-file and --key-file'],
   ['--endpoints a', { ETCD_ENDPOINTS: 'b' }, 'conflicting environment variable "ETCD_ENDPOINTS"'],
 ])('rejects "%s" with %j', (argv, environment, message) => {
   expect(() => read(argv, environment)).toThrow(message);

@@ -11,6 +11,7 @@ import {
   MEMBERSHIP_FLAGS,
   PROCESS_FLAGS,
   SHARED_FLAGS,
+  TLS_FLAGS,
 } from '../../../member/config/flag_table.ts';
 import { checkVariables } from '../../../member/config/unsupported_vars.ts';
 import {
@@ -24,11 +25,15 @@ import { type Listener, readListenUrls } from '../../common/listen_url.ts';
 import type { Timeouts } from '../../front/forwarder.ts';
 import type { Start } from '../../proxy/member_discovery.ts';
 import { originOf } from '../../proxy/member_list.ts';
+import type { MemberTls } from '../../tls/tls_settings.ts';
 import { readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';
+import { checkListeners, readTls } from './tls_flags.ts';
 
 export interface ProxyOptions {
   readonly isReadonly: boolean;
   readonly listen: readonly Listener[];
+  /** As in etcd, the side of the peers finds the members, and that of the clients reaches them. */
+  readonly tls: MemberTls | null;
   readonly start: Start;
   /** The value of EDGETCD_DNS_SERVERS, or null for the system's servers. */
   readonly dnsServers: string | null;
@@ -124,6 +129,7 @@ const FLAGS: readonly FlagSection[] = [
       },
     ],
   ],
+  ...TLS_FLAGS,
 ];
 
 const timeMsMax = 86_400_000;
@@ -141,8 +147,8 @@ export const PROXY: Command = {
   others: [...OTHERS, ...unsupportedFlags([...allFlags({ flags: FLAGS }), ...OTHERS])],
   notes: [
     'Each flag --a-b is also the variable ETCD_A_B and the key a-b of a --config-file. A flag together',
-    'with its variable is an error. If your own CA signs the certificates of the members, set',
-    'NODE_EXTRA_CA_CERTS to its certificate.',
+    'with its variable is an error. The proxy presents its own certificate to the members, where it',
+    'counts for all its clients.',
   ],
   examples: [
     'npm run proxy -- --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379',
@@ -164,6 +170,7 @@ export function readProxyOptions(argv: readonly string[], environment: Environme
   const options = {
     isReadonly: line.value('proxy', (text) => oneOf(text, ['on', 'readonly'])) === 'readonly',
     listen: line.value('listen-client-urls', readListenUrls),
+    tls: readTls(line),
     start: startOf(line),
     dnsServers: environment['EDGETCD_DNS_SERVERS'] || null,
     failureWaitMs: time('proxy-failure-wait', 1),
@@ -174,6 +181,7 @@ export function readProxyOptions(argv: readonly string[], environment: Environme
       readMs: time('proxy-read-timeout', 0),
     },
   };
+  checkListeners(line, 'listen-client-urls', options.listen, options.tls?.clients);
   checkOthers(line);
   line.check();
   return { ...options, notes: line.notes };

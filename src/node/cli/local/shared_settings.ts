@@ -10,9 +10,12 @@ import {
   MEMBERSHIP_FLAGS,
   PROCESS_FLAGS,
   SHARED_FLAGS,
+  TLS_FLAGS,
 } from '../../../member/config/flag_table.ts';
-import { logLevel } from '../../common/flag_values.ts';
+import { logLevel, onOff } from '../../common/flag_values.ts';
+import { hasCertificate, type MemberTls } from '../../tls/tls_settings.ts';
 import { checkSettings, readEtcdCommandLine, unsupportedFlags } from './etcd_command.ts';
+import { readTls, TLS_VARIABLES } from './tls_flags.ts';
 
 /** A flag of edgetcd's own, which has no variable. @param value null for a switch */
 export function ownFlag(
@@ -50,7 +53,7 @@ export function startFlags(
   const isFree = ({ flag }: Flag): boolean => own.every((each) => each.flag !== flag);
   const files = PROCESS_FLAGS[1].filter(({ flag }) => flag === 'config-file');
   const shared = SHARED_FLAGS.map(([title, flags]): FlagSection => [title, flags.filter(isFree)]);
-  const listed: readonly FlagSection[] = [[heading, [...own, ...files]], ...shared];
+  const listed: readonly FlagSection[] = [[heading, [...own, ...files]], ...TLS_FLAGS, ...shared];
   const ofOne = PER_MEMBER_FLAGS.filter(isFree);
   return {
     flags: listed,
@@ -59,7 +62,7 @@ export function startFlags(
 }
 
 /** The level of `--log-level`, or else of ETCD_LOG_LEVEL. */
-export function logLevelOf({ line, variables }: SharedSettings): LogLevel {
+export function logLevelOf({ line, variables }: Omit<SharedSettings, 'tls'>): LogLevel {
   const level = parseLogLevel(variables['ETCD_LOG_LEVEL'] ?? '');
   return line.optional('log-level', logLevel) ?? level ?? 'info';
 }
@@ -68,6 +71,7 @@ export function logLevelOf({ line, variables }: SharedSettings): LogLevel {
 export interface SharedSettings {
   readonly line: CommandLine;
   readonly variables: Readonly<Record<string, string>>;
+  readonly tls: MemberTls | null;
 }
 
 export function readSharedSettings(
@@ -77,7 +81,7 @@ export function readSharedSettings(
 ): SharedSettings {
   const { line, variables: given } = readEtcdCommandLine(command, argv, environment);
   const variables = { ...given };
-  delete variables['ETCD_CONFIG_FILE'];
+  for (const variable of ['ETCD_CONFIG_FILE', ...TLS_VARIABLES]) delete variables[variable];
   for (const { flag } of PER_MEMBER_FLAGS) {
     const variable = variableOf(flag);
     if (variables[variable] === undefined) continue;
@@ -86,5 +90,12 @@ export function readSharedSettings(
     line.notes.push(`${name} has no effect on npm start; npm run member obeys it`);
   }
   checkSettings({ line, variables }, 'edgetcd/m1');
-  return { line, variables };
+  const tls = readTls(line);
+  if (tls !== null && !line.value('grpc', onOff)) {
+    line.refuse('--grpc=false and TLS exclude each other: the process that serves gRPC serves TLS');
+  }
+  if (tls?.clients && !hasCertificate(tls.clients)) {
+    line.refuse('TLS takes both --cert-file and --key-file, or --auto-tls');
+  }
+  return { line, variables, tls };
 }

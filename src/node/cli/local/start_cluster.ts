@@ -24,9 +24,9 @@ export async function startCluster(
   countBuffersAsObjects();
   provideToBase64();
   const open = () =>
-    LocalCluster.open(options, console, async (directory, lock) => {
+    LocalCluster.open(options, console, async (directory, lock, tls) => {
       if ('size' in options) return planCluster(options, directory, console);
-      if ('join' in options) return planJoiningMember(options, directory, console);
+      if ('join' in options) return planJoiningMember(options, directory, console, tls);
       const plan = await planStandaloneMember(options, directory);
       const { name, peerUrl: url, forceNewCluster } = options;
       const member = { cluster: plan.clusterName, self: { name, url }, forceNewCluster };

@@ -11,6 +11,7 @@ test('without flags, the data directory or a default decides', () => {
     logLevel: 'info',
     restart: true,
     grpc: true,
+    tls: null,
     defaults: { port: 2379, size: 3, name: 'edgetcd' },
     variables: {},
     notes: [],
@@ -56,7 +57,7 @@ test('ignores an empty variable, except to keep a cluster closed', () => {
 });
 
 test.each([
-  ['--cert-file x', '--cert-file must not be set here'],
+  ['--cert-file x', 'TLS takes both --cert-file and --key-file'],
   ['--size 4', '--size must be one of 1, 3, 5, not "4"'],
   ['--port 0', '--port must be a number from 1 to 65535, not "0"'],
   ['--port 65536', 'not "65536"'],

@@ -10,6 +10,7 @@ import {
   portNumber,
   SIZES,
 } from '../../common/flag_values.ts';
+import type { MemberTls } from '../../tls/tls_settings.ts';
 import {
   LOG_LEVEL,
   logLevelOf,
@@ -28,6 +29,7 @@ export interface StartOptions {
   readonly restart: boolean;
   /** Whether the client ports also serve gRPC. */
   readonly grpc: boolean;
+  readonly tls: MemberTls | null;
   readonly defaults: { readonly port: number; readonly size: number; readonly name: string };
   /** The settings of every member, from flags, variables or a configuration file. */
   readonly variables: Readonly<Record<string, string>>;
@@ -72,7 +74,7 @@ export function readCommandLine(
   argv: readonly string[],
   environment: Environment = {},
 ): StartOptions {
-  const { line, variables } = readSharedSettings(START, argv, environment);
+  const { line, variables, tls } = readSharedSettings(START, argv, environment);
   const options = {
     port: line.optional('port', portNumber),
     size: line.optional('size', clusterSize),
@@ -83,5 +85,5 @@ export function readCommandLine(
     grpc: line.value('grpc', onOff),
   };
   line.check();
-  return { ...options, defaults, variables, notes: line.notes };
+  return { ...options, defaults, variables, tls, notes: line.notes };
 }

@@ -1,0 +1,146 @@
+import { resolve } from 'node:path';
+import { allFlags, type CommandLine, Wanted } from '../../../lib/command.ts';
+import { variableOf } from '../../../lib/flags.ts';
+import { parseBoolean } from '../../../lib/values.ts';
+import { TLS_FLAGS } from '../../../member/config/flag_table.ts';
+import { intIn, oneOf } from '../../common/flag_values.ts';
+import type { Listener } from '../../common/listen_url.ts';
+import { readCipherSuites } from '../../tls/cipher_suites.ts';
+import {
+  DEFAULT_TLS,
+  hasCertificate,
+  type KeyPair,
+  type MemberTls,
+  type TlsSettings,
+} from '../../tls/tls_settings.ts';
+
+/** The Node process obeys these, so the member behind it does not get them. */
+export const TLS_VARIABLES = allFlags({ flags: TLS_FLAGS }).map(({ flag }) => variableOf(flag));
+
+/** Reads etcd's flags for TLS. Null if they name no certificate and no authority. */
+export function readTls(line: CommandLine): MemberTls | null {
+  const protocol = readProtocol(line);
+  const [clients, peers] = [readClients(line, protocol), readPeers(line, protocol)];
+  return (clients ?? peers) === null ? null : { clients, peers };
+}
+
+/** Checks the listeners of a flag against the settings of their side, as etcd does. */
+export function checkListeners(
+  line: CommandLine,
+  flag: string,
+  listeners: readonly Listener[],
+  settings?: TlsSettings | null,
+): void {
+  const prefix = flag === 'listen-peer-urls' ? 'peer-' : '';
+  const [cert, key, auto] = ['cert-file', 'key-file', 'auto-tls'].map((end) => `--${prefix}${end}`);
+  if (listeners.some(({ isTls }) => isTls) && !hasCertificate(settings)) {
+    line.refuse(`an https URL in --${flag} needs ${cert} and ${key}, or ${auto}`);
+  }
+  if (hasCertificate(settings) && listeners.some(({ isTls }) => !isTls)) {
+    line.notes.push(`an http URL in --${flag} has no TLS, and checks no certificates`);
+  }
+}
+
+export function readKeyPair(line: CommandLine, certFlag: string, keyFlag: string): KeyPair | null {
+  const [certFile, keyFile] = [line.optional(certFlag, resolve), line.optional(keyFlag, resolve)];
+  if (certFile !== null && keyFile !== null) return { certFile, keyFile };
+  if (certFile !== keyFile) line.refuse(`TLS takes both --${certFlag} and --${keyFlag}`);
+  return null;
+}
+
+function readClients(line: CommandLine, protocol: TlsSettings['protocol']): TlsSettings | null {
+  const settings = readSide(line, '', protocol, {
+    crlFile: line.optional('client-crl-file', resolve),
+    allowedHosts: line.optional('client-cert-allowed-hostname', list) ?? [],
+  });
+  return settings && { ...settings, namesUsers: isOn(line, 'client-cert-auth') };
+}
+
+function readPeers(line: CommandLine, protocol: TlsSettings['protocol']): TlsSettings | null {
+  const settings = readSide(line, 'peer-', protocol, {
+    crlFile: line.optional('peer-crl-file', resolve),
+    allowedNames: line.optional('peer-cert-allowed-cn', list) ?? [],
+    allowedHosts: line.optional('peer-cert-allowed-hostname', list) ?? [],
+  });
+  if (settings === null) return null;
+  const { allowedNames, allowedHosts, selfSignedYears, trustedCaFile } = settings;
+  if (allowedNames.length > 0 && allowedHosts.length > 0) {
+    line.refuse('--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other');
+  }
+  if (selfSignedYears !== null && trustedCaFile !== null) {
+    line.refuse('--peer-trusted-ca-file would reject the certificates of --peer-auto-tls');
+  }
+  const skip = 'peer-skip-client-san-verification';
+  const checksAddress = !isOn(line, skip) && !isOn(line, `experimental-${skip}`);
+  return { ...settings, checksAddress };
+}
+
+function readSide(
+  line: CommandLine,
+  prefix: string,
+  protocol: TlsSettings['protocol'],
+  checks: Partial<Pick<TlsSettings, 'crlFile' | 'allowedNames' | 'allowedHosts'>>,
+): TlsSettings | null {
+  const keyPair = readKeyPair(line, `${prefix}cert-file`, `${prefix}key-file`);
+  const isAuto = isOn(line, `${prefix}auto-tls`);
+  if (isAuto && keyPair !== null) {
+    line.notes.push(`--${prefix}auto-tls has no effect beside --${prefix}cert-file`);
+  }
+  const years = line.optional('self-signed-cert-validity', (text) => intIn(text, 1, 1_000)) ?? 1;
+  const settings: TlsSettings = {
+    ...DEFAULT_TLS,
+    ...checks,
+    keyPair,
+    clientKeyPair: readKeyPair(line, `${prefix}client-cert-file`, `${prefix}client-key-file`),
+    selfSignedYears: isAuto && keyPair === null ? years : null,
+    trustedCaFile: line.optional(`${prefix}trusted-ca-file`, resolve),
+    // As in etcd: the others have self-signed certificates too.
+    verifiesServers: !isAuto || keyPair !== null,
+    protocol,
+  };
+  const { trustedCaFile, clientKeyPair, crlFile, allowedNames, allowedHosts } = settings;
+  const restricts = crlFile !== null || allowedNames.length + allowedHosts.length > 0;
+  // etcd falls back on the authorities of the system, which sign certificates for any stranger.
+  if (trustedCaFile === null && (restricts || isOn(line, `${prefix}client-cert-auth`))) {
+    const what = restricts
+      ? 'a list of allowed or revoked certificates'
+      : `--${prefix}client-cert-auth`;
+    line.refuse(`${what} needs --${prefix}trusted-ca-file`);
+  }
+  return (keyPair ?? clientKeyPair ?? trustedCaFile) !== null || isAuto ? settings : null;
+}
+
+function readProtocol(line: CommandLine): TlsSettings['protocol'] {
+  const minVersion = line.optional('tls-min-version', version) ?? 'TLSv1.2';
+  const maxVersion = line.optional('tls-max-version', version) ?? 'TLSv1.3';
+  const ciphers = line.optional('cipher-suites', readCipherSuites);
+  if (minVersion > maxVersion) line.refuse('--tls-min-version is greater than --tls-max-version');
+  if (minVersion === 'TLSv1.3' && ciphers !== null) {
+    line.refuse('--cipher-suites cannot be configured when only TLS1.3 is enabled');
+  }
+  // A list without a suite of TLS 1.2 leaves its clients none.
+  const isOnlyNewest = line.has('cipher-suites') && ciphers === null;
+  return {
+    minVersion: isOnlyNewest ? 'TLSv1.3' : minVersion,
+    maxVersion,
+    ...(ciphers && { ciphers }),
+  };
+}
+
+function version(text: string): 'TLSv1.2' | 'TLSv1.3' {
+  return oneOf(text, ['TLS1.2', 'TLS1.3']) === 'TLS1.2' ? 'TLSv1.2' : 'TLSv1.3';
+}
+
+function list(text: string): string[] {
+  return text.split(',').map((item) => item.trim());
+}
+
+/** A variable may spell it as Go does, and a wrong spelling must not turn a check off. */
+function isOn(line: CommandLine, flag: string): boolean {
+  const read = (text: string): boolean => {
+    const value = parseBoolean(text);
+    if (value === null) throw new Wanted('true or false');
+    return value;
+  };
+  return line.optional(flag, read) ?? false;
+}

@@ -1,0 +1,191 @@
+import { randomBytes } from 'node:crypto';
+import { connect } from 'node:net';
+import { PORT_HEADER, type RestrictedPort } from '../../api/member_port.ts';
+import { must } from '../../lib/assert.ts';
+import {
+  type Address,
+  distinctListeners,
+  isOnAll,
+  type Listener,
+  reachableHost,
+  urlOf,
+} from '../common/listen_url.ts';
+import { type Dial, dialer, Endpoint } from '../front/endpoints.ts';
+import { type Adapter, Port } from '../front/port.ts';
+import { splice } from '../front/splice.ts';
+import type { TlsContext } from '../tls/tls_context.ts';
+import { clientPort } from './client_port.ts';
+import { peerDialer } from './peer_dialer.ts';
+import { freePort, HOST } from './ports.ts';
+import type { ProcessTls } from './process_tls.ts';
+import type { WorkerdSocket } from './workerd_config.ts';
+
+/** Where a member is reached. */
+export interface PortPlan {
+  readonly name: string;
+  readonly clientListeners: readonly Listener[];
+  readonly peerListeners: readonly Listener[];
+  readonly metricsListeners?: readonly Listener[];
+  /** Whether the client listeners also serve gRPC. */
+  readonly grpc: boolean;
+  /** Whether the peer port adds the member's own PEER_SECRET to the requests of verified peers. */
+  readonly trustsPeerCertificates?: boolean;
+  /** The other member of this process that has the named clusters. */
+  readonly clustersHost?: string | undefined;
+  /** The variables of the Worker. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+/** A port that this process serves in front of workerd. */
+interface Front {
+  readonly port: Port;
+  readonly address: Address;
+  readonly tls: TlsContext | null;
+}
+
+/**
+ * Divides the addresses of a member between this process and workerd.
+ *
+ * Without TLS, workerd serves everything at the peer port, and the client ports pass requests on to
+ * it. With TLS, workerd serves clients only at a private socket. It marks the requests at its
+ * other sockets, so that the gateway serves them only the routes of peers or of scrapers.
+ */
+export class MemberPorts {
+  /** What workerd gets. */
+  readonly listeners: WorkerdSocket[] = [];
+  readonly services: Record<string, Address> = {};
+  readonly bindings: Record<string, string>;
+  readonly #fronts: Front[] = [];
+  readonly #plan: PortPlan;
+  readonly #tls: ProcessTls | null;
+  /** Reaches workerd itself, with all routes. */
+  readonly dial: Dial;
+
+  private constructor(
+    plan: PortPlan,
+    tls: ProcessTls | null,
+    own: readonly [Address, ...Address[]],
+  ) {
+    this.#plan = plan;
+    this.#tls = tls;
+    this.bindings = { ...plan.variables };
+    this.listeners.push(...own);
+    this.dial = dialerOf(own[0]);
+    if (tls !== null) this.#addTls(tls);
+    this.#addMetrics(plan.metricsListeners ?? []);
+    for (const listener of plan.grpc ? distinctListeners(plan.clientListeners) : []) {
+      const port = clientPort(listener, this.dial, plan.variables);
+      this.#fronts.push({ port, address: listener, tls: (listener.isTls && tls?.clients) || null });
+    }
+  }
+
+  /** @throws StartError */
+  static async of(plan: PortPlan, tls: ProcessTls | null): Promise<MemberPorts> {
+    const own = tls === null ? await plainListeners(plan) : [tls.socket(plan.name, 'clients')];
+    return new MemberPorts(plan, tls, [must(own[0], 'a member has a listener'), ...own.slice(1)]);
+  }
+
+  /** The URL for clients on this machine. */
+  get url(): string {
+    return urlOf(must(this.#plan.clientListeners[0], 'a member has a client listener'));
+  }
+
+  /** @throws StartError when a port is unavailable */
+  async open(): Promise<void> {
+    for (const { port, address, tls } of this.#fronts) {
+      await port.listen(address, tls, (user) => this.#tls?.tokenOf(user) ?? null);
+    }
+  }
+
+  /** Waits a bounded time for the calls of clients. Peers go on, for the hand-over. */
+  async drain(timeoutMs: number): Promise<void> {
+    const { clientListeners } = this.#plan;
+    const clients = this.#fronts.filter(({ address }) =>
+      clientListeners.some((at) => at === address),
+    );
+    await Promise.all(clients.map(({ port }) => port.drain(timeoutMs)));
+  }
+
+  close(): void {
+    for (const { port } of this.#fronts) port.close();
+  }
+
+  #addTls(tls: ProcessTls): void {
+    const { name, peerListeners, trustsPeerCertificates, clustersHost } = this.#plan;
+    const secret = trustsPeerCertificates ? this.bindings['PEER_SECRET'] : undefined;
+    this.#addRestricted('peers', peerListeners, tls.peers, secret);
+    if (tls.clients?.settings.namesUsers)
+      this.bindings['EDGETCD_CERTIFICATE_KEY'] = tls.certificateKey;
+    if (clustersHost !== undefined)
+      this.services['CLUSTERS_HOST'] = tls.socket(clustersHost, 'clients');
+    if (tls.peers === null) return;
+    const address = tls.socket(name, 'dialer');
+    this.services['PEERS'] = address;
+    this.#fronts.push({ port: new Port(peerDialer(tls.peers)), address, tls: null });
+  }
+
+  /** As in etcd, this port needs no login, so it presents the token of a scraper itself. */
+  #addMetrics(listeners: readonly Listener[]): void {
+    if (listeners.length === 0) return;
+    const token = this.bindings['EDGETCD_METRICS_TOKEN'] || randomBytes(32).toString('hex');
+    this.bindings['EDGETCD_METRICS_TOKEN'] = token;
+    this.#addRestricted('metrics', listeners, this.#tls?.clients ?? null, token);
+  }
+
+  /** @param bearer authorizes every request that arrives there */
+  #addRestricted(
+    use: RestrictedPort,
+    at: readonly Listener[],
+    tls: TlsContext | null,
+    bearer?: string,
+  ): void {
+    const headers = { [PORT_HEADER]: use, ...(bearer && { authorization: `Bearer ${bearer}` }) };
+    const all = distinctListeners(at);
+    this.listeners.push(
+      ...all.filter(({ isTls }) => !isTls).map((plain) => ({ ...plain, headers })),
+    );
+    const secure = all.filter(({ isTls }) => isTls);
+    if (secure.length === 0) return;
+    const socket = must(this.#tls, 'an https URL has TLS').socket(this.#plan.name, use);
+    this.listeners.push({ ...socket, headers });
+    const port = new Port(passingTo(socket));
+    for (const address of secure)
+      this.#fronts.push({ port, address, tls: must(tls, 'an https URL has a certificate') });
+  }
+}
+
+/**
+ * The listeners of workerd without TLS. If peers share an address with clients, they connect
+ * through the client port. Client ports reach the first, which is on loopback: the peer port, or a
+ * random one.
+ */
+async function plainListeners({
+  clientListeners,
+  peerListeners,
+  grpc,
+}: PortPlan): Promise<Listener[]> {
+  if (!grpc) return distinctListeners([...clientListeners, ...peerListeners]);
+  const isClients = ({ host, port }: Listener): boolean =>
+    clientListeners.some(
+      (each) => each.port === port && (each.host === host || isOnAll(each.host)),
+    );
+  const peers = distinctListeners(peerListeners).filter((peer) => !isClients(peer));
+  const own = peers.find(({ host }) => reachableHost(host) === HOST) ?? {
+    host: HOST,
+    port: await freePort(),
+  };
+  return [own, ...peers.filter((peer) => peer !== own)];
+}
+
+/** Connects to this address, whatever the URL. */
+function dialerOf(to: Address): Dial {
+  if ('path' in to) return (_, options) => connect({ ...options, path: to.path });
+  const [dial, url] = [dialer(), new URL(urlOf(to))];
+  return (_, options) => dial(url, options);
+}
+
+function passingTo(socket: Address): Adapter {
+  const endpoint = new Endpoint(`http://${HOST}`, dialerOf(socket));
+  const gate = { pass: (passed: Buffer) => ({ passed, rest: null }), stopped: () => undefined };
+  return { take: (client) => splice(client, endpoint, gate) };
+}
