@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { must } from '../src/lib/assert.ts';
-import { planPeerPorts, planPorts } from '../src/node/supervisor/ports.ts';
-import { memberUrl } from '../src/node/supervisor/worker_bindings.ts';
+import { urlOf } from '../src/node/common/listen_url.ts';
+import { HOST, planPeerPorts, planPorts } from '../src/node/supervisor/ports.ts';
 import { type BenchMember, findFirstPort, leaderFirst, type System } from './system.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -31,6 +31,8 @@ export interface ClusterOptions {
   readonly logLevel?: string;
   /** The root of the checkout that runs it. */
   readonly checkout?: string;
+  /** The flags for TLS. */
+  readonly tls?: readonly string[] | null;
 }
 
 /** Runs `npm start` in a separate process, with a temporary directory. */
@@ -61,7 +63,8 @@ export async function startCluster(
     await ready(child, signal);
     const members = planPorts(port, size).map((each, i): BenchMember => {
       const name = `m${i + 1}`;
-      return { name, url: memberUrl(each), pid: must(processOf(name), 'a member has a process') };
+      const url = urlOf({ host: HOST, port: each, isTls: Boolean(options.tls) });
+      return { name, url, pid: must(processOf(name), 'a member has a process') };
     });
     const front = { name: 'front', pid: must(child.pid, 'it was started') };
     const ordered = await leaderFirst(members, signal);
@@ -73,17 +76,21 @@ export async function startCluster(
 }
 
 /** Starts a cluster of another checkout, as the rival. */
-export async function startOther(checkout: string, signal: AbortSignal): Promise<System> {
-  return { ...(await startCluster(signal, { checkout })), name: 'rival' };
+export async function startOther(
+  checkout: string,
+  signal: AbortSignal,
+  tls: readonly string[] | null,
+): Promise<System> {
+  return { ...(await startCluster(signal, { checkout, tls })), name: 'rival' };
 }
 
 function launch(
   port: number,
   dataDir: string,
-  { size = 3, restart = false, env = {}, logLevel = 'warn', checkout = root }: ClusterOptions,
+  { size = 3, restart = false, env = {}, logLevel = 'warn', checkout = root, tls }: ClusterOptions,
 ): ChildProcess {
   const place = ['--port', String(port), '--data-dir', dataDir];
-  const flags = [...place, '--size', String(size), '--log-level', logLevel];
+  const flags = [...place, '--size', String(size), '--log-level', logLevel, ...(tls ?? [])];
   const command = join(checkout, 'src', 'node', 'bootstrap.mjs');
   const args = [command, 'start', ...flags, ...(restart ? [] : ['--no-restart'])];
   const options = { env: { ...process.env, ...env } };

@@ -1,4 +1,5 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { dial } from './dial.ts';
 import type { Loop } from './loop.ts';
 import { parseResponse } from './response.ts';
 
@@ -21,8 +22,7 @@ export class LoadConnection {
   }
 
   start(): void {
-    const socket = connect({ host: this.#url.hostname, port: Number(this.#url.port || 80) });
-    socket.setNoDelay(true);
+    const socket = dial(this.#url);
     socket.on('connect', () => this.#send());
     socket.on('data', (chunk) => this.#receive(chunk));
     // A 'close' event follows.

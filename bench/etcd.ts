@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { must } from '../src/lib/assert.ts';
-import { memberUrl } from '../src/node/supervisor/worker_bindings.ts';
+import { urlOf } from '../src/node/common/listen_url.ts';
+import { HOST } from '../src/node/supervisor/ports.ts';
 import { findFirstPort, leaderFirst, type System } from './system.ts';
 
 interface Address {
@@ -20,8 +21,11 @@ export function etcdVersion(): string | null {
   return `etcd ${/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown'}`;
 }
 
-/** Starts three etcd processes with etcd's defaults, on a temporary directory. */
-export async function startEtcd(signal: AbortSignal): Promise<System> {
+/** Starts three etcd processes with etcd's defaults, on a temporary directory. @param tls flags */
+export async function startEtcd(
+  signal: AbortSignal,
+  tls: readonly string[] | null = null,
+): Promise<System> {
   const dataDir = mkdtempSync(join(tmpdir(), 'edgetcd-bench-etcd-'));
   const children: ChildProcess[] = [];
   const killAll = (): void => {
@@ -38,8 +42,8 @@ export async function startEtcd(signal: AbortSignal): Promise<System> {
     process.off('exit', killAll);
   };
   try {
-    const addresses = await planAddresses();
-    for (const address of addresses) children.push(launch(address, addresses, dataDir));
+    const addresses = await planAddresses(tls !== null);
+    for (const address of addresses) children.push(launch(address, addresses, dataDir, tls ?? []));
     const members = addresses.map(({ name, client }, i) => ({
       name,
       url: client,
@@ -53,17 +57,22 @@ export async function startEtcd(signal: AbortSignal): Promise<System> {
 }
 
 /** Six consecutive ports. */
-async function planAddresses(): Promise<Address[]> {
+async function planAddresses(isTls: boolean): Promise<Address[]> {
   const offsets = [0, 1, 2, 3, 4, 5];
   const first = await findFirstPort((port) => offsets.map((offset) => port + offset));
   return [0, 1, 2].map((i) => ({
     name: `e${i + 1}`,
-    client: memberUrl(first + 2 * i),
-    peer: memberUrl(first + 2 * i + 1),
+    client: urlOf({ host: HOST, port: first + 2 * i, isTls }),
+    peer: urlOf({ host: HOST, port: first + 2 * i + 1, isTls }),
   }));
 }
 
-function launch(self: Address, all: readonly Address[], dataDir: string): ChildProcess {
+function launch(
+  self: Address,
+  all: readonly Address[],
+  dataDir: string,
+  more: readonly string[],
+): ChildProcess {
   const flags = {
     name: self.name,
     'data-dir': join(dataDir, self.name),
@@ -74,7 +83,7 @@ function launch(self: Address, all: readonly Address[], dataDir: string): ChildP
     'initial-cluster': all.map(({ name, peer }) => `${name}=${peer}`).join(','),
   };
   const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-  return spawn('etcd', args, { stdio: 'ignore', env: withoutEtcdSettings() });
+  return spawn('etcd', [...args, ...more], { stdio: 'ignore', env: withoutEtcdSettings() });
 }
 
 /** The ETCD_* variables of the environment configure our own cluster. */

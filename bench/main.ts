@@ -26,6 +26,7 @@ import { summarize } from './summary.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
 import { type Report, renderFacts, renderReport } from './table.ts';
+import { prepareTls } from './tls.ts';
 import { findWrk } from './wrk.ts';
 
 /** Warms up the compilers and caches. Its results are discarded. */
@@ -107,10 +108,15 @@ async function startSystems(
 ): Promise<void> {
   progress(options.target === null ? 'starting a cluster of three' : 'waiting for the target');
   const { target, against } = options;
-  systems.push(await (target === null ? startCluster(signal) : runningSystem(target, signal)));
+  const tls = options.tls ? await prepareTls() : null;
+  systems.push(
+    await (target === null ? startCluster(signal, { tls }) : runningSystem(target, signal)),
+  );
   if (!withRival) return;
   progress(`starting three members of ${against ?? 'etcd'}`);
-  systems.push(await (against === null ? startEtcd(signal) : startOther(against, signal)));
+  systems.push(
+    await (against === null ? startEtcd(signal, tls) : startOther(against, signal, tls)),
+  );
 }
 
 async function prepare({ options, generator, signal }: Bench, system: System): Promise<void> {

@@ -31,6 +31,8 @@ export interface Options {
   readonly grpc: boolean;
   /** Also measures the limits of the runtime itself. */
   readonly bounds: boolean;
+  /** Both systems use TLS, for clients and between members. */
+  readonly tls: boolean;
   /** The file for a chart of throughput against latency. */
   readonly chart: string | null;
   /** Runs puts at full load for this many minutes instead of the usual comparison, if not null. */
@@ -114,6 +116,7 @@ measures sessions, and compares them with the best result of etcd's gateway.
   --chart FILE            also draw throughput against latency, as SVG
   --bounds                also measure the limits of the runtime: an empty Worker, an empty object, a
                           row, another process, a row in three processes
+  --tls                   both systems serve clients by TLS, and their members verify each other
   --no-sessions           skip the sessions, which etcd does not have
   --no-grpc               skip the puts over gRPC
   --builtin               use the built-in load generator even if wrk is installed
@@ -200,6 +203,7 @@ const flags = {
   'no-sessions': { type: 'boolean', default: false },
   'no-grpc': { type: 'boolean', default: false },
   bounds: { type: 'boolean', default: false },
+  tls: { type: 'boolean', default: false },
   chart: { type: 'string' },
   minutes: { type: 'string' },
   idle: { type: 'boolean', default: false },
@@ -234,6 +238,13 @@ export function readOptions(argv: readonly string[]): Options | null {
     throw new UsageError('--vs-etcd and --against exclude each other');
   }
   const objects = values.kinds === 'objects';
+  const { target, minutes, clusters, idle, regions, scale, isolate, bounds } = values;
+  if (
+    values.tls &&
+    [objects, target, minutes, clusters, idle, regions, scale, isolate, bounds].some(Boolean)
+  ) {
+    throw new UsageError('--tls is only for the usual comparison, without --target and --bounds');
+  }
   const connections = values.connections ?? (objects ? objectConnections : usualConnections);
   return {
     target: values.target === undefined ? null : list(values.target).map(endpoint),
@@ -250,6 +261,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     sessions: !values['no-sessions'],
     grpc: !values['no-grpc'] && (objects || list(values.kinds).includes('put')),
     bounds: values.bounds,
+    tls: values.tls,
     chart: values.chart ?? null,
     minutes: values.minutes === undefined ? null : intIn(values.minutes, 1, 1_440, '--minutes'),
     idle: values.idle,

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../src/lib/assert.ts';
 import { portIsFree } from '../src/node/supervisor/ports.ts';
 import { type Probe, probeMember } from '../src/node/supervisor/probe.ts';
+import { dial } from './dial.ts';
 
 const readyWithinMs = 60_000;
 const probeTimeoutMs = 2_000;
@@ -47,7 +48,9 @@ export async function leaderFirst(
   const deadlineMs = performance.now() + readyWithinMs;
   for (;;) {
     signal.throwIfAborted();
-    const probes = await Promise.all(members.map(({ url }) => probeMember(url, probeTimeoutMs)));
+    const probes = await Promise.all(
+      members.map(({ url }) => probeMember(url, probeTimeoutMs, (to) => dial(to))),
+    );
     const late = probes.findIndex(({ state }) => state !== 'ready');
     if (late < 0) {
       const leads = probes.map((probe) => probe.state === 'ready' && isLeader(probe));

@@ -1,4 +1,5 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { dial } from '../dial.ts';
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const Type = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
@@ -41,9 +42,8 @@ export class GrpcSocket {
 
   constructor(url: URL, events: GrpcEvents) {
     this.#events = events;
-    const socket = connect({ host: url.hostname, port: Number(url.port || 80) });
+    const socket = dial(url, 'h2');
     this.#socket = socket;
-    socket.setNoDelay(true);
     socket.on('connect', () => {
       const opening = [PREFACE, frame(Type.settings, 0, 0, SETTINGS)];
       socket.write(Buffer.concat([...opening, windowUpdate(WINDOW_BYTES)]));

@@ -3,6 +3,7 @@ import WebSocket from 'ws';
 import { Action, ClientFrameWriter } from '../../src/api/session/request.ts';
 import { decodeServerFrame } from '../../src/api/session/response.ts';
 import { must } from '../../src/lib/assert.ts';
+import { UNVERIFIED } from '../dial.ts';
 import type { Latencies } from '../latencies.ts';
 
 /** The counters that the sockets of a run share. */
@@ -27,7 +28,7 @@ export class SessionSocket {
   constructor(url: string, method: number, requests: readonly Uint8Array[], operations: number) {
     // A zero mask takes no CPU time, because the benchmark measures the server.
     const generateMask = (mask: Buffer) => void mask.fill(0);
-    this.#socket = new WebSocket(url, { perMessageDeflate: false, generateMask });
+    this.#socket = new WebSocket(url, { perMessageDeflate: false, generateMask, ...UNVERIFIED });
     this.#method = method;
     this.#requests = requests;
     this.#operations = operations;
