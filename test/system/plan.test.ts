@@ -11,6 +11,7 @@ it.each<[keyof Plan, readonly unknown[]]>([
   ['size', [1, 3]],
   ['isNamed', [false, true]],
   ['hasAuth', [false, true]],
+  ['hasTls', [false, true]],
   ['doors', Object.keys(DOORS)],
   ['watches', Object.keys(WATCH_TRANSPORTS)],
   ['backup', ['file', 'bucket', 'directory']],

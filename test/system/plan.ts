@@ -1,4 +1,4 @@
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
 import { chance, pick, pickWeighted, shuffled } from '../sim/random.ts';
 import { DOORS, type DoorName, WATCH_TRANSPORTS, type WatchTransportName } from './doors/doors.ts';
 
@@ -26,6 +26,8 @@ export type EventName = (typeof EVENTS)[number];
 /** The seeds of CI. plan.test.ts checks what they cover together. */
 export const FIXED_SEEDS = [457, 301, 324, 256, 285, 658];
 
+const TLS_STREAM = 1;
+
 export const MiB = 1024 * 1024;
 
 /** Everything that the seed decides before a run. The timing of real processes does the rest. */
@@ -35,6 +37,8 @@ export interface Plan {
   readonly size: 1 | 3;
   readonly isNamed: boolean;
   readonly hasAuth: boolean;
+  /** Clients and peers need certificates, which are renewed before each event. */
+  readonly hasTls: boolean;
   readonly sleeps: boolean;
   readonly doors: readonly DoorName[];
   readonly watches: readonly WatchTransportName[];
@@ -63,6 +67,8 @@ export function planOf(seed: number, prng: Prng): Plan {
     size: chance(prng, 0.75) ? 3 : 1,
     isNamed,
     hasAuth: chance(prng, 0.5),
+    // A stream of its own, so that the other dimensions of a seed do not depend on it.
+    hasTls: shape !== 'deployed' && chance(seededPrng(seed + TLS_STREAM), 0.5),
     sleeps: isNamed || chance(prng, 0.8),
     doors,
     watches,
@@ -113,6 +119,7 @@ export function describePlan(plan: Plan): string {
     `${plan.shape}, ${plan.size} ${plan.size === 1 ? 'member' : 'members'}`,
     plan.isNamed && 'named',
     plan.hasAuth && 'authentication',
+    plan.hasTls && 'TLS',
     !plan.sleeps && 'never asleep',
     `values up to ${plan.valueBytesMax} B`,
     `quota ${plan.quotaBytes / MiB} MiB`,

@@ -94,6 +94,7 @@ async function play(surroundings: Surroundings, directory: string, scenes: Scene
     const happen = async (some: readonly Exclude<EventName, 'restore'>[]) => {
       for (const event of some) {
         await underLoad(scene);
+        site.shape.renewCertificates();
         log(`event: ${event}`);
         await EVENT_SCRIPTS[event](scene);
       }

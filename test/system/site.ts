@@ -19,11 +19,11 @@ import { Deployment } from './shapes/deployment.ts';
 import { LocalCluster } from './shapes/local_cluster.ts';
 import { SeparateMembers } from './shapes/separate_members.ts';
 import { memberName, type Shape, type ShapeOptions } from './shapes/shape.ts';
+import { authority, USER } from './tls.ts';
 
 const SHAPES = { start: LocalCluster, members: SeparateMembers, deployed: Deployment } as const;
 
 const NAME = 'room';
-const USER = 'app';
 const PASSWORD = 'the-password-of-the-system-test';
 const OPERATOR_TOKEN = 'the-operator-of-the-system-test';
 const CLUSTER_KEY = 'the key by which the system test signs tokens';
@@ -48,14 +48,19 @@ export class Site {
   /** The flags by which `edgetcd snapshot` reaches the cluster as root. */
   get snapshotFlags(): string[] {
     const { isNamed, hasAuth } = this.plan;
-    return isNamed ? ['--cluster', NAME] : hasAuth ? ['--user', `root:${PASSWORD}`] : [];
+    const login = isNamed ? ['--cluster', NAME] : hasAuth ? ['--user', `root:${PASSWORD}`] : [];
+    return [...login, ...this.#tlsFlags];
   }
 
   /** The flags by which `edgetcd restore` reaches all members. */
   get restoreFlags(): string[] {
     const { urls } = this.shape;
-    if (this.plan.isNamed) return ['--endpoint', must(urls[0], 'a URL'), '--cluster', NAME];
-    return ['--endpoint', urls.join()];
+    const where = this.plan.isNamed ? [must(urls[0], 'a URL'), '--cluster', NAME] : [urls.join()];
+    return ['--endpoint', ...where, ...this.#tlsFlags];
+  }
+
+  get #tlsFlags(): string[] {
+    return this.plan.hasTls ? authority().commandFlags : [];
   }
 
   /** @param isPinned false: where one gateway has several members, it chooses one */
@@ -115,12 +120,16 @@ export class Site {
 
   /** A restore ends all tokens. */
   async logIn(): Promise<void> {
-    const { isNamed, hasAuth } = this.plan;
+    const { isNamed, hasAuth, hasTls } = this.plan;
     if (!hasAuth) return;
     this.#tokens = { user: null, root: null };
     this.#tokens = isNamed
       ? { user: await signToken(), root: OPERATOR_TOKEN }
-      : { user: await this.#authenticate(USER), root: await this.#authenticate('root') };
+      : // The certificate names the user, and the token of root wins over it.
+        {
+          user: hasTls ? null : await this.#authenticate(USER),
+          root: await this.#authenticate('root'),
+        };
   }
 
   status(member: number) {

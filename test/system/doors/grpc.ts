@@ -2,6 +2,7 @@ import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bu
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { must } from '../../../src/lib/assert.ts';
+import { tlsOptionsFor } from '../tls.ts';
 import { CallError, type Door, type Target, type WatchTransport } from './door.ts';
 
 export function grpcDoor(target: Target): Door {
@@ -44,8 +45,12 @@ export const watchByGrpc: WatchTransport = async function* (target, options) {
   }
 };
 
-export function connect({ grpc }: Target): Client {
-  return new Client(must(grpc, 'the run has gRPC'), credentials.createInsecure(), {
+export function connect({ grpc, url }: Target): Client {
+  const { ca, key, cert } = tlsOptionsFor(url);
+  const channel = ca ? credentials.createSsl(ca, key, cert) : credentials.createInsecure();
+  return new Client(must(grpc, 'the run has gRPC'), channel, {
+    // Node does not send an address as the name of the server.
+    'grpc.ssl_target_name_override': 'localhost',
     'grpc.max_receive_message_length': -1,
     'grpc.use_local_subchannel_pool': 1,
     'grpc.max_reconnect_backoff_ms': 1_000,

@@ -9,6 +9,7 @@ import {
 } from '@bufbuild/protobuf';
 import WebSocket from 'ws';
 import { WatchCreateRequestSchema, WatchResponseSchema } from '../../../src/api/gen/rpc_pb.ts';
+import { tlsOptionsFor } from '../tls.ts';
 import {
   CallError,
   clusterUrl,
@@ -70,7 +71,11 @@ export const watchByWebSocket: WatchTransport = async function* (target, options
 
 export function openSocket(target: Target, path: string, requireLeader: boolean): WebSocket {
   const url = clusterUrl(target).replace('http', 'ws') + path;
-  const socket = new WebSocket(url, { headers: headersOf(target, requireLeader), maxPayload: 0 });
+  const socket = new WebSocket(url, {
+    headers: headersOf(target, requireLeader),
+    maxPayload: 0,
+    ...tlsOptionsFor(target.url),
+  });
   // An error after the last reader has left must not end the process.
   return socket.on('error', () => {});
 }

@@ -2,17 +2,19 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { planPorts } from '../../../src/node/supervisor/ports.ts';
 import { sendSignal } from '../../../src/node/supervisor/process.ts';
-import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
+import { BOOTSTRAP, type LinkFault, memberName, Shape } from './shape.ts';
 
 /** `npm start`: a supervisor, which restarts the process of each member. */
 export class LocalCluster extends Shape {
-  readonly urls = planPorts(this.options.port, this.options.plan.size).map(localUrl);
+  readonly urls = planPorts(this.options.port, this.options.plan.size).map((port) =>
+    this.urlAt(port),
+  );
   #paused: number | null = null;
 
   async start(): Promise<void> {
     const { port, plan } = this.options;
     const flags = ['--port', `${port}`, '--size', `${plan.size}`, '--data-dir', this.dataDirectory];
-    this.keepRunning('npm start', [BOOTSTRAP, 'start', ...flags]);
+    this.keepRunning('npm start', [BOOTSTRAP, 'start', ...flags, ...this.tlsFlagsOf(0)]);
   }
 
   async kill(member: number): Promise<void> {

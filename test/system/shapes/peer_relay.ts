@@ -1,12 +1,15 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from 'node:tls';
+import type { Issued } from '../../e2e/certificates.ts';
+import { authority } from '../tls.ts';
 import { type LinkFault, SLOW_LINK_BYTES_PER_SECOND } from './shape.ts';
 
 const SLICE_BYTES = 4_096;
 const POLL_MS = 20;
 
-/** Each member has a secret of its own, by which the relay knows where a connection comes from. */
+/** Without TLS, the relay knows where a connection comes from by the secret of each member. */
 export function secretOf(member: number): string {
   return `the-secret-of-the-system-test-for-member-${member}`;
 }
@@ -22,8 +25,19 @@ export class PeerRelay {
   /** When each direction of the slow link is free again; all connections share it. */
   readonly #freeAtMs = { inward: 0, outward: 0 };
 
+  readonly #certificateOf: ((member: number) => Issued) | null;
+
+  /** @param certificateOf with TLS, the relay shows each end the certificate of the other */
+  constructor(certificateOf: ((member: number) => Issued) | null) {
+    this.#certificateOf = certificateOf;
+  }
+
   async listen(port: number, member: number, memberPort: number): Promise<void> {
-    const server = createServer({ noDelay: true }, (near) => this.#relay(near, member, memberPort));
+    const relay = (near: Socket): void => this.#relay(near, member, memberPort);
+    const tls = this.#tlsOf(member);
+    const server = tls
+      ? createTlsServer({ ...tls, requestCert: true, noDelay: true }, relay)
+      : createServer({ noDelay: true }, relay);
     this.#servers.push(server);
     await once(server.listen(port, '127.0.0.1'), 'listening');
   }
@@ -33,9 +47,16 @@ export class PeerRelay {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  #tlsOf(member: number) {
+    return this.#certificateOf && authority().files.clientOptions(this.#certificateOf(member));
+  }
+
   #relay(near: Socket, to: number, port: number): void {
-    const far = connect({ port, host: '127.0.0.1', noDelay: true });
-    let from = -1;
+    let from = this.#certificateOf
+      ? Number((near as TLSSocket).getPeerCertificate().subject.CN)
+      : -1;
+    const [address, tls] = [{ port, host: '127.0.0.1' }, this.#tlsOf(from)];
+    const far = (tls ? connectTls({ ...address, ...tls }) : connect(address)).setNoDelay();
     // The first bytes of each HTTP request have its headers.
     const withSecret = (bytes: Buffer): Buffer => {
       const stem = secretOf(to).slice(0, -1);

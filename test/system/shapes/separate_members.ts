@@ -1,14 +1,16 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PeerRelay, secretOf } from './peer_relay.ts';
-import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
+import { BOOTSTRAP, type LinkFault, memberName, Shape } from './shape.ts';
 
 /** `edgetcd member` for each member, as on machines of their own, with a relay between them. */
 export class SeparateMembers extends Shape {
   /** A named cluster lives in one process, so its run needs no others. */
   readonly #members = this.options.plan.isNamed || this.options.plan.size === 1 ? [0] : [0, 1, 2];
-  readonly urls = this.#members.map((member) => localUrl(this.#portsOf(member).client));
-  readonly #relay = new PeerRelay();
+  readonly urls = this.#members.map((member) => this.urlAt(this.#portsOf(member).client));
+  readonly #relay = new PeerRelay(
+    this.options.plan.hasTls ? (member) => this.certificateOf(member) : null,
+  );
   readonly #wiped = new Set<number>();
   #listening: Promise<unknown> | null = null;
 
@@ -22,7 +24,8 @@ export class SeparateMembers extends Shape {
     await this.#listening;
     for (const member of this.#members) {
       const args = [BOOTSTRAP, 'member', ...this.#flagsOf(member)];
-      this.keepRunning(memberName(member), args, { PEER_SECRET: secretOf(member) });
+      const secret = this.options.plan.hasTls ? {} : { PEER_SECRET: secretOf(member) };
+      this.keepRunning(memberName(member), args, secret);
     }
   }
 
@@ -51,14 +54,27 @@ export class SeparateMembers extends Shape {
 
   #flagsOf(member: number): string[] {
     const { client, peer, relay } = this.#portsOf(member);
-    const peers = this.#members.map((m) => `${memberName(m)}=${localUrl(this.#portsOf(m).relay)}`);
+    const peers = this.#members.map(
+      (m) => `${memberName(m)}=${this.urlAt(this.#portsOf(m).relay)}`,
+    );
     return [
       ...['--name', memberName(member)],
       ...['--data-dir', join(this.dataDirectory, memberName(member))],
-      ...['--listen-client-urls', localUrl(client), '--advertise-client-urls', localUrl(client)],
-      ...['--listen-peer-urls', localUrl(peer), '--initial-advertise-peer-urls', localUrl(relay)],
+      ...[
+        '--listen-client-urls',
+        this.urlAt(client),
+        '--advertise-client-urls',
+        this.urlAt(client),
+      ],
+      ...[
+        '--listen-peer-urls',
+        this.urlAt(peer),
+        '--initial-advertise-peer-urls',
+        this.urlAt(relay),
+      ],
       ...['--initial-cluster', peers.join()],
       ...['--initial-cluster-state', this.#wiped.has(member) ? 'existing' : 'new'],
+      ...this.tlsFlagsOf(member),
     ];
   }
 

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
+import type { Issued } from '../../e2e/certificates.ts';
 import type { Plan } from '../plan.ts';
+import { authority } from '../tls.ts';
 import { Program } from './program.ts';
 
 /** Trouble between one member and its peers. */
@@ -28,6 +30,7 @@ export abstract class Shape {
   abstract readonly urls: readonly string[];
   protected readonly options: ShapeOptions;
   readonly #programs = new Map<string, Program>();
+  readonly #certificates = new Map<number, Issued>();
   isClosed = false;
 
   constructor(options: ShapeOptions) {
@@ -54,6 +57,30 @@ export abstract class Shape {
 
   grpcOf(url: string): string | null {
     return new URL(url).host;
+  }
+
+  renewCertificates(): void {
+    for (const member of this.#certificates.keys()) this.#issue(member);
+  }
+
+  /** The files of a member, whose common name is its number. */
+  protected certificateOf(member: number): Issued {
+    return this.#certificates.get(member) ?? this.#issue(member);
+  }
+
+  protected tlsFlagsOf(member: number): string[] {
+    return this.options.plan.hasTls ? authority().memberFlags(this.certificateOf(member)) : [];
+  }
+
+  protected urlAt(port: number): string {
+    return localUrl(port).replace('http', this.options.plan.hasTls ? 'https' : 'http');
+  }
+
+  #issue(member: number): Issued {
+    const name = `${this.options.port}-${memberName(member)}`;
+    const issued = authority().files.issue(name, { commonName: String(member) });
+    this.#certificates.set(member, issued);
+    return issued;
   }
 
   /** The directory below which all databases are. */
