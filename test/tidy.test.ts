@@ -140,7 +140,15 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'member/raft_node': {
     ...member,
-    values: ['api', 'config', 'raft', 'state', 'member/auth', 'member/identity'],
+    values: [
+      'api',
+      'config',
+      'raft',
+      'state',
+      'member/auth',
+      'member/identity',
+      'member/maintenance',
+    ],
     packages: [protobuf],
   },
   'member/membership': {

@@ -4,6 +4,7 @@ import { mayRepeat, outcomeOfError, outcomeOfPlatformError } from '../api/outcom
 import { isRead } from '../api/read_methods.ts';
 import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
+import { pause } from '../lib/timers.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
 
 /**
@@ -105,7 +106,7 @@ export async function callWithFailover<T extends Reply>(
   for (;;) {
     const reply = await callMembers(cluster, destination, ask);
     if (!reply.retry || Date.now() > lastMs) return reply;
-    await new Promise((resolve) => setTimeout(resolve, FOUNDING_PAUSE_MS));
+    await pause(FOUNDING_PAUSE_MS);
   }
 }
 

@@ -9,6 +9,7 @@ import {
 import type { CopyPlan } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
+import { pause } from '../../lib/timers.ts';
 import { planCopy } from './copy_cluster.ts';
 import { ask, failed, type NamedClusters } from './named_clusters.ts';
 
@@ -130,7 +131,7 @@ export class ClusterAdministration {
         .inspect('/health', '')
         .catch(() => null);
       if (health?.status === 200) return;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await pause(RETRY_MS);
     }
   }
 
@@ -146,7 +147,7 @@ export class ClusterAdministration {
     for (const lastMs = Date.now() + SERVING_MS_MAX; Date.now() < lastMs; ) {
       const { outcome } = await ask(this.#firstOf(name, record), { ...request, limits: {} });
       if (outcome !== 'stopping' && outcome !== 'failed') break;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await pause(RETRY_MS);
     }
     return this.#existing(name, reply.definition);
   }
@@ -176,7 +177,7 @@ export class ClusterAdministration {
         const reason = reply.outcome === 'failed' ? reply.reason : 'its first member is stopping';
         throw failed(name, { outcome: 'failed', reason: `${reason}: repeat the request` });
       }
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await pause(RETRY_MS);
     }
   }
 

@@ -158,15 +158,8 @@ export class Dispatcher {
     const { leaderName: leader } = member;
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
     const { version, revision } = member.machine;
-    const { featureLevel } = version;
-    const reply = {
-      status: 200,
-      ...contentOf(result ?? ''),
-      leader,
-      retry: false,
-      featureLevel,
-      revision,
-    };
+    const hints = { leader, retry: false, featureLevel: version.featureLevel, revision };
+    const reply = { status: 200, ...contentOf(result ?? ''), ...hints };
     const user = call?.user ?? null;
     if (user !== null) return { ...reply, user };
     const { memberHints: members } = member.membership;

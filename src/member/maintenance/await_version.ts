@@ -1,8 +1,8 @@
-import { EtcdError } from '../api/error.ts';
-import { requestTimeoutMs } from '../config.ts';
-import type { VersionInfo } from '../state/cluster_version.ts';
-import type { MemberEnvironment } from './environment.ts';
-import type { Node } from './raft_node/node.ts';
+import { EtcdError } from '../../api/error.ts';
+import { requestTimeoutMs } from '../../config.ts';
+import type { VersionInfo } from '../../state/cluster_version.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Node } from '../raft_node/node.ts';
 
 /** How often a request checks the version: about a round trip. */
 const CHECK_MS = 20;
