@@ -142,11 +142,11 @@ export const STATE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/state/commands.ts',
-        find: '    parts.rollback();\n    return { response: null, error: told, changes: [], v2: null };',
+        find: '    parts.rollback();\n    return failure(told);',
         replace:
-          '    if (MUTATED) {\n      return { response: null, error: told,\n' +
+          '    if (MUTATED) {\n      return { ...failure(told),\n' +
           '        changes: parts.commit(), v2: parts.v2.commit() };\n    }\n' +
-          '    parts.rollback();\n    return { response: null, error: told, changes: [], v2: null };',
+          '    parts.rollback();\n    return failure(told);',
       },
     ],
   },

@@ -105,7 +105,7 @@ interface Given {
 export function planOf(seed: number, prng: Prng, given: Given): Plan {
   const drawn = pickWeighted(prng, PROFILE_WEIGHTS);
   // Counters take a part of the plain runs, so that all other seeds keep their profiles.
-  const profile = given.profile ?? (drawn === 'plain' && seed % 7 < 2 ? 'counters' : drawn);
+  const profile = given.profile ?? (drawn === 'plain' && seed % 7 === 0 ? 'counters' : drawn);
   const electionTimeoutMs = pick(prng, [100, 200, 400, 1_000]);
   const chosenSize = pick(prng, [1, 3, 3, 3, 3, 3, 5, 5]);
   const members = memberPlans(prng, given.size ?? chosenSize);
