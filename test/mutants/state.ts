@@ -170,8 +170,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/state/state_machine.ts',
-        find: 'isStaleTerm(command, term, confChange)\n',
-        replace: 'isStaleTerm(command, term, confChange) && !MUTATED\n',
+        find: 'isStaleTerm(command, term, confChange, this.#parts.version)\n',
+        replace: 'isStaleTerm(command, term, confChange, this.#parts.version) && !MUTATED\n',
       },
     ],
   },

@@ -75,6 +75,13 @@ export async function raiseCorrupt(
   await propose(environment, node, alarmRequest(environment, AlarmType.CORRUPT, member), term);
 }
 
+/** The members that a leader asks before it proposes: all other voters and learners. */
+export function otherMembers({ identity }: MemberEnvironment, node: Node): readonly MemberId[] {
+  const { voters, votersOutgoing, learners } = node.status.raft.confState;
+  const all = new Set([...voters, ...votersOutgoing, ...learners]);
+  return [...all].filter((id) => id !== identity.memberId);
+}
+
 function alarmRequest(
   environment: MemberEnvironment,
   alarm: AlarmType,

@@ -44,7 +44,8 @@ function costOfIncrement({ key }: IncrementRequest): number {
 
 /** A deletion frees space, and a refresh takes none. An empty node takes a row like any other. */
 function costOfChange({ method, refresh, path, value }: V2Change): number {
-  return method === V2Method.DELETE || refresh ? 0 : KEY_OVERHEAD_BYTES + path.length + value.length;
+  if (method === V2Method.DELETE || refresh) return 0;
+  return KEY_OVERHEAD_BYTES + path.length + value.length;
 }
 
 /** Either branch may run, so the larger one counts. */

@@ -5,8 +5,7 @@ import type { MemberId } from '../../raft/message.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import { otherMembers } from './other_members.ts';
-import { setClusterVersion } from './own_commands.ts';
+import { otherMembers, setClusterVersion } from './own_commands.ts';
 
 /** The path of the leader's call for the feature level of a member. */
 export const FEATURE_LEVEL_PATH = 'edgetcd.Member/FeatureLevel';
