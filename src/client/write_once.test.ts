@@ -98,10 +98,14 @@ describe('a write at an endpoint that is silent', () => {
     expect(await put).toMatchObject({ revision: 5 });
   });
 
-  it('still gets a late response from servers that know no keys', async () => {
+  const slow: Serve = () => new Promise((resolve) => setTimeout(resolve, 8_000, { header }));
+
+  it.each([
+    ['knows no keys', postOnly(slow)],
+    ['has not kept the result', fails(2)],
+  ])('still gets its late response if the next one %s', async (_, b) => {
     vi.useFakeTimers();
-    const slow = postOnly(() => new Promise((resolve) => setTimeout(resolve, 8_000, { header })));
-    using etcd = new Servers({ a: slow, b: slow }).open();
+    using etcd = new Servers({ a: postOnly(slow), b }).open();
     const put = etcd.put('a', '1');
     await vi.advanceTimersByTimeAsync(8_000);
     expect(await put).toMatchObject({ revision: 5 });

@@ -34,12 +34,13 @@ export class WriteOnce<T> {
   readonly attempt: Try<T> = (endpoint, context) =>
     this.#unclear ? this.#repeat(this.#unclear, endpoint, context) : this.#first(endpoint, context);
 
-  /** The result of the call after its last attempt has failed. */
+  /** The result of the call after its last attempt has failed. The first may still succeed. */
   failed(error: unknown): Promise<T> {
     if (this.#unclear === null || !(error instanceof EtcdError) || isDefinite(error.code))
       throw error;
-    if (isUnsupported(error)) return this.#unclear;
-    throw afterUnknownOutcome(error);
+    return this.#unclear.catch((first: unknown) => {
+      throw isUnsupported(error) ? first : afterUnknownOutcome(error);
+    });
   }
 
   /** It runs on after its share of the time, because the server may accept no repeat. */

@@ -1,10 +1,13 @@
 import { expect, it } from 'vitest';
-import type { encodeCommand } from '../../src/api/command.ts';
+import { NOBODY } from '../../src/api/caller.ts';
+import { type CommandRequest, encodeCommand, levelMarkOf } from '../../src/api/command.ts';
 import { ETCD_CLUSTER_VERSION } from '../../src/config/etcd_version.ts';
 import { seededPrng } from '../../src/lib/prng.ts';
+import { IdempotencyDigests } from '../../src/state/idempotency/digests.ts';
 import { isMembershipChange } from '../../src/state/member_commands.ts';
 import { MemoryTableStore } from '../../src/state/memory_store.ts';
 import { StateMachine } from '../../src/state/state_machine.ts';
+import { increment, ops, put, txn } from '../../src/state/testing/single.ts';
 import { RandomCommands, type Schema } from './random_commands.ts';
 import { importPrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
@@ -69,4 +72,27 @@ it('members of both releases get the same state from a log of the previous one',
     previousMachine.flush();
     expect(rowsOf(store), `rows of log ${seed}`).toEqual(rowsOf(previousStore));
   }
+});
+
+it('members of both releases skip new commands that land behind a downgrade', async () => {
+  const previous = await importPrevious<Previous>(PREVIOUS);
+  const machines = [
+    new StateMachine(new MemoryTableStore()),
+    new previous.StateMachine(new previous.MemoryTableStore()),
+  ];
+  const idempotency = new IdempotencyDigests(1_000).of({ key: 'k', since: 0 }, NOBODY, put('a'));
+  const requests: CommandRequest[] = [
+    SET_LEVEL,
+    { case: 'put', value: put('a'), idempotency },
+    { case: 'increment', value: increment('n') },
+    { case: 'txn', value: txn({ success: [ops.put('a'), ops.increment('n')] }) },
+  ];
+  requests.forEach((request, at) => {
+    const head = { memberId: 'm1', epoch: 1n, sequence: BigInt(at + 1) };
+    const once = { onlyInTerm: levelMarkOf(request), idempotency: request.idempotency };
+    const data = encodeCommand({ ...head, ...once, request });
+    for (const machine of machines) machine.apply({ index: at + 1, term: 1, data });
+  });
+  expect(machines.map(({ revision }) => revision)).toEqual([1, 1]);
+  expect(machines[0]?.chain).toBe(machines[1]?.chain);
 });

@@ -122,6 +122,11 @@ it('members are replaced one by one under load by the next release, and back', a
   expect(own.count).toBeGreaterThan(100);
   await reachLevel(federation, FEATURE_LEVEL);
 
+  const once = { method: 'POST', body: '{"key_utf8":"n"}', headers: { 'idempotency-key': 'k' } };
+  for (const member of urls) {
+    const response = await fetch(`${member}/v3/kv/increment`, once);
+    expect(await response.json()).toMatchObject({ value: '1' });
+  }
   await putLarge(url);
   const large = await scan(url, 'large/');
   expect(large.kvs.length).toBe(LARGE_KEYS);
