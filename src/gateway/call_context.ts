@@ -6,6 +6,7 @@ import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
 import { idempotencyOf } from '../api/idempotency_headers.ts';
 import type { Deployment } from './deployment.ts';
 import { Parameters } from './parameters.ts';
+import { requestQuery } from './path.ts';
 
 const BEARER = /^bearer /i;
 
@@ -58,7 +59,7 @@ export function admitted(context: CallContext, { admission }: Deployment): CallC
 /**
  * Reads the context of a request that opens a WebSocket or an event stream for a web page, which
  * cannot set headers. The token may be the second of two protocols (`Bearer, <token>`) or a cookie,
- * as in etcd's WebSocket proxy.
+ * as in etcd's WebSocket proxy, or for an event stream the parameter `access_token`.
  */
 export function pageContext(request: Request, mayUseCookie: boolean): CallContext {
   const context = connectionContext(request.headers);
@@ -67,7 +68,14 @@ export function pageContext(request: Request, mayUseCookie: boolean): CallContex
   const offered = /^\s*Bearer\s*,\s*([^\s,]+)/i.exec(protocols)?.[1];
   const cookies = mayUseCookie ? (request.headers.get('cookie') ?? '') : '';
   const cookie = /(?:^|;\s*)token=([^;\s]+)/.exec(cookies)?.[1];
-  return { ...context, token: offered ?? cookie ?? context.token };
+  return { ...context, token: offered ?? queryToken(request) ?? cookie ?? context.token };
+}
+
+/** URLs end up in logs, so only an EventSource may use its URL. @throws EtcdError */
+function queryToken(request: Request): string | null {
+  const isEvents = request.headers.get('accept')?.includes('text/event-stream');
+  if (request.method !== 'GET' || !isEvents) return null;
+  return new Parameters(requestQuery(request)).text('access_token');
 }
 
 /**

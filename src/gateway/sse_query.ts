@@ -12,6 +12,8 @@ const KNOWN: ReadonlySet<string> = new Set([
   ...['key', 'key_utf8', 'range_end', 'range_end_utf8', 'prefix', 'filters', 'utf8'],
   // Replacements for a missing EventSource cannot set a header.
   'lastEventId',
+  // See pageContext.
+  'access_token',
   ...NUMBERS,
   ...FLAGS,
 ]);
