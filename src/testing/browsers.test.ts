@@ -1,5 +1,7 @@
+import { serialize } from 'node:v8';
 import { describe, expect, it, vi } from 'vitest';
 import { utf8 } from '../lib/bytes.ts';
+import { SocketEnd } from './platform/web_socket.ts';
 import { eventsOf, Page, Room, WAIT } from './rooms.test-util.ts';
 
 const until = (events: readonly string[], expected: readonly string[]) =>
@@ -52,6 +54,18 @@ describe('the watches of a client', () => {
     expect([page.sockets.length, page.requests]).toEqual([1, []]);
     for (const watcher of watchers) watcher.cancel();
     await vi.waitFor(() => expect(page.openSockets).toBe(0), WAIT);
+  });
+
+  it('fit into the attachment of a hibernating socket by the dozen', async () => {
+    const room = new Room();
+    const { etcd } = new Page(room, 'ann');
+    const attach = vi.spyOn(SocketEnd.prototype, 'serializeAttachment');
+    await Promise.all(Array.from({ length: 60 }, (_, i) => etcd.watch().key(`${i}`).create()));
+    await room.clock.advance(3_000);
+    const [attachment] = attach.mock.lastCall ?? [];
+    attach.mockRestore();
+    expect(attachment).toMatchObject({ phase: 'saved' });
+    expect(serialize(attachment).length).toBeLessThan(16_384);
   });
 
   it('use HTTP where no WebSocket opens', async () => {

@@ -41,7 +41,8 @@ interface OpenOperation {
 interface SavedStream {
   readonly id: number;
   readonly path: string;
-  readonly context: CallContext;
+  /** Absent if it is that of the session: a copy of the token for each would fill the attachment. */
+  readonly context?: CallContext;
   readonly saved: unknown;
 }
 
@@ -403,7 +404,8 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     for (const [id, { stream, path }] of this.#operations) {
       const saved = stream?.save() ?? null;
       if (stream === null || saved === null) return null;
-      streams.push({ id, path, context: stream.context, saved });
+      const { context } = stream;
+      streams.push({ id, path, saved, ...(!isAlike(context, this.#context) && { context }) });
     }
     const hello = { context: this.#context, takesPieces: this.#takesPieces };
     return { ...hello, sentBytes: this.#sentBytes, takenBytes: this.#takenBytes, streams };
@@ -419,7 +421,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     this.#sentBytes = sentBytes;
     this.#takenBytes = takenBytes;
     service.sessions.unread(this, sentBytes - takenBytes);
-    for (const { id, path, context: own, saved } of streams) {
+    for (const { id, path, context: own = this.#context, saved } of streams) {
       const method = must(methodOf(path), 'a stream that was saved has a method');
       const open: OpenOperation = { hungUp: null, stream: null, path };
       this.#operations.set(id, open);
@@ -427,6 +429,11 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       open.stream = service.streams.resume(method, own, sink, saved, this.#changed);
     }
   }
+}
+
+/** Whether two contexts of one socket are equal, apart from what the member derives from them. */
+function isAlike(a: CallContext, b: CallContext): boolean {
+  return a.token === b.token && a.timeoutMs === b.timeoutMs && a.requireLeader === b.requireLeader;
 }
 
 /** The next piece, null after the last, or the error that ends the response. */
