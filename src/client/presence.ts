@@ -195,5 +195,6 @@ export class Presence {
 function mayPass(error: unknown): boolean {
   const passing = [EtcdLeaseInvalidError, EtcdWatchCompactedError, EtcdClusterReplacedError];
   if (isResumable(error) || passing.some((kind) => error instanceof kind)) return true;
-  return error instanceof EtcdError && error.code === Code.deadlineExceeded;
+  const codes: readonly Code[] = [Code.deadlineExceeded, Code.resourceExhausted];
+  return error instanceof EtcdError && codes.includes(error.code);
 }

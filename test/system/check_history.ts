@@ -13,7 +13,7 @@ import { differenceOfWatched } from '../sim/model/events.ts';
 import { holds } from '../sim/violation.ts';
 import { CallError } from './doors/door.ts';
 import { type Call, type History, revisionOf } from './history.ts';
-import { LOCK } from './keys.ts';
+import { LOCK, PRESENT } from './keys.ts';
 import type { Replay, Request } from './replay.ts';
 
 const { put, deleteRange, txn, range, compact } = KV.method;
@@ -169,7 +169,9 @@ class HistoryChecker {
     const { store } = this.#replay.model;
     const lease = store.get(key, store.revision)?.lease ?? 0n;
     if (type === Event_EventType.PUT && key.startsWith(LOCK)) this.#applyWaiter(first);
-    else if (type === Event_EventType.PUT) {
+    else if (type === Event_EventType.PUT && key === PRESENT) {
+      this.#replay.apply({ case: 'put', value: { key: first.key, lease: first.lease } });
+    } else if (type === Event_EventType.PUT) {
       this.#applyChange(this.#byFirstPut.get(identityOf(first)), revision, key);
     } else if (lease === 0n) this.#applyChange(this.#findDeletion(events, revision), revision, key);
     else if (events.length === 1 && key.startsWith(LOCK)) this.#applyRelease(first, revision);

@@ -6,6 +6,7 @@ export const ALL = 's/';
 /** Keys without a lease. Only these are deleted by ranges. */
 export const DATA = `${ALL}data/`;
 export const LEASED = `${ALL}leased/`;
+export const PRESENT = `${ALL}present`;
 export const LOCK = `${ALL}lock`;
 
 export function prefixRange(prefix: string) {

@@ -12,6 +12,7 @@ it.each<[keyof Plan, readonly unknown[]]>([
   ['isNamed', [false, true]],
   ['hasAuth', [false, true]],
   ['hasTls', [false, true]],
+  ['hasPresence', [false, true]],
   ['doors', Object.keys(DOORS)],
   ['watches', Object.keys(WATCH_TRANSPORTS)],
   ['backup', ['file', 'bucket', 'directory']],

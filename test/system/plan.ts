@@ -40,6 +40,8 @@ export interface Plan {
   /** Clients and peers need certificates, which are renewed before each event. */
   readonly hasTls: boolean;
   readonly sleeps: boolean;
+  /** Rare, because a restored lease of a presence takes 20 seconds to end. */
+  readonly hasPresence: boolean;
   readonly doors: readonly DoorName[];
   readonly watches: readonly WatchTransportName[];
   readonly hasGrpc: boolean;
@@ -70,6 +72,7 @@ export function planOf(seed: number, prng: Prng): Plan {
     // A stream of its own, so that the other dimensions of a seed do not depend on it.
     hasTls: shape !== 'deployed' && chance(seededPrng(seed + TLS_STREAM), 0.5),
     sleeps: isNamed || chance(prng, 0.8),
+    hasPresence: seed % 5 === 0,
     doors,
     watches,
     hasGrpc: doors.includes('grpc') || watches.includes('grpc'),
@@ -120,6 +123,7 @@ export function describePlan(plan: Plan): string {
     plan.isNamed && 'named',
     plan.hasAuth && 'authentication',
     plan.hasTls && 'TLS',
+    plan.hasPresence && 'presence',
     !plan.sleeps && 'never asleep',
     `values up to ${plan.valueBytesMax} B`,
     `quota ${plan.quotaBytes / MiB} MiB`,

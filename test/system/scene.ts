@@ -20,6 +20,7 @@ import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
 import { attempt, eventually, insist } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
+import { visit } from './visitor.ts';
 import { Watcher, type WatcherOptions } from './watcher.ts';
 import { type Client, LEASE_SECONDS_MAX, Workload } from './workload.ts';
 
@@ -115,6 +116,11 @@ export class Scene {
       loop(300, useLease),
       loop(2_000, () => this.makeRoom(pick(this.prng, this.site.members))),
     ];
+    if (plan.hasPresence) {
+      loops.push(
+        visit(this.site.target(plan.seed % plan.size), this.history, signal).catch(this.#fail),
+      );
+    }
     this.#load = { stopping, loops };
   }
 

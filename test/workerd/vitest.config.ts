@@ -12,7 +12,7 @@ const root = new URL('../..', import.meta.url).pathname;
 const deployment = await bundledDeployment('deployment');
 
 /** Tests that create clusters with options of their own. */
-const NAMED_ONLY = ['bounds'];
+const NAMED_ONLY = ['bounds', 'presence'];
 
 const pathOf = (file: string) => `test/workerd/${file}.test.ts`;
 

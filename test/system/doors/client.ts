@@ -18,7 +18,7 @@ import {
 import { type Fields, requestSchema, responseSchema } from '../../../src/client/schema.ts';
 import { CallError, type Door, pathOf, type Target, type WatchTransport } from './door.ts';
 
-type Transport = NonNullable<EtcdOptions['transport']>;
+type Transport = EtcdOptions['transport'];
 
 /** The project's client, with its retries. Its `outcome` says whether a write may be done. */
 export function clientDoor(target: Target, transport: Transport): Door {
@@ -56,7 +56,7 @@ async function renew(etcd: Etcd, id: bigint): Promise<bigint> {
 /** The client's watch resumes by itself, so only a compaction or the signal ends it. */
 export const watchByClient: WatchTransport = async function* (target, options) {
   const { key, rangeEnd, startRevision, prevKv } = options.request;
-  const etcd = connect(target, 'fetch', options.requireLeader);
+  const etcd = connect(target, options.requireLeader ? 'fetch' : undefined, options.requireLeader);
   const builder = etcd.watch().startRevision(Number(startRevision)).signal(options.signal);
   if (rangeEnd.length === 0) builder.key(key);
   else builder.inRange({ start: key, end: rangeEnd });
@@ -81,10 +81,14 @@ export const watchByClient: WatchTransport = async function* (target, options) {
   }
 };
 
-function connect({ url, cluster, token }: Target, transport: Transport, requireLeader: boolean) {
+export function connect(
+  { url, cluster, token }: Target,
+  transport: Transport,
+  requireLeader: boolean,
+) {
   return new Etcd({
     endpoints: url,
-    transport,
+    ...(transport && { transport }),
     requireLeader,
     ...(cluster !== null && { cluster }),
     ...(token !== null && { auth: { token } }),
