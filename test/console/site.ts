@@ -34,7 +34,7 @@ export class Site {
     const workshop = new Workshop();
     const dataDir = workshop.dataDir();
     const cluster = await workshop.launch({ dataDir, port: await freeFirstPort(), env });
-    const browser = await chromium.launch({ executablePath: browserProgram() });
+    const browser = await launchBrowser();
     return new Site(workshop, cluster, browser);
   }
 
@@ -59,6 +59,10 @@ export class Site {
     await this.#browser.close();
     await this.#workshop.clear();
   }
+}
+
+export function launchBrowser(): Promise<Browser> {
+  return chromium.launch({ executablePath: browserProgram() });
 }
 
 /** The variable CHROMIUM, or `chromium` of the PATH. */
