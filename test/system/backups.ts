@@ -10,7 +10,6 @@ import { watchByHttp } from './doors/json.ts';
 import { ALL, prefixRange } from './keys.ts';
 import { eventually, insist } from './patience.ts';
 import type { Scene } from './scene.ts';
-import { LocalCluster } from './shapes/local_cluster.ts';
 import type { Site } from './site.ts';
 
 export interface Backup {
@@ -51,7 +50,7 @@ export async function restore(site: Site, { name }: Backup): Promise<number> {
   const { shape, plan } = site;
   const source = plan.backup === 'bucket' ? '--backup' : '--snapshot';
   const failure =
-    plan.backup === 'directory' && shape instanceof LocalCluster
+    plan.backup === 'directory' && shape.restoreOffline
       ? await shape.restoreOffline(name)
       : await shape.command(['restore', ...site.restoreFlags, source, name]);
   holds(failure === null, 'Y7', () => `the restore fails: ${failure}`);

@@ -50,7 +50,7 @@ export interface Plan {
   readonly quotaBytes: number;
   /** Entries between two compactions of the log. */
   readonly snapshotCount: number;
-  /** Where backups go, and for `directory` that they are restored into a new one. */
+  /** Where backups go, and for `directory` that they are restored into new ones. */
   readonly backup: 'file' | 'bucket' | 'directory';
   readonly events: readonly EventName[];
 }
@@ -61,8 +61,7 @@ export function planOf(seed: number, prng: Prng): Plan {
   const doors = shuffled(prng, Object.keys(DOORS) as DoorName[]).slice(0, 3);
   const transports = shuffled(prng, Object.keys(WATCH_TRANSPORTS) as WatchTransportName[]);
   const watches = transports.slice(0, intBetween(prng, 2, 3));
-  const special =
-    shape === 'deployed' ? 'bucket' : shape === 'start' && !isNamed ? 'directory' : 'file';
+  const special = shape === 'deployed' ? 'bucket' : isNamed ? 'file' : 'directory';
   const plan: Omit<Plan, 'events'> = {
     seed,
     shape,

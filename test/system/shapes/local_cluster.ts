@@ -34,8 +34,7 @@ export class LocalCluster extends Shape {
     this.#signal(member, 'SIGKILL');
   }
 
-  /** Restores into a new directory, which then takes the place of the old one. */
-  async restoreOffline(file: string): Promise<string | null> {
+  override async restoreOffline(file: string): Promise<string | null> {
     await this.endAll('SIGTERM');
     rmSync(this.dataDirectory, { recursive: true });
     const { port, plan } = this.options;

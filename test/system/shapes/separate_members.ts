@@ -52,29 +52,39 @@ export class SeparateMembers extends Shape {
     this.#relay.close();
   }
 
+  /** Follows etcd's runbook. */
+  override async restoreOffline(file: string): Promise<string | null> {
+    await this.endAll('SIGTERM');
+    rmSync(this.dataDirectory, { recursive: true });
+    this.#wiped.clear();
+    for (const member of this.#members) {
+      const bump = ['--bump-revision', '1000000', '--mark-compacted'];
+      const flags = [...this.#founderFlagsOf(member), ...bump];
+      const failure = await this.command(['snapshot', 'restore', file, ...flags]);
+      if (failure !== null) return failure;
+    }
+    return null;
+  }
+
   #flagsOf(member: number): string[] {
-    const { client, peer, relay } = this.#portsOf(member);
-    const peers = this.#members.map(
-      (m) => `${memberName(m)}=${this.urlAt(this.#portsOf(m).relay)}`,
-    );
+    const { client, peer } = this.#portsOf(member);
+    const clientUrl = this.urlAt(client);
+    return [
+      ...this.#founderFlagsOf(member),
+      ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
+      ...['--listen-peer-urls', this.urlAt(peer)],
+      ...['--initial-cluster-state', this.#wiped.has(member) ? 'existing' : 'new'],
+      ...this.tlsFlagsOf(member),
+    ];
+  }
+
+  #founderFlagsOf(member: number): string[] {
+    const urlOf = (m: number) => this.urlAt(this.#portsOf(m).relay);
     return [
       ...['--name', memberName(member)],
       ...['--data-dir', join(this.dataDirectory, memberName(member))],
-      ...[
-        '--listen-client-urls',
-        this.urlAt(client),
-        '--advertise-client-urls',
-        this.urlAt(client),
-      ],
-      ...[
-        '--listen-peer-urls',
-        this.urlAt(peer),
-        '--initial-advertise-peer-urls',
-        this.urlAt(relay),
-      ],
-      ...['--initial-cluster', peers.join()],
-      ...['--initial-cluster-state', this.#wiped.has(member) ? 'existing' : 'new'],
-      ...this.tlsFlagsOf(member),
+      ...['--initial-advertise-peer-urls', urlOf(member)],
+      ...['--initial-cluster', this.#members.map((m) => `${memberName(m)}=${urlOf(m)}`).join()],
     ];
   }
 

@@ -52,6 +52,9 @@ export abstract class Shape {
   /** Kills a member and deletes its data. Absent where the platform keeps the data. */
   wipe?(member: number): Promise<void>;
 
+  /** Restores into new directories. @returns null, or why it fails. Absent on the platform. */
+  restoreOffline?(file: string): Promise<string | null>;
+
   /** The share of the gateway's calls that the platform fails. Absent without such a platform. */
   setPlatformErrors?(share: number): Promise<void>;
 
