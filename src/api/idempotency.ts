@@ -10,6 +10,9 @@ export const IDEMPOTENCY_KEY = 'idempotency-key';
 /** Marks a repeat. Its value is {@link IdempotencyKey.since}. */
 export const IDEMPOTENCY_SINCE = 'idempotency-since';
 
+/** How long a client or a gateway may repeat a write, from its first attempt. */
+export const REPEAT_MS_MAX = 60_000;
+
 /** The idempotency key of one attempt of a write. */
 export interface IdempotencyKey {
   readonly key: string;

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { REPEAT_MS_MAX } from '../config/idempotency.ts';
+import { REPEAT_MS_MAX } from '../api/idempotency.ts';
 import { failure, hang, header, type Serve, Servers, well } from './fake_servers.ts';
 
 const lost: Serve = () => {

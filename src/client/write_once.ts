@@ -1,6 +1,5 @@
 import { Code } from '../api/client_errors.ts';
-import { isDefinite } from '../api/idempotency.ts';
-import { REPEAT_MS_MAX } from '../config/idempotency.ts';
+import { isDefinite, REPEAT_MS_MAX } from '../api/idempotency.ts';
 import type { CallContext } from './channel.ts';
 import type { Endpoint } from './endpoints.ts';
 import { afterUnknownOutcome, deadlineExceeded, EtcdError, isUnsupported } from './error.ts';

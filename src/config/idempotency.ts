@@ -1,9 +1,6 @@
 const KiB = 1024;
 const MINUTE_MS = 60_000;
 
-/** How long a client or a gateway may repeat a write, from its first attempt. */
-export const REPEAT_MS_MAX = MINUTE_MS;
-
 /** An idempotency key has at most this many characters, as at Stripe. */
 export const KEY_CHARS_MAX = 255;
 
@@ -15,10 +12,11 @@ export const idempotencyLimits = {
   /** How long a key counts. */
   keepMs: 10 * MINUTE_MS,
   /**
-   * A key that was recorded longer ago belongs to no write that is still repeated. It allows a
-   * minute for a slow request and for the difference between the clocks of members.
+   * A key that was recorded longer ago belongs to no write that is still repeated. Repeats end
+   * after a minute (api/idempotency.ts). The second minute allows for a slow request, and for the
+   * difference between the clocks of members.
    */
-  doubtMs: REPEAT_MS_MAX + MINUTE_MS,
+  doubtMs: 2 * MINUTE_MS,
   /** A row has some 500 keys, and a flush writes the last row again. */
   rowBytes: 16 * KiB,
   /** A larger result is kept apart from its key, so that it displaces no other keys. */

@@ -1,8 +1,7 @@
 import { type CallContext, type CallReply, REPEAT_PREFIX } from '../api/call.ts';
 import { EtcdError } from '../api/error.ts';
-import { isDefinite, takesIdempotencyKey } from '../api/idempotency.ts';
+import { isDefinite, REPEAT_MS_MAX, takesIdempotencyKey } from '../api/idempotency.ts';
 import { outcomeOfError } from '../api/outcome.ts';
-import { REPEAT_MS_MAX } from '../config/idempotency.ts';
 import type { Cluster } from './cluster_members.ts';
 import { callWithFailover, type RoutingHints } from './member_call.ts';
 

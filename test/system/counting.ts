@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
+import { REPEAT_MS_MAX } from '../../src/api/idempotency.ts';
 import { Etcd, EtcdError, type EtcdOptions, type SocketLike } from '../../src/client/index.ts';
-import { REPEAT_MS_MAX } from '../../src/config/idempotency.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds, Violation } from '../sim/violation.ts';
@@ -9,6 +9,7 @@ import { ALL } from './keys.ts';
 import { hasSeparatePeers } from './plan.ts';
 import { memberName } from './shapes/shape.ts';
 import type { Site } from './site.ts';
+import { tlsOptionsFor } from './tls.ts';
 
 const KEY = `${ALL}counter`;
 const CLIENTS = 4;
@@ -83,7 +84,7 @@ function lossyClient(site: Site, number: number, prng: Prng): Etcd {
       return whole;
     },
     webSocket: (url, protocols) => {
-      const socket = new WebSocket(url, protocols && [...protocols]);
+      const socket = new WebSocket(url, protocols && [...protocols], tlsOptionsFor(url));
       socket.on('message', () => chance(prng, LOSS) && socket.terminate());
       return socket as unknown as SocketLike;
     },
