@@ -77,7 +77,10 @@ export async function forward(
   return { isAnswered: response.writableEnded, failures, isNothingDone: true };
 }
 
-export function hasBody({ headers }: IncomingMessage): boolean {
+/** What follows the request for a WebSocket is no body, and waits until the member has agreed. */
+export function hasBody(request: IncomingMessage): boolean {
+  if (isUpgrade(request)) return false;
+  const { headers } = request;
   return headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
 }
 

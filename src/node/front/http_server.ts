@@ -98,6 +98,12 @@ export class HttpServer implements Adapter {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    if (socket.destroyed) return;
+    // The client may not have waited for the responses to its earlier requests.
+    const earlier = this.#newest.get(socket);
+    if (earlier?.closed === false) {
+      return void earlier.once('close', () => this.#upgrade(request, socket, head));
+    }
     socket.unshift(head);
     if (!isUpgrade(request)) {
       // No other protocol is supported. Without these headers it is an ordinary request.

@@ -293,6 +293,16 @@ describe('a WebSocket', () => {
     expect(await text(response)).toBe('no');
   });
 
+  test('may follow a request whose response is still to come', async () => {
+    const only = await member();
+    only.upgraded = echo;
+    const get = 'GET /v3/watch HTTP/1.1\r\nHost: a\r\n';
+    const text = `${get}\r\n${get}Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n`;
+    const form = { what: '', text, statuses: [200, 101], closes: false };
+    const { port } = new URL(await proxyFor([only]));
+    expect(await statusesFor(Number(port), form)).toEqual(form.statuses);
+  });
+
   test('can only watch through a read-only proxy', async () => {
     const only = await member();
     only.upgraded = echo;
