@@ -12,22 +12,20 @@ const MANAGERS = [
 
 interface Manifest {
   readonly packageManager?: string;
-  readonly scripts?: Readonly<Record<string, string>>;
   readonly dependencies?: object;
   readonly devDependencies?: object;
 }
 
 /** @param userAgent what the package manager that has started this program says about itself */
 export function nextSteps(directory: string, userAgent = ''): string[] {
-  const { packageManager = '', scripts } = manifestOf(directory);
+  const { packageManager = '' } = manifestOf(directory);
   const { name, exec } =
     MANAGERS.find((each) => packageManager.startsWith(`${each.name}@`)) ??
     MANAGERS.find(({ lock }) => existsSync(join(directory, lock))) ??
     MANAGERS.find((each) => userAgent.startsWith(`${each.name}/`)) ??
     MANAGERS[0];
   const server = usesVite(directory) ? 'vite' : 'edgetcd dev';
-  const dev = scripts?.['dev'] === server ? `${name} run dev` : `${exec} ${server}`;
-  return [`${name} install`, `${exec} vitest run`, dev];
+  return [`${name} install`, `${exec} vitest run`, `${exec} ${server}`];
 }
 
 /** Whether Vite builds the Worker. Wrangler alone then lacks its assets. */

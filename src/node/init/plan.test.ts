@@ -205,7 +205,7 @@ enabled = true
 
   it('names the next steps with the tools of the project', () => {
     apply();
-    expect(nextSteps(directory).join()).toBe('npm install,npx vitest run,npm run dev');
+    expect(nextSteps(directory).join()).toBe('npm install,npx vitest run,npx edgetcd dev');
     expect(nextSteps(directory, 'yarn/4.1.0')[0]).toBe('yarn install');
     const manifest = { devDependencies: { '@cloudflare/vite-plugin': '1' } };
     write({ 'pnpm-lock.yaml': '', 'package.json': JSON.stringify(manifest) });
