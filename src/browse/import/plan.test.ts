@@ -1,7 +1,7 @@
-import { expect, it } from 'vitest';
-import type { Etcd } from '../../client/index.ts';
+import { expect, it, vi } from 'vitest';
+import type { Etcd, messages } from '../../client/index.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { withLeases } from './plan.ts';
+import { plan, withLeases } from './plan.ts';
 
 /** @returns how much longer than its own time each key lives, and the number of leases */
 async function leasesFor(ttls: readonly number[]) {
@@ -19,6 +19,27 @@ async function leasesFor(ttls: readonly number[]) {
   });
   return { ratios, leases: granted.length };
 }
+
+it.each([
+  ['an empty cluster in one request', 0, 1],
+  ['a cluster that has one of the keys key by key', 1, 26],
+])('compares with %s', async (_, stored, requests) => {
+  const entries = Array.from({ length: 2_500 }, (_, at) => ({
+    key: utf8(`${at}`),
+    value: utf8('v'),
+    at,
+  }));
+  const kvs = entries.slice(7, 7 + stored);
+  const call = vi.fn(async (_path: string, { success = [] }: Partial<messages.TxnRequest>) => ({
+    kvs,
+    responses: success.map(({ requestRange }) => ({
+      responseRange: { kvs: kvs.filter(({ key }) => key === requestRange?.key) },
+    })),
+  }));
+  const changes = await plan({ call } as unknown as Etcd, entries);
+  expect(changes.map(({ wanted }) => wanted)).toEqual(entries.filter((one) => !kvs.includes(one)));
+  expect(call).toHaveBeenCalledTimes(requests);
+});
 
 it('gives each time its own lease', async () => {
   expect(await leasesFor([600, 601, 600])).toEqual({ ratios: [1, 1, 1], leases: 2 });

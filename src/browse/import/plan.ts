@@ -1,5 +1,7 @@
 import type { Etcd } from '../../client/index.ts';
+import { compareBytes } from '../../lib/bytes.ts';
 import { BYTES_MAX, type ChangeTo, changesTo, type Progress, sizeOf } from '../changes.ts';
+import { keyAfter } from '../keys.ts';
 import type { Entry, Expiry } from './source.ts';
 
 /** From the keys of a file to the changes that a cluster needs. */
@@ -16,6 +18,14 @@ export async function plan(
   entries: readonly Entry[],
   progress?: Progress,
 ): Promise<Planned[]> {
+  if (await isVacant(etcd, entries)) {
+    return entries.map((wanted) => ({
+      key: wanted.key,
+      before: null,
+      after: wanted.value,
+      wanted,
+    }));
+  }
   const size = Math.max(LANE_KEYS_MIN, Math.ceil(entries.length / LANES));
   const done: number[] = [];
   const lanes = Array.from({ length: Math.ceil(entries.length / size) }, (_, lane) =>
@@ -28,6 +38,18 @@ export async function plan(
     }),
   );
   return (await Promise.all(lanes)).flat();
+}
+
+/** Whether the cluster has nothing from the least key to the greatest, as before a first import. */
+async function isVacant(etcd: Etcd, entries: readonly Entry[]): Promise<boolean> {
+  if (entries.length < LANE_KEYS_MIN) return false;
+  const keys = entries.map(({ key }) => key);
+  const key = keys.reduce((least, each) => (compareBytes(each, least) < 0 ? each : least));
+  const last = keys.reduce((most, each) => (compareBytes(each, most) > 0 ? each : most));
+  const request = { key, rangeEnd: keyAfter(last), limit: 1, keysOnly: true, withoutCount: true };
+  // A user may have the right to each key, but not to all between them.
+  const response = await etcd.call('/v3/kv/range', request).catch(() => null);
+  return response?.kvs.length === 0;
 }
 
 /**

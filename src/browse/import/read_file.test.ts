@@ -145,9 +145,15 @@ it.each<[string | Uint8Array, RegExp, ImportOptions?]>([
   ['A=1\nB=pa$word', /^line 2: .* --variables keep --variables expand/],
   ['B=$HOME', /no earlier line sets "\$HOME"/, { variables: 'expand' }],
   ['A="1\nB=2', /^line 1: the quote has no end/],
+  ['\n```json\n{}\n```', /^line 2: this is Markdown/],
+  ['a:\u00a01\nb: 2', /^line 1: a no-break space/],
   ['A=first\nsecond line', /^line 2: .* needs quotes/],
 ])('refuses file %#', async (file, reason, options) => {
   expect(await refusalOf(file, options)).toMatch(reason);
+});
+
+it('says that a file is empty, as after a failed export', async () => {
+  expect((await read('')).notes).toEqual(['line 1: the file has no key to write']);
 });
 
 it('refuses aliases that multiply', async () => {

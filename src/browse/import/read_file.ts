@@ -46,11 +46,14 @@ export async function readKeyFile(
       byKey.delete(id);
     }
   }
+  if (byKey.size === 0) source.note(0, 'the file has no key to write');
   const { notes } = source;
   return { format, entries: [...byKey.values()], notes, lineAt: (at) => source.lineAt(at) };
 }
 
 async function readingOf(source: Source, name: string): Promise<Reading> {
+  const fence = /^\s*(?=```)/.exec(source.text)?.[0].length;
+  if (fence !== undefined) throw source.error(fence, 'this is Markdown: remove the lines with ```');
   const syntax = syntaxOf(source, name);
   if (syntax === 'env') return { format: syntax, entries: envEntries(source) };
   if (syntax === 'json') return readingOfValues(source, () => jsonValues(source), syntax);

@@ -13,12 +13,19 @@ import {
 import { cited, ImportError, type Source } from './source.ts';
 import type { Tree } from './tree.ts';
 
+const NO_BREAK = 'a no-break space (U+00A0) is a letter in YAML: a plain space may be meant';
+
 /** The documents of a text that are not empty. @throws ImportError */
 export function yamlValues(source: Source): Tree[] {
+  // Text from web pages has it. YAML takes it for a letter, so names and levels would be others.
+  const space = source.text.search(/^ *(?:[^\s"'#:]+:)?\u00a0/m);
   try {
-    return new Composer(source).documents();
+    const values = new Composer(source).documents();
+    if (space >= 0) source.note(space, NO_BREAK);
+    return values;
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
+    if (space >= 0) throw source.error(space, NO_BREAK);
     throw new ImportError((error.mark?.line ?? 0) + 1, `this is not YAML: ${error.reason}`);
   }
 }
