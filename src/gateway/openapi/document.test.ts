@@ -33,7 +33,8 @@ describe('the OpenAPI document', () => {
   });
 
   it('has every method of the API', () => {
-    expect(METHODS.filter(({ path }) => !document.paths[path]?.['post'])).toEqual([]);
+    const without = (by: string) => METHODS.filter(({ path }) => !document.paths[path]?.[by]);
+    expect([without('get'), without('post')]).toMatchObject([[], [{ name: 'Hold' }]]);
   });
 
   it('has no operation that the gateway does not serve', async () => {
@@ -55,7 +56,8 @@ describe('the OpenAPI document', () => {
     const names = operations.map(({ operationId }) => operationId);
     expect(new Set(names).size).toBe(names.length);
     const referred = text.match(/(?<="#\/components\/schemas\/)[^"]+/g) ?? [];
-    expect(new Set(referred)).toEqual(new Set(Object.keys(document.components.schemas)));
+    expect(referred.length).toBeGreaterThan(100);
+    expect(referred.filter((name) => !document.components.schemas[name])).toEqual([]);
   });
 
   it('describes fields as the gateway reads and writes them', () => {

@@ -7,7 +7,9 @@ import { type Json, reference } from './schemas.ts';
 export function methodPaths(): Paths {
   const paths: Paths = {};
   for (const method of METHODS) {
-    paths[method.path] = { post: inJson(method), get: overSocket(method) };
+    // A held lease lives as long as its socket.
+    const post = method.path !== '/v3/lease/hold' && { post: inJson(method) };
+    paths[method.path] = { ...post, get: overSocket(method) };
     if (method.kind !== 'unary') continue;
     paths[`/${method.service}/${method.name}`] = { post: byName(method) };
   }
@@ -34,11 +36,12 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
   };
 }
 
-function overSocket({ path, name }: Method): Json {
+function overSocket({ path, name, input, output }: Method): Json {
   const events = response('Server-sent events: docs/WATCHING.md', content('text/event-stream'));
   return {
     tags: ['WebSockets'],
-    summary: `${name}, with the JSON of POST in each message`,
+    summary: name,
+    description: `The client sends ${input.typeName}, the server ${output.typeName}, in JSON.`,
     responses: { 101: response('A WebSocket'), ...(path === '/v3/watch' && { 200: events }) },
   };
 }
