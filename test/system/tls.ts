@@ -46,5 +46,5 @@ export function authority(): Authority {
 
 /** The options of Node's clients for the server at a URL. */
 export function tlsOptionsFor(url: string): Partial<Authority['clientOptions']> {
-  return url.startsWith('https:') ? authority().clientOptions : {};
+  return /^(https|wss):/.test(url) ? authority().clientOptions : {};
 }
