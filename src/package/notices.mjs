@@ -8,18 +8,20 @@ import { join } from 'node:path';
  */
 export function noticesOf(root, files) {
   const packages = files.flatMap((path) => {
-    const found = /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(path);
+    // A package may be inside the one that needs it.
+    const found = /((?:node_modules\/(?:@[^/]+\/)?[^/]+\/)+)/.exec(path);
     return found === null ? [] : [found[1]];
   });
   return [...new Set(packages)]
     .sort()
-    .map((name) => noticeOf(root, name))
+    .map((folder) => noticeOf(join(root, folder)))
     .join('\n');
 }
 
-function noticeOf(root, name) {
-  const directory = join(root, 'node_modules', name);
-  const { version, license } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'));
+function noticeOf(directory) {
+  const { name, version, license } = JSON.parse(
+    readFileSync(join(directory, 'package.json'), 'utf8'),
+  );
   const file = readdirSync(directory).find((each) => /^licen[cs]e/i.test(each));
   const text = file === undefined ? '' : readFileSync(join(directory, file), 'utf8').trim();
   return `${name} ${version} (${license})\n\n${text}\n`;
