@@ -40,7 +40,7 @@ describe('probeMember', () => {
   });
 
   test.each([
-    ['starting', 'it is catching up', { state: 'waiting' }],
+    ['starting', 'it is catching up', { state: 'waiting', isStarting: true }],
     ['failed', 'it is waiting for nothing', { state: 'refused', isRemoved: false }],
     ['removed', 'it has left', { state: 'refused', isRemoved: true }],
   ] as const)('the state %s counts, whatever the reason says', async (state, reason, probe) => {
