@@ -150,7 +150,7 @@ export class SessionChannel implements Channel {
    * Many platforms do not say why a server has refused a WebSocket, but a request does. @throws
    * EtcdError if the next attempt would fail as well
    */
-  async #checkAccess(context: CallContext): Promise<void> {
+  async #checkAccess({ idempotency: _, ...context }: CallContext): Promise<void> {
     // Every user may call this method.
     await this.#http?.unary('/v3/maintenance/status', '{}', context).catch((error: unknown) => {
       if (!isResumable(error)) throw error;

@@ -58,6 +58,24 @@ describe('a write whose response is lost', () => {
     expect(seen.map(({ method }) => method)).toEqual(['POST', 'PUT']);
   });
 
+  it('keeps its key out of the check why a session does not open', async () => {
+    const { seen, open } = script(well);
+    const webSocket = () => ({
+      readyState: 1,
+      send: () => {},
+      close: () => {},
+      addEventListener: (type: string, listener: (event: object) => void) => {
+        if (type === 'close') setTimeout(listener, 1, { code: 1006 });
+      },
+    });
+    using etcd = open({ transport: 'session', cluster: 'room', webSocket });
+    const failed = failure(etcd.put('a', '1'));
+    await vi.waitFor(() => expect(seen).not.toEqual([]), 10_000);
+    expect(seen[0]).toEqual({ method: 'POST', key: undefined, since: undefined });
+    etcd.close();
+    await failed;
+  });
+
   it('is not sent again if the client has no keys', async () => {
     const { seen, open } = script(lost);
     using etcd = open({ idempotency: false });
