@@ -100,18 +100,20 @@ export class FederationMember {
 
   /** The applied index, and the checksum over the outcomes of all commands up to it. */
   async outcome(): Promise<Pick<Meta, 'appliedIndex' | 'chain'>> {
-    const { appliedIndex, chain } = decodeMeta(await this.#row('meta'));
+    const { appliedIndex, chain } = decodeMeta(must(await this.#row('meta'), 'a state'));
     return { appliedIndex, chain };
   }
 
   /** The version of the state's rows. */
   async stateVersion(): Promise<number> {
-    return new BinaryReader(await this.#row('meta')).varint();
+    return new BinaryReader(must(await this.#row('meta'), 'a state')).varint();
   }
 
   /** The feature level of the cluster, as far as this member has applied it. */
   async featureLevel(): Promise<number> {
-    const reader = new BinaryReader(await this.#row('version'));
+    const row = await this.#row('version');
+    if (row === null) return 0;
+    const reader = new BinaryReader(row);
     // The version of etcd and the target of a downgrade come first.
     reader.text();
     reader.text();
@@ -119,12 +121,14 @@ export class FederationMember {
   }
 
   /** The row that has the name of its table as its key, after all rows are written. */
-  async #row(table: 'meta' | 'version'): Promise<Uint8Array> {
+  async #row(table: 'meta' | 'version'): Promise<Uint8Array | null> {
     await call(this.url, '/v3/maintenance/defragment', {});
     return this.#read((database) => {
       const tables = `SELECT name FROM sqlite_master WHERE name GLOB 'state_${table}_*'`;
       const found = database.prepare(tables).get();
-      const { name } = must(found, `the table ${table}`);
+      // A member creates a table with its first row.
+      if (found === undefined) return null;
+      const { name } = found;
       const row = database.prepare(`SELECT v FROM ${name} WHERE k = ?`).get(utf8(table));
       return must(row, 'a row')['v'] as Uint8Array;
     });
