@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => workshop.clear());
 
 const transports: readonly (readonly [string, Partial<EtcdOptions>])[] = [
-  ['fetch', {}],
+  ['the default transport', {}],
   ['a session', { transport: 'session', webSocket: openWebSocket }],
 ];
 

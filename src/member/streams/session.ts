@@ -41,7 +41,7 @@ interface OpenOperation {
 interface SavedStream {
   readonly id: number;
   readonly path: string;
-  /** Absent if it is that of the session: a copy of the token for each would fill the attachment. */
+  /** Absent if it is that of the session: copies of the token would fill the attachment. */
   readonly context?: CallContext;
   readonly saved: unknown;
 }
