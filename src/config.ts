@@ -40,6 +40,13 @@ export const limits = {
    * memory and a connection.
    */
   bodyTimeoutMs: 30_000,
+  /**
+   * The gateway reads this much of a refused body, for this long, so that its sender gets the
+   * error. A sender that falls silent may be waiting for the response.
+   */
+  discardedBytesMax: 64 * 1024 * 1024,
+  discardMs: 10_000,
+  discardSilenceMs: 2_000,
   /** Bodies of this size wait for room before the gateway reads them. */
   largeBodyBytes: 64 * 1024,
   /** Bodies that a gateway handles at a time: two of the largest puts in base64. */

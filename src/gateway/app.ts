@@ -11,7 +11,7 @@ import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes
 import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { isLogged, logged } from './access_log.ts';
 import { billOf } from './bill.ts';
-import { type BodyBounds, readText } from './body.ts';
+import { type BodyBounds, discardBody, readText } from './body.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
@@ -87,6 +87,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const serve: Gateway['fetch'] = async (request, env, context) => {
     const startMs = Date.now();
     const response = await route(request, env, context);
+    if (response.status >= 400) await discardBody(request);
     if (request.method === 'GET' || request.method === 'HEAD') forbidCaching(response);
     if (env.ETCD_CORS) restrictOrigins(response, request.headers.get('origin'), env.ETCD_CORS);
     const requestId = givenRequestId(request.headers);

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { limits } from '../config.ts';
 import { FakeMembers } from './fake_members.ts';
 
@@ -10,6 +10,8 @@ interface Upload {
 }
 
 const CHUNK_BYTES = 65_536;
+
+afterEach(() => void vi.useRealTimers());
 
 /** An upload of that many bytes that then ends, hangs or fails. */
 function upload(
@@ -52,23 +54,27 @@ describe('a body of unknown length', () => {
 
   it('is cut off above the limit', async () => {
     const members = new FakeMembers();
-    const large = upload(10 * limits.bodyBytesMax, 'ends');
+    const large = upload(Infinity, 'ends');
     const response = await members.send(large.request);
     expect(response.status).toBe(429);
     expect(await messageOf(response)).toMatch(
       /^grpc: received message larger than max \(\d+ vs\. 2097152\)$/,
     );
     expect(large.canceled()).toBe(true);
-    expect(large.sentBytes()).toBeLessThanOrEqual(limits.bodyBytesMax + 4 * CHUNK_BYTES);
+    const readMax = limits.bodyBytesMax + limits.discardedBytesMax;
+    expect(large.sentBytes()).toBeLessThanOrEqual(readMax + 4 * CHUNK_BYTES);
     expect(members.seen).toEqual([]);
   });
 });
 
 describe('a declared length', () => {
-  it('above the limit is rejected before the body is read', async () => {
+  it('above the limit is rejected even if the body does not arrive', async () => {
+    vi.useFakeTimers();
     const members = new FakeMembers();
     const large = upload(1_000, 'hangs', { 'content-length': '8388609' });
-    const response = await members.send(large.request);
+    const sent = members.send(large.request);
+    await vi.advanceTimersByTimeAsync(limits.discardSilenceMs);
+    const response = await sent;
     expect(response.status).toBe(429);
     expect(await messageOf(response)).toContain('(8388609 vs. 2097152)');
     expect(large.canceled()).toBe(true);

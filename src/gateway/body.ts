@@ -1,6 +1,8 @@
 import { Code, EtcdError } from '../api/error.ts';
 import { messageTooLarge } from '../api/error_body.ts';
+import { limits } from '../config.ts';
 import { concatBytes, textOf, utf8 } from '../lib/bytes.ts';
+import { within } from '../lib/timers.ts';
 
 /**
  * Limits on the size of a body and the time of its transfer. gRPC counts the decoded message, but a
@@ -20,7 +22,7 @@ export interface BodyBounds {
 export async function readText(request: Request, bounds: BodyBounds): Promise<string> {
   const declared = declaredBytes(request);
   if (declared === null) return textOf(await readCounted(request, bounds));
-  await refuseLarger(request, declared, bounds);
+  refuseLarger(declared, bounds);
   // HTTP enforces a declared length, so the runtime's own reader is safe. It returns one string,
   // where a counting loop takes a turn for each chunk.
   const text = await beforeDeadline(request.text(), bounds.timeoutMs, () => {});
@@ -40,7 +42,7 @@ function withMark(text: string, bytes: number): string {
 export async function readBuffer(request: Request, bounds: BodyBounds): Promise<ArrayBuffer> {
   const declared = declaredBytes(request);
   if (declared === null) return (await readCounted(request, bounds)).slice().buffer;
-  await refuseLarger(request, declared, bounds);
+  refuseLarger(declared, bounds);
   return beforeDeadline(request.arrayBuffer(), bounds.timeoutMs, () => {});
 }
 
@@ -49,13 +51,12 @@ async function readCounted(request: Request, bounds: BodyBounds): Promise<Uint8A
   if (request.body === null) return new Uint8Array(0);
   const reader: ReadableStreamDefaultReader<Uint8Array> = request.body.getReader();
   const cancel = (): void => void reader.cancel().catch(() => {});
-  return beforeDeadline(collect(reader, bounds.bytesMax, cancel), bounds.timeoutMs, cancel);
+  return beforeDeadline(collect(reader, bounds.bytesMax), bounds.timeoutMs, cancel);
 }
 
 async function collect(
   reader: ReadableStreamDefaultReader<Uint8Array>,
   bytesMax: number,
-  cancel: () => void,
 ): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let length = 0;
@@ -64,7 +65,7 @@ async function collect(
     if (done) return concatBytes(chunks);
     length += value.length;
     if (length > bytesMax) {
-      cancel();
+      reader.releaseLock();
       throw messageTooLarge(length);
     }
     chunks.push(value);
@@ -77,14 +78,29 @@ export function declaredBytes(request: Request): number | null {
   return header === null ? null : Number(header);
 }
 
-export async function refuseLarger(
-  request: Request,
-  bytes: number,
-  bounds: BodyBounds,
-): Promise<void> {
-  if (bytes <= bounds.bytesMax) return;
-  await request.body?.cancel();
-  throw messageTooLarge(bytes);
+/** @throws EtcdError */
+export function refuseLarger(bytes: number, bounds: BodyBounds): void {
+  if (bytes > bounds.bytesMax) throw messageTooLarge(bytes);
+}
+
+/**
+ * Reads and drops what is left of the body of a refused request. The runtime closes a connection
+ * with unread bytes, and a client that is still sending would get a reset instead of the error.
+ */
+export async function discardBody(request: Request): Promise<void> {
+  const { body } = request;
+  if (body === null || body.locked) return;
+  if ((declaredBytes(request) ?? 0) > limits.discardedBytesMax) return;
+  const reader: ReadableStreamDefaultReader<Uint8Array> = body.getReader();
+  const discard = async (): Promise<void> => {
+    for (let bytes = 0; bytes <= limits.discardedBytesMax; ) {
+      const piece = await within(limits.discardSilenceMs, reader.read());
+      if (piece === 'late' || piece.done) return;
+      bytes += piece.value.length;
+    }
+  };
+  await within(limits.discardMs, discard()).catch(() => {});
+  void reader.cancel().catch(() => {});
 }
 
 /**

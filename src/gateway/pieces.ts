@@ -15,7 +15,7 @@ export async function readPieces(
   bounds: BodyBounds,
 ): Promise<string | PiecewiseBody> {
   const declared = declaredBytes(request);
-  if (declared !== null) await refuseLarger(request, declared, bounds);
+  if (declared !== null) refuseLarger(declared, bounds);
   if (request.body === null) return '';
   const reader: Reader = request.body.getReader();
   const giveUp = (): void => void reader.cancel().catch(() => {});

@@ -45,7 +45,7 @@ afterAll(async () => {
 });
 
 /**
- * @param length the announced length: the server rejects a body that is too large before it is sent
+ * @param length the announced length: the server rejects a huge body before it is sent
  */
 function post(path: string, body: string, length = Buffer.byteLength(body)): Promise<Answer> {
   const startMs = performance.now();
@@ -128,7 +128,7 @@ describe.each(METHODS.map((method) => ({ method, path: method.path })))('$path',
   });
 
   test('rejects a body above the size limit', async () => {
-    const { text } = await post(method.path, '', limits.bodyBytesMax + 1);
+    const { text } = await post(method.path, '', limits.discardedBytesMax + 1);
     expect(errorOf(text)?.code, text.slice(0, 200)).toBe(Code.resourceExhausted);
     await expectServing();
   });
