@@ -130,8 +130,9 @@ export class HttpServer implements Adapter {
     const status = STATUS_OF[error.code ?? ''] ?? (error.code?.startsWith('HPE_') ? 400 : null);
     if (status === null) return void socket.destroy();
     const response = this.#newest.get(socket);
-    // The last response of the connection is already being sent.
-    if (response?.headersSent === true && !response.shouldKeepAlive) return;
+    // The last response of the connection is already being sent, and waits for no body.
+    const isLast = response?.headersSent === true && !response.shouldKeepAlive;
+    if (isLast && (response.writableEnded || response.req.complete)) return;
     // Earlier requests get their responses first, or the client would take the error for one.
     if (response === undefined || response.writableFinished)
       closeWith(socket, status, error.message);

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage, request } from 'node:http';
-import type { Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -191,6 +191,15 @@ describe('a request', () => {
     expect(await text(response)).toContain('http: request body too large');
     expect(only.seen).toEqual([]);
     sent.destroy();
+  });
+
+  test('that is too large gets its error even if the client reads only after sending', async () => {
+    const port = Number(new URL(await proxyFor([await member()])).port);
+    const socket = connect({ host: '127.0.0.1', port }).on('error', () => {});
+    const body = 'x'.repeat(3 * limits.bodyBytesMax);
+    const head = `PUT /v3/keys/k HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n`;
+    expect(await new Promise((sent) => socket.write(head + body, sent))).toBeFalsy();
+    expect(await text(socket)).toContain('HTTP/1.1 413 ');
   });
 });
 

@@ -1,5 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { changesNothing, forward, type Route } from '../front/forwarder.ts';
+import { finished } from 'node:stream/promises';
+import { limits } from '../../config.ts';
+import { within } from '../../lib/timers.ts';
+import { changesNothing, forward, hasBody, type Route } from '../front/forwarder.ts';
 import { isUpgrade, pathOf } from '../front/http_server.ts';
 import { BodyBuffer, type BodyFailure } from './body_buffer.ts';
 import {
@@ -38,7 +41,12 @@ export class ReverseProxy {
     const own = this.#ownResponse(request) ?? (await this.#forward(request, response));
     if (own === null || response.destroyed || response.headersSent) return;
     const length = ['Content-Length', String(Buffer.byteLength(own.body))];
-    response.writeHead(own.status, [...own.headers, ...length]).end(own.body);
+    response.writeHead(own.status, [...own.headers, ...length]).write(own.body);
+    // The end may close the connection, and a client that is still sending would get a reset.
+    if (hasBody(request) && !request.complete) {
+      await within(limits.discardMs, finished(request.resume())).catch(() => undefined);
+    }
+    response.end();
   }
 
   /** The proxy's own response, or null if the request is for a member. */
@@ -66,7 +74,7 @@ export class ReverseProxy {
     metrics.received(method);
     const body = await this.#bodies.read(request);
     if (typeof body === 'string') {
-      // The rest of the body stays unread, so the connection cannot be reused.
+      // The rest of the body may stay unread, so the connection cannot be reused.
       response.shouldKeepAlive = false;
       return refusal(...BODY_FAILURES[body], path, true);
     }
