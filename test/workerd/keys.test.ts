@@ -36,7 +36,8 @@ describe('a key at its URL', () => {
     expect([await head.text(), head.headers.get('content-length')]).toEqual(['', '4']);
     expect(await statusOf(send('DELETE', 'life'))).toBe(204);
     expect(await statusOf(send('DELETE', 'life'))).toBe(404);
-    expect(await (await get(`life?revision=${JSON.parse(tag ?? '')}`)).text()).toBe('twö');
+    const earlier = await get(`life?revision=${replaced.headers.get('x-etcd-revision')}`);
+    expect([await earlier.text(), earlier.headers.get('etag')]).toEqual(['twö', tag]);
   });
 
   it.each([
@@ -114,6 +115,8 @@ describe('conditions', () => {
     ['"1", "a,b",, T', null, 200, 204],
     ['W/T', null, 412, 412],
     ['"1", "0"', null, 412, 412],
+    ['"1-0123456789abcdef", "99999-0123456789abcdef"', null, 412, 412],
+    ['"1-0123456789abcdef", T', null, 200, 204],
     [',', null, 412, 412],
     [null, 'T', 304, 412],
     [null, '"1", W/T', 304, 412],

@@ -1,7 +1,6 @@
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from '../cors.ts';
-import { entityTag } from './preconditions.ts';
 
 /** The revision of the store to which a response belongs. A watch can start after it. */
 export const REVISION_HEADER = 'X-Etcd-Revision';
@@ -22,20 +21,21 @@ export const KEY_HEADERS = {
   'Cross-Origin-Resource-Policy': 'same-origin',
 } as const;
 
-export interface Revisions {
+export interface Version {
+  /** The revision of the store. */
   readonly store: string;
-  /** Of the key's last change, if it exists. */
-  readonly key?: string | null;
+  /** The entity tag of the key, if it exists. */
+  readonly tag?: string | null;
 }
 
 /** A response about the state of the store at a revision. */
 export function keyResponse(
   status: number,
-  { store, key }: Revisions,
+  { store, tag }: Version,
   content?: { readonly type: string; readonly body: Uint8Array | string },
 ): Response {
   const headers = new Headers({ [REVISION_HEADER]: store });
-  if (key) headers.set('ETag', entityTag(key));
+  if (tag) headers.set('ETag', `"${tag}"`);
   if (content) headers.set('Content-Type', content.type);
   return new Response(content?.body ?? null, { status, headers });
 }
@@ -49,8 +49,8 @@ export function keyNotFound(store: string): Response {
   return keyResponse(404, { store }, json(body));
 }
 
-export function preconditionFailed(revisions: Revisions): Response {
+export function preconditionFailed(version: Version): Response {
   const message = 'edgetcd: the condition of If-Match or If-None-Match does not hold';
   const { body } = encodeError(new EtcdError(Code.failedPrecondition, message));
-  return keyResponse(412, revisions, json(body));
+  return keyResponse(412, version, json(body));
 }

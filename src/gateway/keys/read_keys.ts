@@ -4,17 +4,14 @@ import { prefixRequest, ZERO_BYTE } from '../../api/key_prefix.ts';
 import { isRefusal } from '../../api/outcome.ts';
 import { limits } from '../../config.ts';
 import { compareBytes, concatBytes, textOrNull } from '../../lib/bytes.ts';
+import { entityTag, type KeyJson, tagOfKey } from './entity_tag.ts';
 import type { KeyCalls, WithHeader } from './key_calls.ts';
 import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
 import type { KeyUrl } from './key_url.ts';
-import { type Preconditions, statusOfRead } from './preconditions.ts';
+import { type KeyState, type Preconditions, statusOfRead } from './preconditions.ts';
 
 interface RangeJson extends WithHeader {
-  readonly kvs?: readonly {
-    readonly key: string;
-    readonly value?: string;
-    readonly mod_revision: string;
-  }[];
+  readonly kvs?: readonly KeyJson[];
   readonly more?: boolean;
 }
 
@@ -30,13 +27,19 @@ export async function getKey(
   const { header, kvs: [kv] = [] } = await calls.call<RangeJson>('/v3/kv/range', range);
   const store = when.revision ?? header.revision;
   if (kv === undefined) return keyNotFound(store);
-  const revisions = { store, key: kv.mod_revision };
-  const status = statusOfRead(conditions, kv.mod_revision);
-  if (status === 412) return preconditionFailed(revisions);
-  if (status === 304) return keyResponse(status, revisions);
   const body = decodeBase64(kv.value ?? '');
+  const version = { store, tag: await entityTag(kv.mod_revision, body) };
+  const status = statusOfRead(conditions, version.tag);
+  if (status === 412) return preconditionFailed(version);
+  if (status === 304) return keyResponse(status, version);
   const type = textOrNull(body) === null ? 'application/octet-stream' : 'text/plain; charset=utf-8';
-  return keyResponse(status, revisions, { type, body });
+  return keyResponse(status, version, { type, body });
+}
+
+/** Reads the current tag of a key. @param key in base64 @throws EtcdError */
+export async function stateOfKey(calls: KeyCalls, key: string): Promise<KeyState> {
+  const { header, kvs = [] } = await calls.call<RangeJson>('/v3/kv/range', { key });
+  return { store: header.revision, tag: await tagOfKey(kvs[0]) };
 }
 
 /** Serves GET of a prefix: one page, and the URL of the next at its revision. @throws EtcdError */

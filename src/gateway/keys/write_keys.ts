@@ -3,10 +3,18 @@ import { Code, EtcdError } from '../../api/error.ts';
 import { keyOfLease } from '../../api/idempotency.ts';
 import { prefixRequest } from '../../api/key_prefix.ts';
 import { outcomeOfError } from '../../api/outcome.ts';
+import { entityTag } from './entity_tag.ts';
 import { type KeyCalls, MemberError } from './key_calls.ts';
 import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
 import type { KeyUrl } from './key_url.ts';
-import { guardedWrite, type Preconditions, resultOfWrite, type TxnJson } from './preconditions.ts';
+import {
+  byRevisions,
+  guardedWrite,
+  type Preconditions,
+  resultOfWrite,
+  type TxnJson,
+} from './preconditions.ts';
+import { stateOfKey } from './read_keys.ts';
 
 interface PutJson {
   readonly key: string;
@@ -18,13 +26,14 @@ interface PutJson {
 export async function putKey(
   calls: KeyCalls,
   url: KeyUrl,
-  conditions: Preconditions | null,
+  tags: Preconditions | null,
   value: Uint8Array,
 ): Promise<Response> {
   url.expect('put');
   const put = { key: encodeBase64(url.key), value: encodeBase64(value) };
   const TTL = url.positive('ttl');
-  if (TTL === null) return write(calls, put, conditions);
+  const conditions = await byRevisions(tags, () => stateOfKey(calls, put.key));
+  if (TTL === null) return write(calls, put, conditions, value);
   const given = calls.context.idempotency;
   const idempotency = given && { ...given, key: keyOfLease(given.key) };
   const granting = { ...calls.context, idempotency };
@@ -33,7 +42,7 @@ export async function putKey(
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
   try {
-    const response = await write(calls, { ...put, lease: ID }, conditions);
+    const response = await write(calls, { ...put, lease: ID }, conditions, value);
     if (!response.ok) await revoke();
     return response;
   } catch (error) {
@@ -50,21 +59,30 @@ async function write(
   calls: KeyCalls,
   put: PutJson,
   conditions: Preconditions | null,
+  value: Uint8Array,
 ): Promise<Response> {
+  const written = async (status: number, store: string) =>
+    keyResponse(status, { store, tag: await entityTag(store, value) });
   try {
     const txn = guardedWrite(put.key, { request_put: put }, conditions);
     const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
     const store = response.header.revision;
     const { isDone, before } = resultOfWrite(response);
-    if (!isDone) return preconditionFailed({ store, key: before });
-    return keyResponse(before === null ? 201 : 204, { store, key: store });
+    if (!isDone) return refused(calls, put.key, store);
+    return written(before === null ? 201 : 204, store);
   } catch (error) {
     const isDenied = error instanceof EtcdError && error.code === Code.permissionDenied;
     if (!isDenied || conditions !== null) throw error;
   }
   // A user that may only write the key does not learn whether it is new.
   const { header } = await calls.call('/v3/kv/put', put);
-  return keyResponse(204, { store: header.revision, key: header.revision });
+  return written(204, header.revision);
+}
+
+/** The response to a write whose conditions do not hold. It stands even without the current tag. */
+async function refused(calls: KeyCalls, key: string, store: string): Promise<Response> {
+  const state = await stateOfKey(calls, key).catch(() => null);
+  return preconditionFailed({ store, tag: state?.tag ?? null });
 }
 
 /** Serves DELETE of a key or a prefix. @throws EtcdError */
@@ -80,13 +98,14 @@ export async function deleteKeys(
     const { store, deleted } = await deleteRange(calls, { key });
     return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
   }
-  const txn = guardedWrite(key, { request_delete_range: { key } }, conditions);
+  const revisions = await byRevisions(conditions, () => stateOfKey(calls, key));
+  const txn = guardedWrite(key, { request_delete_range: { key } }, revisions);
   const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
   const store = response.header.revision;
   const { isDone, before } = resultOfWrite(response);
   // Conditions count only for a request that would succeed without them.
   if (before === null) return keyNotFound(store);
-  return isDone ? keyResponse(204, { store }) : preconditionFailed({ store, key: before });
+  return isDone ? keyResponse(204, { store }) : refused(calls, key, store);
 }
 
 async function deletePrefix(
