@@ -108,7 +108,7 @@ describe('a client that pipelines requests and reads slowly', () => {
     listener(1).unsent();
     await socket.clientReads();
     expect(keys()).toEqual(['a', 'b']);
-    expect(spliced).toEqual([put('b') + put('c')]);
+    expect([...spliced, textOf(socket.read())]).toEqual([put('b'), put('c')]);
   });
 
   it('gets the last response after it has ended its side', async () => {

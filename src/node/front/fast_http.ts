@@ -72,8 +72,6 @@ export class FastConnection implements Operation {
   #method: Method | null = null;
   /** The response of a stream, until the stream ends. */
   #response: Uint8Array = EMPTY_BYTES;
-  /** The bytes that the client has sent after the request. */
-  #pipelined: Buffer[] = [];
   readonly #onData = (bytes: Buffer): void => this.#received(bytes);
   readonly #onEnd = (): void => this.#clientEnded();
 
@@ -110,9 +108,8 @@ export class FastConnection implements Operation {
 
   #received(bytes: Buffer): void {
     if (this.#bytes !== null) {
-      // One request at a time. The pause bounds the bytes that wait here.
-      this.#pipelined.push(bytes);
-      this.#socket.pause();
+      // One request at a time. While the next waits in the socket, the client's end waits too.
+      this.#socket.pause().unshift(bytes);
       return;
     }
     this.#bytes = bytes;
@@ -170,14 +167,8 @@ export class FastConnection implements Operation {
     }
     this.#bytes = null;
     socket.write(text, encoding);
-    if (this.#pipelined.length > 0) {
-      const bytes = Buffer.concat(this.#pipelined);
-      this.#pipelined = [];
-      this.#received(bytes);
-      if (this.#bytes !== null) socket.resume();
-    } else if (socket.readableEnded) {
-      socket.end();
-    }
+    if (socket.readableEnded) socket.end();
+    else socket.resume();
   }
 
   #clientEnded(): void {
@@ -187,9 +178,9 @@ export class FastConnection implements Operation {
   /** Gives the connection up, from the request in flight on. */
   #decline(): void {
     const socket = this.#socket.off('data', this.#onData).off('end', this.#onEnd).pause();
-    const rest = this.#bytes === null ? this.#pipelined : [this.#bytes, ...this.#pipelined];
+    const unanswered = must(this.#bytes, 'a request is under way');
     this.#bytes = null;
-    if (!socket.destroyed) this.#declined(Buffer.concat(rest));
+    if (!socket.destroyed) this.#declined(unanswered);
   }
 }
 

@@ -1,8 +1,12 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
+import { connect } from 'node:net';
 import { duplexPair } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { text } from 'node:stream/consumers';
+import { setImmediate as turn } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FakeMember } from '../proxy/fake_member.ts';
 import { FixedEndpoints } from './endpoints.ts';
+import type { FastPath } from './fast_http.ts';
 import { MemberHttp } from './member_http.ts';
 import { Port } from './port.ts';
 import { REQUEST_FORMS, statusesFor } from './request_forms.test-util.ts';
@@ -68,4 +72,25 @@ it('serves the console between requests for the member, which never sees it', as
   const form = { what: '', text, statuses: [200, 307, 200, 307], closes: false };
   expect(await statusesFor(port, form)).toEqual(form.statuses);
   expect(member.seen.slice(before).map(({ url }) => url)).toEqual(['/v2/keys/a', '/v2/keys/b']);
+});
+
+it('responds to all requests of a client that has ended its side during a call', async () => {
+  const calls = new EventEmitter();
+  const pool: FastPath['pool'] = { whenAccepted: (_who, _lane, use) => calls.emit('call', use) };
+  const http = new MemberHttp(new FixedEndpoints([member.url]), { pool, isLoopback: false });
+  const own = new Port(http);
+  onTestFinished(() => own.close());
+  const accepted = vi.spyOn(http, 'take');
+  const client = connect(await own.listen({ host: '127.0.0.1', port: 0 }), '127.0.0.1');
+  const call = 'POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 14\r\n\r\n{"key":"Zm9v"}';
+  client.write(call);
+  const [use] = await once(calls, 'call');
+  // The port receives the last request and the end of the connection before the call goes on.
+  const socket = accepted.mock.calls[0]?.[0];
+  socket?.push('GET /v2/keys/a HTTP/1.0\r\n\r\n');
+  socket?.push(null);
+  socket?.read(0);
+  await turn();
+  use(null);
+  expect((await text(client)).match(/HTTP\/1\.\d 200/g)).toHaveLength(2);
 });
