@@ -150,7 +150,7 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     members.update(request);
     return {};
   },
-  authEnable: ({ auth }) => enable(auth),
+  authEnable: (parts) => enabling(parts, () => enable(parts.auth)),
   authDisable: (parts, _request, origin) => {
     const response = disable(parts.auth, parts.tokens);
     // The keys belong to users, and a repeat would have none.
@@ -174,7 +174,7 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     tokens.removeExpired(Number(timeMs));
     return {};
   },
-  authBootstrap: ({ auth }, request) => bootstrap(auth, request),
+  authBootstrap: (parts, request) => enabling(parts, () => bootstrap(parts.auth, request)),
   v2Change: ({ v2, alarms }, request, { timeMs }) => {
     refuseWhenCorrupt(alarms);
     if (request.value !== '') refuseWhenFull(alarms);
@@ -205,6 +205,14 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
 function forgetEarlierWrites({ version, idempotency, mvcc }: Store, origin: CommandOrigin): void {
   if (!version.supports('idempotencyKeys')) return;
   idempotency.forget({ timeMs: timeOf(origin), revision: mvcc.revision + 1 });
+}
+
+/** The writes so far had no user, and their repeats will have one if the command enables users. */
+function enabling<T>({ auth, idempotency }: Store, command: () => T): T {
+  const wasEnabled = auth.enabled;
+  const response = command();
+  if (auth.enabled && !wasEnabled) idempotency.disown();
+  return response;
 }
 
 function placeOf({ timeMs }: CommandOrigin, index: number): Place {

@@ -109,6 +109,15 @@ describe('a write with an idempotency key', () => {
     expect(send('new', COUNT, { since: 4 })).toBe(error('idempotencyKeyForgotten'));
   });
 
+  it('is not repeated by a user if its first attempt had none', () => {
+    send('k');
+    member.enable({ ann: [['own', READWRITE, 'n']] });
+    const repeat = (key: string, since: number) =>
+      send(key, COUNT, { since, as: member.as('ann') });
+    expect(repeat('k', 1)).toBe(error('idempotencyKeyForgotten'));
+    expect(repeat('later', member.machine.revision)).toMatchObject(counted(2));
+  });
+
   it('counts for ten minutes, and then leaves the rows', () => {
     flood();
     send('k');
@@ -151,6 +160,14 @@ describe('a write with an idempotency key', () => {
     // These repeats prove that their first attempt came after all dropped keys.
     expect(send('recent', COUNT, { since: member.machine.revision - 9 })).toMatchObject(counted(2));
     expect(send('calm', COUNT, { since, afterMs: doubtMs + 1 })).toMatchObject(counted(3));
+  });
+
+  it('does not trust a revision that its client has seen before a restore', () => {
+    const since = 1_000_000;
+    expect(send('calm', COUNT, { since })).toMatchObject(counted(1));
+    send('k');
+    flood();
+    expect(send('k', COUNT, { since })).toBe(error('idempotencyKeyForgotten'));
   });
 
   it('does not repeat a dropped grant, which has no revision of its own', () => {

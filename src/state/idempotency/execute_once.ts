@@ -45,7 +45,9 @@ export function executeOnce(
   const schema = RESPONSES[request.case ?? ''];
   if (schema === undefined) return failure(EtcdError.of('internal'));
   const timeMs = timeOf(command);
-  const first = parts.idempotency.find(key, timeMs);
+  // A revision that the store has not reached is from before a restore, and proves nothing.
+  const since = key.since > parts.mvcc.revision ? 1n : key.since;
+  const first = parts.idempotency.find({ ...key, since }, timeMs);
   if (first !== null) {
     const refusal = refusalOf(parts, command);
     return refusal ? failure(refusal) : repeated(first, key, schema);

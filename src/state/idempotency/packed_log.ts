@@ -80,6 +80,10 @@ export class PackedLog {
     return this.#bytes;
   }
 
+  get newest(): Moment {
+    return this.#segments.reduce((moment, { newest }) => later(moment, newest), NEVER);
+  }
+
   /** Whether the log could drop a row and keep all items from that time on. */
   hasRowBefore(timeMs: number): boolean {
     return this.#segments.length > 1 && (this.#segments[0] as Segment).newest.timeMs < timeMs;

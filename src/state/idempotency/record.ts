@@ -133,6 +133,12 @@ export class IdempotencyRecord {
     this.#isForgottenChanged = true;
   }
 
+  /** The repeats of the recorded writes will have other digests, and must not pass for new. */
+  disown(): void {
+    const { firsts, repeats } = this.#logs;
+    if (firsts.bytes + repeats.bytes > 0) this.forget(later(firsts.newest, repeats.newest));
+  }
+
   /** Removes everything, for a release that does not know the table. */
   clear(): void {
     this.#loaded = logsOf(null);
