@@ -1,4 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
+import { SessionChannel } from '../client/session_channel.ts';
+import { socketOpenerOf } from '../client/socket.ts';
 import { billing } from '../config/prices.ts';
 import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
@@ -119,6 +121,22 @@ describe('a present key', () => {
     expect(page.requests).toContain('/v3/lease/keepalive');
     await presence.leave();
     await sees(PUT, DELETE);
+  });
+
+  it('gets a new lease whatever idempotency key its stream has', async () => {
+    const { gateway } = new Room();
+    const fetch = (url: string, init?: RequestInit) =>
+      gateway.fetch(new URL(url).pathname, init, { cluster: 'room', role: 'root' });
+    const session = new SessionChannel('http://etcd', socketOpenerOf({ fetch }));
+    const [path, idempotency] = ['/v3/lease/hold', { key: 'k', since: 0 }] as const;
+    const context = { token: null, deadlineMs: Infinity, requireLeader: false, signal: null };
+    const hold = async () => {
+      const request = session.encode(path, { TTL: 60 });
+      return (await session.stream(path, request, { ...context, idempotency }).next()).value?.ID;
+    };
+    const ids = [await hold(), await hold()];
+    session.close();
+    expect(new Set(ids).size).toBe(2);
   });
 
   it('needs the permission, and leaves no lease without it', async () => {

@@ -77,7 +77,9 @@ class HoldSession implements StreamSession<typeof LeaseGrantRequestSchema> {
     if (heldLeases.count >= limits.heldLeasesMax) throw EtcdError.of('tooManyRequests');
     const seconds = Math.max(Number(TTL), limits.heldSilenceSecondsMin);
     const leaseTtl = BigInt(seconds * limits.heldTtlSilences);
-    const granted = await grantLease(this.#member, 0n, leaseTtl, this.#context);
+    // An idempotency key could name an earlier lease as well.
+    const unkeyed = { ...this.#context, idempotency: undefined };
+    const granted = await grantLease(this.#member, 0n, leaseTtl, unkeyed);
     heldLeases.add(granted.ID, socketId, 1_000 * seconds, admission?.expiresMs ?? null);
     if (this.#isClosed) return heldLeases.release(granted.ID);
     this.listen(granted.ID);
