@@ -140,7 +140,9 @@ export class Calls {
     const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
     const write = key !== null && new WriteOnce(once, key, this.#seenRevision, limits.deadlineMs);
     const response = await (write
-      ? this.#repeat(limits, true, write.attempt).catch((error) => write.failed(error))
+      ? this.#repeat(limits, true, write.attempt)
+          .catch((error) => write.failed(error))
+          .finally(() => write.end())
       : options.idempotent
         ? this.#repeatWrite(limits, once)
         : this.#repeat(limits, isRead(path), once));

@@ -2,7 +2,7 @@ import type { StreamMethods } from '../api/gen/messages.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
 import { HttpChannel } from './http_channel.ts';
 import { fromJson } from './json.ts';
-import { HangUp, nowMs } from './limits.ts';
+import { HangUp, nowMs, onAbort } from './limits.ts';
 import { requestSchema } from './schema.ts';
 import type { SessionChannel } from './session_channel.ts';
 
@@ -45,8 +45,15 @@ export class DefaultChannel extends HttpChannel {
     // In a Worker, a socket belongs to the request that has opened it.
     if (!('WebSocketPair' in globalThis)) this.#shared = shared;
     const { session } = shared;
-    const moved = new HangUp(Infinity, context.signal);
+    const over = new HangUp(Infinity, context.signal);
     shared.streams++;
+    // Not in `finally`, which runs only when the caller reads on.
+    onAbort(over.signal, (reason) => {
+      // The watch that moves returns at once. Otherwise the session closes when it is idle.
+      if (--shared.streams > 0 || reason === MOVED) return;
+      this.#shared = null;
+      session.close();
+    });
     try {
       // Over HTTP, a hold only finds out whether the server can be reached.
       const deadlineMs = isHold ? Infinity : nowMs() + PATIENCE_MS;
@@ -55,21 +62,16 @@ export class DefaultChannel extends HttpChannel {
         return yield* session.stream(path, session.encode(path, message), context);
       }
       let isFirst = true;
-      const untilMoved = { ...context, signal: moved.signal };
+      const untilMoved = { ...context, signal: over.signal };
       for await (const answer of super.stream(path, request, untilMoved)) {
-        if (isFirst) void this.#tryAgain(shared, context, moved);
+        if (isFirst) void this.#tryAgain(shared, context, over);
         isFirst = false;
         yield answer;
       }
     } catch (error) {
       if (error !== MOVED) throw error;
     } finally {
-      moved.done();
-      // The watch that moves returns at once. Otherwise the session closes when it is idle.
-      if (--shared.streams === 0 && moved.signal.reason !== MOVED) {
-        this.#shared = null;
-        session.close();
-      }
+      over.abort();
     }
   }
 
@@ -79,8 +81,8 @@ export class DefaultChannel extends HttpChannel {
   }
 
   /** The socket may only have been slow, or the network may have returned just after it failed. */
-  async #tryAgain(shared: Shared, context: CallContext, moved: HangUp): Promise<void> {
+  async #tryAgain(shared: Shared, context: CallContext, over: HangUp): Promise<void> {
     this.#isBlocked = !(await shared.session.opens(context));
-    if (!this.#isBlocked && shared === this.#shared) moved.abort(MOVED);
+    if (!this.#isBlocked && shared === this.#shared) over.abort(MOVED);
   }
 }

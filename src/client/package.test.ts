@@ -24,7 +24,7 @@ describe('the published client', () => {
   it('is about 37 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
     expect(gzipSync(code).length).toBeLessThan(36_800);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(26_900);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(27_000);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

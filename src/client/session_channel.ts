@@ -68,7 +68,10 @@ export class SessionChannel implements Channel {
     const lasting = { ...context, deadlineMs: Infinity };
     const id = connection.call(path, request as Uint8Array, lasting, answers, true);
     context.onSocket?.(() => connection.ping());
-    const done = onAbort(context.signal, (reason) => answers.discard(reason));
+    const done = onAbort(context.signal, (reason) => {
+      connection.cancel(id);
+      answers.discard(reason);
+    });
     try {
       for (;;) {
         const answer = await answers.next();

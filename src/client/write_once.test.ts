@@ -116,6 +116,19 @@ describe('a write at an endpoint that is silent', () => {
     expect(await put).toMatchObject({ revision: 5 });
   });
 
+  it('leaves no request open there, which would keep the process running', async () => {
+    vi.useFakeTimers();
+    let signal: AbortSignal | null | undefined;
+    const a: Serve = (_path, _body, init) => {
+      ({ signal } = init);
+      return hang(init);
+    };
+    const put = new Servers({ a, b: well }).open({ timeoutMs: 0 }).put('a', '1');
+    await vi.advanceTimersByTimeAsync(1_100);
+    await put;
+    expect(signal?.aborted).toBe(true);
+  });
+
   const slow: Serve = () => new Promise((resolve) => setTimeout(resolve, 8_000, { header }));
 
   it.each([

@@ -3,7 +3,7 @@ import { isDefinite, REPEAT_MS_MAX } from '../api/idempotency.ts';
 import type { CallContext } from './channel.ts';
 import type { Endpoint } from './endpoints.ts';
 import { afterUnknownOutcome, deadlineExceeded, EtcdError, isUnsupported } from './error.ts';
-import { nowMs, within } from './limits.ts';
+import { HangUp, nowMs, within } from './limits.ts';
 
 /** Makes one attempt. */
 export type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
@@ -21,6 +21,8 @@ export class WriteOnce<T> {
   readonly #lastRepeatMs = nowMs() + REPEAT_MS_MAX;
   /** The first attempt that may have been applied. */
   #unclear: Promise<T> | null = null;
+  /** Aborts that attempt, if it may still run. */
+  #running: HangUp | null = null;
 
   /** @param seenRevision before the first attempt @param deadlineMs of the whole call */
   constructor(send: Try<T>, key: string, seenRevision: number, deadlineMs: number) {
@@ -42,16 +44,28 @@ export class WriteOnce<T> {
     });
   }
 
+  /** The call is over. A request that stays open would keep a process running. */
+  end(): void {
+    this.#running?.abort();
+  }
+
   /** It runs on after its share of the time, because the server may accept no repeat. */
   async #first(endpoint: Endpoint, context: CallContext): Promise<T> {
     const deadlineMs = this.#deadlineMs;
     const idempotency = { key: this.#key, since: 0 };
-    const sent = this.#send(endpoint, { ...context, deadlineMs, idempotency });
+    const running = context.deadlineMs < deadlineMs ? new HangUp(Infinity, context.signal) : null;
+    const { signal } = running ?? context;
+    const sent = this.#send(endpoint, { ...context, deadlineMs, signal, idempotency });
     try {
-      return await (context.deadlineMs < deadlineMs ? within(sent, context, 'unknown') : sent);
+      return await (running ? within(sent, context, 'unknown') : sent);
     } catch (error) {
-      if (error instanceof EtcdError && error.outcome === 'unknown') this.#unclear = sent;
+      if (error instanceof EtcdError && error.outcome === 'unknown') {
+        this.#unclear = sent;
+        this.#running = running;
+      }
       throw error;
+    } finally {
+      if (this.#unclear === null) running?.done();
     }
   }
 

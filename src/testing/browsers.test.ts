@@ -1,5 +1,5 @@
 import { serialize } from 'node:v8';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { utf8 } from '../lib/bytes.ts';
 import { SocketEnd } from './platform/web_socket.ts';
 import { eventsOf, Page, Room, WAIT } from './rooms.test-util.ts';
@@ -54,6 +54,38 @@ describe('the watches of a client', () => {
     expect([page.sockets.length, page.requests]).toEqual([1, []]);
     for (const watcher of watchers) watcher.cancel();
     await vi.waitFor(() => expect(page.openSockets).toBe(0), WAIT);
+  });
+
+  it.each([
+    ['its signal', 'a page'],
+    ['its client', 'a Worker'],
+  ])('close it when %s ends the last one between two reads, in %s', async (end, place) => {
+    const room = new Room();
+    const page = new Page(room, 'ann');
+    if (place === 'a Worker') vi.stubGlobal('WebSocketPair', null);
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const stop = new AbortController();
+    const watcher = await page.etcd.watch().key('a').signal(stop.signal).create();
+    await room.root.put('a', '');
+    await watcher.batches().next();
+    if (end === 'its signal') stop.abort();
+    else page.etcd.close();
+    await vi.waitFor(() => expect(page.openSockets).toBe(0), WAIT);
+  });
+
+  it('end one by one with their signals, also between two reads', async () => {
+    const room = new Room();
+    const { etcd, sockets } = new Page(room, 'ann');
+    const events = await eventsOf(etcd, 'b');
+    const stop = new AbortController();
+    const watcher = await etcd.watch().key('a').signal(stop.signal).create();
+    await room.root.put('a', '');
+    await watcher.batches().next();
+    const sent = vi.spyOn(sockets[0] as SocketEnd, 'send');
+    stop.abort();
+    await room.root.put('b', '');
+    await until(events, ['put b']);
+    expect(sent).toHaveBeenCalledOnce();
   });
 
   it('fit into the attachment of a hibernating socket by the dozen', async () => {
