@@ -123,6 +123,8 @@ it.each<[string | Uint8Array, RegExp, ImportOptions?]>([
   ['{a: 1}', /--format yaml/],
   ['{"a":1,\n"b":{"c":2}}', /^line 2: .* --nested keys --nested json$/],
   ['[{"key":"a","value":"aGk="}]', /--format consul --format kv/],
+  ['{"key":"YQ==","value":"/wA="}\n{"key":"Yg==","value":""}', /etcdctl --format export$/],
+  ['[{"key":"YQ==","value":"aGk="}]', /--format etcdctl --format kv$/],
   [
     '{"key":"a","flags":0,"value":"aGk="}\n{"key":"b","value":"aGk="}',
     /^line 2: .* --format consul/,
@@ -181,4 +183,9 @@ it('keeps expiries, and names what it does not keep', async () => {
   const kvs = [{ key: 'YQ==', value: 'YQ==', version: 2, lease: 7 }];
   const partial = await read(JSON.stringify({ header: { revision: 1 }, kvs, more: true }));
   expect(partial.notes.join()).toMatch(/"lease" is not kept.*more keys than the file/);
+});
+
+it('names what stands beside the keys of a response', async () => {
+  const { notes } = await read('{"header":{"revision":3},"count":0,\n"title":"Shop"}');
+  expect(notes).toContain('line 2: the field "title" is not kept');
 });

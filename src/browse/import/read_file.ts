@@ -4,7 +4,7 @@ import { envEntries, looksLikeEnv } from './env.ts';
 import { jsonValues } from './json.ts';
 import { hasMember, mapEntries } from './maps.ts';
 import { Fields, formatOf, KEY_FIELDS, type RecordFormat, recordEntry } from './records.ts';
-import { choices, type Entry, type Format, type ImportOptions, Source } from './source.ts';
+import { choices, cited, type Entry, type Format, type ImportOptions, Source } from './source.ts';
 import type { Tree } from './tree.ts';
 
 /** What a file says. */
@@ -87,7 +87,7 @@ function readingOfValues(
   const unmarked = isResponse(first) ? 'etcdctl' : first.kind === 'list' ? 'kv' : 'export';
   const format: RecordFormat = given ?? formatOf(source, records(), unmarked);
   function* entries(): Generator<Entry, void> {
-    for (const value of values()) noteIfPartial(source, value);
+    for (const value of values()) noteResponse(source, value);
     for (const fields of records()) yield recordEntry(source, fields, format);
   }
   return { format, entries: entries() };
@@ -150,10 +150,15 @@ function isResponse(tree: Tree): boolean {
   return first !== undefined && hasMember(first, 'key');
 }
 
-function noteIfPartial(source: Source, tree: Tree): void {
-  const more = isResponse(tree) ? memberOf(tree, 'more') : undefined;
-  if (more?.kind === 'bare' && more.text === 'true') {
-    source.note(more.at, 'etcd had more keys than the file has, as after --limit');
+/** Names what a response lacks, and what it has beside its keys. */
+function noteResponse(source: Source, tree: Tree): void {
+  if (tree.kind !== 'map' || !isResponse(tree)) return;
+  for (const [name, value] of tree.members()) {
+    if (!['header', 'kvs', 'more', 'count'].includes(name)) {
+      source.note(value.at, `the field ${cited(name)} is not kept`);
+    } else if (name === 'more' && value.kind === 'bare' && value.text === 'true') {
+      source.note(value.at, 'etcd had more keys than the file has, as after --limit');
+    }
   }
 }
 

@@ -78,6 +78,8 @@ export function formatOf(
 ): RecordFormat {
   let found: RecordFormat | undefined;
   let [first, filled, encoded] = [-1, 0, 0];
+  // `jq '.kvs[] | {key, value}'` leaves no field by which etcdctl's output differs.
+  let mayBeEtcdctl = unmarked !== 'etcdctl';
   for (const fields of records) {
     const format = fields.format ?? unmarked;
     if (found === undefined) first = fields.at;
@@ -87,14 +89,20 @@ export function formatOf(
     }
     if (found === undefined || format !== unmarked) found = format;
     const isMarked = fields.format !== undefined;
-    const value = fields.take('value');
+    const [key, value] = [fields.take('key'), fields.take('value')];
+    mayBeEtcdctl &&= !isMarked && key?.kind === 'text' && isBase64OfText(key.text);
     if (value === undefined || !('text' in value) || value.text === '') continue;
     filled++;
+    mayBeEtcdctl &&= decodeCanonical(value.text) !== null;
     if (!isMarked && isBase64OfText(value.text)) encoded++;
   }
   if (found === 'etcdctl' && filled === 0) {
     const reason = 'no key has a value, as after --keys-only, so all values would become empty';
     throw source.error(first, reason, choices('format', found));
+  }
+  if (mayBeEtcdctl && filled > 0) {
+    const reason = 'all keys and values look like base64, as etcdctl prints them';
+    throw source.error(first, reason, choices('format', 'etcdctl', unmarked));
   }
   if (found === 'kv' && filled > 0 && encoded === filled) {
     const reason = 'all values look like base64, which Consul decodes and Workers KV does not';
