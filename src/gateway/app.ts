@@ -28,7 +28,7 @@ import { lostEvents } from './lost_events.ts';
 import { callDestination, callWithFailover, destinationOf } from './member_call.ts';
 import { showMembers } from './members_page.ts';
 import { callMethod } from './method_call.ts';
-import { requireMetricsAccess } from './metrics_auth.ts';
+import { hasSecret, requireMetricsAccess } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { openSocket, openStream } from './open_stream.ts';
 import { showOpenApi } from './openapi/document.ts';
@@ -164,6 +164,9 @@ async function refusal(
   const port = request.headers.get(PORT_HEADER);
   const unserved = port === null ? null : rejectAtPort(request, port);
   if (unserved !== null) return unserved;
+  // As in etcd, the rules for names are those of clients. Only that port adds the token.
+  const token = port === 'metrics' ? env.EDGETCD_METRICS_TOKEN : undefined;
+  if (token && hasSecret(request.headers, token)) return null;
   if (env.ETCD_HOST_WHITELIST) {
     const refused = rejectHost(request, env.ETCD_HOST_WHITELIST);
     if (refused !== null) return refused;

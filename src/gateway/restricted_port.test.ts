@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { PORT_HEADER } from '../api/member_port.ts';
+import { FakeMembers } from './fake_members.ts';
 import { rejectAtPort } from './restricted_port.ts';
 
 const PATHS = [
@@ -15,4 +17,16 @@ it.each([
 ])('the port for %s serves only %j', (port, served) => {
   const isServed = (path: string) => rejectAtPort(new Request(`http://m1${path}`), port) === null;
   expect(PATHS.filter(isServed)).toEqual(served);
+});
+
+it.each([
+  [{ EDGETCD_LOOPBACK_ONLY: 'yes' }, 403],
+  [{ ETCD_HOST_WHITELIST: 'localhost' }, 421],
+])('with %j, a scraper reaches the port for metrics by any name', async (variables, refusal) => {
+  const members = new FakeMembers({ ...variables, EDGETCD_METRICS_TOKEN: 'of-the-port' });
+  const statusWith = async (token: string): Promise<number> => {
+    const headers = { [PORT_HEADER]: 'metrics', authorization: `Bearer ${token}` };
+    return (await members.send(new Request('http://m1.example:2381/metrics', { headers }))).status;
+  };
+  expect([await statusWith('of-the-port'), await statusWith('guessed')]).toEqual([200, refusal]);
 });
