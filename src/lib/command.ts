@@ -1,6 +1,6 @@
 import { type Flag, type FlagSection, flagLines, parseFlags, variableOf } from './flags.ts';
 import { asTyped } from './typed_command.ts';
-import { hintOf } from './values.ts';
+import { hintOf, parseBoolean } from './values.ts';
 
 /** A command as its help text describes it. */
 export interface Command {
@@ -128,8 +128,14 @@ export class CommandLine {
     }
   }
 
+  /** A variable may spell it as Go does, and a wrong spelling must not turn a switch off. */
   isOn(flag: string): boolean {
-    return this.#given.get(flag)?.text === 'true';
+    const read = (text: string): boolean => {
+      const value = parseBoolean(text);
+      if (value === null) throw new Wanted('true or false');
+      return value;
+    };
+    return this.optional(flag, read) ?? false;
   }
 
   /** All etcd settings that the user has given, by variable. */

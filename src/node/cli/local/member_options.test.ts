@@ -169,3 +169,9 @@ test('the help text lists every supported flag', () => {
   const obeyed = [...OBEYED].filter((name) => !VARIABLES_ONLY.includes(name));
   expect(variables).toEqual(expect.arrayContaining(obeyed));
 });
+
+test('the variable of a switch has the spellings of Go, and no others', () => {
+  const isForced = (text: string) => read('', { ETCD_FORCE_NEW_CLUSTER: text }).forceNewCluster;
+  expect(['1', 'True', 'FALSE'].map(isForced)).toEqual([true, true, false]);
+  expect(() => isForced('"true"')).toThrow('ETCD_FORCE_NEW_CLUSTER must be true or false');
+});

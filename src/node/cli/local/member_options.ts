@@ -148,6 +148,7 @@ export function readMemberCommandLine(
   for (const variable of PROCESS_VARIABLES) delete settings[variable];
   const cluster = settings['EDGETCD_CLUSTER'] ?? defaults.clusterName;
   checkSettings({ line, variables: settings }, `${cluster}/${name}`);
+  const forceNewCluster = line.isOn('force-new-cluster');
   line.check();
   return {
     name,
@@ -159,7 +160,7 @@ export function readMemberCommandLine(
     logLevel: level,
     restart: !line.isOn('no-restart'),
     peerUrl: memberConfig(`${cluster}/${name}`, settings).self.url,
-    forceNewCluster: line.isOn('force-new-cluster'),
+    forceNewCluster,
     grpc: !line.isOn('no-grpc'),
     notes: line.notes,
   };

@@ -1,7 +1,6 @@
 import { resolve } from 'node:path';
-import { allFlags, type CommandLine, Wanted } from '../../../lib/command.ts';
+import { allFlags, type CommandLine } from '../../../lib/command.ts';
 import { variableOf } from '../../../lib/flags.ts';
-import { parseBoolean } from '../../../lib/values.ts';
 import { TLS_FLAGS } from '../../../member/config/flag_table.ts';
 import { intIn, oneOf } from '../../common/flag_values.ts';
 import type { Listener } from '../../common/listen_url.ts';
@@ -53,7 +52,7 @@ function readClients(line: CommandLine, protocol: TlsSettings['protocol']): TlsS
     crlFile: line.optional('client-crl-file', resolve),
     allowedHosts: line.optional('client-cert-allowed-hostname', list) ?? [],
   });
-  return settings && { ...settings, namesUsers: isOn(line, 'client-cert-auth') };
+  return settings && { ...settings, namesUsers: line.isOn('client-cert-auth') };
 }
 
 function readPeers(line: CommandLine, protocol: TlsSettings['protocol']): TlsSettings | null {
@@ -71,7 +70,7 @@ function readPeers(line: CommandLine, protocol: TlsSettings['protocol']): TlsSet
     line.refuse('--peer-trusted-ca-file would reject the certificates of --peer-auto-tls');
   }
   const skip = 'peer-skip-client-san-verification';
-  const checksAddress = !isOn(line, skip) && !isOn(line, `experimental-${skip}`);
+  const checksAddress = !line.isOn(skip) && !line.isOn(`experimental-${skip}`);
   return { ...settings, checksAddress };
 }
 
@@ -82,7 +81,7 @@ function readSide(
   checks: Partial<Pick<TlsSettings, 'crlFile' | 'allowedNames' | 'allowedHosts'>>,
 ): TlsSettings | null {
   const keyPair = readKeyPair(line, `${prefix}cert-file`, `${prefix}key-file`);
-  const isAuto = isOn(line, `${prefix}auto-tls`);
+  const isAuto = line.isOn(`${prefix}auto-tls`);
   if (isAuto && keyPair !== null) {
     line.notes.push(`--${prefix}auto-tls has no effect beside --${prefix}cert-file`);
   }
@@ -101,7 +100,7 @@ function readSide(
   const { trustedCaFile, clientKeyPair, crlFile, allowedNames, allowedHosts } = settings;
   const restricts = crlFile !== null || allowedNames.length + allowedHosts.length > 0;
   // etcd falls back on the authorities of the system, which sign certificates for any stranger.
-  if (trustedCaFile === null && (restricts || isOn(line, `${prefix}client-cert-auth`))) {
+  if (trustedCaFile === null && (restricts || line.isOn(`${prefix}client-cert-auth`))) {
     const what = restricts
       ? 'a list of allowed or revoked certificates'
       : `--${prefix}client-cert-auth`;
@@ -133,14 +132,4 @@ function version(text: string): 'TLSv1.2' | 'TLSv1.3' {
 
 function list(text: string): string[] {
   return text.split(',').map((item) => item.trim());
-}
-
-/** A variable may spell it as Go does, and a wrong spelling must not turn a check off. */
-function isOn(line: CommandLine, flag: string): boolean {
-  const read = (text: string): boolean => {
-    const value = parseBoolean(text);
-    if (value === null) throw new Wanted('true or false');
-    return value;
-  };
-  return line.optional(flag, read) ?? false;
 }
