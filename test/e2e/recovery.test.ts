@@ -194,3 +194,16 @@ test("etcd's runbook restores that snapshot on three machines", async () => {
   expect(await m1.client.cluster.memberList()).toHaveLength(3);
   expect([await keysAt(m3), await m3.client.get('new').string()]).toEqual([written, null]);
 }, 300_000);
+
+test('--force-new-cluster makes a restored founder serve without the others', async () => {
+  await Promise.all(hosts.map((host) => host.kill()));
+  const [m1] = machines;
+  rmSync(m1.dataDir, { recursive: true });
+  const command =
+    'snapshot restore /var/backups/survivor.db --name m1 --data-dir /var/lib/edgetcd ' +
+    '--initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380';
+  expect(await runEdgetcd(null, m1.placed(command).split(' '))).toMatchObject({ code: 0 });
+  await ready(m1.start({ ETCD_FORCE_NEW_CLUSTER: 'true' }));
+  expect(await m1.client.cluster.memberList()).toMatchObject([{ name: 'm1' }]);
+  expect(await keysAt(m1)).toEqual(written);
+}, 300_000);

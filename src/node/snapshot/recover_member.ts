@@ -49,7 +49,8 @@ export async function recoverMember(member: StartingMember): Promise<void> {
 
 async function finishRestore(member: StartingMember, record: RestoreRecord): Promise<void> {
   const { directory, self, console } = member;
-  const { id, bumpRevision, token: clusterToken, members } = record;
+  const { id, bumpRevision, token: clusterToken } = record;
+  const members = member.forceNewCluster ? null : record.members;
   const snapshot = openSnapshot(directory.snapshotPath, record.skipHashCheck);
   console.line(`restoring ${snapshot.title}`);
   const plan = { id, members: members ?? [self], bumpRevision, replaces: snapshot.info?.cluster };
