@@ -6,6 +6,7 @@ import { Console } from '../../src/node/common/console.ts';
 import { DeploymentClient } from '../../src/node/snapshot/deployment_client.ts';
 import { openSnapshot } from '../../src/node/snapshot/open_snapshot.ts';
 import { cancelRestore, restoreDeployment } from '../../src/node/snapshot/restore_deployment.ts';
+import { mostUpToDate } from '../../src/node/snapshot/save_snapshot.ts';
 import { snapshotBytes } from '../../src/node/snapshot/snapshot_bytes.ts';
 import { bundledDeployment } from '../deployment.ts';
 import { call, currentRevision, encode, get, put } from './client.ts';
@@ -126,6 +127,7 @@ describe('a restore in place', () => {
         call(url, '/v3/cluster/member/remove', { ID: m1?.ID }).then(Boolean, () => false),
       );
       const client = new DeploymentClient([url], TOKEN);
+      await eventually('m1 knows', 30_000, async () => (await client.status('m1')).isOut === true);
       const since = (await client.backups()).own.length;
       // Without a change after the last backup there is no other one.
       await put(url, 'key', 'old');
@@ -140,6 +142,10 @@ describe('a restore in place', () => {
     // A new gateway knows the members from the variables only, which name m1.
     const next = await start();
     try {
+      // The log of m1 is the longest, but it ends before the restore.
+      const { found } = await new DeploymentClient([next.url], TOKEN).survivors();
+      expect(found.map(({ name }) => name)).toContain('m1');
+      expect(mostUpToDate(found)?.name).toMatch(/m[234]/);
       await eventually('served', 20_000, async () => {
         return (await get(next.url, 'key').catch(() => null)) === 'old';
       });

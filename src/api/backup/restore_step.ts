@@ -64,6 +64,10 @@ export interface RestoreStatus {
   readonly revision: number;
   /** The end of the member's log. Earlier releases report none, and have no `snapshot`. */
   readonly lastEntry?: { readonly term: number; readonly index: number };
+  /** The id of the cluster whose log that is. Absent if the member has joined none. */
+  readonly cluster?: string;
+  /** The member knows that it may not take part: it was removed, replaced or damaged. */
+  readonly isOut?: boolean;
   readonly receivedBytes: number;
   /** The file is received as a whole, and its hash is correct. */
   readonly isComplete: boolean;

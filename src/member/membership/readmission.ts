@@ -138,7 +138,8 @@ function replacedBy(successor: string): string {
   );
 }
 
-function recordedReason(meta: MetaTable): string | null {
+/** Why the member may not take part, or null. */
+export function recordedReason(meta: MetaTable): string | null {
   const successor = meta.text(SUCCESSOR_ROW);
   if (successor !== null) return replacedBy(successor);
   if (meta.number(REMOVED_ROW) !== null) return REMOVED;
@@ -174,4 +175,9 @@ export function recordFoundingIdentity(meta: MetaTable, identity: ClusterIdentit
 export function readmittedIdentity(meta: MetaTable): ClusterIdentity | null {
   const text = meta.text(IDENTITY_ROW);
   return text === null ? null : (JSON.parse(text) as ClusterIdentity);
+}
+
+/** The id of the cluster that the member has joined, or is about to found or join. */
+export function recordedClusterId(meta: MetaTable): string | undefined {
+  return (loadIdentity(meta) ?? readmittedIdentity(meta))?.clusterId;
 }

@@ -22,7 +22,11 @@ import { SqlTableStore } from '../../storage/sql_table_store.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, clusterIdentity, initialMembers } from '../identity.ts';
 import { FORMER_CLUSTERS_ROW, recordFormerCluster } from '../membership/peer_identity.ts';
-import { recordFoundingIdentity } from '../membership/readmission.ts';
+import {
+  recordedClusterId,
+  recordedReason,
+  recordFoundingIdentity,
+} from '../membership/readmission.ts';
 import { DEFINITION_ROW, OBJECT_NAME_ROW } from '../platform/object_name.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
 import { BEGINNING } from '../raft_node/boot.ts';
@@ -296,6 +300,7 @@ export class InPlaceRestore {
 
   #status(problem: string | null): RestoreStatus {
     const known = this.#env.membership();
+    const cluster = recordedClusterId(this.#meta);
     return {
       name: this.#env.config.name,
       members: this.#plan?.members ?? known.members,
@@ -305,6 +310,8 @@ export class InPlaceRestore {
       restoredBy: this.#doneId,
       revision: readMeta(this.#state).revision,
       lastEntry: this.#lastEntry,
+      ...(cluster && { cluster }),
+      isOut: recordedReason(this.#meta) !== null,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,
       problem,

@@ -12,9 +12,8 @@ import { ScratchStore } from '../../state/scratch_store.ts';
 import { type OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
 import type { MemberConfig } from '../config/member_config.ts';
-import { loadIdentity } from '../identity.ts';
 import { openSnapshotFile, SnapshotFile } from '../maintenance/snapshot_rpc.ts';
-import { readmittedIdentity } from '../membership/readmission.ts';
+import { recordedClusterId } from '../membership/readmission.ts';
 import { committedEntryOf } from '../raft_node/applier.ts';
 import type { EtcdServer } from './etcd_server.ts';
 
@@ -101,7 +100,7 @@ function infoOf(
   uncommitted: number,
 ): SnapshotInfo {
   const { revision } = machine;
-  const cluster = (loadIdentity(disk.meta) ?? readmittedIdentity(disk.meta))?.clusterId ?? '';
+  const cluster = recordedClusterId(disk.meta) ?? '';
   const writtenMs = machine.revisionInfo(revision)?.timeMs ?? null;
   const unconfirmed = { member: config.name, uncommitted, writtenMs };
   return { version: ETCD_VERSION, cluster, revision, index, term, unconfirmed };

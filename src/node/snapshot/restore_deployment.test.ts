@@ -42,3 +42,17 @@ it('a later term counts more than a longer log in the choice of a survivor', () 
   };
   expect(mostUpToDate([at('m1', 2, 90), at('m2', 3, 40), at('m3', 3, 41)])?.name).toBe('m3');
 });
+
+it('the log of a cluster that a recovery has replaced does not count in that choice', () => {
+  const of = (cluster: string, name: string, term: number, isOut = false): RestoreStatus => {
+    return { ...RUNNING, name, cluster, isOut, lastEntry: { term, index: 10 } };
+  };
+  const empty = { ...RUNNING, name: 'm4', lastEntry: { term: 0, index: 0 } };
+  const chosen = (...statuses: RestoreStatus[]) => mostUpToDate([empty, ...statuses])?.name;
+  expect(chosen(of('new', 'm1', 2), of('old', 'm2', 9, true))).toBe('m1');
+  expect(chosen(of('old', 'm2', 8), of('old', 'm3', 9, true))).toBe('m3');
+  expect(chosen(of('old', 'm3', 9, true))).toBe('m3');
+  expect(() => chosen(of('new', 'm1', 2), of('old', 'm2', 9))).toThrow(
+    /different clusters \(m1 of new, m2 of old\).* --member/,
+  );
+});

@@ -41,12 +41,28 @@ export async function saveSnapshot(
 
 /**
  * The member whose log is most up to date, by the rule of elections. It has every committed entry
- * that any of the others has.
+ * that any of the others has. @throws StartError
  */
 export function mostUpToDate(statuses: readonly RestoreStatus[]): RestoreStatus | undefined {
   const term = ({ lastEntry }: RestoreStatus) => lastEntry?.term ?? 0;
   const index = ({ lastEntry }: RestoreStatus) => lastEntry?.index ?? 0;
-  return statuses.toSorted((a, b) => term(b) - term(a) || index(b) - index(a))[0];
+  return ofOneCluster(statuses).toSorted((a, b) => term(b) - term(a) || index(b) - index(a))[0];
+}
+
+/**
+ * A restore begins a new log, so a member that it has left out seems to be ahead with its old data.
+ * Only a cluster in which a member still takes part counts. @throws StartError if there are several
+ */
+function ofOneCluster(statuses: readonly RestoreStatus[]): readonly RestoreStatus[] {
+  const joined = statuses.filter(({ cluster }) => cluster !== undefined);
+  const active = joined.filter(({ isOut }) => !isOut);
+  const [id, other] = new Set((active.length > 0 ? active : joined).map(({ cluster }) => cluster));
+  if (other === undefined) return statuses.filter(({ cluster }) => cluster === id);
+  const list = joined.map(({ name, cluster }) => `${name} of ${cluster}`).join(', ');
+  throw new StartError(
+    `the members belong to different clusters (${list}), as after a recovery: ` +
+      'leave the old ones out, or choose one with snapshot --member',
+  );
 }
 
 /**
