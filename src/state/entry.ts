@@ -1,7 +1,8 @@
 import { decodeCommand } from '../api/command.ts';
 import { EtcdError } from '../api/error.ts';
 import type { Command } from '../api/gen/command_pb.ts';
-import { LEVEL_MARK } from '../api/protobuf/command_codec.ts';
+import { isEncodedPut, LEVEL_MARK } from '../api/protobuf/command_codec.ts';
+import { withoutIncrements } from '../api/protobuf/without_increments.ts';
 import type { ProposalId } from './apply_result.ts';
 import type { ClusterVersion } from './cluster_version.ts';
 import { type CommandResult, failure } from './commands.ts';
@@ -45,7 +46,8 @@ export function decodeEntry(
   version: ClusterVersion,
 ): Command | null {
   try {
-    const command = decodeCommand(data, likelyMemberId);
+    const isKnown = version.supports('increment') || isEncodedPut(data);
+    const command = decodeCommand(isKnown ? data : withoutIncrements(data), likelyMemberId);
     // The most frequent commands contain only bytes and the proposer's id.
     const hasStrings = command.request.case !== 'put' || command.username !== '';
     if (!hasStrings || version.supports('byteOrderMark')) return command;

@@ -87,6 +87,20 @@ describe('increment', () => {
     });
   });
 
+  it.each([
+    ['an increment', [3, 0x0a, 1, 0x6e]],
+    ['other bytes', [1, 0xff]],
+  ])('is an unknown field beside members of an earlier release, with %s', (_, field) => {
+    const mixed = new Single();
+    mixed.enableFeatures(1);
+    const op = {
+      ...ops.put('a', '1'),
+      $unknown: [{ no: 15, wireType: 2, data: Uint8Array.from(field) }],
+    };
+    expect(mixed.txn({ success: [ops.txn({ success: [op] })] })).toMatchObject({ succeeded: true });
+    expect(mixed.found('a', 'z')).toEqual(['a=1']);
+  });
+
   it('counts as a put of its key in a transaction', () => {
     for (const other of [ops.increment('n'), ops.put('n'), ops.delete('a', 'z')]) {
       expect(member.txn({ success: [ops.increment('n'), other] })).toBe(ERRORS.duplicateKey[1]);
