@@ -1,4 +1,5 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { CallContext } from '../client/channel.ts';
 import { SessionChannel } from '../client/session_channel.ts';
 import { socketOpenerOf } from '../client/socket.ts';
 import { billing } from '../config/prices.ts';
@@ -123,22 +124,6 @@ describe('a present key', () => {
     await sees(PUT, DELETE);
   });
 
-  it('gets a new lease whatever idempotency key its stream has', async () => {
-    const { gateway } = new Room();
-    const fetch = (url: string, init?: RequestInit) =>
-      gateway.fetch(new URL(url).pathname, init, { cluster: 'room', role: 'root' });
-    const session = new SessionChannel('http://etcd', socketOpenerOf({ fetch }));
-    const [path, idempotency] = ['/v3/lease/hold', { key: 'k', since: 0 }] as const;
-    const context = { token: null, deadlineMs: Infinity, requireLeader: false, signal: null };
-    const hold = async () => {
-      const request = session.encode(path, { TTL: 60 });
-      return (await session.stream(path, request, { ...context, idempotency }).next()).value?.ID;
-    };
-    const ids = [await hold(), await hold()];
-    session.close();
-    expect(new Set(ids).size).toBe(2);
-  });
-
   it('needs the permission, and leaves no lease without it', async () => {
     const room = new Room();
     const { etcd } = new Page(room, 'bob');
@@ -146,5 +131,46 @@ describe('a present key', () => {
     await expect(etcd.presence('presence/bob', '', { ttl: 1e9 })).rejects.toThrow('too large');
     const leases = async () => (await room.root.call('/v3/lease/leases', {})).leases;
     await vi.waitFor(async () => expect(await leases()).toEqual([]), WAIT);
+  });
+});
+
+describe('a lease that a socket holds', () => {
+  /** A session without the client's presence, which would leave by itself. */
+  function open(room: Room, role: string) {
+    const fetch = (url: string, init?: RequestInit) =>
+      room.gateway.fetch(new URL(url).pathname, init, { cluster: 'room', role });
+    const session = new SessionChannel('http://etcd', socketOpenerOf({ fetch }));
+    onTestFinished(() => session.close());
+    const path = '/v3/lease/hold';
+    const context = { token: null, deadlineMs: Infinity, requireLeader: false, signal: null };
+    return async (more: Partial<CallContext>) => {
+      const request = session.encode(path, { TTL: 60 });
+      return (await session.stream(path, request, { ...context, ...more }).next()).value?.ID;
+    };
+  }
+
+  it('is a new one whatever idempotency key its stream has', async () => {
+    const hold = open(new Room(), 'root');
+    const idempotency = { key: 'k', since: 0 };
+    expect(await hold({ idempotency })).not.toBe(await hold({ idempotency }));
+  });
+
+  it('ends at the first renewal after its user was deleted', async () => {
+    const room = new Room();
+    let ping = () => {};
+    const onSocket = (given: () => void) => {
+      ping = given;
+    };
+    const ID = await open(room, 'guest')({ onSocket });
+    const afterRenewal = async () => {
+      for (let i = 0; i < 2 * limits.heldRenewalSilences + 1; i++) {
+        await room.clock.advance(30_000);
+        ping();
+      }
+      return (await room.root.call('/v3/lease/leases', {})).leases;
+    };
+    expect(await afterRenewal()).toEqual([{ ID }]);
+    await room.root.call('/v3/auth/user/delete', { name: 'guest' });
+    expect(await afterRenewal()).toEqual([]);
   });
 });

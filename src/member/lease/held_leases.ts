@@ -17,8 +17,12 @@ import type { LeaseRenewer } from './lease_renewal.ts';
 
 const NO_SOCKETS: SocketPings = { pingedMs: () => null };
 
-/** Ends the client's stream. */
-type Ended = (reason: EtcdError) => void;
+/** The client's stream. */
+export interface Holder {
+  end(reason: EtcdError): void;
+  /** Whether the client may still renew the lease. If not, the stream has ended. */
+  mayRenew(): Promise<boolean>;
+}
 
 /**
  * The leases that the WebSockets of this member's clients hold. They are ordinary leases with a
@@ -34,7 +38,9 @@ export class HeldLeases implements TimedTask {
   readonly #renewer: Pick<LeaseRenewer, 'renew'>;
   readonly #sockets: SocketPings;
   readonly #holds: Map<bigint, Hold>;
-  readonly #listeners = new Map<bigint, Ended>();
+  readonly #holders = new Map<bigint, Holder>();
+  /** The streams of an earlier instance have resumed by then, or were refused. */
+  readonly #resumedMs: number;
   /** The leases with a renewal or a revocation in flight. */
   readonly #renewing = new Set<bigint>();
   readonly #revoking = new Set<bigint>();
@@ -49,6 +55,7 @@ export class HeldLeases implements TimedTask {
     const { holds } = decodeHeldRecord(environment.disk.loadValue('heldLeases'));
     this.#holds = new Map(holds.map((hold) => [hold.id, hold]));
     this.#isChanged = holds.length > 0;
+    this.#resumedMs = environment.wallClockMs() + this.#timeoutMs;
   }
 
   get count(): number {
@@ -64,10 +71,10 @@ export class HeldLeases implements TimedTask {
     this.#changed();
   }
 
-  /** Calls back when the socket no longer holds the lease, at once if that is so already. */
-  listen(id: bigint, ended: Ended): void {
-    if (this.#holds.get(id)?.socketId) this.#listeners.set(id, ended);
-    else ended(EtcdError.of('leaseNotFound'));
+  /** Ends the stream when the socket no longer holds the lease, at once if that is so already. */
+  listen(id: bigint, holder: Holder): void {
+    if (this.#holds.get(id)?.socketId) this.#holders.set(id, holder);
+    else holder.end(EtcdError.of('leaseNotFound'));
   }
 
   /** The stream has ended. A client whose token has ended is about to return with another one. */
@@ -94,7 +101,7 @@ export class HeldLeases implements TimedTask {
     const nowMs = this.#environment.wallClockMs();
     const holds = [...this.#holds.values()];
     for (const hold of holds) this.#check(hold, nowMs);
-    const held = holds.filter(({ socketId }) => socketId !== NO_SOCKET);
+    const held = holds.filter(({ id }) => this.#holders.has(id));
     // All together, so that they share the next wake as well.
     if (this.#renewing.size === 0 && held.some(({ renewalMs }) => renewalMs <= nowMs)) {
       for (const hold of held) void this.#renew(hold, nowMs);
@@ -133,6 +140,7 @@ export class HeldLeases implements TimedTask {
     if (silentMs !== null && silentMs <= nowMs) this.#end(hold, 0);
     else if (silentMs === null) this.#end(hold, limits.heldGraceMs);
     else if (hold.untilMs <= nowMs) this.#end(hold, limits.heldGraceMs, 'invalidAuthToken');
+    else if (!this.#holders.has(hold.id) && this.#resumedMs <= nowMs) this.#end(hold, 0);
   }
 
   #end(hold: Hold, afterMs: number, reason?: 'invalidAuthToken'): void {
@@ -146,7 +154,8 @@ export class HeldLeases implements TimedTask {
   /** After a failure, the next tick tries again. */
   async #renew(hold: Hold, nowMs: number): Promise<void> {
     this.#renewing.add(hold.id);
-    const ttl = await this.#renewer.renew(hold.id).catch(() => null);
+    const mayRenew = await this.#holders.get(hold.id)?.mayRenew();
+    const ttl = mayRenew ? await this.#renewer.renew(hold.id).catch(() => null) : null;
     this.#renewing.delete(hold.id);
     if (ttl === 0n) this.#forget(hold.id);
     if (ttl) hold.renewalMs = Math.floor(nowMs) + limits.heldRenewalSilences * hold.silenceMs;
@@ -170,9 +179,9 @@ export class HeldLeases implements TimedTask {
   }
 
   #tell(id: bigint, reason: EtcdError): void {
-    const ended = this.#listeners.get(id);
-    this.#listeners.delete(id);
-    ended?.(reason);
+    const holder = this.#holders.get(id);
+    this.#holders.delete(id);
+    holder?.end(reason);
   }
 
   /** A sleeping cluster wakes, so that it saves the row and sets the alarm again. */

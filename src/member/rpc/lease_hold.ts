@@ -1,4 +1,5 @@
 import type { CallContext } from '../../api/call.ts';
+import type { Caller } from '../../api/caller.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { Presence } from '../../api/gen/presence_pb.ts';
 import type {
@@ -13,12 +14,17 @@ import { type ResponseSink, type StreamRoute, type StreamSession, stream } from 
 
 type Sink = ResponseSink<typeof LeaseGrantResponseSchema>;
 
+/** The lease and its user. As for a watch, only the user's permissions count after the start. */
+interface Held extends Pick<Caller, 'username' | 'subject'> {
+  readonly id: string;
+}
+
 /** Grants a lease that lives as long as the stream: see lease/held_leases.ts. */
 export function leaseHold(member: RunningMember): StreamRoute {
   return stream(
     Presence.method.hold,
     (sink, context) => new HoldSession(member, sink, context),
-    (id, sink, context) => new HoldSession(member, sink, context).listen(BigInt(id as string)),
+    (held, sink, context) => new HoldSession(member, sink, context).listen(held as Held),
   );
 }
 
@@ -26,7 +32,7 @@ class HoldSession implements StreamSession<typeof LeaseGrantRequestSchema> {
   readonly #member: RunningMember;
   readonly #sink: Sink;
   readonly #context: CallContext;
-  #id: bigint | null = null;
+  #held: Held | null = null;
   #hasRequest = false;
   #isClosed = false;
 
@@ -39,15 +45,16 @@ class HoldSession implements StreamSession<typeof LeaseGrantRequestSchema> {
   receive(request: LeaseGrantRequest): void {
     if (this.#hasRequest) return;
     this.#hasRequest = true;
-    this.#grant(request).catch((error: unknown) => {
-      this.#sink.end(error instanceof EtcdError ? error : EtcdError.of('internal'));
-    });
+    this.#grant(request).catch((error: unknown) => this.#fail(error));
   }
 
-  listen(id: bigint): this {
-    this.#id = id;
+  listen(held: Held): this {
+    this.#held = held;
     this.#hasRequest = true;
-    this.#member.heldLeases.listen(id, (reason) => this.#sink.end(reason));
+    this.#member.heldLeases.listen(BigInt(held.id), {
+      end: (reason) => this.#sink.end(reason),
+      mayRenew: () => this.#mayRenew(held),
+    });
     return this;
   }
 
@@ -55,11 +62,29 @@ class HoldSession implements StreamSession<typeof LeaseGrantRequestSchema> {
 
   closed(): void {
     this.#isClosed = true;
-    if (this.#id !== null) this.#member.heldLeases.release(this.#id);
+    if (this.#held !== null) this.#member.heldLeases.release(BigInt(this.#held.id));
   }
 
-  save(): string | null {
-    return this.#id === null ? null : String(this.#id);
+  save(): Held | null {
+    return this.#held;
+  }
+
+  /** The checks of a keepalive that the client would send itself. */
+  async #mayRenew({ id, username, subject }: Held): Promise<boolean> {
+    try {
+      await this.#member.authentication.access.admissions.confirm(this.#context, true);
+      const { auth, authorizer } = this.#member.machine;
+      const caller = { username, subject, authRevision: BigInt(auth.revision), internal: false };
+      authorizer.checkLeaseKeys(caller, BigInt(id), 'write');
+      return true;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.#sink.end(error instanceof EtcdError ? error : EtcdError.of('internal'));
   }
 
   async #grant({ ID, TTL }: LeaseGrantRequest): Promise<void> {
@@ -77,12 +102,13 @@ class HoldSession implements StreamSession<typeof LeaseGrantRequestSchema> {
     if (heldLeases.count >= limits.heldLeasesMax) throw EtcdError.of('tooManyRequests');
     const seconds = Math.max(Number(TTL), limits.heldSilenceSecondsMin);
     const leaseTtl = BigInt(seconds * limits.heldTtlSilences);
+    const { username, subject } = this.#member.caller(this.#context);
     // An idempotency key could name an earlier lease as well.
     const unkeyed = { ...this.#context, idempotency: undefined };
     const granted = await grantLease(this.#member, 0n, leaseTtl, unkeyed);
     heldLeases.add(granted.ID, socketId, 1_000 * seconds, admission?.expiresMs ?? null);
     if (this.#isClosed) return heldLeases.release(granted.ID);
-    this.listen(granted.ID);
+    this.listen({ id: String(granted.ID), username, subject });
     this.#sink.send({ ...granted, TTL: BigInt(seconds) });
   }
 }
