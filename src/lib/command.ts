@@ -85,13 +85,14 @@ export class CommandLine {
     this.help = help;
     this.args = args;
     for (const [flag, texts] of values) {
-      const text = texts.at(-1) ?? '';
+      const isList = this.#flags.get(flag)?.isList === true;
+      const text = isList ? texts.filter((each) => each !== '').join() : (texts.at(-1) ?? '');
       const isAlone = variables === null || this.#flags.get(flag)?.isOwn === true;
       if (!isAlone && variables.file !== null) {
         this.notes.push(`--${flag} is ignored: ${variables.file} decides`);
         continue;
       }
-      if (texts.length > 1) {
+      if (texts.length > 1 && !isList) {
         if (isAlone) this.refuse(`--${flag} is given more than once`);
         else this.notes.push(`--${flag} is given more than once; the last counts: ${text}`);
       }

@@ -14,6 +14,8 @@ export interface Flag {
   readonly short?: string;
   /** The flag has no equivalent variable or key of a configuration file. */
   readonly isOwn?: true;
+  /** The value is a list with commas, to which a repetition of the flag adds. */
+  readonly isList?: true;
 }
 
 /** A heading and the flags below it. */

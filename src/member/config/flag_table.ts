@@ -38,8 +38,9 @@ export const TLS_FLAGS: readonly FlagSection[] = [
       flag('key-file', '<file>', 'Its key'),
       flag('auto-tls', null, 'Make a self-signed certificate instead', 'false'),
       flag('trusted-ca-file', '<file>', 'Require a client certificate by one of these authorities'),
+      flag('ca-file', '<file>', 'The same, until 3.3'),
       flag('client-cert-auth', null, 'The common name of that certificate is the user', 'false'),
-      flag('client-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
+      list('client-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
       flag('client-crl-file', '<file>', 'It must not be in this revocation list'),
       flag('client-cert-file', '<file>', 'The certificate for requests to a client port'),
       flag('client-key-file', '<file>', 'Its key'),
@@ -56,9 +57,10 @@ export const TLS_FLAGS: readonly FlagSection[] = [
         '<file>',
         'Peers need a certificate by one of these authorities',
       ),
+      flag('peer-ca-file', '<file>', 'The same, until 3.3'),
       flag('peer-client-cert-auth', null, 'Require --peer-trusted-ca-file', 'false'),
-      flag('peer-cert-allowed-cn', '<names>', 'It must have one of these common names'),
-      flag('peer-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
+      list('peer-cert-allowed-cn', '<names>', 'It must have one of these common names'),
+      list('peer-cert-allowed-hostname', '<hosts>', 'It must name one of these hosts'),
       flag('peer-crl-file', '<file>', 'It must not be in this revocation list'),
       flag('peer-skip-client-san-verification', null, 'It need not name their address', 'false'),
       flag('experimental-peer-skip-client-san-verification', null, 'The same, until 3.5', 'false'),
@@ -220,6 +222,10 @@ export const SHARED_FLAGS: readonly FlagSection[] = [
     ],
   ],
 ];
+
+function list(name: string, value: string, meaning: string): Flag {
+  return { ...flag(name, value, meaning), isList: true };
+}
 
 /** @param value null for a boolean flag */
 function flag(name: string, value: string | null, meaning: string, fallback?: string): Flag {

@@ -13,6 +13,7 @@ const LEASES = 'a new leader grants every lease its full TTL again';
  */
 export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reason: string]>> = {
   ETCD_AUTO_TLS: ['false', TLS],
+  ETCD_CA_FILE: ['', TLS],
   ETCD_CERT_FILE: ['', TLS],
   ETCD_CLIENT_CERT_ALLOWED_HOSTNAME: ['', TLS],
   ETCD_CLIENT_CERT_AUTH: ['false', TLS],
@@ -42,6 +43,7 @@ export const FIXED_VALUES: Readonly<Record<string, readonly [value: string, reas
   ETCD_LISTEN_METRICS_URLS: ['', 'a deployment has one URL; npm run member obeys it'],
   ETCD_MAX_LEARNERS: ['1', 'all members must agree on it'],
   ETCD_PEER_AUTO_TLS: ['false', TLS],
+  ETCD_PEER_CA_FILE: ['', TLS],
   ETCD_PEER_CERT_ALLOWED_CN: ['', TLS],
   ETCD_PEER_CERT_ALLOWED_HOSTNAME: ['', TLS],
   ETCD_PEER_CERT_FILE: ['', TLS],

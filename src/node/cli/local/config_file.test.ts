@@ -14,6 +14,13 @@ function read(text: string | Buffer, argv: readonly string[] = [], environment =
   return readMemberCommandLine(['--config-file', path, ...argv], environment);
 }
 
+test('takes the old key of the authorities in both sections', () => {
+  const { tls } = read(
+    'client-transport-security:\n  ca-file: /a\npeer-transport-security:\n  ca-file: /b',
+  );
+  expect([tls?.clients?.trustedCaFile, tls?.peers?.trustedCaFile]).toEqual(['/a', '/b']);
+});
+
 test("reads a file in etcd's format, with each kind of value", () => {
   const options = read(
     `

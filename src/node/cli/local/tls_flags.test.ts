@@ -30,6 +30,21 @@ it.each([
   expect(read(flags).variables['ALLOW_NONE_AUTHENTICATION']).toBe(value);
 });
 
+it('takes the old names of the authorities, as flags and as variables', () => {
+  const { tls } = read(`${CLIENTS} --ca-file ca`, { ETCD_PEER_CA_FILE: 'peer-ca' });
+  expect(tls?.clients).toMatchObject({ trustedCaFile: resolve('ca'), namesUsers: false });
+  expect(tls?.peers?.trustedCaFile).toBe(resolve('peer-ca'));
+});
+
+it.each([
+  ['peer-cert-allowed-cn', { peers: { allowedNames: ['a', 'b', 'c'] } }],
+  ['peer-cert-allowed-hostname', { peers: { allowedHosts: ['a', 'b', 'c'] } }],
+  ['client-cert-allowed-hostname', { clients: { allowedHosts: ['a', 'b', 'c'] } }],
+])('allows all values of a repeated --%s', (flag, tls) => {
+  const files = `${CLIENTS} --trusted-ca-file ca ${PEERS} ${PEER_FILES}`;
+  expect(read(`${files} --${flag} a,b --${flag}= --${flag} c`).tls).toMatchObject(tls);
+});
+
 it('verified peers need no PEER_SECRET, unless it is set', () => {
   expect(read(`${PEERS} ${PEER_FILES}`).trustsPeerCertificates).toBe(true);
   expect(read(`${PEERS} ${PEER_FILES}`, { PEER_SECRET: 's' }).trustsPeerCertificates).toBe(false);
@@ -57,6 +72,9 @@ it.each([
   [`${PEERS} --peer-auto-tls`, 'PEER_SECRET is not set'],
   [`${PEERS} --peer-auto-tls --peer-trusted-ca-file ca`, 'would reject the certificates'],
   [`${PEERS},http://10.0.0.1:7001 ${PEER_FILES}`, 'PEER_SECRET is not set'],
+  [`${CLIENTS} --ca-file a --trusted-ca-file b`, '--ca-file is the old name of --trusted-ca-file'],
+  [CLIENTS.replace('2379', '2379,http://10.0.0.1:2379'), 'both http and https at 10.0.0.1:2379'],
+  [`${PEERS},http://10.0.0.1:2380 ${PEER_FILES}`, 'both http and https at 10.0.0.1:2380'],
   ['--cert-file c', 'TLS takes both --cert-file and --key-file'],
   [`${CLIENTS} --client-cert-auth`, '--client-cert-auth needs --trusted-ca-file'],
   ['--peer-cert-allowed-cn m1', 'needs --peer-trusted-ca-file'],

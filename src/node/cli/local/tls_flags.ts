@@ -3,7 +3,7 @@ import { allFlags, type CommandLine } from '../../../lib/command.ts';
 import { variableOf } from '../../../lib/flags.ts';
 import { TLS_FLAGS } from '../../../member/config/flag_table.ts';
 import { intIn, oneOf } from '../../common/flag_values.ts';
-import type { Listener } from '../../common/listen_url.ts';
+import { hostInUrl, type Listener } from '../../common/listen_url.ts';
 import { readCipherSuites } from '../../tls/cipher_suites.ts';
 import {
   DEFAULT_TLS,
@@ -34,6 +34,12 @@ export function checkListeners(
   const [cert, key, auto] = ['cert-file', 'key-file', 'auto-tls'].map((end) => `--${prefix}${end}`);
   if (listeners.some(({ isTls }) => isTls) && !hasCertificate(settings)) {
     line.refuse(`an https URL in --${flag} needs ${cert} and ${key}, or ${auto}`);
+  }
+  for (const { host, port } of listeners.filter(({ isTls }) => isTls)) {
+    if (listeners.some((other) => !other.isTls && other.host === host && other.port === port)) {
+      const address = `${hostInUrl(host)}:${port}`;
+      line.refuse(`--${flag} has both http and https at ${address}: give each a port of its own`);
+    }
   }
   if (hasCertificate(settings) && listeners.some(({ isTls }) => !isTls)) {
     line.notes.push(`an http URL in --${flag} has no TLS, and checks no certificates`);
@@ -92,7 +98,7 @@ function readSide(
     keyPair,
     clientKeyPair: readKeyPair(line, `${prefix}client-cert-file`, `${prefix}client-key-file`),
     selfSignedYears: isAuto && keyPair === null ? years : null,
-    trustedCaFile: line.optional(`${prefix}trusted-ca-file`, resolve),
+    trustedCaFile: readAuthorities(line, prefix),
     // As in etcd: the others have self-signed certificates too.
     verifiesServers: !isAuto || keyPair !== null,
     protocol,
@@ -107,6 +113,16 @@ function readSide(
     line.refuse(`${what} needs --${prefix}trusted-ca-file`);
   }
   return (keyPair ?? clientKeyPair ?? trustedCaFile) !== null || isAuto ? settings : null;
+}
+
+/** Until 3.3 etcd also had --ca-file, which required a certificate in the same way. */
+function readAuthorities(line: CommandLine, prefix: string): string | null {
+  const [flag, oldFlag] = [`${prefix}trusted-ca-file`, `${prefix}ca-file`];
+  const [file, oldFile] = [line.optional(flag, resolve), line.optional(oldFlag, resolve)];
+  if (file !== null && oldFile !== null && file !== oldFile) {
+    line.refuse(`--${oldFlag} is the old name of --${flag}: put all authorities in one file`);
+  }
+  return file ?? oldFile;
 }
 
 function readProtocol(line: CommandLine): TlsSettings['protocol'] {
