@@ -111,6 +111,21 @@ describe('write', () => {
     expect(store.keys.get('living')?.lease).toBe(1n);
   });
 
+  it('does not count a key as written if its lease has ended', async () => {
+    const store = new Store();
+    store.leases.add(1n);
+    const changes = Array.from({ length: 300 }, (_, i) => ({
+      ...store.change(`k${i}`, 'new'),
+      lease: i < 130 ? 2n : 1n,
+    }));
+    const counts: string[] = [];
+    await write(store.etcd as unknown as Etcd, changes, undefined, (done, written) => {
+      counts.push(`${written} of ${done}`);
+    });
+    expect(counts).toEqual(['0 of 128', '126 of 256', '170 of 300']);
+    expect(store.keys.size).toBe(170);
+  });
+
   it('takes back the lease that a change gave to a key', async () => {
     const store = new Store();
     store.leases.add(1n);

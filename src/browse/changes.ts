@@ -46,6 +46,9 @@ export interface ChangeTo<T extends Wanted> extends Change {
 /** Gets the number of keys that are done, after each request. What it throws ends the work. */
 export type Progress = (done: number) => void;
 
+/** The same for writes. A key whose lease has ended is done, but not written. */
+export type WriteProgress = (done: number, written: number) => void;
+
 interface Comparing<T> {
   /** Whether a key needs a change although it has its value. */
   readonly isForced?: (wanted: T) => boolean;
@@ -130,15 +133,19 @@ export async function write(
   etcd: Etcd,
   changes: readonly Change[],
   undo?: Change[],
-  progress?: Progress,
+  progress?: WriteProgress,
 ): Promise<number> {
   let done = 0;
+  let written = 0;
   let revision = 0;
   while (done < changes.length) {
     const next = nextPart(changes, done);
     done += next.length;
     const part = await withoutEnded(etcd, next);
-    if (part.length === 0) continue;
+    if (part.length === 0) {
+      progress?.(done, written);
+      continue;
+    }
     const response = await etcd.call('/v3/kv/txn', {
       compare: part.map(({ key, before }) => {
         const modRevision = before?.modRevision ?? 0;
@@ -150,10 +157,11 @@ export async function write(
         return { requestPut: { key, value, lease: lease ?? 0n, ignoreLease } };
       }),
     });
-    if (!response.succeeded) throw new KeysChangedError(done - next.length, changes.length);
+    if (!response.succeeded) throw new KeysChangedError(written, changes.length);
     revision = response.header?.revision ?? 0;
     undo?.push(...part.map((change) => reversed(change, revision)));
-    progress?.(done);
+    written += part.length;
+    progress?.(done, written);
   }
   return revision;
 }

@@ -1,4 +1,4 @@
-import { type Change, KeysChangedError, type Progress, write } from '../browse/changes.ts';
+import { type Change, KeysChangedError, type WriteProgress, write } from '../browse/changes.ts';
 import { withoutPause } from './activity.ts';
 import { problemOf, usedClient } from './connection.ts';
 import { notify } from './ui/notices.tsx';
@@ -11,8 +11,8 @@ import { counted } from './ui/text.tsx';
  */
 export async function writeWithUndo(
   changes: readonly Change[],
-  done: string,
-  progress?: Progress,
+  done: string | ((written: number) => string),
+  progress?: WriteProgress,
 ): Promise<string | null> {
   const undo: Change[] = [];
   const action = {
@@ -21,7 +21,7 @@ export async function writeWithUndo(
   };
   try {
     await withoutPause(() => write(usedClient(), changes, undo, progress));
-    notify(done, action);
+    notify(typeof done === 'string' ? done : done(undo.length), action);
     return null;
   } catch (error) {
     if (undo.length > 0) {

@@ -108,14 +108,19 @@ async function importKeys(etcd: Etcd, keys: KeyFile, show: (text: string) => voi
   });
   const changes = await withLeases(etcd, planned);
   const same = entries.length - changes.length;
-  const written = `${counted(changes.length, 'key')} written`;
-  const result = same === 0 ? written : `${written}, ${number(same)} had their value already`;
-  let done = 0;
-  const problem = await writeWithUndo(changes, result, (count) => {
-    done = count;
-    show(`${number(count)} of ${written}`);
+  const all = `${counted(changes.length, 'key')} written`;
+  const result = (count: number): string =>
+    [
+      `${counted(count, 'key')} written`,
+      ...(same === 0 ? [] : [`${number(same)} had their value already`]),
+      ...(count === changes.length ? [] : [`${number(changes.length - count)} had expired`]),
+    ].join(', ');
+  let [done, written] = [0, 0];
+  const problem = await writeWithUndo(changes, result, (...counts) => {
+    [done, written] = counts;
+    show(`${number(written)} of ${all}`);
   });
   if (problem === null) return;
   const place = `The import stopped at line ${lineAt(changes[done]?.wanted.at ?? 0)}`;
-  throw new Error(`${place}, with ${number(done)} of ${written}. Import continues it. ${problem}`);
+  throw new Error(`${place}, with ${number(written)} of ${all}. Import continues it. ${problem}`);
 }

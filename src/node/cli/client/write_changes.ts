@@ -37,6 +37,11 @@ export function progressOf({ err }: Task, all: number, verb: string): Progress {
   };
 }
 
+function leftOut(count: number): string {
+  if (count === 0) return '';
+  return `; ${counted(count, 'key')} had expired and ${count === 1 ? 'was' : 'were'} left out`;
+}
+
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** @param placeOf says where a change comes from @throws Failure */
@@ -46,21 +51,21 @@ export async function writeAll<T extends Change>(
   placeOf: (change: T) => string = () => '',
 ): Promise<void> {
   const show = progressOf(task, changes.length, 'written');
-  let [done, isInterrupted] = [0, false];
+  let [done, written, isInterrupted] = [0, 0, false];
   // The request in progress ends first, so that the count is exact. A second signal does not wait.
   const interrupt = (): void => {
     isInterrupted = true;
   };
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
-    const last = await write(await task.etcd(), changes, undefined, (count) => {
-      done = count;
+    const last = await write(await task.etcd(), changes, undefined, (...counts) => {
+      [done, written] = counts;
       if (isInterrupted && done < changes.length)
         throw new Failure('interrupted', Exit.interrupted);
-      show(done);
+      show(written);
     });
     const revision = last === 0 ? '' : ` at revision ${last}`;
-    task.err.line(`${counted(changes.length, 'key')} written${revision}`);
+    task.err.line(`${counted(written, 'key')} written${revision}${leftOut(done - written)}`);
   } catch (error) {
     const failure = asFailure(error, task.hasWritten);
     const next = changes[done];
@@ -71,7 +76,7 @@ export async function writeAll<T extends Change>(
     const lines = [
       failure.message,
       `The request that begins with the key ${quoted(next.key)}${placeOf(next)} was next.`,
-      `${done.toLocaleString('en')} of ${counted(changes.length, 'key')} are written${rest}.`,
+      `${written.toLocaleString('en')} of ${counted(changes.length, 'key')} are written${rest}.`,
       'Remove the cause and repeat the command: it continues with the keys that still differ.',
     ];
     throw new Failure(lines.join('\n'), failure.exit);
