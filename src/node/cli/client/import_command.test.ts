@@ -1,3 +1,5 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { recordingServer, runHere } from '../run.test-util.ts';
 
@@ -10,7 +12,31 @@ it('import sends no request for a file with several meanings, and names the flag
   );
 });
 
+it('import names the keys that expired before their turn', async () => {
+  const { url } = await recordingServer({ ID: '7', TTL: '-1', responses: [{}] });
+  const input = '[{"key":"a","value":"b c","expiration_ttl":60}]';
+  const { code, errors } = await runHere(['import', '--endpoints', url], { input });
+  expect(errors).toMatch(/0 keys written; 1 key had expired and was left out/);
+  expect(code).toBe(0);
+});
+
 describe('text that is not UTF-8', () => {
+  it.runIf(process.platform === 'linux')(
+    'stays as it is in an argument',
+    async () => {
+      const { url, requests } = await recordingServer();
+      const args = String.raw`"$(printf 'k\351')" "$(printf '\357\277\275')"`;
+      const script = `"$0" --import tsx src/node/cli/edgetcd.ts put --endpoints ${url} ${args}`;
+      const env = { PATH: process.env['PATH'], XDG_CONFIG_HOME: '/nonexistent' };
+      await promisify(execFile)('sh', ['-c', script, process.execPath], { env });
+      expect(JSON.parse(requests.at(-1)?.body ?? '')).toMatchObject({
+        key: btoa('k\xe9'),
+        value: btoa('\xef\xbf\xbd'),
+      });
+    },
+    60_000,
+  );
+
   it('stays as it is in a transaction', async () => {
     const { url, requests } = await recordingServer();
     const input = Buffer.concat([

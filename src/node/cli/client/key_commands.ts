@@ -4,6 +4,7 @@ import type { Commands } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import { FORMATS as ALL_FORMATS } from '../global_flags.ts';
 import { wholeNumber } from '../parsed.ts';
+import { mayHaveLostBytes, rawArguments } from '../raw_arguments.ts';
 import type { Task } from '../task.ts';
 import { readInput } from '../terminal.ts';
 import { GET_FLAGS, getRequest, PUT_FLAGS, putRequest } from './key_requests.ts';
@@ -98,8 +99,7 @@ async function get(task: Task): Promise<number> {
 }
 
 async function put(task: Task): Promise<void> {
-  // Node, and npm before it, put this character in place of such bytes in an argument.
-  if (task.args.some((arg) => arg.includes('\ufffd'))) {
+  if (mayHaveLostBytes(task.args) && rawArguments(task.environment) === null) {
     const ways = 'pass a value on the standard input, or a key to txn as "\\xe4"';
     throw new Failure(`an argument is not UTF-8, or has U+FFFD: ${ways}`, Exit.input);
   }
