@@ -60,6 +60,19 @@ describe('the versions of the cluster', () => {
     expect(versions()).toEqual(['3.5.0', FEATURE_LEVEL]);
   });
 
+  it.each([
+    ['starts a moment late', { response: encodeFeatureLevel() }, FEATURE_LEVEL],
+    ['stays away', null, 0],
+  ])('of a new named cluster wait a second for a member that %s', async (_, reply, level) => {
+    Object.assign(environment, { named: {} });
+    replies['3'] = null;
+    monitor.tick();
+    await environment.pass(200);
+    replies['3'] = reply;
+    for (let i = 0; i < 30; i++) await environment.pass(50);
+    expect(versions()).toEqual(['3.5.0', level]);
+  });
+
   it('are the concern of the leader only', async () => {
     node.leader = '2';
     await pass();

@@ -13,6 +13,10 @@ export const FEATURE_LEVEL_PATH = 'edgetcd.Member/FeatureLevel';
 /** etcd's interval. */
 const RETRY_MS = 5_000;
 
+/** How long, and how often, the leader of a new named cluster calls a member that is starting. */
+const START_MS = 1_000;
+const START_RETRY_MS = 50;
+
 /** Responds to that call. */
 export function encodeFeatureLevel(): Uint8Array {
   return new BinaryWriter().varint(FEATURE_LEVEL).finish();
@@ -62,8 +66,17 @@ export class VersionMonitor implements TimedTask {
   }
 
   async #raise(): Promise<void> {
-    const others = otherMembers(this.#environment, this.#node);
-    const levels = await Promise.all(others.map((member) => this.#levelOf(member)));
+    const environment = this.#environment;
+    const others = otherMembers(environment, this.#node);
+    const ask = () => Promise.all(others.map((member) => this.#levelOf(member)));
+    // The request that has created the cluster waits for this level, and may need its features.
+    const isNew = environment.named && this.#node.machine.version.version === null;
+    const endMs = environment.nowMs() + START_MS;
+    let levels = await ask();
+    while (isNew && levels.includes(0) && environment.nowMs() < endMs) {
+      await new Promise<void>((resolve) => environment.setTimer(resolve, START_RETRY_MS));
+      levels = await ask();
+    }
     const level = Math.min(FEATURE_LEVEL, ...levels);
     if (!this.#isOlder && level <= this.#node.machine.version.featureLevel) return;
     try {
