@@ -89,6 +89,8 @@ function complaint(method: Method, { kind }: BadBody, { status, text, ms }: Answ
   // In etcd, an invalid first request of a client stream is an unknown error.
   const [wanted, wantedStatus] = method.kind === 'bidi_streaming' ? [2, 500] : [3, 400];
   if (kind === 'refused' && (error.code !== wanted || status !== wantedStatus)) return summary;
+  // By this code the client learns that it must keep its lease alive without a WebSocket.
+  if (method.name === 'Hold' && error.code === Code.unimplemented) return null;
   return error.code === Code.internal || error.code === Code.unimplemented ? summary : null;
 }
 

@@ -2,16 +2,18 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Rig } from '../../src/state/testing/rig.ts';
 import { life, live } from '../../src/state/testing/steps.ts';
+import { SERVICE_HUNTS } from './hunts.ts';
 import { withActive } from './index.ts';
 import { STATE_MUTANTS } from './state.ts';
 
-// The model has no users, removed members or v2 API, so only the simulator exposes these.
+// The model has no users, removed members, v2 API or repeats, so only the simulator exposes these.
 const FOUND_ELSEWHERE = [
   'removed-id-returns',
   'auth-nested-unchecked',
   'auth-previous-leaks',
   'auth-revision-ignored',
   'v2-picture-torn',
+  ...(SERVICE_HUNTS.counters ?? []),
 ];
 const names = STATE_MUTANTS.map(({ name }) => name);
 
