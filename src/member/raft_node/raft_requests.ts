@@ -90,8 +90,12 @@ export class RaftRequests {
     const isSettled = ({ version, featureLevel, downgradeTarget }: VersionInfo) =>
       version !== null &&
       (!isIncrement || isEnabled('increment', featureLevel) || downgradeTarget !== null);
-    if (isSettled(this.#node.machine.version)) return this.#write(request, sent, context, done);
-    awaitVersion(this.#environment, this.#node, isSettled)
+    const { machine } = this.#node;
+    const isKnown = isSettled(machine.version);
+    if (isKnown && (isIncrement || machine.supports('idempotencyKeys'))) {
+      return this.#write(request, sent, context, done);
+    }
+    (isKnown ? this.#catchUp(context) : awaitVersion(this.#environment, this.#node, isSettled))
       .then(() => this.#write(request, sent, context, done))
       .catch((error: EtcdError) => done({ error }));
   }
@@ -125,6 +129,16 @@ export class RaftRequests {
     this.lastMs[kind] = this.#environment.nowMs();
     this.#node.barrier(this.#timeoutMs(context), (error) =>
       done(error && this.#timedOut(context, error)),
+    );
+  }
+
+  /**
+   * Precedes a write that may lose its key. The record refuses the repeat of such a write only if
+   * the feature level has risen after the call began, and a member that lags cannot tell that.
+   */
+  #catchUp(context: CallContext): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.readBarrier(context, (error) => (error ? reject(error) : resolve())),
     );
   }
 

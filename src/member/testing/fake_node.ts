@@ -1,5 +1,5 @@
 import { type Caller, INTERNAL } from '../../api/caller.ts';
-import { encodeCommand } from '../../api/command.ts';
+import { type CommandRequest, encodeCommand } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import { must } from '../../lib/assert.ts';
@@ -101,10 +101,11 @@ export class FakeNode {
   }
 
   /** Applies a command as the next entry of the log. */
-  commit(request: Command['request'], onlyInTerm = 0, caller: Caller = INTERNAL): ApplyResult {
+  commit(request: CommandRequest, onlyInTerm = 0, caller: Caller = INTERNAL): ApplyResult {
     const origin = { memberId: 'node', epoch: 1n, sequence: BigInt(this.log.length + 1) };
     const timeMs = BigInt(this.#environment.wallClockMs());
-    const fields = { ...origin, timeMs, onlyInTerm: BigInt(onlyInTerm), ...caller, request };
+    const marks = { onlyInTerm: BigInt(onlyInTerm), idempotency: request.idempotency };
+    const fields = { ...origin, timeMs, ...marks, ...caller, request };
     const index = this.machine.appliedIndex + 1;
     const entry = { index, term: this.soft.term, data: encodeCommand(fields) };
     this.log.push(entry);
