@@ -197,6 +197,8 @@ export const limits = {
   streamSweepMs: 1_000,
   /** A client that reads none of its buffered data for this long is disconnected. */
   streamStallMs: 60_000,
+  /** The first request of a new cluster waits this long for a member that starts late or never. */
+  founderWaitMs: 1_000,
   /** Election timeouts after the loss of the leader until a stream that requires one ends. */
   streamLeaderLossElections: 3,
   /**

@@ -37,6 +37,8 @@ export function configOf(plan: Plan, id: MemberId): MemberConfig {
     quiesceAfterMs: plan.quiesceAfterMs,
     // The first election is a contest here, as later ones are.
     campaignsFirst: false,
+    // A late member leaves the cluster at level 0 for a while, as an upgrade does.
+    founderWaitMs: 0,
     snapshotCount: plan.snapshotCount,
     snapshotCatchUpEntries: plan.snapshotCatchUpEntries,
     watchProgressNotifyIntervalMs: plan.electionTimeoutMs * 3,

@@ -53,6 +53,8 @@ export interface MemberConfig extends ClusterConfig, MaintenanceConfig {
   readonly electionTimeoutMs: number;
   /** The member starts the first election of its cluster. */
   readonly campaignsFirst: boolean;
+  /** How long the first leader waits for the feature level of a member that is starting. */
+  readonly founderWaitMs: number;
   readonly quiesceAfterMs: number;
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
@@ -125,6 +127,7 @@ export function memberConfig(
     definition: definition ?? null,
     quiesceAfterMs: quiesceAfter(settings, read),
     campaignsFirst: settings.members[0]?.name === name && !settings.joining,
+    founderWaitMs: limits.founderWaitMs,
     requestsPerSecondMax: definition?.limits.requestsPerSecond ?? Number.POSITIVE_INFINITY,
     watchesMax: definition?.limits.watchers ?? limits.watchersMax,
     auth: must(auth, 'else it was refused'),

@@ -63,8 +63,7 @@ describe('the versions of the cluster', () => {
   it.each([
     ['starts a moment late', { response: encodeFeatureLevel() }, FEATURE_LEVEL],
     ['stays away', null, 0],
-  ])('of a new named cluster wait a second for a member that %s', async (_, reply, level) => {
-    Object.assign(environment, { named: {} });
+  ])('of a new cluster wait a second for a member that %s', async (_, reply, level) => {
     replies['3'] = null;
     monitor.tick();
     await environment.pass(200);

@@ -13,8 +13,7 @@ export const FEATURE_LEVEL_PATH = 'edgetcd.Member/FeatureLevel';
 /** etcd's interval. */
 const RETRY_MS = 5_000;
 
-/** How long, and how often, the leader of a new named cluster calls a member that is starting. */
-const START_MS = 1_000;
+/** How often the leader of a new cluster calls a member that is starting. */
 const START_RETRY_MS = 50;
 
 /** Responds to that call. */
@@ -70,8 +69,8 @@ export class VersionMonitor implements TimedTask {
     const others = otherMembers(environment, this.#node);
     const ask = () => Promise.all(others.map((member) => this.#levelOf(member)));
     // The request that has created the cluster waits for this level, and may need its features.
-    const isNew = environment.named && this.#node.machine.version.version === null;
-    const endMs = environment.nowMs() + START_MS;
+    const isNew = this.#node.machine.version.version === null;
+    const endMs = environment.nowMs() + environment.config.founderWaitMs;
     let levels = await ask();
     while (isNew && levels.includes(0) && environment.nowMs() < endMs) {
       await new Promise<void>((resolve) => environment.setTimer(resolve, START_RETRY_MS));
