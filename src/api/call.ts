@@ -104,8 +104,6 @@ export interface CallReply {
   readonly members?: readonly MemberHint[];
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */
   readonly featureLevel?: number;
-  /** The revision that the member has applied. Earlier releases have none. */
-  readonly revision?: number;
   /** Of an internal call that succeeded: its user; empty while authentication is disabled. */
   readonly user?: string;
   /** The object belongs to no cluster: see {@link ClusterRequest}. `retry` is true as well. */

@@ -31,7 +31,6 @@ export interface ClusterHints {
   readonly leader: string | null;
   readonly members?: readonly MemberHint[];
   readonly featureLevel?: number;
-  readonly revision?: number;
 }
 
 /**
@@ -59,7 +58,6 @@ export class Cluster {
   #refreshedMs: number | null = null;
   /** As last reported by a member; 0 before that. */
   #featureLevel = 0;
-  #revision = 1;
   readonly load = new MemberLoad();
 
   /** @param origin null for the deployment's own cluster, which always exists */
@@ -111,11 +109,6 @@ export class Cluster {
     return isQuiet ? this.#preferredOf(near) : this.load.least(near);
   }
 
-  /** A revision that the store has reached: the one that a member has reported last. */
-  get revision(): number {
-    return this.#revision;
-  }
-
   /** Whether all members know the feature. */
   supports(feature: Feature): boolean {
     return isEnabled(feature, this.#featureLevel);
@@ -131,8 +124,7 @@ export class Cluster {
    * Stores the hints of a response. A leader in another deployment does not change the preferred
    * member.
    */
-  learn({ leader, members, featureLevel, revision }: ClusterHints): void {
-    if (revision !== undefined) this.#revision = revision;
+  learn({ leader, members, featureLevel }: ClusterHints): void {
     if (featureLevel !== undefined) this.#featureLevel = featureLevel;
     if (members !== undefined) this.#follow(members);
     if (leader === null || !this.#members.includes(leader)) return;

@@ -7,17 +7,15 @@ const failed = (code: number) => ({ ...OK, status: 400, body: JSON.stringify({ c
 describe('a write with an idempotency key', () => {
   it('is repeated at another member, by a path that earlier releases reject', async () => {
     const members = new FakeMembers();
-    members.behave('m1', () => ({ ...OK, revision: 7 }));
-    await members.post('/v3/kv/put');
     members.behave('m1', () => new Error('reset'));
     expect((await members.post('/v3/kv/put', '{}', KEYED)).status).toBe(200);
-    expect(members.seen.slice(1)).toMatchObject([
+    expect(members.seen).toMatchObject([
       {
         object: 'edgetcd/m1',
         path: '/v3/kv/put',
         context: { idempotency: { key: 'k', since: 0 } },
       },
-      { object: 'edgetcd/m2', path: 'repeat:/v3/kv/put', context: { idempotency: { since: 7 } } },
+      { object: 'edgetcd/m2', path: 'repeat:/v3/kv/put', context: { idempotency: { since: 1 } } },
     ]);
   });
 

@@ -23,7 +23,8 @@ export function callMethod(
   };
   const { idempotency, timeoutMs } = context;
   if (idempotency === undefined || !takesIdempotencyKey(path)) return send(destination, context);
-  const repeated = { key: idempotency.key, since: idempotency.since || cluster.revision };
+  // A revision that this gateway has seen may be from before a restore.
+  const repeated = { key: idempotency.key, since: idempotency.since || 1 };
   const endMs = Date.now() + Math.min(timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX);
   return send(destination, context).catch(async (lost: unknown) => {
     const leftMs = endMs - Date.now();

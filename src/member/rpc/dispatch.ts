@@ -157,8 +157,7 @@ export class Dispatcher {
     // Read after the call, during which another member may have been elected.
     const { leaderName: leader } = member;
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
-    const { version, revision } = member.machine;
-    const hints = { leader, retry: false, featureLevel: version.featureLevel, revision };
+    const hints = { leader, retry: false, featureLevel: member.machine.version.featureLevel };
     const reply = { status: 200, ...contentOf(result ?? ''), ...hints };
     const user = call?.user ?? null;
     if (user !== null) return { ...reply, user };
