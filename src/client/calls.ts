@@ -138,7 +138,7 @@ export class Calls {
       channel.unary(path, encoded, context);
     const isKeyed = !options.idempotent && takesIdempotencyKey(path);
     const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
-    const write = key !== null && new WriteOnce(once, key, this.#seenRevision, limits.deadlineMs);
+    const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
     const response = await (write
       ? this.#repeat(limits, true, write.attempt)
           .catch((error) => write.failed(error))

@@ -181,7 +181,8 @@ export class Presence {
       const lease = this.#leaseId;
       if (lease === null) throw new EtcdLeaseInvalidError();
       const request = { key: this.#space.full(this.#key), value: this.#value, lease };
-      const options = { signal: this.signal, idempotent: true };
+      // Its idempotency key keeps a late attempt from undoing the next put.
+      const options = { signal: this.signal };
       const { header } = await this.#calls.unary('/v3/kv/put', request, options);
       return header?.revision ?? 0;
     };
@@ -196,5 +197,5 @@ function mayPass(error: unknown): boolean {
   const passing = [EtcdLeaseInvalidError, EtcdWatchCompactedError, EtcdClusterReplacedError];
   if (isResumable(error) || passing.some((kind) => error instanceof kind)) return true;
   const codes: readonly Code[] = [Code.deadlineExceeded, Code.resourceExhausted];
-  return error instanceof EtcdError && codes.includes(error.code);
+  return error instanceof EtcdError && (error.outcome === 'unknown' || codes.includes(error.code));
 }

@@ -57,6 +57,11 @@ export class Tokens {
     return !isRenewed || this.#rejections <= REJECTIONS_MAX;
   }
 
+  /** Whether both tokens are known to be of one user, with one role and subject. */
+  isSameUser(a: string | null, b: string | null): boolean {
+    return typeof this.#auth?.token !== 'function' || userOf(a) === userOf(b);
+  }
+
   /** A server has accepted a token. */
   accepted(): void {
     this.#rejections = 0;
@@ -74,6 +79,17 @@ export class Tokens {
       this.#token = null;
     }
     return this.#token;
+  }
+}
+
+/** The claims of a JWT that name its user. Any other token stands only for itself. */
+function userOf(token: string | null): string | null {
+  try {
+    const payload = `${token?.split('.')[1]}`.replace(/-/g, '+').replace(/_/g, '/');
+    const { username, role, sub } = JSON.parse(atob(payload));
+    return (username ?? role) ? JSON.stringify([username, role, sub]) : token;
+  } catch {
+    return token;
   }
 }
 

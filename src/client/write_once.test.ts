@@ -30,15 +30,49 @@ function script(...steps: Serve[]) {
 afterEach(() => vi.useRealTimers());
 
 describe('a write whose response is lost', () => {
-  it('is repeated under its key, with the revision from before its first attempt', async () => {
+  it('is repeated under its key', async () => {
     const { seen, open } = script(well, lost, lost, well);
     using etcd = open();
     await etcd.put('a', '1');
     await etcd.increment('n');
     const [, { key } = {}] = seen;
     expect(key).not.toBe(seen[0]?.key);
-    const repeat = { method: 'PUT', key, since: header.revision };
+    const repeat = { method: 'PUT', key, since: '1' };
     expect(seen.slice(1)).toEqual([{ method: 'POST', key, since: undefined }, repeat, repeat]);
+  });
+
+  it.each([
+    ['the same cluster', header.cluster_id, 'no error', [header.revision]],
+    ['no restored cluster', '2', { outcome: 'unknown' }, []],
+  ])('names the revision from before it to %s', async (_, cluster_id, result, sinces) => {
+    const status = () => ({ header: { cluster_id, revision: '9' } });
+    const hasDroppedKeys: Serve = (path, body, init) => {
+      const isProven = new Headers(init.headers).get('idempotency-since') !== '1';
+      return (isProven ? status : fails(2))(path, body, init);
+    };
+    const { seen, open } = script(well, lost, hasDroppedKeys);
+    using etcd = open();
+    await etcd.put('a', '1');
+    expect([await failure(etcd.increment('n'))]).toMatchObject([result]);
+    expect(seen.flatMap(({ since }) => since ?? [])).toEqual(['1', ...sinces]);
+  });
+
+  const jwt = (claims: object) =>
+    `e30.${Buffer.from(JSON.stringify(claims)).toString('base64url')}.x`;
+  const ann = { role: 'guest', sub: 'ann???>>>', exp: 1 };
+
+  it.each([
+    ['the same user', jwt(ann), jwt({ ...ann, exp: 2 }), 'no error'],
+    ['another role', jwt(ann), jwt({ ...ann, role: 'host' }), { outcome: 'unknown' }],
+    ['another subject', jwt(ann), jwt({ ...ann, sub: 'bob' }), { outcome: 'unknown' }],
+    ['another name', jwt({ username: 'a' }), jwt({ username: 'b' }), { outcome: 'unknown' }],
+    ['an unknown user', 'abc.1', 'def.2', { outcome: 'unknown' }],
+  ])('with a new token of %s', async (_, first, second, result) => {
+    const tokens = [first, second];
+    const { seen, open } = script(lost, fails(16), well);
+    using etcd = open({ auth: { token: () => tokens.shift() } });
+    expect([await failure(etcd.increment('n'))]).toMatchObject([result]);
+    expect(seen).toHaveLength(result === 'no error' ? 3 : 2);
   });
 
   it('is no repeat after an attempt that did nothing', async () => {

@@ -4,6 +4,13 @@ import type { CallContext } from './channel.ts';
 import type { Endpoint } from './endpoints.ts';
 import { afterUnknownOutcome, deadlineExceeded, EtcdError, isUnsupported } from './error.ts';
 import { HangUp, nowMs, within } from './limits.ts';
+import type { Tokens } from './tokens.ts';
+
+/** What a client knows about its cluster. */
+interface Seen {
+  readonly clusterId: bigint;
+  readonly seenRevision: number;
+}
 
 /** Makes one attempt. */
 export type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
@@ -16,19 +23,23 @@ export type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
 export class WriteOnce<T> {
   readonly #send: Try<T>;
   readonly #key: string;
-  readonly #since: number;
+  readonly #seen: Seen;
+  readonly #tokens: Tokens;
   readonly #deadlineMs: number;
   readonly #lastRepeatMs = nowMs() + REPEAT_MS_MAX;
   /** The first attempt that may have been applied. */
   #unclear: Promise<T> | null = null;
+  /** The token of that attempt. */
+  #token: string | null = null;
   /** Aborts that attempt, if it may still run. */
   #running: HangUp | null = null;
 
-  /** @param seenRevision before the first attempt @param deadlineMs of the whole call */
-  constructor(send: Try<T>, key: string, seenRevision: number, deadlineMs: number) {
+  /** @param seen before the first attempt @param deadlineMs of the whole call */
+  constructor(send: Try<T>, key: string, seen: Seen, tokens: Tokens, deadlineMs: number) {
     this.#send = send;
     this.#key = key;
-    this.#since = Math.max(1, seenRevision);
+    this.#seen = { clusterId: seen.clusterId, seenRevision: seen.seenRevision };
+    this.#tokens = tokens;
     this.#deadlineMs = deadlineMs;
   }
 
@@ -61,6 +72,7 @@ export class WriteOnce<T> {
     } catch (error) {
       if (error instanceof EtcdError && error.outcome === 'unknown') {
         this.#unclear = sent;
+        this.#token = context.token;
         this.#running = running;
       }
       throw error;
@@ -74,8 +86,32 @@ export class WriteOnce<T> {
     if (nowMs() > this.#lastRepeatMs) {
       return Promise.reject(new EtcdError(Code.unknown, deadlineExceeded().message, 'unknown'));
     }
-    const idempotency = { key: this.#key, since: this.#since };
-    const repeat = this.#send(endpoint, { ...context, idempotency });
+    // The cluster would look for the key among those of another user.
+    if (!this.#tokens.isSameUser(this.#token, context.token)) {
+      const text = 'the write is not repeated, because the new token may be of another user';
+      return Promise.reject(new EtcdError(Code.unknown, text, 'unknown'));
+    }
+    const repeat = this.#sendRepeat(endpoint, context);
     return Promise.race([repeat, first.catch(() => repeat)]);
+  }
+
+  /**
+   * A cluster that has dropped keys needs the revision from before the first attempt. That proves
+   * nothing in a cluster that was restored since, which has another id.
+   */
+  async #sendRepeat(endpoint: Endpoint, context: CallContext): Promise<T> {
+    const send = (since: number) =>
+      this.#send(endpoint, { ...context, idempotency: { key: this.#key, since } });
+    try {
+      return await send(1);
+    } catch (error) {
+      const { clusterId, seenRevision } = this.#seen;
+      if ((error as EtcdError).code !== Code.unknown || seenRevision <= 1) throw error;
+      const { channel } = endpoint;
+      const path = '/v3/maintenance/status';
+      const { header } = await channel.unary(path, channel.encode(path, {}), context);
+      if (header?.clusterId !== clusterId) throw error;
+      return send(seenRevision);
+    }
   }
 }

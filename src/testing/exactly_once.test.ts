@@ -84,6 +84,35 @@ describe('a write with an idempotency key', () => {
     expect(await etcd.get('lost').kv()).toMatchObject({ version: 1 });
   });
 
+  /** A client whose first put fails at once, and arrives when the test sends it. */
+  function delaying(refusesRepeats = false) {
+    const late: (() => Promise<Response>)[] = [];
+    const fetch = async (url: string, init: RequestInit = {}) => {
+      if (refusesRepeats && init.method === 'PUT') {
+        return Response.json({ code: 2, message: 'forgotten' }, { status: 500 });
+      }
+      if (late.length > 0 || !url.endsWith('/put')) return cluster.binding.fetch(url, init);
+      late.push(() => cluster.binding.fetch(url, { ...init, signal: null }));
+      throw new TypeError('terminated');
+    };
+    return { late, client: new Etcd({ binding: { fetch } }) };
+  }
+
+  it('of a presence does not undo a later update', async () => {
+    const { late, client } = delaying();
+    using page = client;
+    await using presence = await page.presence('present', 'old');
+    await presence.update('new');
+    expect((await late[0]?.())?.status).toBe(200);
+    expect(await etcd.get('present')).toBe('new');
+  });
+
+  it('of a presence does not end it by an unknown outcome', async () => {
+    using page = delaying(true).client;
+    await using _ = await page.presence('returned', 'here');
+    expect(await etcd.get('returned')).toBe('here');
+  });
+
   it.each(['fetch', 'session'] as const)(
     'outlasts a crash of the leader by %s',
     async (transport) => {
