@@ -1,6 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../src/lib/assert.ts';
-import { freeFirstPort, type RunningCluster, StartedCommand, Workshop } from './cluster.ts';
+import {
+  eventually,
+  freeFirstPort,
+  type RunningCluster,
+  StartedCommand,
+  Workshop,
+} from './cluster.ts';
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';
 
 /** The console in real processes: at each client port, and by `edgetcd console`. */
@@ -20,6 +26,8 @@ const PUT = { method: 'POST', body: '{"key":"YQ==","value":"YQ=="}' };
 
 describe('npm start', () => {
   it('prints the URL of the console, which is served with its scripts', async () => {
+    // The line follows the one that says that the cluster is ready.
+    await eventually('the URL', 10_000, () => /console: \S+\n/.test(cluster.output));
     const url = /console: (\S+)/.exec(cluster.output)?.[1] ?? '';
     const page = await fetch(url);
     expect([page.status, page.headers.get('content-type')]).toEqual([
