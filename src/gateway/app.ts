@@ -11,7 +11,7 @@ import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes
 import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { isLogged, logged } from './access_log.ts';
 import { billOf } from './bill.ts';
-import { type BodyBounds, discardBody, readText } from './body.ts';
+import { type BodyBounds, discardBody, readText, requestOf } from './body.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
@@ -101,7 +101,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     fetch: serve,
     binding: (env, target) => ({
       fetch: (input, init) =>
-        serve(new Request(input, init), env, isTarget(target) ? target : undefined),
+        serve(requestOf(input, init), env, isTarget(target) ? target : undefined),
     }),
   };
 }

@@ -72,6 +72,17 @@ async function collect(
   }
 }
 
+/**
+ * The request of a client in the same Worker. It declares the length of a text, as HTTP would, so
+ * that the gateway reads it in one step and counts a large one towards its budget.
+ */
+export function requestOf(input: RequestInfo | URL, init?: RequestInit): Request {
+  const request = new Request(input, init);
+  const body = init?.body;
+  if (typeof body === 'string') request.headers.set('content-length', `${utf8(body).length}`);
+  return request;
+}
+
 /** The Content-Length, or null: chunked and HTTP/2 bodies may omit it. */
 export function declaredBytes(request: Request): number | null {
   const header = request.headers.get('content-length');

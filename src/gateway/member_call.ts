@@ -130,7 +130,8 @@ async function callMembers<T extends Reply>(
 ): Promise<T> {
   const tried: string[] = [];
   let refusal: T | null = null;
-  let failure = connectionLost();
+  // A function, because an error records its stack, and most calls need none.
+  let failure = connectionLost;
   const { endpoint } = destination;
   if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
   let member: string | null = firstMember(cluster, destination);
@@ -149,19 +150,19 @@ async function callMembers<T extends Reply>(
       const outcome = outcomeOfPlatformError(error);
       if (outcome === 'none') {
         cluster.load.spare(member);
-        failure = overloaded();
+        failure = overloaded;
       } else {
         cluster.load.failed(member);
         cluster.failed(member);
-        failure = connectionLost();
+        failure = connectionLost;
       }
-      if (!mayRepeat(outcome, destination.read)) throw failure;
+      if (!mayRepeat(outcome, destination.read)) throw failure();
     } finally {
       ended();
     }
     member = destination.endpoint === null ? cluster.another(tried) : null;
   }
-  if (refusal === null) throw failure;
+  if (refusal === null) throw failure();
   return refusal;
 }
 
