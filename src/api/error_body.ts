@@ -53,6 +53,12 @@ export function encodeError(error: EtcdError): ErrorAnswer {
   };
 }
 
+/** The error in a body that {@link encodeError} has written. */
+export function decodeError(body: string): EtcdError {
+  const { code, message } = JSON.parse(body) as { code: number; message: string };
+  return EtcdError.reported(code, message);
+}
+
 /**
  * The error of a streaming method: the entire body with this status if nothing has been sent,
  * otherwise the last chunk. No newline follows.

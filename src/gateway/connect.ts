@@ -1,5 +1,6 @@
 import type { CallContext, CallReply, Content } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { decodeError } from '../api/error_body.ts';
 import { binaryOfJson, jsonOfBinary } from '../api/json/transcode.ts';
 import { METHODS, type Method, waits } from '../api/methods.ts';
 import { concatBytes, textOf } from '../lib/bytes.ts';
@@ -99,7 +100,7 @@ async function call(
   const context = admitted(contextOf(request.headers), site);
   const pieces = protocol.isJson ? 'json' : 'protobuf';
   const reply = await ask(request, site, { path: method.path, body, context }, pieces);
-  if (reply.status !== 200) throw errorOf(reply);
+  if (reply.status !== 200) throw decodeError(reply.body);
   if (protocol.isJson) return reply.content?.body ?? reply.body;
   return enveloped(protocol, reply.content ?? transcoded(method, reply.body));
 }
@@ -161,10 +162,4 @@ function contextOf(headers: Headers): CallContext {
     timeoutMs: timeoutMs === null ? context.timeoutMs : Number(timeoutMs),
     requireLeader: context.requireLeader || headers.get('hasleader') === 'true',
   };
-}
-
-/** Decodes the error that the member encoded for the gateway. */
-function errorOf({ body }: CallReply): EtcdError {
-  const { code, message } = JSON.parse(body) as { code: number; message: string };
-  return EtcdError.reported(code, message);
 }

@@ -1,5 +1,6 @@
 import { type CallContext, type CallReply, REPEAT_PREFIX } from '../api/call.ts';
 import { EtcdError } from '../api/error.ts';
+import { decodeError } from '../api/error_body.ts';
 import { isDefinite, REPEAT_MS_MAX, takesIdempotencyKey } from '../api/idempotency.ts';
 import { outcomeOfError } from '../api/outcome.ts';
 import type { Cluster } from './cluster_members.ts';
@@ -32,7 +33,7 @@ export function callMethod(
     const again = { ...context, idempotency: repeated, timeoutMs: leftMs };
     const reply = await send({ ...destination, mustExist: true }, again).catch(() => null);
     // Any other error would deny the effect that the first call may have had.
-    if (reply?.status === 200 || (reply && isDefinite(JSON.parse(reply.body).code))) return reply;
+    if (reply?.status === 200 || (reply && isDefinite(decodeError(reply.body).code))) return reply;
     throw lost;
   });
 }

@@ -1,5 +1,6 @@
 import type { CallContext, CallReply } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
+import { decodeError } from '../../api/error_body.ts';
 import { methodOf } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
 import { admitted, callContext } from '../call_context.ts';
@@ -19,8 +20,8 @@ export class MemberError extends EtcdError {
   readonly isNothingDone: boolean;
 
   constructor({ body, retry }: CallReply) {
-    const { code, message } = JSON.parse(body) as { code: number; message: string };
-    super(EtcdError.reported(code, message).code, message);
+    const { code, message } = decodeError(body);
+    super(code, message);
     this.isNothingDone = retry;
   }
 }
