@@ -371,6 +371,9 @@ it('members are created where the template says, and m1 stays one of them', asyn
   await expectStatus(await gateway.fetch('/clusters/new/copy', post({ to: 'copy' })), 201);
   for (const name of ['m1', 'm2', 'm3']) {
     const init = { ...COUNT, headers: { 'x-etcd-endpoint': name } };
+    // A copy needs only a quorum, so the third member may still be starting.
+    const health = () => gateway.fetch('/clusters/copy/health', { headers: init.headers });
+    await expect.poll(async () => (await health()).status, { timeout: 30_000 }).toBe(200);
     await expectStatus(await gateway.fetch('/clusters/copy/v3/kv/range', init), 200);
   }
 });
