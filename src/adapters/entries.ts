@@ -8,7 +8,7 @@ import type {
 } from '../client/index.ts';
 import { compareBytes, concatBytes, mapKey, utf8 } from '../lib/bytes.ts';
 
-/** What a cache keeps beside a value. */
+/** The attributes that a cache keeps beside a value. */
 export interface Attributes {
   /** In milliseconds since 1970. */
   readonly expiresMs?: number | undefined;

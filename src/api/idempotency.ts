@@ -1,7 +1,7 @@
 import { Code } from './client_errors.ts';
 
 /**
- * What clients and servers have in common about writes that take effect once. The key is that of
+ * Clients and servers share these rules for writes that take effect once. The key is that of
  * the IETF's draft "The Idempotency-Key HTTP Header Field".
  */
 

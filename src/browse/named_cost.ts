@@ -5,7 +5,7 @@ import { type Cost, PLAN_DOLLARS } from './cost.ts';
 /** The list makes a billed request to each member, so a look at the cost stops here. */
 export const NAMED_MAX = 1_000;
 
-/** What the named clusters of a deployment cost together. */
+/** The total cost of a deployment's named clusters. */
 export interface NamedCost {
   readonly count: number;
   readonly monthSoFar: number;

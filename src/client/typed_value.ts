@@ -16,7 +16,7 @@ type Verdict<Output> =
 
 /** One reason for which a validator has rejected a value. */
 export interface ValueIssue {
-  /** What is wrong. */
+  /** The validator's description of the problem. */
   readonly message: string;
   /** The part of the value in which it is wrong. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;

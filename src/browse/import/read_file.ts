@@ -7,12 +7,12 @@ import { Fields, formatOf, KEY_FIELDS, type RecordFormat, recordEntry } from './
 import { choices, cited, type Entry, type Format, type ImportOptions, Source } from './source.ts';
 import type { Tree } from './tree.ts';
 
-/** What a file says. */
+/** The content of a file to import. */
 export interface KeyFile {
   readonly format: Format;
   /** Each key once. */
   readonly entries: readonly Entry[];
-  /** What the cluster will not have as the file has it. */
+  /** Each note names a part of the file that the import changes or leaves out. */
   readonly notes: readonly string[];
   lineAt(at: number): number;
 }

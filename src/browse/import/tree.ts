@@ -30,7 +30,7 @@ export interface Mapping {
 
 export type Member = readonly [name: string, value: Tree];
 
-/** What a key with this value stores: a scalar as written, anything larger as JSON. */
+/** The bytes that a key stores for this value: a scalar as written, anything larger as JSON. */
 export function bytesOf(source: Source, tree: Tree): Uint8Array {
   if (tree.kind === 'bytes') return tree.bytes;
   return source.utf8(tree.at, 'text' in tree ? tree.text : jsonOf(source, tree));
