@@ -1,4 +1,4 @@
-# A member, or a proxy: docker-compose.yml says which. See docs/SELF-HOSTING.md.
+# A member, or a proxy: docker-compose.yml says which. See docs/operation/self-hosting.md.
 FROM node:24-bookworm-slim AS build
 
 WORKDIR /build

@@ -1,4 +1,4 @@
-# Three members on one machine, each in a container of its own. See docs/SELF-HOSTING.md.
+# Three members on one machine, each in a container of its own. See docs/operation/self-hosting.md.
 #
 #   PEER_SECRET=$(openssl rand -hex 32) docker compose up --detach --wait
 #   curl http://127.0.0.1:2379/v3/kv/put -d '{"key":"Zm9v","value":"YmFy"}'

@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { memberConfig, SettingsError } from '../src/member/config/member_config.ts';
 import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/member/config/unsupported_vars.ts';
 
-/** docs/CONFIGURATION.md describes every variable correctly. */
+/** docs/reference/configuration.md describes every variable correctly. */
 
 const root = new URL('..', import.meta.url).pathname;
-const document = readFileSync(join(root, 'docs/CONFIGURATION.md'), 'utf8');
+const document = readFileSync(join(root, 'docs/reference/configuration.md'), 'utf8');
 
 /** The rows of the table under a heading, by cell, without the markup of code. */
 function tableOf(heading: string): string[][] {
@@ -64,7 +64,7 @@ const elsewhere = new Set([
 const ofMember = obeyed.filter(({ name }) => !elsewhere.has(name));
 const load = (variables: Record<string, string>) => memberConfig('c/m1', variables);
 
-describe('docs/CONFIGURATION.md', () => {
+describe('docs/reference/configuration.md', () => {
   it('lists exactly the supported variables', () => {
     expect(obeyed.map(({ name }) => name)).toEqual(declared());
   });

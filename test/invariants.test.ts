@@ -2,10 +2,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
-/** docs/INVARIANTS.md defines the codes that comments, assertions and checkers cite. */
+/** docs/internals/development.md defines the codes that comments, assertions and checkers cite. */
 
 const root = new URL('..', import.meta.url).pathname;
-const rows = readFileSync(join(root, 'docs/INVARIANTS.md'), 'utf8').matchAll(/^\| ([A-Z]\d+) \|/gm);
+const rows = readFileSync(join(root, 'docs/internals/development.md'), 'utf8').matchAll(
+  /^\| ([A-Z]\d+) \|/gm,
+);
 const defined = [...rows].map(([, code = '']) => code);
 
 /** Codes inside of comments and strings; a type parameter or a register has no such place. */
@@ -17,7 +19,7 @@ function cited(folder: string): string[] {
     .map(([, checked, asserted, noted]) => checked ?? asserted ?? noted ?? '');
 }
 
-describe('docs/INVARIANTS.md', () => {
+describe('docs/internals/development.md', () => {
   it('defines each code once', () => {
     expect(defined.length).toBe(new Set(defined).size);
   });

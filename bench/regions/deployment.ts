@@ -27,7 +27,7 @@ export interface Deployment {
 /** How long a new cluster may take to serve. */
 const readyWithinMs = 120_000;
 
-/** Members an ocean apart need longer timeouts: see docs/DEPLOYMENT.md. */
+/** Members an ocean apart need longer timeouts: see docs/operation/cloudflare.md. */
 const timeouts = { heartbeatMs: 500, electionMs: 5_000 };
 
 /** The conditions of the platform, with all times longer by a factor. */

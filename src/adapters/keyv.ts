@@ -1,4 +1,4 @@
-/** A store for Keyv 5: `import { KeyvEdgetcd } from 'edgetcd/keyv'`. See docs/ADAPTERS.md. */
+/** A store for Keyv 5: `import { KeyvEdgetcd } from 'edgetcd/keyv'`. See docs/guide/client.md. */
 import type { Namespace } from '../client/index.ts';
 import { kvLimits } from '../config/workers_kv.ts';
 import { Entries } from './entries.ts';

@@ -1,4 +1,4 @@
-/** The interface of Workers KV: `import { EtcdKV } from 'edgetcd/kv'`. See docs/ADAPTERS.md. */
+/** The interface of Workers KV: `import { EtcdKV } from 'edgetcd/kv'`. See docs/guide/client.md. */
 import { decodeCanonical, encodeBase64 } from '../api/base64.ts';
 import type { KeyValue, Namespace } from '../client/index.ts';
 import { kvLimits } from '../config/workers_kv.ts';

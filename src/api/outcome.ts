@@ -3,7 +3,7 @@ import { CLIENT_ERRORS, CLOSED, Code, LIMITED } from './client_errors.ts';
 /**
  * A request is done, is not done, or has an unknown outcome. Only its response proves that it is
  * done. This module decides between the other two for every failure, and so whether a gateway, a
- * bridge, a proxy or a client may send the request again (docs/GUARANTEES.md).
+ * bridge, a proxy or a client may send the request again (docs/reference/guarantees.md).
  */
 
 /**

@@ -21,7 +21,7 @@ export interface Cost {
 }
 
 export interface KindOfCost {
-  /** Such as `duration`: docs/METRICS.md has the kinds and their units. */
+  /** Such as `duration`: docs/operation/metrics.md has the kinds and their units. */
   readonly kind: string;
   readonly monthSoFar: number;
   readonly month: number;

@@ -33,7 +33,7 @@ export interface NamedCluster {
   readonly limits: ClusterLimits;
   /** Its cost in this month so far, in dollars, at list prices. */
   readonly monthDollars: number;
-  /** The usage of a month like the last hour, by the kinds of cost in docs/METRICS.md. */
+  /** The usage of a month like the last hour, by the kinds of cost in docs/operation/metrics.md. */
   readonly projection?: Readonly<Record<string, number>>;
   /** Members that did not respond, whose size and cost the figures lack. */
   readonly unreachable?: readonly string[];

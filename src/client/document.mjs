@@ -1,13 +1,13 @@
 #!/usr/bin/env node
-// Generates docs/CLIENT.md from the exports of src/client/index.ts. Every exported name needs a
-// description. With --check the script writes nothing, and fails if the file is out of date.
+// Generates docs/reference/client.md from the exports of src/client/index.ts. Every exported name
+// needs a description. With --check the script writes nothing, and fails if the file is outdated.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const target = join(root, 'docs', 'CLIENT.md');
+const target = join(root, 'docs', 'reference', 'client.md');
 const entry = join(root, 'src', 'client', 'index.ts');
 
 const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), ts.sys.readFile);
@@ -138,9 +138,11 @@ const sorted = [...symbols].sort((a, b) => (a.name < b.name ? -1 : 1));
 const sections = (title, list) =>
   [`## ${title}`, '', ...list.map((symbol) => sectionOf(symbol, exported))].join('\n');
 
-const intro = readFileSync(join(root, 'src', 'client', 'intro.md'), 'utf8').trimEnd();
 const text = [
-  intro,
+  '# Client reference',
+  '',
+  'Every export of `edgetcd/client`. `npm run document:client` generates this page from the source.',
+  'For an introduction, see [the guide](../guide/client.md).',
   '',
   sections('Classes and constants', sorted.filter(isValue)),
   sections(
@@ -155,6 +157,6 @@ if (report.bare.length > 0) {
 }
 if (!process.argv.includes('--check')) writeFileSync(target, text);
 else if (readFileSync(target, 'utf8') !== text) {
-  console.error('docs/CLIENT.md is not current: run npm run document:client');
+  console.error('docs/reference/client.md is not current: run npm run document:client');
   process.exit(1);
 }

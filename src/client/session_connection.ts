@@ -65,7 +65,9 @@ export interface SessionOptions {
   readonly welcomed?: () => void;
 }
 
-/** The client's end of a session (docs/PROTOCOL.md). A lost connection is not reopened. */
+/**
+ * The client's end of a session (docs/reference/protocols.md). A lost connection is not reopened.
+ */
 export class SessionConnection {
   readonly #options: SessionOptions;
   readonly #socket: SessionSocket;

@@ -5,7 +5,8 @@
  *
  * The leader raises the level of the cluster when the releases of all members have reached it
  * (member/maintenance/version_monitor.ts). The level is a part of the replicated state, so all
- * members change their behaviour at the same entry. docs/DEVELOPMENT.md says how to add a feature.
+ * members change their behaviour at the same entry. docs/internals/development.md says how to add a
+ * feature.
  */
 const FEATURES = {
   /** A put looks for its lease before its key, like etcd. It only matters if both are missing. */

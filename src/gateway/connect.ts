@@ -54,9 +54,9 @@ export function preflight(request: Request, path: string): Response {
 }
 
 /**
- * Serves a unary call of Connect or gRPC-Web (docs/GRPC.md). These protocols need neither HTTP/2
- * nor trailers, so a Worker can serve them. The member receives the same call as from the JSON
- * gateway.
+ * Serves a unary call of Connect or gRPC-Web (docs/reference/protocols.md). These protocols need
+ * neither HTTP/2 nor trailers, so a Worker can serve them. The member receives the same call as
+ * from the JSON gateway.
  * @returns null if the content type belongs to neither protocol
  */
 export async function answerWebRpc(

@@ -50,7 +50,7 @@ function recordSums(r: Registry, [period, name, text]: Period, usages: Usages): 
   );
   const used = r.gauges(
     `edgetcd_deployment_${name}_usage`,
-    `What all members use ${text}: see docs/METRICS.md for the units.`,
+    `What all members use ${text}: see docs/operation/metrics.md for the units.`,
     ['kind'],
   );
   const bill = r.gauges(

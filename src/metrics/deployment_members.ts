@@ -25,7 +25,7 @@ export function renderMembers(usages: Usages, placeOf: (member: string) => Place
   );
   const reasons = registry.gauges(
     'edgetcd_awake_reasons',
-    'What keeps the member awake now: see docs/METRICS.md.',
+    'What keeps the member awake now: see docs/operation/metrics.md.',
     ['member', 'reason'],
   );
   const wake = registry.gauges(

@@ -2,8 +2,8 @@ import { DurableObject } from 'cloudflare:workers';
 import type { Fetcher } from './client/index.js';
 
 /**
- * The bindings and variables of a Worker that contains edgetcd. docs/CONFIGURATION.md describes the
- * variables; all values are strings.
+ * The bindings and variables of a Worker that contains edgetcd. docs/reference/configuration.md
+ * describes the variables; all values are strings.
  */
 export interface Env {
   /** The namespace of the class `EtcdMember`. The binding must have this name. */
@@ -29,7 +29,7 @@ export interface GatewayOptions {
   readonly bodyTimeoutMs?: number;
 }
 
-/** A cluster of the deployment, and the rights of a request in it: see docs/CLUSTERS.md. */
+/** A cluster of the deployment, and the rights of a request in it: see docs/guide/clusters.md. */
 export type ClusterTarget =
   | {
       /** The name of the cluster. Its first use creates it. */

@@ -10,7 +10,7 @@ import { allowEditing, keyPane, Site } from './site.ts';
 const SIZE = { width: 1280, height: 720 } as const;
 const PASSWORD = 'for the pictures';
 
-const directory = resolve(process.argv[2] ?? 'docs');
+const directory = resolve(process.argv[2] ?? 'docs/images');
 mkdirSync(directory, { recursive: true });
 const site = await Site.open();
 try {

@@ -12,7 +12,7 @@ import { DOORS } from './doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
 import { OPERATOR_TOKEN, Site } from './site.ts';
 
-/** Sends every rule through every door: docs/DEVELOPMENT.md. */
+/** Sends every rule through every door: docs/internals/development.md. */
 
 const sites: Site[] = [];
 const ending = new AbortController();

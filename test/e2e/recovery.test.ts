@@ -13,7 +13,9 @@ import { runEdgetcd } from './edgetcd.ts';
 import { Host } from './host.ts';
 import { freePorts } from './real_etcd.ts';
 
-/** Runs the commands of docs/RECOVERY.md, with addresses and directories of this machine. */
+/**
+ * Runs the commands of docs/operation/backup.md, with addresses and directories of this machine.
+ */
 
 const root = new URL('../..', import.meta.url).pathname;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -32,7 +34,9 @@ let machines: readonly [Machine, Machine, Machine];
 let ports: readonly number[] = [];
 let backups = '';
 
-/** A machine that is installed as docs/SELF-HOSTING.md says. This class is its systemd. */
+/**
+ * A machine that is installed as docs/operation/self-hosting.md says. This class is its systemd.
+ */
 class Machine {
   readonly address: string;
   readonly name: string;
@@ -97,7 +101,7 @@ class Machine {
 }
 
 /** The blocks of the page that name their machine, in their order. */
-const steps = [...read('docs/RECOVERY.md').matchAll(/```sh\n# on (\S+)\n(.*?)```/gs)].map(
+const steps = [...read('docs/operation/backup.md').matchAll(/```sh\n# on (\S+)\n(.*?)```/gs)].map(
   ([, address, commands = '']) =>
     () =>
       must(

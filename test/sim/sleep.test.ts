@@ -10,7 +10,7 @@ import type { Member } from './member.ts';
 import { callMethod, contextOf } from './runtime.ts';
 
 const TTL_MS = 15_000;
-/** The allowance of docs/GUARANTEES.md for an election and a write. */
+/** The allowance of docs/reference/guarantees.md for an election and a write. */
 const ELECTION_MS = 6_000;
 const QUIESCE_AFTER_MS = 1_000;
 const FALL_ASLEEP_MS = 3 * QUIESCE_AFTER_MS;

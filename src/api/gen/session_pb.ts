@@ -3,7 +3,7 @@
 /* eslint-disable */
 
 // Many operations over one WebSocket: /v3/session. Each message of the socket is a frame with any
-// number of operations or responses. docs/PROTOCOL.md describes the protocol.
+// number of operations or responses. docs/reference/protocols.md describes the protocol.
 
 import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";

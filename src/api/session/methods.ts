@@ -1,6 +1,6 @@
 import { must } from '../../lib/assert.ts';
 
-/** The version of the session protocol: docs/PROTOCOL.md. */
+/** The version of the session protocol: docs/reference/protocols.md. */
 export const SESSION_VERSION = 1;
 
 /** A larger frame closes its connection. The limit allows one largest request with its envelope. */

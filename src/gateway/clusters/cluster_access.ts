@@ -95,7 +95,7 @@ function refused({ settings }: Deployment, problem: string | null): EtcdError {
     ? ''
     : ', and its users have none while ALLOW_NONE_AUTHENTICATION lets any client become root';
   const reason = problem ?? `a named cluster needs a credential of the deployment${users}`;
-  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/CLUSTERS.md`);
+  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/guide/clusters.md`);
 }
 
 function isJwt(token: string): boolean {

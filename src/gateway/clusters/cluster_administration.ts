@@ -28,7 +28,7 @@ export interface ClusterView {
   readonly jurisdiction: string | null;
   readonly limits: object;
   readonly month_dollars: number;
-  /** The usage of a month like the last hour, by the kinds of docs/METRICS.md. */
+  /** The usage of a month like the last hour, by the kinds of docs/operation/metrics.md. */
   readonly projection: Readonly<Record<string, number>>;
   /** Members that did not respond, whose size and cost the figures lack. */
   readonly unreachable?: readonly string[];

@@ -17,8 +17,8 @@ import { deleteKeys, putKey } from './write_keys.ts';
 const ALLOWED = ['GET', 'HEAD', 'PUT', 'DELETE'];
 
 /**
- * Serves /v3/keys/<key> (docs/KEYS.md). It only translates to calls of etcd's API, so the member
- * applies the same rules as to these.
+ * Serves /v3/keys/<key> (docs/guide/api.md). It only translates to calls of etcd's API, so the
+ * member applies the same rules as to these.
  */
 export async function answerKeys(
   request: Request,

@@ -37,7 +37,10 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
 }
 
 function overSocket({ path, name, input, output }: Method): Json {
-  const events = response('Server-sent events: docs/WATCHING.md', content('text/event-stream'));
+  const events = response(
+    'Server-sent events: docs/guide/watches.md',
+    content('text/event-stream'),
+  );
   return {
     tags: ['WebSockets'],
     summary: name,

@@ -4,7 +4,20 @@ import { type Paths, parameter, response } from './operation.ts';
 /** Methods, path, summary, and the names of the query's parameters. */
 type Route = readonly [methods: string, path: string, summary: string, query?: string];
 
-/** Routes whose bodies no proto file describes, by the page of the manual that does. */
+/** The page of the manual that describes the routes of each tag. */
+const PAGES: Readonly<Record<string, string>> = {
+  API: 'guide/api',
+  BACKUP: 'operation/backup',
+  CLUSTERS: 'guide/clusters',
+  DISCOVERY: 'operation/self-hosting',
+  MAINTENANCE: 'operation/metrics',
+  MEMBERS: 'operation/maintenance',
+  METRICS: 'operation/metrics',
+  PROTOCOL: 'reference/protocols',
+  V2: 'reference/protocols',
+};
+
+/** Routes whose bodies no proto file describes, by tag. */
 const ROUTES: Readonly<Record<string, readonly Route[]>> = {
   API: [['get', '/openapi.json', 'This document']],
   PROTOCOL: [['get', '/v3/session', 'Opens a WebSocket for many operations']],
@@ -60,17 +73,17 @@ const V2_ROUTES: Readonly<Record<string, readonly Route[]>> = {
 
 export function otherPaths(hasV2: boolean): Paths {
   const probes = HEALTH_PATHS.map((path): Route => ['get', path, 'The health of a member']);
-  const pages = { ...ROUTES, MAINTENANCE: probes, ...(hasV2 && V2_ROUTES) };
+  const groups = { ...ROUTES, MAINTENANCE: probes, ...(hasV2 && V2_ROUTES) };
   const paths: Paths = {};
-  for (const [page, routes] of Object.entries(pages)) {
-    const manual = `See docs/${page}.md`;
+  for (const [tag, routes] of Object.entries(groups)) {
+    const manual = `See docs/${PAGES[tag]}.md`;
     for (const [methods, path, summary, query] of routes) {
       const parameters = [
         ...(path.match(/(?<=\{)\w+/g) ?? []).map((name) => parameter('path', name, manual)),
         ...(query?.split(' ') ?? []).map((name) => parameter('query', name, manual)),
       ];
       const responses = { '2XX': response(manual), default: response(manual) };
-      const operation = { tags: [page], summary, parameters, responses };
+      const operation = { tags: [tag], summary, parameters, responses };
       const item = Object.fromEntries(methods.split(' ').map((method) => [method, operation]));
       paths[path] = { ...paths[path], ...item };
     }

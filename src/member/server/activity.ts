@@ -6,8 +6,8 @@ import type { EtcdServer } from './etcd_server.ts';
 const RECENT_MS_MIN = 5_000;
 
 /**
- * What keeps the member awake now: see docs/DEPLOYMENT.md. A member knows the requests that it
- * served itself; those of others arrive as messages of the leader.
+ * What keeps the member awake now: see docs/operation/metrics.md. A member knows the requests that
+ * it served itself; those of others arrive as messages of the leader.
  */
 export function activityOf(
   { node, requests, environment }: Pick<EtcdServer, 'node' | 'requests' | 'environment'>,

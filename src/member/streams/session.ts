@@ -56,9 +56,9 @@ interface SavedSession {
 }
 
 /**
- * A client's WebSocket that carries any number of operations (docs/PROTOCOL.md). All operations of
- * a frame begin in the same event, and so join one turn of the member. Responses that become ready
- * in one event leave together, in as few frames as their size allows.
+ * A client's WebSocket that carries any number of operations (docs/reference/protocols.md). All
+ * operations of a frame begin in the same event, and so join one turn of the member. Responses that
+ * become ready in one event leave together, in as few frames as their size allows.
  */
 export class Session implements SocketClient, SessionPort, Bufferer {
   readonly socket: WebSocket;

@@ -17,7 +17,7 @@ export const CloseCode = {
   internalError: 1011,
   serviceRestart: 1012,
   tryAgainLater: 1013,
-  // For sessions: docs/PROTOCOL.md.
+  // For sessions: docs/reference/protocols.md.
   noHello: 4000,
   unknownVersion: 4001,
 } as const;

@@ -18,8 +18,8 @@ import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
 export type Lane = 'grpc' | 'writes' | 'reads' | 'lists';
 
 /**
- * The sessions with a cluster (docs/PROTOCOL.md): calls with the same token share a few of them.
- * Streams that may carry much data have their own session, so that they can be paused.
+ * The sessions with a cluster (docs/reference/protocols.md): calls with the same token share a few
+ * of them. Streams that may carry much data have their own session, so that they can be paused.
  *
  * One shared WebSocket would be slower: the member responds to all operations of a frame in one
  * frame, and would be idle while all clients wait for it.

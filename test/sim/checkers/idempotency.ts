@@ -72,7 +72,7 @@ export class IdempotencyChecker {
     this.#done.set(mapKey(key.digest), { answer, revision, timeMs: Number(timeMs) });
   }
 
-  /** The limit in docs/GUARANTEES.md: by the clocks in the log, minutes have passed. */
+  /** The limit in docs/reference/guarantees.md: by the clocks in the log, minutes have passed. */
   #isOver({ timeMs }: Done, command: Command): boolean {
     const own = Number(command.timeMs);
     const nowMs = command.idempotency?.since === 0n ? Math.max(own, this.#latestMs) : own;

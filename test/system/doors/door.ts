@@ -65,8 +65,8 @@ const OPEN_CODES: readonly number[] = [
 ];
 
 /**
- * The table of failed requests in docs/GUARANTEES.md, as a user reads it. The test does not import
- * the product's rule, because it checks that rule.
+ * The table of failed requests in docs/reference/guarantees.md, as a user reads it. The test does
+ * not import the product's rule, because it checks that rule.
  */
 function saysNotDone(code: number, message: string): boolean {
   return !OPEN_CODES.includes(code) || /^etcdserver: (too many requests|no leader)$/.test(message);

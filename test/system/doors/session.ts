@@ -12,7 +12,7 @@ import { methodNumber } from '../../../src/api/session/methods.ts';
 import { CallError, type Door, pathOf, type Target, type WatchTransport } from './door.ts';
 import { openSocket } from './json.ts';
 
-/** A session, written from docs/PROTOCOL.md and proto/session.proto alone. */
+/** A session, written from docs/reference/protocols.md and proto/session.proto alone. */
 class Session {
   readonly #socket: WebSocket;
   /** Emits each answer under its id, and `close`. */

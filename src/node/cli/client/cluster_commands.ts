@@ -116,7 +116,9 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
     usage: [...names, '[flags]'].join(' '),
     flags: [...flags, ...SHARED],
     formats: FORMATS,
-    notes: ['Instead of the token, a user of the deployment may log in: see docs/CLUSTERS.md.'],
+    notes: [
+      'Instead of the token, a user of the deployment may log in: see docs/guide/clusters.md.',
+    ],
     run: async (task) => {
       const [name = '', second = ''] = task.args;
       const request = read(task, name, second);

@@ -20,7 +20,7 @@ export const commands: Commands = {
       },
     ],
     notes: [
-      'The figures are those of /metrics: docs/METRICS.md explains them.',
+      'The figures are those of /metrics: docs/operation/metrics.md explains them.',
       'The sums include the named clusters, which need a credential such as EDGETCD_OPERATOR_TOKEN.',
       'Where clients log in, the user needs the role root.',
     ],

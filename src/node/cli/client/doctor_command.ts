@@ -99,7 +99,10 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
   await check('alarms', async () => {
     const alarms = await etcd.maintenance.alarms();
     for (const { memberID, alarm } of alarms) {
-      report('FAIL', `${memberID.toString(16)} has the alarm ${alarm}: see docs/MAINTENANCE.md`);
+      report(
+        'FAIL',
+        `${memberID.toString(16)} has the alarm ${alarm}: see docs/operation/maintenance.md`,
+      );
     }
     if (alarms.length === 0) report('ok', 'there are no alarms');
   });
@@ -134,5 +137,5 @@ async function compareData(task: Task, report: Report): Promise<void> {
     }
   }
   if (hashes.size === 1) report('ok', `all members have the same data at ${header?.revision}`);
-  else report('FAIL', 'the members have different data: see docs/MAINTENANCE.md');
+  else report('FAIL', 'the members have different data: see docs/operation/maintenance.md');
 }

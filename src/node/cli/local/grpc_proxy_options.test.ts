@@ -63,7 +63,10 @@ it.each([
 
 it('explains every flag, as does the document', () => {
   const output = helpText(GRPC_PROXY);
-  const document = readFileSync(new URL('../../../../docs/GRPC.md', import.meta.url), 'utf8');
+  const document = readFileSync(
+    new URL('../../../../docs/reference/protocols.md', import.meta.url),
+    'utf8',
+  );
   const flags = ['--endpoints', '--listen', '--cert-file', '--key-file', '--trusted-ca-file'];
   const known = [...output.matchAll(/^ +(--[a-z-]+)/gm)].map(([, flag]) => flag);
   expect(known).toEqual(expect.arrayContaining(flags));

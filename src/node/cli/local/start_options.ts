@@ -58,7 +58,7 @@ export const START: Command = {
   ]),
   notes: [
     "The other members' ports are 20000, 30000 … higher than the first, or next to it. Each flag --a-b",
-    'of etcd is also the variable ETCD_A_B; docs/CONFIGURATION.md lists all variables.',
+    'of etcd is also the variable ETCD_A_B; docs/reference/configuration.md lists all variables.',
   ],
   examples: [
     'npm start',

@@ -24,7 +24,7 @@ const DEV: Command = {
         {
           flag: 'conditions',
           value: '<file>',
-          meaning: 'Add distances and faults as on Cloudflare: see docs/DEPLOYMENT.md',
+          meaning: 'Add distances and faults as on Cloudflare: see docs/operation/cloudflare.md',
         },
         ...WRANGLER_FLAGS,
       ],
