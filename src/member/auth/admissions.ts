@@ -2,7 +2,7 @@ import { hasEnded } from '../../api/admission.ts';
 import type { Admission, CallContext, Sponsor } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
-import { Cache } from '../../state/lru_cache.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 

@@ -5,7 +5,7 @@ import { certifiedName, isCertificateToken } from '../../api/certificate_token.t
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits, requestTimeoutMs } from '../../config.ts';
 import { toHex } from '../../lib/bytes.ts';
-import { Cache } from '../../state/lru_cache.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { FrameCaller } from '../../transport/frame.ts';
 import type { MemberEnvironment } from '../environment.ts';

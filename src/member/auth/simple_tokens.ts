@@ -1,6 +1,6 @@
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import { Cache } from '../../state/lru_cache.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 const LENGTH = 16;

@@ -1,7 +1,7 @@
 import { limits } from '../../config.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 import { BufferedTable } from '../buffered_table.ts';
-import { Cache } from '../lru_cache.ts';
 import { prefixRange } from '../mvcc/key_range.ts';
 import { BYTES_CODEC } from '../row_codec.ts';
 import type { TableStore } from '../table_store.ts';

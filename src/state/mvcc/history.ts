@@ -2,7 +2,7 @@ import { limits } from '../../config.ts';
 import { assert, must } from '../../lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import { EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
-import { Cache } from '../lru_cache.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 import type { Row, TableStore } from '../table_store.ts';
 import { HistoryRow } from './history_row.ts';
 import type { HistoryVersion } from './history_version.ts';

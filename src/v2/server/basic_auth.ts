@@ -5,8 +5,8 @@ import type { BasicCredentials } from '../../api/v2/v2_call.ts';
 import { insufficientCredentials } from '../../api/v2/v2_error.ts';
 import { limits } from '../../config.ts';
 import { toHex, utf8 } from '../../lib/bytes.ts';
+import { Cache } from '../../lib/lru_cache.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
-import { Cache } from '../../state/lru_cache.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
