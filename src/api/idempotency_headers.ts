@@ -1,5 +1,14 @@
 import { EtcdError } from './error.ts';
-import type { IdempotencyKey } from './idempotency.ts';
+import { IDEMPOTENCY_KEY, type IdempotencyKey, takesIdempotencyKey } from './idempotency.ts';
+
+/**
+ * Whether this HTTP method calls the API. A write with an idempotency key may use PUT, which a
+ * server that would ignore the key rejects.
+ */
+export function isCallMethod(method: string, path: string, headers: Pick<Headers, 'has'>): boolean {
+  if (method !== 'PUT') return method === 'POST';
+  return takesIdempotencyKey(path) && headers.has(IDEMPOTENCY_KEY);
+}
 
 /**
  * Reads the values of the two headers, or of gRPC's metadata. The member checks the key itself.

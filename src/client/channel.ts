@@ -26,6 +26,8 @@ export interface CallContext {
   /** Aborts the call for its caller. The server may still execute a request in flight. */
   readonly signal: AbortSignal | null;
   readonly idempotency?: IdempotencyKey;
+  /** The server may ignore the idempotency key, because the client will not repeat the write. */
+  readonly isKeyOptional?: boolean;
   /** Of a stream in a session: gets the function that sends a ping. */
   readonly onSocket?: ((ping: () => void) => void) | undefined;
 }

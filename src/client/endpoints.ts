@@ -20,6 +20,8 @@ export class Endpoint {
   readonly channel: Channel;
   /** The long-running calls at this endpoint. */
   readonly lasting = new Set<HangUp>();
+  /** Until then the client assumes that the server still knows no idempotency keys. */
+  keylessUntilMs = 0;
   #open = 0;
   /** Start of the current silence: the last response, or the start of the first pending call. */
   #silentSinceMs = 0;

@@ -30,8 +30,8 @@ export class HttpChannel implements Channel {
     request: Encoded,
     context: CallContext,
   ): Promise<UnaryMethods[P]['response']> {
-    // A server without idempotency keys takes only POST.
-    const method = context.idempotency?.since ? 'PUT' : 'POST';
+    // A server that would ignore the idempotency key takes only POST.
+    const method = context.idempotency && !context.isKeyOptional ? 'PUT' : 'POST';
     const json = await this.#exchange(method, path, request, context);
     return this.#decoded(path, json) as UnaryMethods[P]['response'];
   }

@@ -40,7 +40,8 @@ describe('a permanent error', () => {
     const error = await failure(servers.open().put('a').value('1'));
     expect(error).toMatchObject({ code: Code.unimplemented, outcome: 'none' });
     expect(String(error)).toMatch(/http:\/\/a\.test.*option endpoints/);
-    expect(servers.asked.length).toBe(1);
+    // By PUT, and by POST as for etcd.
+    expect(servers.asked.length).toBe(2);
     await expect(servers.open().watch().create()).rejects.toThrow('option endpoints');
   });
 

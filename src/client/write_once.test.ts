@@ -38,7 +38,7 @@ describe('a write whose response is lost', () => {
     const [, { key } = {}] = seen;
     expect(key).not.toBe(seen[0]?.key);
     const repeat = { method: 'PUT', key, since: '1' };
-    expect(seen.slice(1)).toEqual([{ method: 'POST', key, since: undefined }, repeat, repeat]);
+    expect(seen.slice(1)).toEqual([{ method: 'PUT', key, since: undefined }, repeat, repeat]);
   });
 
   it.each([
@@ -81,7 +81,7 @@ describe('a write whose response is lost', () => {
     const { seen, open } = script(busy, well);
     using etcd = open();
     await etcd.put('a', '1', { idempotencyKey: 'mine' });
-    expect(seen).toEqual(Array(2).fill({ method: 'POST', key: 'mine', since: undefined }));
+    expect(seen).toEqual(Array(2).fill({ method: 'PUT', key: 'mine', since: undefined }));
   });
 
   it('keeps its own error at a server that knows no keys', async () => {
@@ -89,7 +89,27 @@ describe('a write whose response is lost', () => {
     using etcd = open();
     const message = expect.stringMatching(/connection was lost/);
     expect(await failure(etcd.put('a', '1'))).toMatchObject({ outcome: 'unknown', message });
-    expect(seen.map(({ method }) => method)).toEqual(['POST', 'PUT']);
+    expect(seen.map(({ method }) => method)).toEqual(['PUT', 'POST']);
+  });
+
+  it('is not repeated at a new gateway if an old one may have dropped its key', async () => {
+    const { seen, open } = script(postOnly(lost), postOnly(lost), well);
+    using etcd = open();
+    expect(await failure(etcd.put('a', '1'))).toMatchObject({ outcome: 'unknown' });
+    expect(seen).toHaveLength(2);
+  });
+
+  it('is repeated again a minute after the upgrade of its server', async () => {
+    vi.useFakeTimers();
+    const { seen, open } = script(postOnly(well), well, well, lost, well);
+    using etcd = open();
+    await etcd.put('a', '1');
+    await etcd.put('a', '2');
+    await vi.advanceTimersByTimeAsync(60_000);
+    const put = etcd.put('a', '3');
+    await vi.advanceTimersByTimeAsync(1_000);
+    await put;
+    expect(seen.map(({ method }) => method)).toEqual(['PUT', 'POST', 'POST', 'PUT', 'PUT']);
   });
 
   it('keeps its key out of the check why a session does not open', async () => {

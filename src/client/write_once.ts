@@ -15,10 +15,14 @@ interface Seen {
 /** Makes one attempt. */
 export type Try<T> = (endpoint: Endpoint, context: CallContext) => Promise<T>;
 
+/** After this time the client tries again whether a server has been upgraded. */
+const KEYLESS_MS = 60_000;
+
 /**
  * The attempts of a write with an idempotency key. Once an attempt has an unknown outcome, the
- * later ones are repeats. They have a form that a server without idempotency keys rejects, so the
- * client need not know its server, and the write is never applied twice.
+ * later ones are repeats. All have a form that a gateway without idempotency keys rejects, because
+ * old and new gateways serve one address during an upgrade. After such a rejection the client sends
+ * the write in etcd's form, and does not repeat that.
  */
 export class WriteOnce<T> {
   readonly #send: Try<T>;
@@ -33,6 +37,8 @@ export class WriteOnce<T> {
   #token: string | null = null;
   /** Aborts that attempt, if it may still run. */
   #running: HangUp | null = null;
+  /** Whether the server may have ignored the key of that attempt. */
+  #isKeyOptional = false;
 
   /** @param seen before the first attempt @param deadlineMs of the whole call */
   constructor(send: Try<T>, key: string, seen: Seen, tokens: Tokens, deadlineMs: number) {
@@ -60,13 +66,32 @@ export class WriteOnce<T> {
     this.#running?.abort();
   }
 
-  /** It runs on after its share of the time, because the server may accept no repeat. */
   async #first(endpoint: Endpoint, context: CallContext): Promise<T> {
+    this.#isKeyOptional = nowMs() < endpoint.keylessUntilMs;
+    try {
+      return await this.#sendFirst(endpoint, context);
+    } catch (error) {
+      if (this.#isKeyOptional || !(error instanceof EtcdError && isUnsupported(error))) throw error;
+      this.#isKeyOptional = true;
+      endpoint.keylessUntilMs = nowMs() + KEYLESS_MS;
+      return this.#sendFirst(endpoint, context);
+    }
+  }
+
+  /** It runs on after its share of the time, because the server may accept no repeat. */
+  async #sendFirst(endpoint: Endpoint, context: CallContext): Promise<T> {
+    const isKeyOptional = this.#isKeyOptional;
     const deadlineMs = this.#deadlineMs;
     const idempotency = { key: this.#key, since: 0 };
     const running = context.deadlineMs < deadlineMs ? new HangUp(Infinity, context.signal) : null;
     const { signal } = running ?? context;
-    const sent = this.#send(endpoint, { ...context, deadlineMs, signal, idempotency });
+    const sent = this.#send(endpoint, {
+      ...context,
+      deadlineMs,
+      signal,
+      idempotency,
+      isKeyOptional,
+    });
     try {
       return await (running ? within(sent, context, 'unknown') : sent);
     } catch (error) {
@@ -82,6 +107,11 @@ export class WriteOnce<T> {
   }
 
   #repeat(first: Promise<T>, endpoint: Endpoint, context: CallContext): Promise<T> {
+    if (this.#isKeyOptional) {
+      return Promise.reject(
+        new EtcdError(Code.unimplemented, 'the server takes no repeat', 'none'),
+      );
+    }
     // The cluster may have forgotten the key by now. No further attempt follows this code.
     if (nowMs() > this.#lastRepeatMs) {
       return Promise.reject(new EtcdError(Code.unknown, deadlineExceeded().message, 'unknown'));

@@ -1,7 +1,7 @@
 import { type Context, Hono } from 'hono';
 import { ANONYMOUS, type MemberRpc } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
-import { IDEMPOTENCY_SINCE, takesIdempotencyKey } from '../api/idempotency.ts';
+import { isCallMethod } from '../api/idempotency_headers.ts';
 import { PORT_HEADER } from '../api/member_port.ts';
 import { methodOf, waits } from '../api/methods.ts';
 import { limits } from '../config.ts';
@@ -118,7 +118,7 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   // middleware chain. The API's own table determines which methods exist.
   const app = new Hono<Bindings>({ getPath: requestPath });
   app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
-  app.post('/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
+  app.on(['POST', 'PUT'], '/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
   app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
   app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
   app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
@@ -137,11 +137,7 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   }
   for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
   app.post('/metrics', (c) => status(c, siteOf(c.env)));
-  app.notFound((c) =>
-    isRepeat(c.req.raw, c.req.path)
-      ? method(c, siteOf(c.env), methodBody, largeBodies)
-      : sized(c.req.raw, fallback(c, siteOf, methodBody)),
-  );
+  app.notFound((c) => sized(c.req.raw, fallback(c, siteOf, methodBody)));
   app.onError(failure);
   return { app, clusters };
 }
@@ -181,11 +177,6 @@ function completed<T>(response: T | Promise<T>, context?: ExecutionContext): T |
   return response;
 }
 
-/** A client may send the repeat of a write by PUT, which servers without such keys reject. */
-function isRepeat({ method, headers }: Request, path: string): boolean {
-  return method === 'PUT' && takesIdempotencyKey(path) && headers.has(IDEMPOTENCY_SINCE);
-}
-
 /** Serves one method of the v3 API. */
 async function method(
   c: Context<Bindings>,
@@ -196,7 +187,8 @@ async function method(
   const request = c.req.raw;
   const path = c.req.path;
   const called = methodOf(path);
-  if (called === undefined || isOverridden(request)) return unrouted(request, path);
+  const isCall = isCallMethod(request.method, path, request.headers) && !isOverridden(request);
+  if (called === undefined || !isCall) return unrouted(request, path);
   const given = admitted(callContext(request.headers), site);
   const context = withQuery(given, requestQuery(request));
   if (called.kind !== 'unary') {

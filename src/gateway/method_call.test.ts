@@ -42,8 +42,9 @@ describe('a write with an idempotency key', () => {
 
   it.each([
     [{ ...KEYED, 'idempotency-since': '3' }, 200],
-    [KEYED, 405],
-    [{ 'idempotency-since': '3' }, 400],
+    [KEYED, 200],
+    [{}, 405],
+    [{ 'idempotency-since': '3' }, 405],
     [{ ...KEYED, 'idempotency-since': '0' }, 400],
   ])('by PUT with %j gets %i', async (headers, status) => {
     const response = await new FakeMembers().fetch('/v3/kv/put', { method: 'PUT', headers });

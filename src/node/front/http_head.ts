@@ -1,5 +1,6 @@
 import type { CallContext } from '../../api/call.ts';
 import { IDEMPOTENCY_KEY } from '../../api/idempotency.ts';
+import { isCallMethod } from '../../api/idempotency_headers.ts';
 import { type Method, methodOf } from '../../api/methods.ts';
 import { httpLimits } from '../../config/http.ts';
 import { callContext } from '../../gateway/call_context.ts';
@@ -107,7 +108,8 @@ function parseHead(text: string, isLoopback: boolean): PlainHead | null {
     return null;
   }
   const isRebound = isLoopback && isRebindable(host.toLowerCase().replace(/:\d+$/, ''));
-  const isCall = method === 'POST' && length !== undefined && SESSION_PATH.test(target);
+  const isCall =
+    isCallMethod(method, target, headers) && length !== undefined && SESSION_PATH.test(target);
   const call = isCall && !isRebound ? callOf(target, headers) : null;
   return { bodyBytes: Number(length ?? 0), isUpgrade, call };
 }
