@@ -51,6 +51,7 @@ describe.each<readonly [Release, Release]>([
             name: 'members',
             script: await releases[members](),
             durableObjects: { MEMBER },
+            unsafeDirectSockets: [{ host: HOST, port: 0 }],
           },
         ],
         host: HOST,
@@ -73,6 +74,20 @@ describe.each<readonly [Release, Release]>([
     expect(await get(url, 'text')).toBe('blue');
     await call(url, '/v3/kv/deleterange', { key_utf8: 'te', prefix: true });
     expect(await get(url, 'text')).toBeNull();
+  });
+
+  it('applies a write once, although its repeat would reach the other gateway', async () => {
+    const other = (await miniflare.unsafeGetDirectURL('members')).origin;
+    let isLost = false;
+    const loseOnce = async (input: string, init?: RequestInit) => {
+      const response = await fetch(isLost ? input.replace(url, other) : input, init);
+      if (isLost || !response.ok) return response;
+      isLost = true;
+      throw new TypeError('terminated');
+    };
+    using etcd = new Etcd({ endpoints: [url], fetch: loseOnce });
+    await expect(etcd.put('once', '1')).rejects.toMatchObject({ outcome: 'unknown' });
+    expect((await etcd.range('once')).kvs).toMatchObject([{ version: 1 }]);
   });
 
   it('serves the v2 API, also a request that waits', async () => {
