@@ -3,7 +3,12 @@
  * Worker; `createGateway` serves the cluster from a Worker of one's own. The published types are in
  * package/index.d.ts.
  */
-export { createGateway, type Gateway, type GatewayOptions } from './gateway/app.ts';
+export {
+  type BindingOptions,
+  createGateway,
+  type Gateway,
+  type GatewayOptions,
+} from './gateway/app.ts';
 export type { ClusterTarget } from './gateway/clusters/cluster_router.ts';
 export type { GatewayEnv as Env, MemberNamespace } from './gateway/gateway_config.ts';
 export { default, EtcdMember } from './worker.ts';

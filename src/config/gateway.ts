@@ -15,4 +15,16 @@ export const gatewayLimits = {
    * seconds.
    */
   overloadMs: 5_000,
+  /** Members whose times differ by no more share the reads. In one location it is 2 ms. */
+  equallyNearMs: 5,
+  /**
+   * So many calls in a row must contradict the table of round trips before their time replaces it.
+   * The first one may have started the member, and the second one may have met an election.
+   */
+  timedCallsMin: 4,
+  /** After this time without a call the table counts again, so a slow member gets another try. */
+  timedCallsLastMs: 600_000,
+  /** A measured time contradicts the table if it differs by more than both of these. */
+  tableErrorMs: 20,
+  tableErrorShare: 0.2,
 } as const;

@@ -21,6 +21,7 @@ import { complaintAboutPage, refusedPage } from './foreign_page.ts';
 import type { GatewayEnv } from './gateway_config.ts';
 import { sized } from './head.ts';
 import { rejectHost } from './host_whitelist.ts';
+import { type Invocation, setInvocation } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
 import { LargeBodies } from './large_bodies.ts';
 import { respondWhenDone } from './long_call.ts';
@@ -57,14 +58,17 @@ export interface GatewayOptions {
   readonly bodyTimeoutMs?: number;
 }
 
+/** What the embedding Worker says about its calls. */
+export type BindingOptions = Invocation | (Invocation & ClusterTarget);
+
 export interface Gateway {
   fetch(
     request: Request,
     env: GatewayEnv,
-    context?: ExecutionContext | ClusterTarget,
+    context?: ExecutionContext | BindingOptions,
   ): Promise<Response>;
   /** Connects a client in the same Worker, as a service binding to another one would. */
-  binding(env: GatewayEnv, target?: ClusterTarget): Pick<Fetcher, 'fetch'>;
+  binding(env: GatewayEnv, options?: BindingOptions): Pick<Fetcher, 'fetch'>;
 }
 
 /**
@@ -78,9 +82,11 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const route = async (
     request: Request,
     env: GatewayEnv,
-    context?: ExecutionContext | ClusterTarget,
+    given: ExecutionContext | BindingOptions = {},
   ): Promise<Response> => {
-    if (isTarget(context)) return clusters.serveFor(request, env, context).catch(failure);
+    const context = 'waitUntil' in given ? given : undefined;
+    setInvocation(request, 'waitUntil' in given ? { context } : given);
+    if (isTarget(given)) return clusters.serveFor(request, env, given).catch(failure);
     const refused = await refusal(request, env, siteOf).catch(failure);
     return refused ?? completed(app.fetch(request, env, context), context);
   };
@@ -99,9 +105,8 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   };
   return {
     fetch: serve,
-    binding: (env, target) => ({
-      fetch: (input, init) =>
-        serve(requestOf(input, init), env, isTarget(target) ? target : undefined),
+    binding: (env, given) => ({
+      fetch: (input, init) => serve(requestOf(input, init), env, given),
     }),
   };
 }
@@ -147,8 +152,8 @@ function forbidCaching({ status, headers }: Response): void {
   if (status !== 101 && !headers.has('cache-control')) headers.set('Cache-Control', 'no-store');
 }
 
-function isTarget(context?: ExecutionContext | ClusterTarget): context is ClusterTarget {
-  return context !== undefined && ('cluster' in context || 'role' in context);
+function isTarget(given: object): given is ClusterTarget {
+  return 'cluster' in given || 'role' in given;
 }
 
 /** The error for a request whose port, host or page may not use the deployment; null if it may. */
@@ -203,7 +208,7 @@ async function method(
   }
   const reply = await largeBodies.run(request, async () => {
     const body = await readBody();
-    const destination = callDestination(request, path);
+    const destination = callDestination(request, path, body);
     return callMethod(site.cluster, destination, path, body, { ...context, pieces: 'json' });
   });
   if (reply.retry) return notExecutedResponse(reply);

@@ -65,7 +65,7 @@ describe('the members known to the gateway', () => {
     known.learn({ leader: 'm4', members: [hint('m1'), hint('m4', true, 'weur')] });
     expect(known.has('m4')).toBe(true);
     expect(known.preferred).toBe('m1');
-    expect(known.nearest('EU')).toBe('m1');
+    expect(known.nearest({ continent: 'EU' })).toBe('m1');
     expect(known.another(['m1'])).toBeNull();
   });
 
@@ -75,7 +75,7 @@ describe('the members known to the gateway', () => {
     known.learn({ leader: null, members: added });
     for (const name of ['m1', 'm4', 'm5', 'm6']) known.stub(name);
     expect(places).toEqual(['enam', 'weur', 'apac', undefined]);
-    expect(known.nearest('EU')).toBe('m4');
+    expect(known.nearest({ continent: 'EU' })).toBe('m4');
   });
 
   it('are in the jurisdiction of the deployment', () => {
@@ -98,7 +98,7 @@ describe('the members known to the gateway', () => {
     const ends: (() => void)[] = [];
     const read = (count: number, continent?: string) =>
       Array.from({ length: count }, () => {
-        const member = known.reader(continent);
+        const member = known.reader({ continent });
         ends.push(known.load.started(member));
         return member;
       });
@@ -113,12 +113,14 @@ describe('the members known to the gateway', () => {
 
   it('do not send reads to another continent unless the nearest member is overloaded', () => {
     const known = cluster({ ETCD_LOCATION_HINTS: 'm1=enam,m2=weur,m3=afr' });
-    for (let i = 0; i < 50; i++) known.load.started(known.reader('NA'));
+    for (let i = 0; i < 50; i++) known.load.started(known.reader({ continent: 'NA' }));
     expect(known.load.callsTo('m1')).toBe(50);
     known.load.spare('m1');
-    expect(known.reader('NA')).toMatch(/m2|m3/);
+    expect(known.reader({ continent: 'NA' })).toMatch(/m2|m3/);
     // Nothing is created in Africa: both others are in Western Europe.
-    expect(new Set([known.reader('EU'), known.reader('EU')])).toEqual(new Set(['m2', 'm3']));
+    expect(new Set([known.reader({ continent: 'EU' }), known.reader({ continent: 'EU' })])).toEqual(
+      new Set(['m2', 'm3']),
+    );
   });
 
   it('are requested when a client names an unknown one, but not every time', async () => {

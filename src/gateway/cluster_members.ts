@@ -1,12 +1,13 @@
 import type { MemberRpc } from '../api/call.ts';
 import type { ClusterPlan } from '../api/clusters/options.ts';
 import { type Jurisdiction, objectsIn } from '../api/placement/jurisdiction.ts';
-import { isLocation, type Location } from '../api/placement/location.ts';
+import { type HostLocation, hostOf, isLocation, type Location } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
-import { nearestMembers } from '../api/placement/round_trips.ts';
+import { type Origin, placeOf } from '../api/placement/origin.ts';
 import { type Feature, isEnabled } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert, must } from '../lib/assert.ts';
+import { Distances, type Layout, type Timing } from './distances.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
 
@@ -58,6 +59,11 @@ export class Cluster {
   #refreshedMs: number | null = null;
   /** As last reported by a member; 0 before that. */
   #featureLevel = 0;
+  /** As last reported by a member. */
+  #leader: string | null = null;
+  /** Made from the fields above when it is needed; null after one of them has changed. */
+  #layout: Layout | null = null;
+  readonly #distances = new Distances();
   readonly load = new MemberLoad();
 
   /** @param origin null for the deployment's own cluster, which always exists */
@@ -80,8 +86,8 @@ export class Cluster {
    * The member for a write: the leader, unless it was overloaded a moment ago. A new gateway does
    * not know the leader, and sends a write to the nearest member, which forwards it.
    */
-  writer(continent: string | undefined): string {
-    if (this.#isNew) return this.nearest(continent);
+  writer(origin: Origin | undefined): string {
+    if (this.#isNew) return this.nearest(origin);
     return this.#preferredOf(this.load.free(this.#members));
   }
 
@@ -94,19 +100,27 @@ export class Cluster {
     return this.#members.includes(member) || this.#learners.includes(member);
   }
 
-  /** The member for streams: the nearest to the client, or the preferred one if it is as near. */
-  nearest(continent: string | undefined): string {
-    return this.#preferredOf(this.#nearby(continent));
+  /**
+   * The member for streams: the nearest to the client, or the preferred one if it is as near.
+   * @param confirms the member's time for a read index counts as well
+   */
+  nearest(origin: Origin | undefined, confirms = false): string {
+    return this.#preferredOf(this.#nearby(origin, confirms));
   }
 
   /**
    * The member for a read. The leader needs the fewest messages for one, so it gets the reads of a
    * quiet client, if it is as near as others. Under load, all members at that distance share them.
    */
-  reader(continent: string | undefined): string {
-    const near = this.#nearby(continent);
+  reader(origin: Origin | undefined, confirms = false): string {
+    const near = this.#nearby(origin, confirms);
     const isQuiet = this.load.callsTo(this.#preferred) < limits.leaderCallsMin;
     return isQuiet ? this.#preferredOf(near) : this.load.least(near);
+  }
+
+  /** Records how long a read took at a member. */
+  timed(member: string, timing: Timing): void {
+    this.#distances.record(member, timing, Date.now());
   }
 
   /** Whether all members know the feature. */
@@ -130,6 +144,9 @@ export class Cluster {
     if (leader === null || !this.#members.includes(leader)) return;
     this.#preferred = leader;
     this.#isNew = false;
+    if (leader === this.#leader) return;
+    this.#leader = leader;
+    this.#layoutChanged();
   }
 
   /** Records that a member was unreachable, so that the next write goes to another one. */
@@ -195,6 +212,7 @@ export class Cluster {
   moveTo(place: Pick<ClusterPlan, 'jurisdiction'> & Partial<Pick<ClusterPlan, 'members'>>): void {
     this.#jurisdiction = place.jurisdiction;
     if (place.members !== undefined) this.#locations = locationsOf(place.members, new Map());
+    this.#layoutChanged();
   }
 
   /** A member has reported that its cluster does not exist: creates it. @throws EtcdError */
@@ -221,11 +239,18 @@ export class Cluster {
    * The members that are nearest to the client, of those that the platform has not just reported as
    * overloaded. Without locations these are all, because the platform creates them in one place.
    */
-  #nearby(continent: string | undefined): readonly string[] {
+  #nearby(origin: Origin | undefined, confirms: boolean): readonly string[] {
     const free = this.load.free(this.#members);
-    if (this.#locations.size === 0) return free;
-    const near = nearestMembers(free, this.#locations, continent);
+    const from = this.#locations.size === 0 ? null : placeOf(origin);
+    if (from === null) return free;
+    this.#layout ??= layoutOf(this.#members, this.#locations, this.#leader);
+    const near = this.#distances.fastest(free, this.#layout, { from, confirms }, Date.now());
     return near.length > 0 ? near : free;
+  }
+
+  #layoutChanged(): void {
+    this.#layout = null;
+    this.#distances.layoutChanged();
   }
 
   #follow(members: readonly MemberHint[]): void {
@@ -237,10 +262,23 @@ export class Cluster {
     this.#members = voters;
     this.#learners = members.filter(({ isLearner }) => isLearner).map(({ name }) => name);
     this.#locations = locationsOf(members, this.#settings.locations);
+    this.#layoutChanged();
     if (!voters.includes(this.#preferred)) {
       this.#preferred = must(voters[0], 'a cluster has a member');
     }
   }
+}
+
+function layoutOf(
+  voters: readonly string[],
+  locations: ReadonlyMap<string, Location>,
+  leader: string | null,
+): Layout {
+  const hosts = new Map<string, HostLocation>();
+  for (const [name, location] of locations) {
+    if (voters.includes(name)) hosts.set(name, hostOf(location));
+  }
+  return { hosts, quorum: Math.floor(voters.length / 2) + 1, leader };
 }
 
 /** Whether the list is unchanged, as in most responses. */

@@ -141,7 +141,7 @@ function ask(
   { path, body, context }: { path: string; body: string; context: CallContext },
   pieces: NonNullable<CallContext['pieces']>,
 ): Promise<CallReply> {
-  const destination = callDestination(request, path);
+  const destination = callDestination(request, path, body);
   if (!waits(path))
     return callMethod(site.cluster, destination, path, body, { ...context, pieces });
   return callWithFailover(site.cluster, destination, (member) =>

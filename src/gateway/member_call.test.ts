@@ -37,7 +37,7 @@ describe('routing', () => {
     expect(members.asked).toEqual(['m1', 'm1']);
   });
 
-  it('sends reads to the member nearest to the client, but not writes', async () => {
+  it('sends reads to the member that is fastest for the client, but not writes', async () => {
     const members = new FakeMembers({ ETCD_LOCATION_HINTS: 'm1=enam,m2=weur,m3=apac' });
     const from = (continent: string, path: string) => {
       const request = new Request(`http://edge.example${path}`, { method: 'POST', body: '{}' });
@@ -50,8 +50,8 @@ describe('routing', () => {
     await from('AF', RANGE);
     await from('EU', PUT);
     await from('XX', RANGE);
-    expect(members.asked).toEqual(['m2', 'm3', 'm2', 'm1', 'm1']);
-    expect(members.hints).toEqual(['weur', 'apac', 'weur', 'enam', 'enam']);
+    expect(members.asked).toEqual(['m2', 'm2', 'm2', 'm1', 'm1']);
+    expect(members.hints).toEqual(['weur', 'weur', 'weur', 'enam', 'enam']);
   });
 
   it('considers western Europe nearer to Asia than eastern Europe', async () => {

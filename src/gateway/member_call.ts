@@ -1,11 +1,13 @@
 import type { MemberRpc } from '../api/call.ts';
 import { Code, ERRORS, EtcdError } from '../api/error.ts';
 import { mayRepeat, outcomeOfError, outcomeOfPlatformError } from '../api/outcome.ts';
+import type { Origin } from '../api/placement/origin.ts';
 import { isRead } from '../api/read_methods.ts';
 import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
 import { pause } from '../lib/timers.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
+import { originOf } from './invocation.ts';
 
 /**
  * Whether the method hashes a password. That takes long, and members of one deployment may share a
@@ -21,8 +23,10 @@ export interface RoutingHints {
   readonly read: boolean;
   /** The only member that may serve the request, from X-Etcd-Endpoint. */
   readonly endpoint: string | null;
-  /** The continent from which the request came, if the platform provides it. */
-  readonly continent: string | undefined;
+  /** Where the request came from, if the platform provides it. */
+  readonly origin: Origin | undefined;
+  /** The member will need a read index, so a near one may be slower than one near the leader. */
+  readonly confirms?: boolean;
   /** The gateway prefers a member other than the leader. */
   readonly avoidLeader: boolean;
   /** The gateway prefers the same member each time, whichever leads. */
@@ -37,26 +41,27 @@ export interface RoutingHints {
 export const ANYWHERE: RoutingHints = {
   read: false,
   endpoint: null,
-  continent: undefined,
+  origin: undefined,
   avoidLeader: false,
   shared: false,
 };
 
+/** The gateway does not parse a body. A wrong guess only costs time. */
+const SERIALIZABLE = /"serializable"\s*:\s*true/;
+
 /** Where a unary call of the v3 API should go. */
-export function callDestination(request: Request, path: string): RoutingHints {
+export function callDestination(request: Request, path: string, body: string): RoutingHints {
   const read = isRead(path);
-  return { ...destinationOf(request, read), avoidLeader: isCpuHeavy(path), shared: read };
+  const confirms = read && !SERIALIZABLE.test(body);
+  return { ...destinationOf(request, read), avoidLeader: isCpuHeavy(path), shared: read, confirms };
 }
 
 /** Reads the destination from a request. */
 export function destinationOf(request: Request, read: boolean): RoutingHints {
-  const cf: unknown = request.cf;
-  const continent =
-    typeof cf === 'object' && cf !== null && 'continent' in cf ? cf.continent : undefined;
   return {
     read,
     endpoint: request.headers.get('x-etcd-endpoint'),
-    continent: typeof continent === 'string' ? continent : undefined,
+    origin: originOf(request),
     avoidLeader: false,
     shared: false,
   };
@@ -72,6 +77,7 @@ const PLATFORM_RETRY = { timeoutMs: limits.objectRetryMs } as const;
 interface Reply extends ClusterHints {
   readonly retry: boolean;
   readonly isAbsent?: boolean;
+  readonly servedMs?: number;
 }
 
 /**
@@ -138,10 +144,16 @@ async function callMembers<T extends Reply>(
   while (member !== null) {
     tried.push(member);
     const ended = cluster.load.started(member);
+    const startMs = Date.now();
     try {
       const isLast = !destination.read || endpoint !== null || cluster.another(tried) === null;
       const reply = await ask(isLast ? cluster.stub(member, PLATFORM_RETRY) : cluster.stub(member));
       cluster.learn(reply);
+      const { servedMs } = reply;
+      if (servedMs !== undefined) {
+        const wayMs = Date.now() - startMs - servedMs;
+        cluster.timed(member, { wayMs, confirmMs: destination.confirms ? servedMs : null });
+      }
       if (!reply.retry) return reply;
       cluster.load.failed(member);
       // If the first member has no cluster yet, the others only wait for it.
@@ -167,13 +179,13 @@ async function callMembers<T extends Reply>(
 }
 
 function firstMember(cluster: Cluster, destination: RoutingHints): string {
-  const { read, endpoint, continent, avoidLeader, shared } = destination;
+  const { read, endpoint, origin, confirms, avoidLeader, shared } = destination;
   if (endpoint !== null) return endpoint;
   if (destination.isScrape) return must(cluster.names[0], 'a cluster has a member');
   const other = avoidLeader ? cluster.another([cluster.preferred]) : null;
   if (other !== null) return other;
-  if (!read) return cluster.writer(continent);
-  return shared ? cluster.reader(continent) : cluster.nearest(continent);
+  if (!read) return cluster.writer(origin);
+  return shared ? cluster.reader(origin, confirms) : cluster.nearest(origin, confirms);
 }
 
 function memberNotFound(): EtcdError {

@@ -9,6 +9,8 @@ import {
 import { CORS_HEADERS } from './cors.ts';
 import type { Deployment } from './deployment.ts';
 import { callWithFailover, destinationOf, type RoutingHints } from './member_call.ts';
+import { Parameters } from './parameters.ts';
+import { requestQuery } from './path.ts';
 import type { PiecewiseBody } from './pieces.ts';
 
 /** A member's Response with its hints. */
@@ -75,11 +77,16 @@ export async function openSocket(
 
 /**
  * Streams go to the same member as reads. A session also has writes, which are fastest at the
- * leader.
+ * leader, unless its client prefers reads. @throws EtcdError
  */
 function socketDestination(request: Request, path: string): RoutingHints {
   const destination = destinationOf(request, true);
-  return path === SESSION_PATH ? { ...destination, continent: undefined } : destination;
+  if (path !== SESSION_PATH) return destination;
+  const query = new Parameters(requestQuery(request));
+  const preference = query.text('prefer') ?? 'writes';
+  if (preference === 'reads') return { ...destination, confirms: true };
+  if (preference === 'writes') return { ...destination, origin: undefined };
+  throw query.refusal('prefer', 'must be reads or writes');
 }
 
 /**

@@ -42,15 +42,26 @@ export type ClusterTarget =
   /** The deployment's own cluster, even if it is closed to other clients. */
   | { readonly role: string; readonly sub?: string };
 
+/** The event of your Worker during which it calls the gateway. */
+export interface Invocation {
+  /** The request that your Worker serves. Reads then go to the member that is fastest from here. */
+  readonly request?: object | undefined;
+  /** The platform's context of the event, for work that outlasts a response. */
+  readonly context?: { waitUntil(promise: Promise<unknown>): void } | undefined;
+}
+
+/** What your Worker says about its calls. */
+export type BindingOptions = Invocation | (Invocation & ClusterTarget);
+
 /** Serves the cluster to clients. Its methods can be passed on without their object. */
 export interface Gateway {
   /**
    * Serves a request, whose path begins with `/v3/`, `/v2/`, `/health` or the like.
    * @param context the platform's context, or the cluster and the rights of the request
    */
-  fetch(request: Request, env: Env, context?: ClusterTarget | object): Promise<Response>;
+  fetch(request: Request, env: Env, context?: BindingOptions | object): Promise<Response>;
   /** Connects a client in the same Worker, as its option `binding`. */
-  binding(env: Env, target?: ClusterTarget): Fetcher;
+  binding(env: Env, options?: BindingOptions): Fetcher;
 }
 
 /** The gateway for a Worker of one's own. Create it once, outside of the request handler. */

@@ -1,4 +1,4 @@
-import { HOST_LOCATIONS, type HostLocation, hostOf, type Location } from './location.ts';
+import { HOST_LOCATIONS, type HostLocation } from './location.ts';
 
 /** The continents of clients, as in `request.cf.continent`. */
 export const CONTINENTS = ['AF', 'AS', 'EU', 'NA', 'OC', 'SA'] as const;
@@ -54,20 +54,4 @@ export function roundTripMs(from: Place, to: HostLocation, given: RoundTrips): n
 
 function isHost(place: Place): place is HostLocation {
   return (HOST_LOCATIONS as readonly string[]).includes(place);
-}
-
-/** Those members that are nearest to a client on that continent; none if no location is known. */
-export function nearestMembers(
-  members: readonly string[],
-  locations: ReadonlyMap<string, Location>,
-  continent: string | undefined,
-): readonly string[] {
-  const from = CONTINENTS.find((each) => each === (continent === 'AN' ? 'OC' : continent));
-  if (from === undefined) return [];
-  const distanceOf = (member: string): number => {
-    const location = locations.get(member);
-    return location === undefined ? Number.NaN : roundTripMs(from, hostOf(location), {});
-  };
-  const least = Math.min(...members.map(distanceOf).filter(Number.isFinite));
-  return members.filter((member) => distanceOf(member) === least);
 }

@@ -43,7 +43,7 @@ export class KeyCalls {
   async call<T>(path: string, message: object, context = this.context): Promise<T & WithHeader> {
     const { cluster } = this.#site;
     const body = JSON.stringify(message);
-    const destination = callDestination(this.#request, path);
+    const destination = callDestination(this.#request, path, body);
     const reply = await callMethod(cluster, destination, path, body, context);
     if (reply.status !== 200) throw new MemberError(reply);
     const method = must(methodOf(path), 'the path is that of a method');

@@ -31,8 +31,7 @@ export function withConditions(worker: WorkerModule): WorkerModule {
       const text = `${CONTINENT_HEADER} must be one of ${CONTINENTS.join(', ')}\n`;
       return new Response(text, { status: 400 });
     }
-    // Not a new Request, which would lose the signal that the client has disconnected.
-    Object.defineProperty(request, 'cf', { value: { ...request.cf, continent } });
+    setContinent(request, continent);
     return worker.default.fetch(request, platform.gatewayEnv(env, continent), context);
   };
 
@@ -75,4 +74,11 @@ export function withConditions(worker: WorkerModule): WorkerModule {
   }
 
   return { default: { ...worker.default, fetch: serve }, EtcdMember };
+}
+
+/** Not a new Request, which would lose the signal that the client has disconnected. */
+function setContinent(request: Request, continent: string): void {
+  // The local runtime's coordinates would count before the continent.
+  const value = { ...request.cf, continent, latitude: undefined, longitude: undefined };
+  Object.defineProperty(request, 'cf', { value });
 }

@@ -82,7 +82,7 @@ export async function openLongPoll(
  * there without a quorum.
  */
 function placeOf(request: Request, isRead: boolean): RoutingHints {
-  return { ...destinationOf(request, isRead), continent: undefined };
+  return { ...destinationOf(request, isRead), origin: undefined };
 }
 
 /** Converts errors of requests that never reached a member to the form of v2. */

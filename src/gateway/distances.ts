@@ -1,0 +1,101 @@
+import type { HostLocation } from '../api/placement/location.ts';
+import { type Place, roundTripMs } from '../api/placement/round_trips.ts';
+import { limits } from '../config.ts';
+
+/** Where the voters of a cluster are. */
+export interface Layout {
+  /** Without the voters whose location is unknown. */
+  readonly hosts: ReadonlyMap<string, HostLocation>;
+  readonly quorum: number;
+  readonly leader: string | null;
+}
+
+/** The time of a read at a member. */
+export interface Timing {
+  /** From the gateway to the member and back. */
+  readonly wayMs: number;
+  /** At the member, for a read index; null if the read needed none. */
+  readonly confirmMs: number | null;
+}
+
+/**
+ * How long a read takes at each member. An isolate may live for a few requests only, so it starts
+ * from the table of round trips. The times of real calls then correct the table, without probes.
+ */
+export class Distances {
+  readonly #ways = new Samples();
+  #confirmations = new Samples();
+
+  record(member: string, { wayMs, confirmMs }: Timing, nowMs: number): void {
+    this.#ways.add(member, wayMs, nowMs);
+    if (confirmMs !== null) this.#confirmations.add(member, confirmMs, nowMs);
+  }
+
+  /** The time of a read index depends on the leader and the voters. */
+  layoutChanged(): void {
+    this.#confirmations = new Samples();
+  }
+
+  /**
+   * Those members that respond soonest; none if no location is known.
+   * @param confirms the read needs a read index
+   */
+  fastest(
+    members: readonly string[],
+    layout: Layout,
+    { from, confirms }: { readonly from: Place; readonly confirms: boolean },
+    nowMs: number,
+  ): readonly string[] {
+    const timesMs = members.map((member) => {
+      const host = layout.hosts.get(member);
+      if (host === undefined) return Number.NaN;
+      const wayMs = this.#ways.correct(member, roundTripMs(from, host, {}), nowMs);
+      if (!confirms) return wayMs;
+      return wayMs + this.#confirmations.correct(member, confirmMs(host, member, layout), nowMs);
+    });
+    const mostMs = Math.min(...timesMs.filter(Number.isFinite)) + limits.equallyNearMs;
+    return members.filter((_, i) => (timesMs[i] ?? Number.NaN) <= mostMs);
+  }
+}
+
+/** By the table. If the leader is unknown, this is the mean over all that may lead. */
+function confirmMs(host: HostLocation, member: string, layout: Layout): number {
+  const { hosts, quorum, leader } = layout;
+  const leaders = [...hosts].filter(([name]) => name === leader || !hosts.has(leader ?? ''));
+  const timesMs = leaders.map(([name, leaderHost]) => {
+    if (name === member) return roundMs(name, leaderHost, layout);
+    // The request of a follower confirms the leader, if both are a majority.
+    return roundTripMs(host, leaderHost, {}) + (quorum > 2 ? roundMs(name, leaderHost, layout) : 0);
+  });
+  return timesMs.reduce((sum, ms) => sum + ms, 0) / timesMs.length;
+}
+
+/** The time in which a majority responds to the leader. */
+function roundMs(leader: string, from: HostLocation, { hosts, quorum }: Layout): number {
+  const timesMs = [...hosts].map(([name, to]) => (name === leader ? 0 : roundTripMs(from, to, {})));
+  return timesMs.sort((a, b) => a - b)[Math.min(quorum, timesMs.length) - 1] ?? 0;
+}
+
+/** The latest times of each member. */
+class Samples {
+  readonly #latest = new Map<string, { readonly timesMs: number[]; readonly endMs: number }>();
+
+  add(member: string, ms: number, nowMs: number): void {
+    const timesMs = [...this.#of(member, nowMs), ms].slice(-limits.timedCallsMin);
+    this.#latest.set(member, { timesMs, endMs: nowMs + limits.timedCallsLastMs });
+  }
+
+  /** The least of the latest times, because a start, a queue or an election only adds to a time. */
+  correct(member: string, tableMs: number, nowMs: number): number {
+    const timesMs = this.#of(member, nowMs);
+    if (timesMs.length < limits.timedCallsMin) return tableMs;
+    const measuredMs = Math.min(...timesMs);
+    const marginMs = Math.max(limits.tableErrorMs, limits.tableErrorShare * tableMs);
+    return Math.abs(measuredMs - tableMs) > marginMs ? measuredMs : tableMs;
+  }
+
+  #of(member: string, nowMs: number): readonly number[] {
+    const latest = this.#latest.get(member);
+    return latest !== undefined && nowMs < latest.endMs ? latest.timesMs : [];
+  }
+}
