@@ -87,7 +87,8 @@ describe.each<readonly [Release, Release]>([
     };
     using etcd = new Etcd({ endpoints: [url], fetch: loseOnce });
     await expect(etcd.put('once', '1')).rejects.toMatchObject({ outcome: 'unknown' });
-    expect((await etcd.range('once')).kvs).toMatchObject([{ version: 1 }]);
+    const { kvs } = await etcd.call('/v3/kv/range', { key: new TextEncoder().encode('once') });
+    expect(kvs).toMatchObject([{ version: 1 }]);
   });
 
   it('serves the v2 API, also a request that waits', async () => {
