@@ -48,9 +48,9 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     return;
   }
   if (options.idle || options.regions) {
-    const tables = options.idle
-      ? await measureIdle(options.minutes ?? 10, signal, progress)
-      : await measureRegions(options.seconds, signal, progress);
+    const tables = options.regions
+      ? await measureRegions(options.regions, options.seconds, signal, progress)
+      : await measureIdle(options.minutes ?? 10, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${tables}`);
   }
   if (options.once) {

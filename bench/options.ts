@@ -39,8 +39,8 @@ export interface Options {
   readonly minutes: number | null;
   /** Leaves a cluster alone for `minutes`, or for ten, instead of the usual comparison. */
   readonly idle: boolean;
-  /** Measures distances instead of the usual comparison. */
-  readonly regions: boolean;
+  /** Measures these parts at distances instead of the usual comparison, if not null. */
+  readonly regions: readonly RegionPart[] | null;
   /** Measures counters and idempotency keys instead of the usual comparison. */
   readonly once: boolean;
   /** Uses the built-in generator even where wrk is installed. */
@@ -74,6 +74,10 @@ export interface IsolateOptions {
   readonly valueBytes: number;
   readonly snapshotMb: number;
 }
+
+/** The parts of `--regions`. */
+export const regionParts = ['layouts'] as const;
+export type RegionPart = (typeof regionParts)[number];
 
 /** The parts of `--scale`. */
 export const scaleParts = ['watchers', 'delivery', 'leases', 'keys'] as const;
@@ -140,10 +144,13 @@ npm run bench -- --idle [--minutes N]  leaves a cluster with a lease and 100 wat
                                        minutes (default: 10), prints what its members counted for the
                                        bill, and how long the first requests after a sleep take
 
-npm run bench -- --regions [flags]    measures clients in five continents and members in one or
+npm run bench -- --regions [flags]    measures clients in six continents and members in one or
                                       three, at the distances of src/node/conditions, and prints
                                       median and 99th percentile as markdown; --seconds 60 gives
                                       each continent at least a hundred requests
+
+  --parts PART[,PART...]  (default: all)
+                          layouts: default reads and puts, beside one object
 
 npm run bench -- --once [--seconds N] compares, in short turns under Miniflare, a counter with a
                                       Durable Object written by hand, and puts with and without an
@@ -211,7 +218,7 @@ const flags = {
   once: { type: 'boolean', default: false },
   builtin: { type: 'boolean', default: false },
   scale: { type: 'boolean', default: false },
-  parts: { type: 'string', default: scaleParts.join(',') },
+  parts: { type: 'string' },
   watchers: { type: 'string' },
   'watches-per-stream': { type: 'string', default: '5' },
   'delivery-watchers': { type: 'string', default: '1000' },
@@ -265,7 +272,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     chart: values.chart ?? null,
     minutes: values.minutes === undefined ? null : intIn(values.minutes, 1, 1_440, '--minutes'),
     idle: values.idle,
-    regions: values.regions,
+    regions: values.regions ? partsOf(values.parts, regionParts) : null,
     once: values.once,
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,
@@ -297,7 +304,7 @@ function isolateOptions(values: ReturnType<typeof parse>): IsolateOptions {
 
 function scaleOptions(values: ReturnType<typeof parse>): ScaleOptions {
   return {
-    parts: list(values.parts).map(scalePart),
+    parts: partsOf(values.parts, scaleParts),
     watchers: intIn(values.watchers ?? '5000', 1, 20_000, '--watchers'),
     watchesPerStream: intIn(values['watches-per-stream'], 1, 4_000, '--watches-per-stream'),
     deliveryWatchers: intIn(values['delivery-watchers'], 1, 4_000, '--delivery-watchers'),
@@ -309,10 +316,13 @@ function scaleOptions(values: ReturnType<typeof parse>): ScaleOptions {
   };
 }
 
-function scalePart(text: string): ScalePart {
-  const known = scaleParts.find((name) => name === text);
-  if (known !== undefined) return known;
-  throw new UsageError(`--parts are ${scaleParts.join(', ')}, not "${text}"`);
+function partsOf<P extends string>(given: string | undefined, parts: readonly P[]): readonly P[] {
+  if (given === undefined) return parts;
+  return list(given).map((text) => {
+    const known = parts.find((name) => name === text);
+    if (known !== undefined) return known;
+    throw new UsageError(`--parts are ${parts.join(', ')}, not "${text}"`);
+  });
 }
 
 function parse(argv: readonly string[]) {
