@@ -24,7 +24,8 @@ app.post('/token/:cluster/:sub{\\w{1,20}}', async (c) => {
 app.use('/like', (c, next) => jwt({ secret: c.env.EDGETCD_CLUSTER_KEY, alg: 'HS256' })(c, next));
 app.post('/like', async (c) => {
   const { cluster, sub } = c.get('jwtPayload');
-  const room = new Etcd({ binding: gateway.binding(c.env, { cluster, sub, role: 'root' }) });
+  const binding = gateway.binding(c.env, { cluster, sub, role: 'root', request: c.req.raw });
+  const room = new Etcd({ binding });
   const { value } = await room.increment(`rate/${sub}`, 1, { ttl: 60 });
   if (value > LIKES_PER_MINUTE) return c.text(`Only ${LIKES_PER_MINUTE} likes a minute.`, 429);
   await room.increment('room/likes');

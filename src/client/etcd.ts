@@ -133,7 +133,18 @@ function endpointUrl(text: string): string {
   throw new TypeError(`the option endpoints has ${JSON.stringify(text)}: ${what}`);
 }
 
-function channelOf(url: string, { transport, binding, fetch, webSocket }: EtcdOptions): Channel {
+/** A service binding passes on where a request comes from only if its caller says so. */
+function located({ binding, request }: EtcdOptions): Fetcher | undefined {
+  const given = (request as { cf?: Record<string, unknown> } | undefined)?.cf;
+  if (!binding || !given) return binding;
+  const { continent, latitude, longitude } = given;
+  const cf = { continent, latitude, longitude };
+  return { fetch: (input, init) => binding.fetch(input, { ...init, cf } as RequestInit) };
+}
+
+function channelOf(url: string, options: EtcdOptions): Channel {
+  const { transport, fetch, webSocket, prefer = transport ? undefined : 'reads' } = options;
+  const binding = located(options);
   if (transport && !['fetch', 'session'].includes(transport)) {
     throw new TypeError(`the option transport is ${transport}: it must be fetch or session`);
   }
@@ -145,7 +156,9 @@ function channelOf(url: string, { transport, binding, fetch, webSocket }: EtcdOp
   const newHttp = () => new HttpChannel(httpUrl, fetcher);
   // The platform's WebSocket would bypass whatever the caller's fetch adds, such as a certificate.
   if (transport === 'fetch' || (!transport && fetch && !webSocket)) return newHttp();
-  const open = webSocket ?? (binding ? socketOpenerOf(binding) : openPlatformSocket);
+  const openAt = webSocket ?? (binding ? socketOpenerOf(binding) : openPlatformSocket);
+  const query = prefer ? `?prefer=${prefer}` : '';
+  const open: typeof openAt = (at, protocols) => openAt(at + query, protocols);
   // The fetch of a binding takes an http URL; a WebSocket takes a ws URL.
   const target = binding ? url : url.replace(/^http/, 'ws');
   const newSession = () => new SessionChannel(target, open, isClusterUrl(url) ? newHttp() : null);

@@ -24,6 +24,11 @@ export interface EtcdOptions {
   readonly endpoints?: string | readonly string[];
   /** A service binding to a deployment, instead of endpoints. */
   readonly binding?: Fetcher;
+  /**
+   * With a service binding: the request that your Worker serves. Reads then go to the member that
+   * is fastest from here, instead of the leader.
+   */
+  readonly request?: object;
   /** A named cluster of the deployment. Without a name, the deployment's own. */
   readonly cluster?: string;
   /** Without credentials the calls are anonymous. */
@@ -33,6 +38,11 @@ export interface EtcdOptions {
    * `fetch`: only requests. `session`: one WebSocket for everything, with many calls in a frame.
    */
   readonly transport?: 'fetch' | 'session';
+  /**
+   * `reads`: a session with a deployment goes to the member that is fastest for reads, instead of
+   * the leader. Its writes may take longer. The session that only carries watches always does.
+   */
+  readonly prefer?: 'reads' | 'writes';
   /** The default timeout of a call, including retries. 10 seconds if not set. */
   readonly timeoutMs?: number;
   /** Calls fail at once while their member knows no leader. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { METHODS } from '../api/methods.ts';
 import { isRead } from '../api/read_methods.ts';
+import { createGateway } from './app.ts';
 import { FakeMembers, OK, platformError, REFUSED } from './fake_members.ts';
 
 const PUT = '/v3/kv/put';
@@ -52,6 +53,47 @@ describe('routing', () => {
     await from('XX', RANGE);
     expect(members.asked).toEqual(['m2', 'm2', 'm2', 'm1', 'm1']);
     expect(members.hints).toEqual(['weur', 'weur', 'weur', 'enam', 'enam']);
+  });
+
+  const spread = () => new FakeMembers({ ETCD_LOCATION_HINTS: 'm1=weur,m2=enam,m3=apac' });
+  const request = { cf: { continent: 'SA' } };
+
+  it.each([{ request }, { request, role: 'root' }])(
+    'routes the reads of an embedded client by the request of its Worker: %o',
+    async (options) => {
+      const members = spread();
+      const { fetch } = createGateway().binding(members.env, options);
+      await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{}' });
+      expect(members.asked).toEqual(['m2']);
+    },
+  );
+
+  it('sends a serializable read to the nearest member, wherever the leader is', async () => {
+    const members = spread();
+    const { fetch } = createGateway().binding(members.env, {
+      request: { cf: { continent: 'AS' } },
+    });
+    await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{"serializable": true}' });
+    expect(members.asked).toEqual(['m3']);
+  });
+
+  it('sends a session to the leader, unless it prefers reads', async () => {
+    const members = spread();
+    const { fetch } = createGateway().binding(members.env, { request });
+    const open = (query: string) =>
+      fetch(`http://etcd/v3/session${query}`, { headers: { upgrade: 'websocket' } });
+    await open('');
+    await open('?prefer=reads');
+    expect((await open('?prefer=tea')).status).toBe(400);
+    expect(members.asked).toEqual(['m1', 'm2']);
+  });
+
+  it('leaves a member that reports slow read indexes', async () => {
+    const members = spread();
+    members.behave('m2', () => ({ ...OK, leader: 'm1', servedMs: 900 }));
+    const { fetch } = createGateway().binding(members.env, { request });
+    for (let i = 0; i < 5; i++) await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{}' });
+    expect(members.asked).toEqual(['m2', 'm2', 'm2', 'm2', 'm1']);
   });
 
   it('considers western Europe nearer to Asia than eastern Europe', async () => {

@@ -8,7 +8,7 @@ export interface Env {
 /** A poll: POST /<choice> votes, and GET / returns the result. */
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const votes = new Etcd({ binding: env.STORE }).namespace('votes/');
+    const votes = new Etcd({ binding: env.STORE, request }).namespace('votes/');
     if (request.method === 'GET') return Response.json(await votes.getAll().numbers());
     await votes.increment(new URL(request.url).pathname.slice(1));
     return new Response(null, { status: 204 });

@@ -8,10 +8,11 @@ export { EtcdMember } from 'edgetcd';
 const gateway = createGateway();
 
 export default {
-  async fetch(request: Request, env: Env): Promise<Response> {
+  async fetch(request: Request, env: Env, context?: ExecutionContext): Promise<Response> {
     const { pathname } = new URL(request.url);
     // The role spares this Worker a login. The cluster stays closed to all other clients.
-    const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root' }) });
+    // The request says where this Worker runs, so that reads go to a member nearby.
+    const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root', request, context }) });
     return Response.json({ pathname, visits: await countVisit(etcd, pathname) });
   },
 };

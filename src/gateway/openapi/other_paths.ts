@@ -20,7 +20,7 @@ const PAGES: Readonly<Record<string, string>> = {
 /** Routes whose bodies no proto file describes, by tag. */
 const ROUTES: Readonly<Record<string, readonly Route[]>> = {
   API: [['get', '/openapi.json', 'This document']],
-  PROTOCOL: [['get', '/v3/session', 'Opens a WebSocket for many operations']],
+  PROTOCOL: [['get', '/v3/session', 'Opens a WebSocket for many operations', 'prefer']],
   METRICS: [
     ['get', '/version', 'The versions of the server and the cluster'],
     ['get post', '/metrics', 'Metrics in the format of Prometheus'],
