@@ -151,7 +151,7 @@ async function callMembers<T extends Reply>(
       cluster.learn(reply);
       const { servedMs } = reply;
       if (servedMs !== undefined) {
-        const wayMs = Date.now() - startMs - servedMs;
+        const wayMs = Math.max(0, Date.now() - startMs - servedMs);
         cluster.timed(member, { wayMs, confirmMs: destination.confirms ? servedMs : null });
       }
       if (!reply.retry) return reply;
