@@ -2,6 +2,7 @@ import type { BackupBucket } from '../api/backup/backup.ts';
 import type { MemberRpc } from '../api/call.ts';
 import { type Jurisdiction, readPlacement } from '../api/placement/jurisdiction.ts';
 import type { Location } from '../api/placement/location.ts';
+import { type ReplicaSettings, readReplicas } from '../api/placement/replicas.ts';
 import { defaults } from '../config.ts';
 import { EnvReader, SettingsError } from '../lib/env_reader.ts';
 import { readPairs } from '../lib/pairs.ts';
@@ -38,6 +39,8 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly MEMBER: MemberNamespace;
   readonly EDGETCD_CLUSTER?: string;
   readonly EDGETCD_JURISDICTION?: string;
+  readonly EDGETCD_REPLICAS?: string;
+  readonly EDGETCD_REPLICAS_MAX?: string;
   readonly ETCD_NAME?: string;
   readonly ETCD_INITIAL_CLUSTER?: string;
   readonly ETCD_LOCATION_HINTS?: string;
@@ -71,6 +74,7 @@ export interface Settings {
   readonly locations: ReadonlyMap<string, Location>;
   /** Null: the platform may keep the members anywhere. */
   readonly jurisdiction: Jurisdiction | null;
+  readonly replicas: ReplicaSettings;
   /** Whether the deployment serves clients without authentication. */
   readonly open: boolean;
   /** Only clients on this machine can connect. */
@@ -99,6 +103,7 @@ export function settingsOf(env: GatewayVariables): Settings {
     members: membersOf(env),
     whole: !env.ETCD_NAME,
     ...readPlacement(read),
+    replicas: readReplicas(read, !env.ETCD_NAME),
     open,
     isLoopback: env.EDGETCD_LOOPBACK_ONLY === 'yes',
     // On by default, unlike in etcd 3.4.

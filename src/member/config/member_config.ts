@@ -1,5 +1,7 @@
 import type { ClusterDefinition, InitialAuth } from '../../api/clusters/definition.ts';
 import { sharedPlaces } from '../../api/placement/location.ts';
+import { nameInUrl } from '../../api/placement/peer_url.ts';
+import { type ReplicaSettings, readReplicas } from '../../api/placement/replicas.ts';
 import { type MemoryBudget, memoryBudget, namedMemory } from '../../config/memory.ts';
 import { defaults, limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
@@ -39,6 +41,8 @@ export interface MemberEnv extends ClusterEnv, MaintenanceEnv, AuthEnv {
   readonly ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL?: string;
   readonly ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL?: string;
   readonly EDGETCD_QUIESCE_AFTER?: string;
+  readonly EDGETCD_REPLICAS?: string;
+  readonly EDGETCD_REPLICAS_MAX?: string;
   readonly EDGETCD_VERSION_INDEX_BYTES?: string;
   readonly ETCD_LOCATION_HINTS?: string;
   readonly PEER_SECRET?: string;
@@ -80,6 +84,7 @@ export interface MemberConfig extends ClusterConfig, MaintenanceConfig {
   /** The roles and users that a founder writes at its first start; null: none. */
   readonly initialAuth: InitialAuth | null;
   readonly peerSecret: string;
+  readonly replicas: ReplicaSettings;
   /** Null for a member of the deployment's own cluster. */
   readonly definition: ClusterDefinition | null;
   /** Warnings for the operator, such as variables without effect. */
@@ -121,9 +126,12 @@ export function memberConfig(
   const settings = { ...own, ...clusterConfig(name, read) };
   const peerSecret = read.text('PEER_SECRET') ?? '';
   checkSecret({ ...settings, peerSecret });
+  const replicas = readReplicas(read, nameInUrl(settings.self.url) !== '');
+  read.check();
   return {
     ...settings,
     peerSecret,
+    replicas,
     definition: definition ?? null,
     quiesceAfterMs: quiesceAfter(settings, read),
     campaignsFirst: settings.members[0]?.name === name && !settings.joining,

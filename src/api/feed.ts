@@ -1,0 +1,115 @@
+import type { ClusterDefinition } from './clusters/definition.ts';
+import type { MemberHint } from './placement/member_hint.ts';
+
+/**
+ * The interface between a replica and its parent: any member for the first replica of a location,
+ * and that replica for the others. The replica calls `feed`, and the parent calls `push`.
+ */
+
+/** The cluster that a replica copies. Its data is of no use for any other. */
+export interface Origin {
+  readonly clusterId: string;
+  /** Null for the deployment's own cluster. */
+  readonly definition: ClusterDefinition | null;
+}
+
+/** The keys whose changes a parent pushes to a replica. */
+export interface Subscription {
+  /** The name of the replica's object. */
+  readonly replica: string;
+  /** The replica raises it with each change, so that a late request has no effect. */
+  readonly number: number;
+  /** None: the subscription has ended. */
+  readonly prefixes: readonly Uint8Array[];
+}
+
+/** Committed entries that are durable at the parent. */
+export interface Batch {
+  /** The index before the first entry. */
+  readonly after: number;
+  /** In the form of a row of the log; null if there are none. */
+  readonly entries: Uint8Array | null;
+  /** The parent's outcome checksum after the last entry; null if it no longer knows it. */
+  readonly checksum: {
+    readonly definition: number;
+    readonly base: number;
+    readonly value: number;
+  } | null;
+  /** The parent's applied index and feature level, which may be beyond these entries. */
+  readonly lastIndex: number;
+  readonly featureLevel: number;
+}
+
+export interface FollowRequest {
+  readonly kind: 'follow';
+  /** The replica's {@link Origin} in JSON. */
+  readonly origin: string;
+  /** The last entry that the replica has. */
+  readonly index: number;
+  /** The parent's state must be at most this old. 0: a new proof; null: of any age. */
+  readonly ageMsMax: number | null;
+  /** The parent records it before it takes the proof. */
+  readonly subscription: Subscription | null;
+}
+
+export type FeedRequest =
+  | FollowRequest
+  /** The first request of a replica without data. */
+  | { readonly kind: 'origin' }
+  /** The next chunk of a snapshot. Without a transfer, the parent opens one. */
+  | {
+      readonly kind: 'chunk';
+      readonly origin: string;
+      readonly transferId: string | null;
+      readonly sequence: number;
+    }
+  /** A client of the replica uses a simple token, and half of its life is over. */
+  | { readonly kind: 'renew'; readonly origin: string; readonly tokenDigest: Uint8Array };
+
+export type FeedOutcome =
+  /** To `origin`, and to any request that names another one. A read index has confirmed it. */
+  | { readonly kind: 'origin'; readonly origin: Origin }
+  | {
+      readonly kind: 'entries';
+      readonly batch: Batch;
+      /** The age of the state at `batch.lastIndex` when the request was sent, at most. */
+      readonly ageMs: number | null;
+    }
+  /** The entries are compacted, so the replica needs a snapshot. */
+  | { readonly kind: 'compacted' }
+  /** The parent has a subscription with this number or a higher one, which it keeps. */
+  | { readonly kind: 'superseded'; readonly number: number }
+  /** @property chunk null after the last one */
+  | { readonly kind: 'chunk'; readonly transferId: string; readonly chunk: Uint8Array | null }
+  | { readonly kind: 'renewed' }
+  /** The cluster does not exist or can have no replicas. The replica deletes its data. */
+  | { readonly kind: 'refused'; readonly reason: string }
+  /** This parent cannot respond now. Another member may. */
+  | { readonly kind: 'unavailable'; readonly reason: string };
+
+export type FeedReply = FeedOutcome & {
+  /** Hints of a member, as in a CallReply. */
+  readonly leader?: string | null;
+  readonly members?: readonly MemberHint[] | null;
+};
+
+export interface Push {
+  readonly origin: string;
+  /** The number of the subscription. */
+  readonly number: number;
+  /** The replica fetches by itself what is missing before or after these entries. */
+  readonly batch: Batch;
+}
+
+export type PushReply =
+  /** The replica has applied the entries up to this index, and they are durable there. */
+  | { readonly kind: 'applied'; readonly index: number }
+  /** The replica has no watchers or no data, and ends the subscription. */
+  | { readonly kind: 'ended' }
+  | { readonly kind: 'unavailable' };
+
+/** Methods of the objects. As in MemberRpc, an exception comes from the platform. */
+export interface FeedRpc {
+  feed(request: FeedRequest): Promise<FeedReply>;
+  push(push: Push): Promise<PushReply>;
+}
