@@ -3,8 +3,7 @@ import type { Admission, CallContext, Sponsor } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { Cache } from '../../lib/lru_cache.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /** What the deployment's own cluster has said about a sponsor. */
 interface Verdict {
@@ -17,12 +16,12 @@ interface Verdict {
  * for days. It needs no timer, so a cluster with idle connections sleeps.
  */
 export class Admissions {
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   readonly #verdicts = new Cache<Verdict>(limits.clusterAccessMax, Number.POSITIVE_INFINITY);
   readonly #asking = new Map<string, Promise<void>>();
 
-  constructor(environment: MemberEnvironment, node: Node) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
   }

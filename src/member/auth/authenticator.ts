@@ -8,9 +8,8 @@ import { toHex } from '../../lib/bytes.ts';
 import { Cache } from '../../lib/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { FrameCaller } from '../../transport/frame.ts';
-import type { MemberEnvironment } from '../environment.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { Admissions } from './admissions.ts';
 import { type MethodRule, methodRule } from './method_permissions.ts';
 import { SimpleTokens } from './simple_tokens.ts';
@@ -25,13 +24,13 @@ const NEVER_MS = Number.POSITIVE_INFINITY;
 export class Authenticator {
   readonly simple = new SimpleTokens();
   readonly admissions: Admissions;
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   /** Tokens whose signatures have been verified. */
   readonly #verified = new Cache<Credential>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
   readonly #renewing = new Set<string>();
 
-  constructor(environment: MemberEnvironment, node: Node) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
     this.admissions = new Admissions(environment, node);

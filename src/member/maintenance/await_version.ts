@@ -1,8 +1,7 @@
 import { EtcdError } from '../../api/error.ts';
 import { requestTimeoutMs } from '../../config.ts';
 import type { VersionInfo } from '../../state/cluster_version.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /** How often a request checks the version: about a round trip. */
 const CHECK_MS = 20;
@@ -16,8 +15,8 @@ const RAISE_MS = 1_000;
  * cluster has a level that is not the wanted one. @throws EtcdError if it gets none at all
  */
 export async function awaitVersion(
-  environment: MemberEnvironment,
-  node: Node,
+  environment: ReaderEnvironment,
+  node: ReaderNode,
   isWanted: (version: VersionInfo) => boolean = () => true,
 ): Promise<void> {
   const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);

@@ -1,6 +1,5 @@
 import { limits } from '../../config.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /** The interval at which a paused compaction checks whether it may continue. */
 const WAIT_MS = 250;
@@ -10,11 +9,11 @@ const WAIT_MS = 250;
  * timer while there is nothing to remove.
  */
 export class CompactionTask {
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   #running: Promise<void> | null = null;
 
-  constructor(environment: MemberEnvironment, node: Node) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
   }

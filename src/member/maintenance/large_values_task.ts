@@ -1,6 +1,5 @@
 import { limits } from '../../config.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /**
  * Moves the large values of existing keys after an upgrade, in bounded steps with pauses for other
@@ -8,11 +7,11 @@ import type { Node } from '../raft_node/node.ts';
  * announced downgrade moves them back.
  */
 export class LargeValuesTask {
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   #isRunning = false;
 
-  constructor(environment: MemberEnvironment, node: Node) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
   }

@@ -1,15 +1,14 @@
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
-import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
-import type { Node } from './node.ts';
+import type { ReaderEnvironment, ReaderNode } from './reader_node.ts';
 
 /** Creates the headers of responses, which name the cluster, this member and the term. */
 export class ResponseHeaders {
-  readonly #node: Node;
+  readonly #node: ReaderNode;
   readonly #clusterId: bigint;
   readonly #memberId: bigint;
 
-  constructor({ identity }: MemberEnvironment, node: Node) {
+  constructor({ identity }: ReaderEnvironment, node: ReaderNode) {
     this.#node = node;
     this.#clusterId = idToUint64(identity.clusterId);
     this.#memberId = idToUint64(identity.memberId);

@@ -14,11 +14,11 @@ import type { ActiveTime } from '../platform/active_time.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
-import type { RunningMember } from './running_member.ts';
 import type { Call, Route, StreamRoute } from './service.ts';
+import type { StateReader } from './state_reader.ts';
 
-/** A member with its methods, by full gRPC name. */
-export interface ServingMember extends RunningMember {
+/** A member or a replica with its methods, by full gRPC name. */
+export interface ServingMember extends StateReader {
   readonly routes: ReadonlyMap<string, Route>;
   readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
 }

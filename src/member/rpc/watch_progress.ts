@@ -1,7 +1,7 @@
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
 import { limits } from '../../config.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { TimedTask } from '../environment.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import type { ResponseHeaders } from '../raft_node/response_headers.ts';
 
 /** A pending timer keeps the object awake after the cluster has fallen asleep. */
@@ -26,8 +26,8 @@ export interface OpenWatchStream {
  * does not change then, and each stream gets the last one before.
  */
 export class ProgressNotifier implements TimedTask {
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   readonly #headers: ResponseHeaders;
   readonly #streams = new Set<OpenWatchStream>();
   /** The time of the next notification, for each stream that wants any. */
@@ -38,7 +38,7 @@ export class ProgressNotifier implements TimedTask {
   #ticking = false;
   #header: ResponseHeader | null = null;
 
-  constructor(environment: MemberEnvironment, node: Node, headers: ResponseHeaders) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode, headers: ResponseHeaders) {
     this.#environment = environment;
     this.#node = node;
     this.#headers = headers;

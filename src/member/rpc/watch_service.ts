@@ -6,8 +6,8 @@ import { limits } from '../../config.ts';
 import { codeName } from '../../metrics/calls.ts';
 import type { SavedStream } from '../../watch/stream_state.ts';
 import { type StreamOptions, WatchStream, type WatchTransport } from '../../watch/watch_stream.ts';
-import type { RunningMember } from './running_member.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
+import type { StateReader } from './state_reader.ts';
 import type { OpenWatchStream } from './watch_progress.ts';
 
 /** The sink of a watch stream can also send a response in parts. */
@@ -23,7 +23,7 @@ interface SavedSession {
 }
 
 /** etcd's Watch service. */
-export function watchService(member: RunningMember): StreamRoute {
+export function watchService(member: StateReader): StreamRoute {
   return stream(
     Watch.method.watch,
     (sink, context) => new WatchSession(member, sink as Sink, context, null),
@@ -34,7 +34,7 @@ export function watchService(member: RunningMember): StreamRoute {
 
 /** The watch stream of a client, with its user and its progress notifications. */
 class WatchSession implements StreamSession<typeof Watch.method.watch.input>, OpenWatchStream {
-  readonly #member: RunningMember;
+  readonly #member: StateReader;
   readonly #stream: WatchStream;
   readonly #sink: Sink;
   /** Whether the client has requested a watch, even if it was rejected. */
@@ -43,7 +43,7 @@ class WatchSession implements StreamSession<typeof Watch.method.watch.input>, Op
   #username: string | null;
   #subject: string;
 
-  constructor(member: RunningMember, sink: Sink, context: CallContext, saved: SavedSession | null) {
+  constructor(member: StateReader, sink: Sink, context: CallContext, saved: SavedSession | null) {
     this.#member = member;
     this.#sink = sink;
     this.#hasCreated = saved !== null;

@@ -2,8 +2,7 @@ import { limits } from '../../config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { WatchHub } from '../../watch/watch_hub.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import type { Node } from '../raft_node/node.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import type { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { ProgressNotifier } from './watch_progress.ts';
 
@@ -14,15 +13,15 @@ const CHECK_MS = 100;
 export class Watching {
   readonly hub: WatchHub;
   readonly streams: ProgressNotifier;
-  readonly #environment: MemberEnvironment;
-  readonly #node: Node;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
   /** The compact revision before the latest entry. */
   #compactRevision: number;
   /** The last known revision of users, roles and permissions, and below, whether they apply. */
   #authRevision: number;
   #authEnabled: boolean;
 
-  constructor(environment: MemberEnvironment, node: Node, headers: ResponseHeaders) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode, headers: ResponseHeaders) {
     this.#environment = environment;
     this.#node = node;
     this.#compactRevision = this.#machine.compactRevision;

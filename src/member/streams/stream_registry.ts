@@ -62,8 +62,9 @@ export class StreamRegistry implements StreamOwner {
   ): ServerStream {
     return this.#start(method, context, sink, onChange, false, (stream, route) => {
       if (context.requireLeader) {
-        if (!this.#hasLeader) return stream.end(EtcdError.of('noLeader'));
-        this.#member.quorumCheck.checkNow();
+        const { quorumCheck } = this.#member;
+        if (!this.#hasLeader || !quorumCheck) return stream.end(EtcdError.of('noLeader'));
+        quorumCheck.checkNow();
       }
       stream.open(route);
     });
@@ -94,7 +95,7 @@ export class StreamRegistry implements StreamOwner {
 
   /** The member has found or lost the leader. */
   leaderChanged(): void {
-    if (this.#hasLeader) {
+    if (this.#hasLeader || !this.#member.quorumCheck) {
       if (this.#leaderless !== null) clearTimeout(this.#leaderless);
       this.#leaderless = null;
       return;
@@ -121,9 +122,10 @@ export class StreamRegistry implements StreamOwner {
   opened(stream: ServerStream): void {
     this.#open.add(stream);
     if (stream.sink.sendHeartbeat) this.addHeartbeat(stream.sink as Heartbeat);
-    if (!stream.context.requireLeader) return;
+    const { quorumCheck } = this.#member;
+    if (!stream.context.requireLeader || !quorumCheck) return;
     const waiting = stream.sink.sendHeartbeat ? 'request' : 'socket';
-    this.#requiringLeader.set(stream, this.#member.quorumCheck.repeatFor(waiting));
+    this.#requiringLeader.set(stream, quorumCheck.repeatFor(waiting));
   }
 
   closed(stream: ServerStream, code: Code): void {

@@ -1,0 +1,33 @@
+import type { MemberEnvironment, NamedEnvironment } from '../environment.ts';
+import type { ClusterIdentity } from '../identity.ts';
+import type { Node } from './node.ts';
+
+/**
+ * What reads, watches and authentication need of the node and of the environment. A member has
+ * both, and so has a replica, whose node is outside Raft.
+ */
+
+export type ReaderNode = Pick<
+  Node,
+  'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'propose'
+>;
+
+export interface ReaderEnvironment
+  extends Pick<
+    MemberEnvironment,
+    | 'config'
+    | 'disk'
+    | 'prng'
+    | 'signedTokens'
+    | 'nowMs'
+    | 'wallClockMs'
+    | 'setTimer'
+    | 'setWakeup'
+    | 'soon'
+    | 'defer'
+    | 'log'
+    | 'fatal'
+  > {
+  readonly identity: Pick<ClusterIdentity, 'clusterId' | 'memberId'>;
+  readonly named?: Pick<NamedEnvironment, 'isIncomplete' | 'isPermitted'>;
+}

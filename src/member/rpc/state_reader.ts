@@ -1,0 +1,93 @@
+import { ANONYMOUS, type CallContext } from '../../api/call.ts';
+import type { Caller } from '../../api/caller.ts';
+import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
+import type { WatchHub } from '../../watch/watch_hub.ts';
+import type { Authentication } from '../auth/authentication.ts';
+import { idToUint64 } from '../identity.ts';
+import { CompactionTask } from '../maintenance/compaction_task.ts';
+import { LargeValuesTask } from '../maintenance/large_values_task.ts';
+import type { ClusterMembership } from '../membership/cluster_membership.ts';
+import type { QuorumCheck } from '../raft_node/quorum_check.ts';
+import type { RaftRequests } from '../raft_node/raft_requests.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
+import { ResponseHeaders } from '../raft_node/response_headers.ts';
+import { RequestLimit } from './request_limit.ts';
+import type { ProgressNotifier } from './watch_progress.ts';
+import { Watching } from './watching.ts';
+
+/** The parts that serve reads and watches from a copy of the state, at a member or a replica. */
+export abstract class StateReader {
+  readonly environment: ReaderEnvironment;
+  readonly node: ReaderNode;
+  readonly compaction: CompactionTask;
+  readonly largeValues: LargeValuesTask;
+  readonly watching: Watching;
+  /** Whatever serves a request of a client counts it here. Null: there is no limit. */
+  readonly requestLimit: RequestLimit | null;
+  abstract readonly authentication: Pick<Authentication, 'access'>;
+  abstract readonly requests: Pick<RaftRequests, 'readBarrier'>;
+  abstract readonly membership: Pick<ClusterMembership, 'leaderName' | 'isLearner' | 'memberHints'>;
+  /** Null at a replica, which does not notice when the cluster loses its leader. */
+  abstract readonly quorumCheck: QuorumCheck | null;
+  protected readonly headers: ResponseHeaders;
+
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
+    this.environment = environment;
+    this.node = node;
+    this.requestLimit = RequestLimit.of(environment);
+    this.compaction = new CompactionTask(environment, node);
+    this.largeValues = new LargeValuesTask(environment, node);
+    this.headers = new ResponseHeaders(environment, node);
+    this.watching = new Watching(environment, node, this.headers);
+  }
+
+  /** The current state. An installed snapshot replaces it. */
+  get machine(): StateMachine {
+    return this.node.machine;
+  }
+
+  /** All watches at this member: those of clients, and those of the services themselves. */
+  get watches(): WatchHub {
+    return this.watching.hub;
+  }
+
+  get watchStreams(): ProgressNotifier {
+    return this.watching.streams;
+  }
+
+  get leaderName(): string | null {
+    return this.membership.leaderName;
+  }
+
+  /** The identity in the responses of a session, and the leader. */
+  get sessionIdentity(): { clusterId: bigint; memberId: bigint; leaderId: bigint } {
+    const { clusterId, memberId } = this.header();
+    const { leader } = this.node.soft;
+    return { clusterId, memberId, leaderId: leader === null ? 0n : idToUint64(leader) };
+  }
+
+  /**
+   * The caller whose permissions a read needs, as of the current state. A service must call this
+   * after its last wait, right before the read. @throws EtcdError if the token is no longer valid
+   */
+  caller(context: CallContext): Caller {
+    return this.authentication.access.caller(context);
+  }
+
+  /**
+   * Wakes the cluster if it sleeps, and returns when it has a leader: that of before may have been
+   * evicted. Reads and writes do the same without this call. @throws EtcdError
+   */
+  async wake(): Promise<void> {
+    if (!this.node.isQuiescent) return;
+    await new Promise<void>((resolve, reject) => {
+      this.requests.readBarrier(ANONYMOUS, (error) => (error ? reject(error) : resolve()));
+    });
+  }
+
+  /** A response header, by default of the current state. */
+  header(revision = this.machine.revision): ResponseHeader {
+    return this.headers.create(revision);
+  }
+}
