@@ -2,6 +2,7 @@ import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
+import type { Freshness, Provenance } from './freshness.ts';
 import type { IdempotencyKey } from './idempotency.ts';
 import type { MemberState } from './member_state.ts';
 import type { MemberHint } from './placement/member_hint.ts';
@@ -43,6 +44,8 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** For a write that must take effect only once. Members of earlier releases ignore it. */
   readonly idempotency?: IdempotencyKey | undefined;
+  /** For a read that a copy may answer. Members of earlier releases ignore it. */
+  readonly freshness?: Freshness | undefined;
   /** `?utf8=true`: the response also contains bytes as text, where they are valid UTF-8. */
   readonly utf8?: boolean;
   /**
@@ -100,6 +103,8 @@ export interface CallReply {
   readonly leader: string | null;
   /** The request had no effect, not even a proposal, so the gateway may try another member. */
   readonly retry: boolean;
+  /** Of a successful read with a `freshness`. Earlier releases state none. */
+  readonly provenance?: Provenance | undefined;
   /** The current members, if they differ from the founders of the cluster. */
   readonly members?: readonly MemberHint[];
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */

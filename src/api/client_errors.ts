@@ -32,6 +32,10 @@ export const LIMITED = 'edgetcd: too many requests for this cluster';
  */
 export const CLIENT_ERRORS = {
   compacted: [Code.outOfRange, 'etcdserver: mvcc: required revision has been compacted'],
+  floorNotReached: [
+    Code.failedPrecondition,
+    'edgetcd: the minimum revision is from another cluster or from before a restore: read without it',
+  ],
   leaseNotFound: [Code.notFound, 'etcdserver: requested lease not found'],
   leaseExists: [Code.failedPrecondition, 'etcdserver: lease already exists'],
   tooManyRequests: [Code.resourceExhausted, 'etcdserver: too many requests'],

@@ -64,6 +64,18 @@ export const ERRORS = {
     'edgetcd: the request was done, and only its response is lost: it was too large to keep',
   ],
 
+  // Reads that a copy may answer.
+  invalidMaxStaleness: [
+    Code.invalidArgument,
+    'edgetcd: X-Edgetcd-Max-Staleness is a whole number of milliseconds from 0 to 60000',
+  ],
+  invalidMinRevision: [
+    Code.invalidArgument,
+    'edgetcd: X-Edgetcd-Min-Revision is <cluster id>.<revision>, both in decimal, as in the ' +
+      'header X-Edgetcd-Revision of a response',
+  ],
+  invalidRead: [Code.invalidArgument, 'edgetcd: the only value of X-Edgetcd-Read is leased'],
+
   // Leases.
   leaseTtlTooLarge: [Code.outOfRange, 'etcdserver: too large lease TTL'],
 

@@ -28,6 +28,11 @@ export interface MemberEnvironment extends NodeEnvironment {
   readonly backupBucket: BackupBucket | null;
   /** The wall clock for TTLs. Unlike the other clocks, it does not wait for overdue timers. */
   databaseClockMs(): number;
+  /**
+   * `nowMs`, if no timer holds it back; otherwise null. The platform's clock does not pass a timer
+   * until its callback has run, so that callback gets no reading either.
+   */
+  trustedNowMs(): number | null;
   /** Calls back in an event of its own. The platform fires a timer of more than 24 days at once. */
   setTimer(callback: () => void, ms: number): void;
   /**

@@ -279,6 +279,12 @@ export class Instance implements MemberEnvironment {
     return this.owner.wallClockMs();
   }
 
+  trustedNowMs(): number | null {
+    const nowMs = this.nowMs();
+    for (const { atMs } of this.#timers) if (atMs <= nowMs) return null;
+    return nowMs;
+  }
+
   databaseClockMs(): number {
     return this.#localMs(this.#world.nowUs);
   }

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file session.proto.
  */
 export const file_session: GenFile = /*@__PURE__*/
-  fileDesc("Cg1zZXNzaW9uLnByb3RvEg9lZGdldGNkLnNlc3Npb24ifAoLQ2xpZW50RnJhbWUSJQoFaGVsbG8YASABKAsyFi5lZGdldGNkLnNlc3Npb24uSGVsbG8SLgoKb3BlcmF0aW9ucxgCIAMoCzIaLmVkZ2V0Y2Quc2Vzc2lvbi5PcGVyYXRpb24SFgoOcmVjZWl2ZWRfYnl0ZXMYAyABKAQiZAoFSGVsbG8SDwoHdmVyc2lvbhgBIAEoDRISCgV0b2tlbhgCIAEoCUgAiAEBEhYKDnJlcXVpcmVfbGVhZGVyGAMgASgIEhQKDHRha2VzX3BpZWNlcxgEIAEoCEIICgZfdG9rZW4iwgEKCU9wZXJhdGlvbhIKCgJpZBgBIAEoBBInCgZtZXRob2QYAiABKA4yFy5lZGdldGNkLnNlc3Npb24uTWV0aG9kEg8KB3JlcXVlc3QYAyABKAwSEgoKdGltZW91dF9tcxgEIAEoDRInCgZhY3Rpb24YBSABKA4yFy5lZGdldGNkLnNlc3Npb24uQWN0aW9uEhcKD2lkZW1wb3RlbmN5X2tleRgGIAEoCRIZChFpZGVtcG90ZW5jeV9zaW5jZRgHIAEoBCJiCgtTZXJ2ZXJGcmFtZRIpCgd3ZWxjb21lGAEgASgLMhguZWRnZXRjZC5zZXNzaW9uLldlbGNvbWUSKAoHYW5zd2VycxgCIAMoCzIXLmVkZ2V0Y2Quc2Vzc2lvbi5BbnN3ZXIiVAoHV2VsY29tZRIPCgd2ZXJzaW9uGAEgASgNEhIKCmNsdXN0ZXJfaWQYAiABKAQSEQoJbWVtYmVyX2lkGAMgASgEEhEKCWxlYWRlcl9pZBgEIAEoBCKDAQoGQW5zd2VyEgoKAmlkGAEgASgEEhUKCHJlc3BvbnNlGAIgASgMSACIAQESDAoEbW9yZRgDIAEoCBIpCgdmYWlsdXJlGAQgASgLMhguZWRnZXRjZC5zZXNzaW9uLkZhaWx1cmUSEAoIaXNfcGllY2UYBSABKAhCCwoJX3Jlc3BvbnNlIigKB0ZhaWx1cmUSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJKjYKBkFjdGlvbhIICgRTRU5EEAASCgoGRklOSVNIEAESCgoGQ0FOQ0VMEAISCgoGUkVQRUFUEAMqyAYKBk1ldGhvZBIWChJNRVRIT0RfVU5TUEVDSUZJRUQQABIJCgVSQU5HRRABEgcKA1BVVBACEhAKDERFTEVURV9SQU5HRRADEgcKA1RYThAEEgsKB0NPTVBBQ1QQBRIJCgVXQVRDSBAGEg8KC0xFQVNFX0dSQU5UEAcSEAoMTEVBU0VfUkVWT0tFEAgSFAoQTEVBU0VfS0VFUF9BTElWRRAJEhYKEkxFQVNFX1RJTUVfVE9fTElWRRAKEhAKDExFQVNFX0xFQVNFUxALEg4KCk1FTUJFUl9BREQQDBIRCg1NRU1CRVJfUkVNT1ZFEA0SEQoNTUVNQkVSX1VQREFURRAOEg8KC01FTUJFUl9MSVNUEA8SEgoOTUVNQkVSX1BST01PVEUQEBIJCgVBTEFSTRAREgoKBlNUQVRVUxASEg4KCkRFRlJBR01FTlQQExIICgRIQVNIEBQSCwoHSEFTSF9LVhAVEgwKCFNOQVBTSE9UEBYSDwoLTU9WRV9MRUFERVIQFxINCglET1dOR1JBREUQGBIPCgtBVVRIX0VOQUJMRRAZEhAKDEFVVEhfRElTQUJMRRAaEg8KC0FVVEhfU1RBVFVTEBsSEAoMQVVUSEVOVElDQVRFEBwSDAoIVVNFUl9BREQQHRIMCghVU0VSX0dFVBAeEg0KCVVTRVJfTElTVBAfEg8KC1VTRVJfREVMRVRFECASGAoUVVNFUl9DSEFOR0VfUEFTU1dPUkQQIRITCg9VU0VSX0dSQU5UX1JPTEUQIhIUChBVU0VSX1JFVk9LRV9ST0xFECMSDAoIUk9MRV9BREQQJBIMCghST0xFX0dFVBAlEg0KCVJPTEVfTElTVBAmEg8KC1JPTEVfREVMRVRFECcSGQoVUk9MRV9HUkFOVF9QRVJNSVNTSU9OECgSGgoWUk9MRV9SRVZPS0VfUEVSTUlTU0lPThApEggKBExPQ0sQKhIKCgZVTkxPQ0sQKxIMCghDQU1QQUlHThAsEgwKCFBST0NMQUlNEC0SCgoGTEVBREVSEC4SCwoHT0JTRVJWRRAvEgoKBlJFU0lHThAwEgsKB0hJU1RPUlkQMRINCglJTkNSRU1FTlQQMhIICgRIT0xEEDNiBnByb3RvMw");
+  fileDesc("Cg1zZXNzaW9uLnByb3RvEg9lZGdldGNkLnNlc3Npb24ifAoLQ2xpZW50RnJhbWUSJQoFaGVsbG8YASABKAsyFi5lZGdldGNkLnNlc3Npb24uSGVsbG8SLgoKb3BlcmF0aW9ucxgCIAMoCzIaLmVkZ2V0Y2Quc2Vzc2lvbi5PcGVyYXRpb24SFgoOcmVjZWl2ZWRfYnl0ZXMYAyABKAQiZAoFSGVsbG8SDwoHdmVyc2lvbhgBIAEoDRISCgV0b2tlbhgCIAEoCUgAiAEBEhYKDnJlcXVpcmVfbGVhZGVyGAMgASgIEhQKDHRha2VzX3BpZWNlcxgEIAEoCEIICgZfdG9rZW4i8QEKCU9wZXJhdGlvbhIKCgJpZBgBIAEoBBInCgZtZXRob2QYAiABKA4yFy5lZGdldGNkLnNlc3Npb24uTWV0aG9kEg8KB3JlcXVlc3QYAyABKAwSEgoKdGltZW91dF9tcxgEIAEoDRInCgZhY3Rpb24YBSABKA4yFy5lZGdldGNkLnNlc3Npb24uQWN0aW9uEhcKD2lkZW1wb3RlbmN5X2tleRgGIAEoCRIZChFpZGVtcG90ZW5jeV9zaW5jZRgHIAEoBBItCglmcmVzaG5lc3MYCCABKAsyGi5lZGdldGNkLnNlc3Npb24uRnJlc2huZXNzImgKCUZyZXNobmVzcxIdChBtYXhfc3RhbGVuZXNzX21zGAEgASgNSACIAQESFAoMbWluX3JldmlzaW9uGAIgASgJEhEKCWlzX2xlYXNlZBgDIAEoCEITChFfbWF4X3N0YWxlbmVzc19tcyJiCgtTZXJ2ZXJGcmFtZRIpCgd3ZWxjb21lGAEgASgLMhguZWRnZXRjZC5zZXNzaW9uLldlbGNvbWUSKAoHYW5zd2VycxgCIAMoCzIXLmVkZ2V0Y2Quc2Vzc2lvbi5BbnN3ZXIiVAoHV2VsY29tZRIPCgd2ZXJzaW9uGAEgASgNEhIKCmNsdXN0ZXJfaWQYAiABKAQSEQoJbWVtYmVyX2lkGAMgASgEEhEKCWxlYWRlcl9pZBgEIAEoBCK0AQoGQW5zd2VyEgoKAmlkGAEgASgEEhUKCHJlc3BvbnNlGAIgASgMSACIAQESDAoEbW9yZRgDIAEoCBIpCgdmYWlsdXJlGAQgASgLMhguZWRnZXRjZC5zZXNzaW9uLkZhaWx1cmUSEAoIaXNfcGllY2UYBSABKAgSLwoKcHJvdmVuYW5jZRgGIAEoCzIbLmVkZ2V0Y2Quc2Vzc2lvbi5Qcm92ZW5hbmNlQgsKCV9yZXNwb25zZSJVCgpQcm92ZW5hbmNlEhAKCHJldmlzaW9uGAEgASgJEg4KBmFnZV9tcxgCIAEoDRIOCgZzb3VyY2UYAyABKAkSFQoNcmVhZF9sZWFzZV9tcxgEIAEoDSIoCgdGYWlsdXJlEgwKBGNvZGUYASABKA0SDwoHbWVzc2FnZRgCIAEoCSo2CgZBY3Rpb24SCAoEU0VORBAAEgoKBkZJTklTSBABEgoKBkNBTkNFTBACEgoKBlJFUEVBVBADKsgGCgZNZXRob2QSFgoSTUVUSE9EX1VOU1BFQ0lGSUVEEAASCQoFUkFOR0UQARIHCgNQVVQQAhIQCgxERUxFVEVfUkFOR0UQAxIHCgNUWE4QBBILCgdDT01QQUNUEAUSCQoFV0FUQ0gQBhIPCgtMRUFTRV9HUkFOVBAHEhAKDExFQVNFX1JFVk9LRRAIEhQKEExFQVNFX0tFRVBfQUxJVkUQCRIWChJMRUFTRV9USU1FX1RPX0xJVkUQChIQCgxMRUFTRV9MRUFTRVMQCxIOCgpNRU1CRVJfQUREEAwSEQoNTUVNQkVSX1JFTU9WRRANEhEKDU1FTUJFUl9VUERBVEUQDhIPCgtNRU1CRVJfTElTVBAPEhIKDk1FTUJFUl9QUk9NT1RFEBASCQoFQUxBUk0QERIKCgZTVEFUVVMQEhIOCgpERUZSQUdNRU5UEBMSCAoESEFTSBAUEgsKB0hBU0hfS1YQFRIMCghTTkFQU0hPVBAWEg8KC01PVkVfTEVBREVSEBcSDQoJRE9XTkdSQURFEBgSDwoLQVVUSF9FTkFCTEUQGRIQCgxBVVRIX0RJU0FCTEUQGhIPCgtBVVRIX1NUQVRVUxAbEhAKDEFVVEhFTlRJQ0FURRAcEgwKCFVTRVJfQUREEB0SDAoIVVNFUl9HRVQQHhINCglVU0VSX0xJU1QQHxIPCgtVU0VSX0RFTEVURRAgEhgKFFVTRVJfQ0hBTkdFX1BBU1NXT1JEECESEwoPVVNFUl9HUkFOVF9ST0xFECISFAoQVVNFUl9SRVZPS0VfUk9MRRAjEgwKCFJPTEVfQUREECQSDAoIUk9MRV9HRVQQJRINCglST0xFX0xJU1QQJhIPCgtST0xFX0RFTEVURRAnEhkKFVJPTEVfR1JBTlRfUEVSTUlTU0lPThAoEhoKFlJPTEVfUkVWT0tFX1BFUk1JU1NJT04QKRIICgRMT0NLECoSCgoGVU5MT0NLECsSDAoIQ0FNUEFJR04QLBIMCghQUk9DTEFJTRAtEgoKBkxFQURFUhAuEgsKB09CU0VSVkUQLxIKCgZSRVNJR04QMBILCgdISVNUT1JZEDESDQoJSU5DUkVNRU5UEDISCAoESE9MRBAzYgZwcm90bzM");
 
 /**
  * A frame from the client.
@@ -142,6 +142,13 @@ export type Operation = Message<"edgetcd.session.Operation"> & {
    * @generated from field: uint64 idempotency_since = 7;
    */
   idempotencySince: bigint;
+
+  /**
+   * A copy may answer this read. An earlier server ignores it, and its answer has no provenance.
+   *
+   * @generated from field: edgetcd.session.Freshness freshness = 8;
+   */
+  freshness?: Freshness | undefined;
 };
 
 /**
@@ -150,6 +157,37 @@ export type Operation = Message<"edgetcd.session.Operation"> & {
  */
 export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
   messageDesc(file_session, 2);
+
+/**
+ * The headers X-Edgetcd-Max-Staleness, X-Edgetcd-Min-Revision and X-Edgetcd-Read.
+ *
+ * @generated from message edgetcd.session.Freshness
+ */
+export type Freshness = Message<"edgetcd.session.Freshness"> & {
+  /**
+   * @generated from field: optional uint32 max_staleness_ms = 1;
+   */
+  maxStalenessMs?: number | undefined;
+
+  /**
+   * <cluster id>.<revision>
+   *
+   * @generated from field: string min_revision = 2;
+   */
+  minRevision: string;
+
+  /**
+   * @generated from field: bool is_leased = 3;
+   */
+  isLeased: boolean;
+};
+
+/**
+ * Describes the message edgetcd.session.Freshness.
+ * Use `create(FreshnessSchema)` to create a new message.
+ */
+export const FreshnessSchema: GenMessage<Freshness> = /*@__PURE__*/
+  messageDesc(file_session, 3);
 
 /**
  * A frame from the server.
@@ -175,7 +213,7 @@ export type ServerFrame = Message<"edgetcd.session.ServerFrame"> & {
  * Use `create(ServerFrameSchema)` to create a new message.
  */
 export const ServerFrameSchema: GenMessage<ServerFrame> = /*@__PURE__*/
-  messageDesc(file_session, 3);
+  messageDesc(file_session, 4);
 
 /**
  * @generated from message edgetcd.session.Welcome
@@ -209,7 +247,7 @@ export type Welcome = Message<"edgetcd.session.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_session, 4);
+  messageDesc(file_session, 5);
 
 /**
  * @generated from message edgetcd.session.Answer
@@ -245,6 +283,13 @@ export type Answer = Message<"edgetcd.session.Answer"> & {
    * @generated from field: bool is_piece = 5;
    */
   isPiece: boolean;
+
+  /**
+   * In the last answer to a read with a freshness.
+   *
+   * @generated from field: edgetcd.session.Provenance provenance = 6;
+   */
+  provenance?: Provenance | undefined;
 };
 
 /**
@@ -252,7 +297,43 @@ export type Answer = Message<"edgetcd.session.Answer"> & {
  * Use `create(AnswerSchema)` to create a new message.
  */
 export const AnswerSchema: GenMessage<Answer> = /*@__PURE__*/
-  messageDesc(file_session, 5);
+  messageDesc(file_session, 6);
+
+/**
+ * The headers X-Edgetcd-Revision, X-Edgetcd-Age, X-Edgetcd-Source and X-Edgetcd-Read-Lease.
+ *
+ * @generated from message edgetcd.session.Provenance
+ */
+export type Provenance = Message<"edgetcd.session.Provenance"> & {
+  /**
+   * <cluster id>.<revision>
+   *
+   * @generated from field: string revision = 1;
+   */
+  revision: string;
+
+  /**
+   * @generated from field: uint32 age_ms = 2;
+   */
+  ageMs: number;
+
+  /**
+   * @generated from field: string source = 3;
+   */
+  source: string;
+
+  /**
+   * @generated from field: uint32 read_lease_ms = 4;
+   */
+  readLeaseMs: number;
+};
+
+/**
+ * Describes the message edgetcd.session.Provenance.
+ * Use `create(ProvenanceSchema)` to create a new message.
+ */
+export const ProvenanceSchema: GenMessage<Provenance> = /*@__PURE__*/
+  messageDesc(file_session, 7);
 
 /**
  * @generated from message edgetcd.session.Failure
@@ -276,7 +357,7 @@ export type Failure = Message<"edgetcd.session.Failure"> & {
  * Use `create(FailureSchema)` to create a new message.
  */
 export const FailureSchema: GenMessage<Failure> = /*@__PURE__*/
-  messageDesc(file_session, 6);
+  messageDesc(file_session, 8);
 
 /**
  * @generated from enum edgetcd.session.Action

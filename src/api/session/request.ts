@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import { type Freshness, formatRevision, parseRevision } from '../freshness.ts';
 import type { IdempotencyKey } from '../idempotency.ts';
 import { bytesSize, numberSize, WireReader, WireWriter } from '../protobuf/wire.ts';
 import { MalformedFrame, readBytes, readMessage, readNumber, skipField } from './wire.ts';
@@ -32,6 +33,8 @@ export interface Operation {
   /** One of {@link Action}, or an unknown number. */
   readonly action: number;
   readonly idempotency?: IdempotencyKey | undefined;
+  /** Null if the floor that the client sent is malformed. */
+  readonly freshness?: Freshness | null | undefined;
 }
 
 /** Consecutive operations that run on behalf of the preceding hello. */
@@ -59,7 +62,9 @@ const OPERATION = {
   action: 40,
   key: 50,
   since: 56,
+  freshness: 66,
 } as const;
+const FRESHNESS = { maxStaleness: 8, minRevision: 18, isLeased: 24 } as const;
 
 /** Decodes a complete frame. @throws MalformedFrame */
 export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
@@ -104,6 +109,7 @@ function readOperation(reader: WireReader): Operation {
   let action = 0;
   let key = '';
   let since = 0;
+  let freshness: Operation['freshness'];
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === OPERATION.id) id = readNumber(reader);
@@ -113,11 +119,36 @@ function readOperation(reader: WireReader): Operation {
     else if (tag === OPERATION.action) action = readNumber(reader);
     else if (tag === OPERATION.key) key = textOf(readBytes(reader));
     else if (tag === OPERATION.since) since = readNumber(reader);
+    else if (tag === OPERATION.freshness) freshness = readFreshness(readMessage(reader));
     else skipField(reader, tag);
   }
   if (id === 0) throw new MalformedFrame('an operation has no id');
   const idempotency = key === '' && since === 0 ? undefined : { key, since };
-  return { id, method, request, timeoutMs, action, idempotency };
+  return { id, method, request, timeoutMs, action, idempotency, freshness };
+}
+
+function readFreshness(reader: WireReader): Freshness | null {
+  let maxStalenessMs: number | undefined;
+  let floor = '';
+  let isLeased = false;
+  while (!reader.done) {
+    const tag = reader.varint();
+    if (tag === FRESHNESS.maxStaleness) maxStalenessMs = readNumber(reader);
+    else if (tag === FRESHNESS.minRevision) floor = textOf(readBytes(reader));
+    else if (tag === FRESHNESS.isLeased) isLeased = readNumber(reader) !== 0;
+    else skipField(reader, tag);
+  }
+  const minRevision = floor === '' ? undefined : parseRevision(floor);
+  return minRevision === null ? null : { maxStalenessMs, minRevision, isLeased };
+}
+
+function encodeFreshness({ maxStalenessMs, minRevision, isLeased = false }: Freshness): Uint8Array {
+  const writer = new WireWriter();
+  // A bound of 0 is not the absence of a bound.
+  if (maxStalenessMs !== undefined) writer.head(FRESHNESS.maxStaleness, maxStalenessMs);
+  if (minRevision) writer.message(FRESHNESS.minRevision, utf8(formatRevision(minRevision)));
+  writer.flag(FRESHNESS.isLeased, isLeased);
+  return writer.written;
 }
 
 /** Packs operations into frames: operations that are issued at the same time share a frame. */
@@ -131,7 +162,8 @@ export class ClientFrameWriter extends WireWriter {
     this.message(FRAME.hello, inside.written);
   }
 
-  operation({ id, method, request, timeoutMs, action, idempotency }: Operation): void {
+  operation({ id, method, request, timeoutMs, action, idempotency, freshness }: Operation): void {
+    const wanted = freshness ? encodeFreshness(freshness) : EMPTY_BYTES;
     const key = idempotency ? utf8(idempotency.key) : EMPTY_BYTES;
     const since = idempotency?.since ?? 0;
     const size =
@@ -141,7 +173,8 @@ export class ClientFrameWriter extends WireWriter {
       numberSize(timeoutMs) +
       numberSize(action) +
       bytesSize(key.length) +
-      numberSize(since);
+      numberSize(since) +
+      bytesSize(wanted.length);
     this.head(FRAME.operation, size);
     this.number(OPERATION.id, id);
     this.number(OPERATION.method, method);
@@ -150,6 +183,7 @@ export class ClientFrameWriter extends WireWriter {
     this.number(OPERATION.action, action);
     this.bytes(OPERATION.key, key);
     this.number(OPERATION.since, since);
+    this.bytes(OPERATION.freshness, wanted);
   }
 
   received(bytes: number): void {

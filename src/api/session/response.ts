@@ -1,5 +1,6 @@
-import { textOf, utf8 } from '../../lib/bytes.ts';
-import { messageSize, numberSize, WireReader, WireWriter } from '../protobuf/wire.ts';
+import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import { formatRevision, type Provenance, parseRevision, type Source } from '../freshness.ts';
+import { bytesSize, messageSize, numberSize, WireReader, WireWriter } from '../protobuf/wire.ts';
 import { readBytes, readInteger, readMessage, readNumber, skipField } from './wire.ts';
 
 /**
@@ -30,6 +31,7 @@ export interface Answer {
   readonly failure: Failure | null;
   /** The next answers to this call continue the response. */
   readonly isPiece?: true;
+  readonly provenance?: Provenance;
 }
 
 export interface ServerFrame {
@@ -40,7 +42,8 @@ export interface ServerFrame {
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { welcome: 10, answer: 18 } as const;
 const WELCOME = { version: 8, clusterId: 16, memberId: 24, leaderId: 32 } as const;
-const ANSWER = { id: 8, response: 18, more: 24, failure: 34, isPiece: 40 } as const;
+const ANSWER = { id: 8, response: 18, more: 24, failure: 34, isPiece: 40, provenance: 50 } as const;
+const PROVENANCE = { revision: 10, age: 16, source: 26, readLease: 32 } as const;
 const FAILURE = { code: 8, message: 18 } as const;
 
 /** Decodes a complete frame. @throws MalformedFrame */
@@ -76,6 +79,7 @@ function readAnswer(reader: WireReader): Answer {
   let more = false;
   let isPiece = false;
   let failure: Failure | null = null;
+  let provenance: Provenance | null = null;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === ANSWER.id) id = readNumber(reader);
@@ -83,9 +87,35 @@ function readAnswer(reader: WireReader): Answer {
     else if (tag === ANSWER.more) more = readNumber(reader) !== 0;
     else if (tag === ANSWER.isPiece) isPiece = readNumber(reader) !== 0;
     else if (tag === ANSWER.failure) failure = readFailure(readMessage(reader));
+    else if (tag === ANSWER.provenance) provenance = readProvenance(readMessage(reader));
     else skipField(reader, tag);
   }
+  if (provenance) return { id, response, more, failure, provenance };
   return isPiece ? { id, response, more, failure, isPiece } : { id, response, more, failure };
+}
+
+function readProvenance(reader: WireReader): Provenance | null {
+  let revision = '';
+  const rest = { ageMs: 0, source: 'member' as Source, readLeaseMs: 0 };
+  while (!reader.done) {
+    const tag = reader.varint();
+    if (tag === PROVENANCE.revision) revision = textOf(readBytes(reader));
+    else if (tag === PROVENANCE.age) rest.ageMs = readNumber(reader);
+    else if (tag === PROVENANCE.source) rest.source = textOf(readBytes(reader)) as Source;
+    else if (tag === PROVENANCE.readLease) rest.readLeaseMs = readNumber(reader);
+    else skipField(reader, tag);
+  }
+  const at = parseRevision(revision);
+  return at && { ...at, ...rest };
+}
+
+function encodeProvenance(provenance: Provenance): Uint8Array {
+  const writer = new WireWriter();
+  writer.message(PROVENANCE.revision, utf8(formatRevision(provenance)));
+  writer.number(PROVENANCE.age, provenance.ageMs);
+  writer.message(PROVENANCE.source, utf8(provenance.source));
+  writer.number(PROVENANCE.readLease, provenance.readLeaseMs);
+  return writer.written;
 }
 
 function readFailure(reader: WireReader): Failure {
@@ -111,11 +141,14 @@ export class ServerFrameWriter extends WireWriter {
   }
 
   /** @param more whether other responses to the same operation follow */
-  answer(id: number, response: Uint8Array, more: boolean): void {
-    this.head(FRAME.answer, numberSize(id) + messageSize(response.length) + (more ? 2 : 0));
+  answer(id: number, response: Uint8Array, more: boolean, provenance?: Provenance): void {
+    const stated = provenance ? encodeProvenance(provenance) : EMPTY_BYTES;
+    const size = numberSize(id) + messageSize(response.length) + bytesSize(stated.length);
+    this.head(FRAME.answer, size + (more ? 2 : 0));
     this.number(ANSWER.id, id);
     this.message(ANSWER.response, response);
     this.flag(ANSWER.more, more);
+    this.bytes(ANSWER.provenance, stated);
   }
 
   /** Writes a part of a response. An `answer` with the rest, which may be empty, completes it. */

@@ -4,6 +4,10 @@ import type { ActiveTime } from './active_time.ts';
 export class Timers {
   readonly #nowMs: () => number;
   readonly #active: Pick<ActiveTime, 'begin' | 'end'>;
+  /** When each pending timer is due. */
+  readonly #dueMs = new Map<ReturnType<typeof setTimeout>, number>();
+  /** When the timer that ran last was due. It also holds the promises that it resolves. */
+  #ranMs = Number.NEGATIVE_INFINITY;
   #armedAtMs: number | null = null;
   #handle: ReturnType<typeof setTimeout> | null = null;
 
@@ -34,6 +38,13 @@ export class Timers {
     if (replaced !== null) this.#cancel(replaced);
   }
 
+  /** See `trustedNowMs` in environment.ts. */
+  trustedNowMs(): number | null {
+    const nowMs = this.#nowMs();
+    for (const dueMs of this.#dueMs.values()) if (dueMs <= nowMs) return null;
+    return nowMs > this.#ranMs ? nowMs : null;
+  }
+
   after(callback: () => void, ms: number): void {
     this.#start(callback, ms);
   }
@@ -51,7 +62,10 @@ export class Timers {
 
   #start(callback: () => void, ms: number): ReturnType<typeof setTimeout> {
     this.#active.begin();
-    return setTimeout(() => {
+    const dueMs = this.#nowMs() + ms;
+    const handle = setTimeout(() => {
+      this.#dueMs.delete(handle);
+      this.#ranMs = dueMs;
       try {
         callback();
       } finally {
@@ -59,6 +73,8 @@ export class Timers {
         this.#active.end();
       }
     }, ms);
+    this.#dueMs.set(handle, dueMs);
+    return handle;
   }
 
   #disarm(): void {
@@ -69,6 +85,7 @@ export class Timers {
 
   #cancel(handle: ReturnType<typeof setTimeout>): void {
     clearTimeout(handle);
+    this.#dueMs.delete(handle);
     this.#active.end();
   }
 }

@@ -53,6 +53,7 @@ export class ObjectPlatform {
   readonly sql: Sql;
   readonly meter: MetricsRecorder;
   readonly after = (callback: () => void, ms: number) => this.#timers.after(callback, ms);
+  readonly trustedNowMs = () => this.#timers.trustedNowMs();
   /** Resolves when everything written so far is durable. */
   readonly sync = () => this.ctx.storage.sync();
   readonly #timers: Timers;
@@ -153,6 +154,7 @@ export class ObjectPlatform {
       sockets: member.sockets,
       nowMs: this.nowMs,
       wallClockMs: () => Date.now(),
+      trustedNowMs: this.trustedNowMs,
       databaseClockMs: databaseClock(this.sql),
       prng: cryptoRandom(),
       peerStats: this.meter.peerStats,

@@ -63,6 +63,10 @@ export class FakeEnvironment implements MemberEnvironment {
     return this.timeMs;
   }
 
+  trustedNowMs(): number | null {
+    return this.timeMs;
+  }
+
   databaseClockMs(): number {
     return this.timeMs;
   }
