@@ -6,6 +6,7 @@ import { gatewayLimits } from './config/gateway.ts';
 import { largeValueLimits } from './config/large_values.ts';
 import { loneMemory } from './config/memory.ts';
 import { presenceLimits } from './config/presence.ts';
+import { readCacheLimits } from './config/read_cache.ts';
 import { sleepLimits } from './config/sleep.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
@@ -20,6 +21,7 @@ export const limits = {
   ...gatewayLimits,
   ...largeValueLimits,
   ...presenceLimits,
+  ...readCacheLimits,
   ...sleepLimits,
   ...v2Limits,
   ...watchLimits,

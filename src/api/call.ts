@@ -105,6 +105,8 @@ export interface CallReply {
   readonly retry: boolean;
   /** Of a successful read with a `freshness`. Earlier releases state none. */
   readonly provenance?: Provenance | undefined;
+  /** With a provenance: how long the caller's token is still valid. Absent: it does not expire. */
+  readonly tokenLeftMs?: number | undefined;
   /** The current members, if they differ from the founders of the cluster. */
   readonly members?: readonly MemberHint[];
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */

@@ -74,6 +74,10 @@ export const ERRORS = {
     'edgetcd: X-Edgetcd-Min-Revision is <cluster id>.<revision>, both in decimal, as in the ' +
       'header X-Edgetcd-Revision of a response',
   ],
+  invalidStaleIfError: [
+    Code.invalidArgument,
+    'edgetcd: X-Edgetcd-Stale-If-Error is a whole number of milliseconds from 0 to 3600000',
+  ],
   invalidRead: [Code.invalidArgument, 'edgetcd: the only value of X-Edgetcd-Read is leased'],
 
   // Leases.

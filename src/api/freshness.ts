@@ -9,6 +9,7 @@ export const MAX_STALENESS = 'x-edgetcd-max-staleness';
 export const MIN_REVISION = 'x-edgetcd-min-revision';
 /** Its only value is `leased`. */
 export const READ = 'x-edgetcd-read';
+export const STALE_IF_ERROR = 'x-edgetcd-stale-if-error';
 
 /** The headers of a response. */
 export const REVISION = 'x-edgetcd-revision';
@@ -18,6 +19,9 @@ export const READ_LEASE = 'x-edgetcd-read-lease';
 
 /** The largest bound. A user who has lost a permission may read old values for this long. */
 export const STALENESS_MS_MAX = 60_000;
+
+/** The largest age in an outage, during which no user can lose a permission. */
+export const STALE_MS_MAX = 3_600_000;
 
 /** The bound of a read that names only a floor. */
 export const FLOOR_STALENESS_MS = 5_000;
@@ -37,9 +41,12 @@ export interface Freshness {
   readonly minRevision?: ClusterRevision | undefined;
   /** The keys and values must be the present ones. A copy needs a read lease for that. */
   readonly isLeased?: boolean | undefined;
+  /** In an outage an isolate may answer up to this age instead. Members and replicas ignore it. */
+  readonly staleIfErrorMs?: number | undefined;
 }
 
-export type Source = 'member' | 'replica' | 'isolate';
+/** `stale`: an isolate, beyond the bound. */
+export type Source = 'member' | 'replica' | 'isolate' | 'stale';
 
 /** What a copy can prove about itself. */
 export interface Copy extends ClusterRevision {
@@ -96,6 +103,7 @@ export function freshnessHeaders(wanted: Freshness): Record<string, string> {
   if (wanted.maxStalenessMs !== undefined) headers[MAX_STALENESS] = `${wanted.maxStalenessMs}`;
   if (wanted.minRevision) headers[MIN_REVISION] = formatRevision(wanted.minRevision);
   if (wanted.isLeased) headers[READ] = 'leased';
+  if (wanted.staleIfErrorMs) headers[STALE_IF_ERROR] = `${wanted.staleIfErrorMs}`;
   return headers;
 }
 

@@ -5,6 +5,8 @@ import {
   MIN_REVISION,
   parseRevision,
   READ,
+  STALE_IF_ERROR,
+  STALE_MS_MAX,
   STALENESS_MS_MAX,
 } from './freshness.ts';
 
@@ -19,12 +21,17 @@ export function freshnessOf(headers: {
   const floor = headers.get(MIN_REVISION) ?? null;
   const read = headers.get(READ) ?? null;
   if (bound === null && floor === null && read === null) return undefined;
-  if (bound !== null && !(/^\d{1,9}$/.test(bound) && Number(bound) <= STALENESS_MS_MAX)) {
-    throw EtcdError.of('invalidMaxStaleness');
-  }
+  if (!isWithin(bound, STALENESS_MS_MAX)) throw EtcdError.of('invalidMaxStaleness');
+  const stale = headers.get(STALE_IF_ERROR) ?? null;
+  if (!isWithin(stale, STALE_MS_MAX)) throw EtcdError.of('invalidStaleIfError');
   const minRevision = floor === null ? undefined : parseRevision(floor);
   if (minRevision === null) throw EtcdError.of('invalidMinRevision');
   if (read !== null && read !== 'leased') throw EtcdError.of('invalidRead');
   const maxStalenessMs = bound === null ? undefined : Number(bound);
-  return { maxStalenessMs, minRevision, isLeased: read !== null };
+  const wanted = { maxStalenessMs, minRevision, isLeased: read !== null };
+  return stale === null ? wanted : { ...wanted, staleIfErrorMs: Number(stale) };
+}
+
+function isWithin(header: string | null, msMax: number): boolean {
+  return header === null || (/^\d{1,9}$/.test(header) && Number(header) <= msMax);
 }
