@@ -38,9 +38,12 @@ export function hasIncrement(request: Command['request']): boolean {
   return request.case === 'increment';
 }
 
+const SEAL_COMMANDS = new Set<CommandRequest['case']>(['readLeases', 'seal', 'sealOpen']);
+
 /** The value of `only_in_term` for a command that needs a feature, or 0: see command.proto. */
 export function levelMarkOf(request: CommandRequest): bigint {
   if (request.idempotency) return levelMark('idempotencyKeys');
+  if (SEAL_COMMANDS.has(request.case)) return levelMark('readLeases');
   return hasIncrement(request) ? levelMark('increment') : 0n;
 }
 

@@ -80,6 +80,31 @@ export const ERRORS = {
   ],
   invalidRead: [Code.invalidArgument, 'edgetcd: the only value of X-Edgetcd-Read is leased'],
 
+  // Read leases.
+  invalidReadLeaseDuration: [Code.invalidArgument, 'edgetcd: a read lease lasts 500 to 4000 ms'],
+  readLeasePrefixTooLong: [
+    Code.invalidArgument,
+    'edgetcd: a prefix with read leases has at most 1024 bytes',
+  ],
+  tooManyReadLeasePrefixes: [
+    Code.invalidArgument,
+    'edgetcd: at most 64 prefixes have read leases: declare a shorter one that covers several',
+  ],
+  leaseUnderSeal: [
+    Code.failedPrecondition,
+    'edgetcd: a key under a prefix with read leases cannot have a lease: keep locks and keys ' +
+      'with a time to live under another prefix',
+  ],
+  prefixHasLeases: [
+    Code.failedPrecondition,
+    'edgetcd: a key under the prefix has a lease, which read leases do not allow: delete the ' +
+      'key, or put it without its lease',
+  ],
+  readLeasesUnsupported: [
+    Code.unimplemented,
+    'edgetcd: not all members know read leases: finish the upgrade, or cancel the downgrade',
+  ],
+
   // Leases.
   leaseTtlTooLarge: [Code.outOfRange, 'etcdserver: too large lease TTL'],
 

@@ -4,6 +4,7 @@ import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
 import { Presence } from './gen/presence_pb.ts';
+import { ReadLeases } from './gen/read_lease_pb.ts';
 import {
   Auth,
   Cluster,
@@ -30,6 +31,7 @@ describe('methodOf', () => {
       History,
       Presence,
       Counter,
+      ReadLeases,
     ];
     const declared = services.flatMap((service) =>
       service.methods.map((method) => `${service.typeName}/${method.name}`),

@@ -5,6 +5,7 @@ import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
 import { Presence } from './gen/presence_pb.ts';
+import { ReadLeases } from './gen/read_lease_pb.ts';
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from './gen/rpc_pb.ts';
 
 export { waits } from './waiting_methods.ts';
@@ -86,6 +87,7 @@ const ROUTES: readonly (readonly [path: string, method: DescMethod])[] = [
   ['/v3/kv/history', History.method.list],
   ['/v3/lease/hold', Presence.method.hold],
   ['/v3/kv/increment', Counter.method.increment],
+  ['/v3/readleases', ReadLeases.method.configure],
 ];
 
 /** The methods of the gateway, aliases included, in the order of etcd's documentation. */

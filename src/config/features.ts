@@ -31,6 +31,8 @@ const FEATURES = {
   idempotencyKeys: 3,
   /** Permissions may name the subject of a token, and the history shows it: see api/subject.ts. */
   subjects: 3,
+  /** The commands for read leases, and the table `seal`: see state/seal.ts. */
+  readLeases: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -33,6 +33,8 @@ import { evaluateIncrement } from './mvcc/increment.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
 import { checkPut, evaluateDeleteRange, evaluatePut } from './mvcc/put.ts';
 import { evaluateTxn, hasPut, isReadOnlyTxn } from './mvcc/txn.ts';
+import { NO_SEAL, SEALED } from './seal.ts';
+import { configureReadLeases } from './seal_commands.ts';
 import type { Store } from './store.ts';
 import { applyChange, expireNodes } from './v2/node_commands.ts';
 import type { V2Changes } from './v2/v2_store.ts';
@@ -125,9 +127,23 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     if (hadUnrecorded) forgetEarlierWrites(parts, origin);
     return {};
   },
-  downgradeInfoSet: ({ version, idempotency }, request) => {
+  downgradeInfoSet: ({ version, idempotency, seal }, request) => {
     version.setDowngrade(request);
+    // The previous release would write under the prefixes without a wait.
+    if (!version.supports('readLeases')) {
+      seal.checkOpen();
+      seal.set(NO_SEAL);
+    }
     if (!version.supports('idempotencyKeys')) idempotency.clear();
+    return {};
+  },
+  readLeases: ({ seal, leases }, request) => configureReadLeases(seal, leases, request),
+  seal: ({ seal }, _request, _origin, index) => {
+    seal.seal(index);
+    return {};
+  },
+  sealOpen: ({ seal }, { generation }) => {
+    seal.open(Number(generation));
     return {};
   },
   memberPublish: ({ members }, request) => {
@@ -250,6 +266,7 @@ export function execute(
 ): CommandResult {
   try {
     const response = evaluate(parts, request, origin, index);
+    if (parts.seal.record !== NO_SEAL) parts.seal.checkChanges(parts.mvcc.changes);
     const granted = parts.leases.takeGranted();
     return { response, error: null, changes: parts.commit(origin), v2: parts.v2.commit(), granted };
   } catch (error) {
@@ -257,9 +274,18 @@ export function execute(
     if (error instanceof StorageError || error instanceof InvariantError) throw error;
     // An unexpected error of a handler is the same on every member.
     const told = error instanceof EtcdError ? error : EtcdError.of('internal');
+    if (told === SEALED) return closing(parts);
     parts.rollback();
     return failure(told);
   }
+}
+
+/** The only effect of a command that the seal refuses: copies get no new read leases. */
+function closing(parts: Store): CommandResult {
+  parts.rollback();
+  parts.seal.close();
+  parts.commit();
+  return failure(SEALED);
 }
 
 /** Evaluates a command. The caller must commit or roll back its changes. */

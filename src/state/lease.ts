@@ -38,6 +38,8 @@ export interface Lease {
 const LEASE_ROWS = 0;
 const ATTACHMENT_ROWS = 1;
 const TOTALS_KEY = Uint8Array.of(2);
+/** The kind of a row and the id of its lease. */
+const ROW_KEY_BYTES = 9;
 
 interface Totals {
   /** The number of leases. Stored, so that a member need not read them all when it starts. */
@@ -85,6 +87,12 @@ export class Leases {
   *keysOf(id: bigint): Generator<Uint8Array> {
     const prefix = rowKey(ATTACHMENT_ROWS, id);
     for (const { key } of this.table.entries(prefixRange(prefix))) yield key.slice(prefix.length);
+  }
+
+  /** The keys of all leases. */
+  *attachedKeys(): Generator<Uint8Array> {
+    const rows = prefixRange(Uint8Array.of(ATTACHMENT_ROWS));
+    for (const { key } of this.table.entries(rows)) yield key.subarray(ROW_KEY_BYTES);
   }
 
   /** The number of attached keys. */
@@ -223,7 +231,7 @@ export function leaseOfRow({ key, value }: Row): Lease | null {
 }
 
 function rowKey(kind: number, id: bigint, key: Uint8Array = EMPTY_BYTES): Uint8Array {
-  const row = new Uint8Array(9 + key.length);
+  const row = new Uint8Array(ROW_KEY_BYTES + key.length);
   row[0] = kind;
   // A DataView would move the row out of the heap, which costs more than all the rest.
   const [high, low] = [Number(id >> 32n), Number(id & 0xffff_ffffn)];
@@ -231,7 +239,7 @@ function rowKey(kind: number, id: bigint, key: Uint8Array = EMPTY_BYTES): Uint8A
     row[4 - i] = high >> (8 * i);
     row[8 - i] = low >> (8 * i);
   }
-  row.set(key, 9);
+  row.set(key, ROW_KEY_BYTES);
   return row;
 }
 

@@ -2,6 +2,7 @@ import { RESTORED_REVISION_MAX } from '../config/restore.ts';
 import { GuardedStore } from './guarded_store.ts';
 import { encodeMeta, META_KEY, NO_CHAIN, readMeta } from './meta.ts';
 import { ProposalDedup } from './proposal_dedup.ts';
+import { resetSeal } from './seal.ts';
 import type { TableStore } from './table_store.ts';
 import { raiseIndex } from './v2/event_history.ts';
 
@@ -20,6 +21,7 @@ export function resetClusterIdentity(store: TableStore, bumpRevision = 0): void 
   guarded.clear('member');
   guarded.clear('token');
   guarded.clear('version');
+  resetSeal(guarded);
   const meta = readMeta(guarded);
   const revision = meta.revision + bumpRevision;
   if (revision > RESTORED_REVISION_MAX) {

@@ -49,6 +49,7 @@ import { DEFAULT_OPTIONS } from './options.ts';
 import { OutcomeChecksum } from './outcome_checksum.ts';
 import { Pins } from './pins.ts';
 import type { ProposalDedup } from './proposal_dedup.ts';
+import type { SealReader } from './seal.ts';
 import { Store } from './store.ts';
 import type { Row, TableName, TableStore } from './table_store.ts';
 import type { V2Reader } from './v2/v2_store.ts';
@@ -344,6 +345,11 @@ export class StateMachine {
   /** The tree of the v2 API. */
   get v2(): V2Reader {
     return this.#parts.v2;
+  }
+
+  /** The prefixes with read leases. */
+  get seal(): SealReader {
+    return this.#parts.seal;
   }
 
   alarms(): readonly AlarmMember[] {

@@ -13,6 +13,7 @@ import { ALL_KEYS } from './mvcc/key_range.ts';
 import { LargeValues } from './mvcc/large_values.ts';
 import { Mvcc } from './mvcc/mvcc.ts';
 import { DEFAULT_OPTIONS } from './options.ts';
+import { Seal } from './seal.ts';
 import type { Row, TableName, TableStore } from './table_store.ts';
 import { UndoLog } from './undo_log.ts';
 import { V2Store } from './v2/v2_store.ts';
@@ -34,6 +35,7 @@ export class Store {
   readonly authorizer: Authorizer;
   readonly v2: V2Store;
   readonly idempotency: IdempotencyRecord;
+  readonly seal: Seal;
 
   constructor(store: TableStore, meta: Meta, options = DEFAULT_OPTIONS) {
     const { hasLargeValues } = meta;
@@ -49,12 +51,21 @@ export class Store {
     this.authorizer = new Authorizer(this.auth, this.leases, this.version);
     this.v2 = new V2Store(store, this.undoLog);
     this.idempotency = new IdempotencyRecord(store);
+    this.seal = new Seal(store, this.undoLog);
   }
 
   /** Small tables: a snapshot copies them when it is opened. */
   get smallTables() {
-    const { leases, alarms, members, version, auth, tokens } = this;
-    return [leases.table, alarms.table, members.table, version.table, auth.table, tokens.table];
+    const { leases, alarms, members, version, auth, tokens, seal } = this;
+    return [
+      leases.table,
+      alarms.table,
+      members.table,
+      version.table,
+      auth.table,
+      tokens.table,
+      seal.table,
+    ];
   }
 
   get unflushedBytes(): number {
@@ -68,10 +79,11 @@ export class Store {
    * Whether changes must be flushed at once. Changes of the membership are: a removed member may
    * stop as soon as another one knows of the removal, and that one must not need its vote after a
    * restart. So are changes of the version: an earlier release that starts after a downgrade must
-   * not apply entries from before it again.
+   * not apply entries from before it again. A restore reads the seal from the rows too.
    */
   get isFlushUrgent(): boolean {
-    return this.members.table.dirtyBytes > 0 || this.version.table.dirtyBytes > 0;
+    const { members, version, seal } = this;
+    return members.table.dirtyBytes + version.table.dirtyBytes + seal.table.dirtyBytes > 0;
   }
 
   /** The rows of the small tables and of the idempotency keys, with unflushed changes. */

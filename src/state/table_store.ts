@@ -27,6 +27,7 @@ export const TABLES = [
   'revision',
   'value',
   'idempotency',
+  'seal',
 ] as const;
 export type TableName = (typeof TABLES)[number];
 

@@ -1,4 +1,5 @@
 import { type ErrorName, EtcdError } from '../api/error.ts';
+import type { ReadLeasesRequest } from '../api/gen/read_lease_pb.ts';
 import {
   type AlarmRequest,
   AlarmType,
@@ -12,6 +13,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../api/gen/rpc_pb.ts';
+import { readLeaseLimits } from '../config/read_lease.ts';
 import { limits } from '../config.ts';
 import { mapKey } from '../lib/bytes.ts';
 import { isOpenEnd } from './mvcc/key_range.ts';
@@ -44,6 +46,15 @@ export function validateIncrement({ key, lowerBound, upperBound, ttl }: Incremen
   refuse((lowerBound.value ?? -Infinity) > (upperBound.value ?? Infinity), 'crossedBounds');
   refuse(ttl < 0n, 'negativeTtl');
   refuse(ttl > BigInt(limits.leaseTtlSecondsMax), 'leaseTtlTooLarge');
+}
+
+export function validateReadLeases({ declare, durationMs }: ReadLeasesRequest): void {
+  const { msMin, msMax, prefixBytesMax } = readLeaseLimits;
+  refuse(
+    durationMs !== 0 && (durationMs < msMin || durationMs > msMax),
+    'invalidReadLeaseDuration',
+  );
+  for (const prefix of declare) refuse(prefix.length > prefixBytesMax, 'readLeasePrefixTooLong');
 }
 
 export function validateLeaseGrant(request: LeaseGrantRequest): void {

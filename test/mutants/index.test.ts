@@ -8,6 +8,7 @@ import {
   SERVICE_HUNTS,
 } from './hunts.ts';
 import { MUTANTS, withActive, withMutants } from './index.ts';
+import { SEAL_MUTANTS } from './seal.ts';
 
 const root = new URL('../../', import.meta.url);
 const files = new Set(MUTANTS.flatMap(({ edits }) => edits.map(({ file }) => file)));
@@ -18,7 +19,8 @@ test.each([...files])('every mutant matches the source of %s', (file) => {
 
 test('the simulator has a hunt for every mutant', () => {
   const hunted = [CORE_HUNTS, SERVICE_HUNTS].flatMap((hunts) => Object.values(hunts).flat());
-  const names = MUTANTS.map(({ name }) => name);
+  // The model of the state machine reveals those of the seal: state.test.ts.
+  const names = MUTANTS.filter((each) => !SEAL_MUTANTS.includes(each)).map(({ name }) => name);
   const ofOneSize = [...LEASE_HUNTS_OF_ONE, ...CORE_HUNTS_OF_THREE, ...CORE_HUNTS_OF_FIVE];
   expect([...hunted, ...ofOneSize].sort()).toEqual(names.sort());
 });

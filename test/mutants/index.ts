@@ -1,12 +1,14 @@
 import { assert } from '../../src/lib/assert.ts';
 import type { Edit, Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
+import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
 import { STATE_MUTANTS } from './state.ts';
 
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...STATE_MUTANTS,
+  ...SEAL_MUTANTS,
   ...WATCH_MUTANTS,
   ...V2_WATCH_MUTANTS,
   ...MEMBER_MUTANTS,

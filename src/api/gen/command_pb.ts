@@ -8,6 +8,8 @@
 import "../protobuf/text_encoding.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { ReadLeasesRequest } from "./read_lease_pb.ts";
+import { file_read_lease } from "./read_lease_pb.ts";
 import type { AlarmRequest, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, CompactionRequest, DeleteRangeRequest, IncrementRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, TxnRequest } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -16,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file command.proto.
  */
 export const file_command: GenFile = /*@__PURE__*/
-  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIogSCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSKQoLaWRlbXBvdGVuY3kYEyABKAsyFC5lZGdldGNkLklkZW1wb3RlbmN5EicKA3B1dBgKIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5QdXRSZXF1ZXN0SAASOAoMZGVsZXRlX3JhbmdlGAsgASgLMiAuZXRjZHNlcnZlcnBiLkRlbGV0ZVJhbmdlUmVxdWVzdEgAEicKA3R4bhgMIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5UeG5SZXF1ZXN0SAASNQoKY29tcGFjdGlvbhgNIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5Db21wYWN0aW9uUmVxdWVzdEgAEjYKC2xlYXNlX2dyYW50GA4gASgLMh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0SAASOAoMbGVhc2VfcmV2b2tlGA8gASgLMiAuZXRjZHNlcnZlcnBiLkxlYXNlUmV2b2tlUmVxdWVzdEgAEisKBWFsYXJtGBAgASgLMhouZXRjZHNlcnZlcnBiLkFsYXJtUmVxdWVzdEgAEjAKDm1lbWJlcl9wdWJsaXNoGBEgASgLMhYuZWRnZXRjZC5NZW1iZXJQdWJsaXNoSAASMwoJaW5jcmVtZW50GBIgASgLMh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3RIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEigKCm1lbWJlcl9hZGQYPCABKAsyEi5lZGdldGNkLk1lbWJlckFkZEgAEi4KDW1lbWJlcl9yZW1vdmUYPSABKAsyFS5lZGdldGNkLk1lbWJlclJlbW92ZUgAEjAKDm1lbWJlcl9wcm9tb3RlGD4gASgLMhYuZWRnZXRjZC5NZW1iZXJQcm9tb3RlSAASLgoNbWVtYmVyX3VwZGF0ZRg/IAEoCzIVLmVkZ2V0Y2QuTWVtYmVyVXBkYXRlSAASJgoJdjJfY2hhbmdlGEYgASgLMhEuZWRnZXRjZC5WMkNoYW5nZUgAEiYKCXYyX2V4cGlyZRhHIAEoCzIRLmVkZ2V0Y2QuVjJFeHBpcmVIABIpCgt2Ml91c2VyX3B1dBhIIAEoCzISLmVkZ2V0Y2QuVjJVc2VyUHV0SAASLwoOdjJfdXNlcl9kZWxldGUYSSABKAsyFS5lZGdldGNkLlYyVXNlckRlbGV0ZUgAEikKC3YyX3JvbGVfcHV0GEogASgLMhIuZWRnZXRjZC5WMlJvbGVQdXRIABIvCg52Ml9yb2xlX2RlbGV0ZRhLIAEoCzIVLmVkZ2V0Y2QuVjJSb2xlRGVsZXRlSAASLwoOdjJfYXV0aF9zd2l0Y2gYTCABKAsyFS5lZGdldGNkLlYyQXV0aFN3aXRjaEgAQgkKB3JlcXVlc3QiVAoLSWRlbXBvdGVuY3kSDgoGZGlnZXN0GAEgASgMEhMKC2ZpbmdlcnByaW50GAIgASgMEg0KBXNpbmNlGAMgASgEEhEKCWJ5dGVzX21heBgEIAEoDSI7ChFDbHVzdGVyVmVyc2lvblNldBIPCgd2ZXJzaW9uGAEgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAiABKA0iOwoQRG93bmdyYWRlSW5mb1NldBIPCgdlbmFibGVkGAEgASgIEhYKDnRhcmdldF92ZXJzaW9uGAIgASgJIlgKDU1lbWJlclB1Ymxpc2gSEQoJbWVtYmVyX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSEwoLY2xpZW50X3VybHMYAyADKAkSEQoJcGVlcl91cmxzGAQgAygJInEKCUF1dGhMb2dpbhIMCgRuYW1lGAEgASgJEhkKEXBhc3N3b3JkX3JldmlzaW9uGAIgASgEEhUKDXVwZ3JhZGVkX2hhc2gYAyABKAkSFAoMdG9rZW5fZGlnZXN0GAQgASgMEg4KBnR0bF9tcxgFIAEoAyI2Cg5BdXRoVG9rZW5SZW5ldxIUCgx0b2tlbl9kaWdlc3QYASABKAwSDgoGdHRsX21zGAIgASgDIhIKEEF1dGhUb2tlbnNFeHBpcmUiIgoNQXV0aEJvb3RzdHJhcBIRCglyb290X2hhc2gYASABKAkiRQoJTWVtYmVyQWRkEhEKCW1lbWJlcl9pZBgBIAEoBBIRCglwZWVyX3VybHMYAiADKAkSEgoKaXNfbGVhcm5lchgDIAEoCCIhCgxNZW1iZXJSZW1vdmUSEQoJbWVtYmVyX2lkGAEgASgEIiIKDU1lbWJlclByb21vdGUSEQoJbWVtYmVyX2lkGAEgASgEIjQKDE1lbWJlclVwZGF0ZRIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJIjMKC0xlYXNlRXhwaXJlEhAKCGxlYXNlX2lkGAEgASgDEhIKCmdlbmVyYXRpb24YAiABKAQi8AEKCFYyQ2hhbmdlEiEKBm1ldGhvZBgBIAEoDjIRLmVkZ2V0Y2QuVjJNZXRob2QSDAoEcGF0aBgCIAEoCRINCgV2YWx1ZRgDIAEoCRILCgNkaXIYBCABKAgSEQoJcmVjdXJzaXZlGAUgASgIEhIKCnByZXZfdmFsdWUYBiABKAkSEgoKcHJldl9pbmRleBgHIAEoBBIXCgpwcmV2X2V4aXN0GAggASgISACIAQESFQoNZXhwaXJhdGlvbl9tcxgJIAEoAxIPCgdyZWZyZXNoGAogASgIEgwKBHVzZXIYCyABKAlCDQoLX3ByZXZfZXhpc3QiHQoIVjJFeHBpcmUSEQoJY291bnRfbWF4GAEgASgNIiwKDVYyUGVybWlzc2lvbnMSDAoEcmVhZBgBIAMoCRINCgV3cml0ZRgCIAMoCSJtCglWMlVzZXJQdXQSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCRIVCg1wYXNzd29yZF9oYXNoGAMgASgJEg0KBXJvbGVzGAQgAygJEg0KBWdyYW50GAUgAygJEg4KBnJldm9rZRgGIAMoCSIrCgxWMlVzZXJEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSKkAQoJVjJSb2xlUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSKwoLcGVybWlzc2lvbnMYAyABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJQoFZ3JhbnQYBCABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJgoGcmV2b2tlGAUgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zIisKDFYyUm9sZURlbGV0ZRINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJIi4KDFYyQXV0aFN3aXRjaBINCgVhc2tlchgBIAEoCRIPCgdlbmFibGVkGAIgASgIIicKElJlbmV3TGVhc2VzUmVxdWVzdBIRCglsZWFzZV9pZHMYASADKAMiIwoTUmVuZXdMZWFzZXNSZXNwb25zZRIMCgR0dGxzGAEgAygDKkcKCFYyTWV0aG9kEhEKDVYyX01FVEhPRF9QVVQQABISCg5WMl9NRVRIT0RfUE9TVBABEhQKEFYyX01FVEhPRF9ERUxFVEUQAjJSCgZMZWFkZXISSAoLUmVuZXdMZWFzZXMSGy5lZGdldGNkLlJlbmV3TGVhc2VzUmVxdWVzdBocLmVkZ2V0Y2QuUmVuZXdMZWFzZXNSZXNwb25zZWIGcHJvdG8z", [file_rpc]);
+  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIoITCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSKQoLaWRlbXBvdGVuY3kYEyABKAsyFC5lZGdldGNkLklkZW1wb3RlbmN5EicKA3B1dBgKIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5QdXRSZXF1ZXN0SAASOAoMZGVsZXRlX3JhbmdlGAsgASgLMiAuZXRjZHNlcnZlcnBiLkRlbGV0ZVJhbmdlUmVxdWVzdEgAEicKA3R4bhgMIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5UeG5SZXF1ZXN0SAASNQoKY29tcGFjdGlvbhgNIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5Db21wYWN0aW9uUmVxdWVzdEgAEjYKC2xlYXNlX2dyYW50GA4gASgLMh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0SAASOAoMbGVhc2VfcmV2b2tlGA8gASgLMiAuZXRjZHNlcnZlcnBiLkxlYXNlUmV2b2tlUmVxdWVzdEgAEisKBWFsYXJtGBAgASgLMhouZXRjZHNlcnZlcnBiLkFsYXJtUmVxdWVzdEgAEjAKDm1lbWJlcl9wdWJsaXNoGBEgASgLMhYuZWRnZXRjZC5NZW1iZXJQdWJsaXNoSAASMwoJaW5jcmVtZW50GBIgASgLMh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3RIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEjEKC3JlYWRfbGVhc2VzGFAgASgLMhouZWRnZXRjZC5SZWFkTGVhc2VzUmVxdWVzdEgAEh0KBHNlYWwYUSABKAsyDS5lZGdldGNkLlNlYWxIABImCglzZWFsX29wZW4YUiABKAsyES5lZGdldGNkLlNlYWxPcGVuSAASKAoKbWVtYmVyX2FkZBg8IAEoCzISLmVkZ2V0Y2QuTWVtYmVyQWRkSAASLgoNbWVtYmVyX3JlbW92ZRg9IAEoCzIVLmVkZ2V0Y2QuTWVtYmVyUmVtb3ZlSAASMAoObWVtYmVyX3Byb21vdGUYPiABKAsyFi5lZGdldGNkLk1lbWJlclByb21vdGVIABIuCg1tZW1iZXJfdXBkYXRlGD8gASgLMhUuZWRnZXRjZC5NZW1iZXJVcGRhdGVIABImCgl2Ml9jaGFuZ2UYRiABKAsyES5lZGdldGNkLlYyQ2hhbmdlSAASJgoJdjJfZXhwaXJlGEcgASgLMhEuZWRnZXRjZC5WMkV4cGlyZUgAEikKC3YyX3VzZXJfcHV0GEggASgLMhIuZWRnZXRjZC5WMlVzZXJQdXRIABIvCg52Ml91c2VyX2RlbGV0ZRhJIAEoCzIVLmVkZ2V0Y2QuVjJVc2VyRGVsZXRlSAASKQoLdjJfcm9sZV9wdXQYSiABKAsyEi5lZGdldGNkLlYyUm9sZVB1dEgAEi8KDnYyX3JvbGVfZGVsZXRlGEsgASgLMhUuZWRnZXRjZC5WMlJvbGVEZWxldGVIABIvCg52Ml9hdXRoX3N3aXRjaBhMIAEoCzIVLmVkZ2V0Y2QuVjJBdXRoU3dpdGNoSABCCQoHcmVxdWVzdCJUCgtJZGVtcG90ZW5jeRIOCgZkaWdlc3QYASABKAwSEwoLZmluZ2VycHJpbnQYAiABKAwSDQoFc2luY2UYAyABKAQSEQoJYnl0ZXNfbWF4GAQgASgNIjsKEUNsdXN0ZXJWZXJzaW9uU2V0Eg8KB3ZlcnNpb24YASABKAkSFQoNZmVhdHVyZV9sZXZlbBgCIAEoDSI7ChBEb3duZ3JhZGVJbmZvU2V0Eg8KB2VuYWJsZWQYASABKAgSFgoOdGFyZ2V0X3ZlcnNpb24YAiABKAkiBgoEU2VhbCIeCghTZWFsT3BlbhISCgpnZW5lcmF0aW9uGAEgASgEIlgKDU1lbWJlclB1Ymxpc2gSEQoJbWVtYmVyX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSEwoLY2xpZW50X3VybHMYAyADKAkSEQoJcGVlcl91cmxzGAQgAygJInEKCUF1dGhMb2dpbhIMCgRuYW1lGAEgASgJEhkKEXBhc3N3b3JkX3JldmlzaW9uGAIgASgEEhUKDXVwZ3JhZGVkX2hhc2gYAyABKAkSFAoMdG9rZW5fZGlnZXN0GAQgASgMEg4KBnR0bF9tcxgFIAEoAyI2Cg5BdXRoVG9rZW5SZW5ldxIUCgx0b2tlbl9kaWdlc3QYASABKAwSDgoGdHRsX21zGAIgASgDIhIKEEF1dGhUb2tlbnNFeHBpcmUiIgoNQXV0aEJvb3RzdHJhcBIRCglyb290X2hhc2gYASABKAkiRQoJTWVtYmVyQWRkEhEKCW1lbWJlcl9pZBgBIAEoBBIRCglwZWVyX3VybHMYAiADKAkSEgoKaXNfbGVhcm5lchgDIAEoCCIhCgxNZW1iZXJSZW1vdmUSEQoJbWVtYmVyX2lkGAEgASgEIiIKDU1lbWJlclByb21vdGUSEQoJbWVtYmVyX2lkGAEgASgEIjQKDE1lbWJlclVwZGF0ZRIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJIjMKC0xlYXNlRXhwaXJlEhAKCGxlYXNlX2lkGAEgASgDEhIKCmdlbmVyYXRpb24YAiABKAQi8AEKCFYyQ2hhbmdlEiEKBm1ldGhvZBgBIAEoDjIRLmVkZ2V0Y2QuVjJNZXRob2QSDAoEcGF0aBgCIAEoCRINCgV2YWx1ZRgDIAEoCRILCgNkaXIYBCABKAgSEQoJcmVjdXJzaXZlGAUgASgIEhIKCnByZXZfdmFsdWUYBiABKAkSEgoKcHJldl9pbmRleBgHIAEoBBIXCgpwcmV2X2V4aXN0GAggASgISACIAQESFQoNZXhwaXJhdGlvbl9tcxgJIAEoAxIPCgdyZWZyZXNoGAogASgIEgwKBHVzZXIYCyABKAlCDQoLX3ByZXZfZXhpc3QiHQoIVjJFeHBpcmUSEQoJY291bnRfbWF4GAEgASgNIiwKDVYyUGVybWlzc2lvbnMSDAoEcmVhZBgBIAMoCRINCgV3cml0ZRgCIAMoCSJtCglWMlVzZXJQdXQSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCRIVCg1wYXNzd29yZF9oYXNoGAMgASgJEg0KBXJvbGVzGAQgAygJEg0KBWdyYW50GAUgAygJEg4KBnJldm9rZRgGIAMoCSIrCgxWMlVzZXJEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSKkAQoJVjJSb2xlUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSKwoLcGVybWlzc2lvbnMYAyABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJQoFZ3JhbnQYBCABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJgoGcmV2b2tlGAUgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zIisKDFYyUm9sZURlbGV0ZRINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJIi4KDFYyQXV0aFN3aXRjaBINCgVhc2tlchgBIAEoCRIPCgdlbmFibGVkGAIgASgIIicKElJlbmV3TGVhc2VzUmVxdWVzdBIRCglsZWFzZV9pZHMYASADKAMiIwoTUmVuZXdMZWFzZXNSZXNwb25zZRIMCgR0dGxzGAEgAygDKkcKCFYyTWV0aG9kEhEKDVYyX01FVEhPRF9QVVQQABISCg5WMl9NRVRIT0RfUE9TVBABEhQKEFYyX01FVEhPRF9ERUxFVEUQAjJSCgZMZWFkZXISSAoLUmVuZXdMZWFzZXMSGy5lZGdldGNkLlJlbmV3TGVhc2VzUmVxdWVzdBocLmVkZ2V0Y2QuUmVuZXdMZWFzZXNSZXNwb25zZWIGcHJvdG8z", [file_read_lease, file_rpc]);
 
 /**
  * @generated from message edgetcd.Command
@@ -265,6 +267,26 @@ export type Command = Message<"edgetcd.Command"> & {
     case: "downgradeInfoSet";
   } | {
     /**
+     * Read leases: see src/state/seal.ts.
+     *
+     * @generated from field: edgetcd.ReadLeasesRequest read_leases = 80;
+     */
+    value: ReadLeasesRequest;
+    case: "readLeases";
+  } | {
+    /**
+     * @generated from field: edgetcd.Seal seal = 81;
+     */
+    value: Seal;
+    case: "seal";
+  } | {
+    /**
+     * @generated from field: edgetcd.SealOpen seal_open = 82;
+     */
+    value: SealOpen;
+    case: "sealOpen";
+  } | {
+    /**
      * Membership changes. All except the update are also entries of the Raft configuration.
      *
      * @generated from field: edgetcd.MemberAdd member_add = 60;
@@ -439,6 +461,40 @@ export const DowngradeInfoSetSchema: GenMessage<DowngradeInfoSet> = /*@__PURE__*
   messageDesc(file_command, 3);
 
 /**
+ * A client has asked for a read lease. The command has no effect unless the seal is open.
+ *
+ * @generated from message edgetcd.Seal
+ */
+export type Seal = Message<"edgetcd.Seal"> & {
+};
+
+/**
+ * Describes the message edgetcd.Seal.
+ * Use `create(SealSchema)` to create a new message.
+ */
+export const SealSchema: GenMessage<Seal> = /*@__PURE__*/
+  messageDesc(file_command, 4);
+
+/**
+ * A member has waited until the read leases of this generation have ended.
+ *
+ * @generated from message edgetcd.SealOpen
+ */
+export type SealOpen = Message<"edgetcd.SealOpen"> & {
+  /**
+   * @generated from field: uint64 generation = 1;
+   */
+  generation: bigint;
+};
+
+/**
+ * Describes the message edgetcd.SealOpen.
+ * Use `create(SealOpenSchema)` to create a new message.
+ */
+export const SealOpenSchema: GenMessage<SealOpen> = /*@__PURE__*/
+  messageDesc(file_command, 5);
+
+/**
  * A member publishes its name and its client URLs.
  *
  * @generated from message edgetcd.MemberPublish
@@ -470,7 +526,7 @@ export type MemberPublish = Message<"edgetcd.MemberPublish"> & {
  * Use `create(MemberPublishSchema)` to create a new message.
  */
 export const MemberPublishSchema: GenMessage<MemberPublish> = /*@__PURE__*/
-  messageDesc(file_command, 4);
+  messageDesc(file_command, 6);
 
 /**
  * A member has verified a user's password, and issues a token.
@@ -515,7 +571,7 @@ export type AuthLogin = Message<"edgetcd.AuthLogin"> & {
  * Use `create(AuthLoginSchema)` to create a new message.
  */
 export const AuthLoginSchema: GenMessage<AuthLogin> = /*@__PURE__*/
-  messageDesc(file_command, 5);
+  messageDesc(file_command, 7);
 
 /**
  * Extends a token that is in use, from the time of this command.
@@ -539,7 +595,7 @@ export type AuthTokenRenew = Message<"edgetcd.AuthTokenRenew"> & {
  * Use `create(AuthTokenRenewSchema)` to create a new message.
  */
 export const AuthTokenRenewSchema: GenMessage<AuthTokenRenew> = /*@__PURE__*/
-  messageDesc(file_command, 6);
+  messageDesc(file_command, 8);
 
 /**
  * Removes the tokens that had expired by the time of this command.
@@ -554,7 +610,7 @@ export type AuthTokensExpire = Message<"edgetcd.AuthTokensExpire"> & {
  * Use `create(AuthTokensExpireSchema)` to create a new message.
  */
 export const AuthTokensExpireSchema: GenMessage<AuthTokensExpire> = /*@__PURE__*/
-  messageDesc(file_command, 7);
+  messageDesc(file_command, 9);
 
 /**
  * Gives the first access to a closed deployment: creates the root user and turns authentication on,
@@ -574,7 +630,7 @@ export type AuthBootstrap = Message<"edgetcd.AuthBootstrap"> & {
  * Use `create(AuthBootstrapSchema)` to create a new message.
  */
 export const AuthBootstrapSchema: GenMessage<AuthBootstrap> = /*@__PURE__*/
-  messageDesc(file_command, 8);
+  messageDesc(file_command, 10);
 
 /**
  * Adds a member. From this entry on the leader sends it the log, and a voter counts in the quorum.
@@ -605,7 +661,7 @@ export type MemberAdd = Message<"edgetcd.MemberAdd"> & {
  * Use `create(MemberAddSchema)` to create a new message.
  */
 export const MemberAddSchema: GenMessage<MemberAdd> = /*@__PURE__*/
-  messageDesc(file_command, 9);
+  messageDesc(file_command, 11);
 
 /**
  * Removes a member permanently.
@@ -624,7 +680,7 @@ export type MemberRemove = Message<"edgetcd.MemberRemove"> & {
  * Use `create(MemberRemoveSchema)` to create a new message.
  */
 export const MemberRemoveSchema: GenMessage<MemberRemove> = /*@__PURE__*/
-  messageDesc(file_command, 10);
+  messageDesc(file_command, 12);
 
 /**
  * Promotes a learner to a voter.
@@ -643,7 +699,7 @@ export type MemberPromote = Message<"edgetcd.MemberPromote"> & {
  * Use `create(MemberPromoteSchema)` to create a new message.
  */
 export const MemberPromoteSchema: GenMessage<MemberPromote> = /*@__PURE__*/
-  messageDesc(file_command, 11);
+  messageDesc(file_command, 13);
 
 /**
  * Changes the peer URLs of a member.
@@ -667,7 +723,7 @@ export type MemberUpdate = Message<"edgetcd.MemberUpdate"> & {
  * Use `create(MemberUpdateSchema)` to create a new message.
  */
 export const MemberUpdateSchema: GenMessage<MemberUpdate> = /*@__PURE__*/
-  messageDesc(file_command, 12);
+  messageDesc(file_command, 14);
 
 /**
  * The leader has determined that a lease has expired. The command has no effect on a lease other
@@ -692,7 +748,7 @@ export type LeaseExpire = Message<"edgetcd.LeaseExpire"> & {
  * Use `create(LeaseExpireSchema)` to create a new message.
  */
 export const LeaseExpireSchema: GenMessage<LeaseExpire> = /*@__PURE__*/
-  messageDesc(file_command, 13);
+  messageDesc(file_command, 15);
 
 /**
  * A change of one node of the v2 tree, like the request of that name in etcd's own log.
@@ -769,7 +825,7 @@ export type V2Change = Message<"edgetcd.V2Change"> & {
  * Use `create(V2ChangeSchema)` to create a new message.
  */
 export const V2ChangeSchema: GenMessage<V2Change> = /*@__PURE__*/
-  messageDesc(file_command, 14);
+  messageDesc(file_command, 16);
 
 /**
  * Removes the nodes that had expired by the time of this command, the earliest first, up to this
@@ -789,7 +845,7 @@ export type V2Expire = Message<"edgetcd.V2Expire"> & {
  * Use `create(V2ExpireSchema)` to create a new message.
  */
 export const V2ExpireSchema: GenMessage<V2Expire> = /*@__PURE__*/
-  messageDesc(file_command, 15);
+  messageDesc(file_command, 17);
 
 /**
  * The paths that a v2 role may read and write; a path with * at its end is a prefix.
@@ -813,7 +869,7 @@ export type V2Permissions = Message<"edgetcd.V2Permissions"> & {
  * Use `create(V2PermissionsSchema)` to create a new message.
  */
 export const V2PermissionsSchema: GenMessage<V2Permissions> = /*@__PURE__*/
-  messageDesc(file_command, 16);
+  messageDesc(file_command, 18);
 
 /**
  * Creates or changes a v2 user. The log contains only the hash of the password.
@@ -861,7 +917,7 @@ export type V2UserPut = Message<"edgetcd.V2UserPut"> & {
  * Use `create(V2UserPutSchema)` to create a new message.
  */
 export const V2UserPutSchema: GenMessage<V2UserPut> = /*@__PURE__*/
-  messageDesc(file_command, 17);
+  messageDesc(file_command, 19);
 
 /**
  * @generated from message edgetcd.V2UserDelete
@@ -883,7 +939,7 @@ export type V2UserDelete = Message<"edgetcd.V2UserDelete"> & {
  * Use `create(V2UserDeleteSchema)` to create a new message.
  */
 export const V2UserDeleteSchema: GenMessage<V2UserDelete> = /*@__PURE__*/
-  messageDesc(file_command, 18);
+  messageDesc(file_command, 20);
 
 /**
  * Creates a v2 role; with grant or revoke, changes an existing one.
@@ -922,7 +978,7 @@ export type V2RolePut = Message<"edgetcd.V2RolePut"> & {
  * Use `create(V2RolePutSchema)` to create a new message.
  */
 export const V2RolePutSchema: GenMessage<V2RolePut> = /*@__PURE__*/
-  messageDesc(file_command, 19);
+  messageDesc(file_command, 21);
 
 /**
  * @generated from message edgetcd.V2RoleDelete
@@ -944,7 +1000,7 @@ export type V2RoleDelete = Message<"edgetcd.V2RoleDelete"> & {
  * Use `create(V2RoleDeleteSchema)` to create a new message.
  */
 export const V2RoleDeleteSchema: GenMessage<V2RoleDelete> = /*@__PURE__*/
-  messageDesc(file_command, 20);
+  messageDesc(file_command, 22);
 
 /**
  * @generated from message edgetcd.V2AuthSwitch
@@ -966,7 +1022,7 @@ export type V2AuthSwitch = Message<"edgetcd.V2AuthSwitch"> & {
  * Use `create(V2AuthSwitchSchema)` to create a new message.
  */
 export const V2AuthSwitchSchema: GenMessage<V2AuthSwitch> = /*@__PURE__*/
-  messageDesc(file_command, 21);
+  messageDesc(file_command, 23);
 
 /**
  * @generated from message edgetcd.RenewLeasesRequest
@@ -983,7 +1039,7 @@ export type RenewLeasesRequest = Message<"edgetcd.RenewLeasesRequest"> & {
  * Use `create(RenewLeasesRequestSchema)` to create a new message.
  */
 export const RenewLeasesRequestSchema: GenMessage<RenewLeasesRequest> = /*@__PURE__*/
-  messageDesc(file_command, 22);
+  messageDesc(file_command, 24);
 
 /**
  * @generated from message edgetcd.RenewLeasesResponse
@@ -1002,7 +1058,7 @@ export type RenewLeasesResponse = Message<"edgetcd.RenewLeasesResponse"> & {
  * Use `create(RenewLeasesResponseSchema)` to create a new message.
  */
 export const RenewLeasesResponseSchema: GenMessage<RenewLeasesResponse> = /*@__PURE__*/
-  messageDesc(file_command, 23);
+  messageDesc(file_command, 25);
 
 /**
  * @generated from enum edgetcd.V2Method

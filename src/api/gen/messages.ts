@@ -623,6 +623,19 @@ export interface KeyChange {
   readonly timeMs: number;
   readonly user: string;
 }
+/** edgetcd.ReadLeasesRequest */
+export interface ReadLeasesRequest {
+  readonly declare: readonly Uint8Array[];
+  readonly remove: readonly Uint8Array[];
+  readonly durationMs: number;
+}
+/** edgetcd.ReadLeasesResponse */
+export interface ReadLeasesResponse {
+  readonly header?: ResponseHeader;
+  readonly prefixes: readonly Uint8Array[];
+  readonly durationMs: number;
+  readonly phase: SealPhase;
+}
 /** etcdserverpb.RangeRequest.SortOrder */
 export type RangeRequestSortOrder = 'NONE' | 'ASCEND' | 'DESCEND';
 /** etcdserverpb.RangeRequest.SortTarget */
@@ -643,6 +656,8 @@ export type AlarmType = 'NONE' | 'NOSPACE' | 'CORRUPT';
 export type DowngradeRequestDowngradeAction = 'VALIDATE' | 'ENABLE' | 'CANCEL';
 /** authpb.Permission.Type */
 export type PermissionType = 'READ' | 'WRITE' | 'READWRITE';
+/** edgetcd.SealPhase */
+export type SealPhase = 'OPEN' | 'SEALED' | 'CLOSING';
 /** One request, one answer. */
 export interface UnaryMethods {
   readonly '/v3/kv/range': { readonly request: RangeRequest; readonly response: RangeResponse };
@@ -691,6 +706,7 @@ export interface UnaryMethods {
   readonly '/v3/election/resign': { readonly request: ResignRequest; readonly response: ResignResponse };
   readonly '/v3/kv/history': { readonly request: HistoryRequest; readonly response: HistoryResponse };
   readonly '/v3/kv/increment': { readonly request: IncrementRequest; readonly response: IncrementResponse };
+  readonly '/v3/readleases': { readonly request: ReadLeasesRequest; readonly response: ReadLeasesResponse };
 }
 /** A stream of answers. */
 export interface StreamMethods {
@@ -753,6 +769,7 @@ export const METHOD_MESSAGES = {
   '/v3/kv/history': 'History',
   '/v3/kv/increment': 'Increment',
   '/v3/lease/hold': 'LeaseGrant',
+  '/v3/readleases': 'ReadLeases',
 } as const;
 /** Message by message: name=number and kind; see src/client/schema.ts. */
 export const MESSAGES = `
@@ -871,6 +888,8 @@ ResignResponse header=1?@ResponseHeader
 HistoryRequest key=1b range_end=2b min_revision=3n max_revision=4n limit=5n keys_only=6t serializable=7t after_key=8b
 HistoryResponse header=1?@ResponseHeader changes=2*@KeyChange next_revision=3n compact_revision=4n more=5t
 KeyChange type=1#EventEventType kv=2?@KeyValue prev_kv=3?@KeyValue time_ms=4n user=5s
+ReadLeasesRequest declare=1*b remove=2*b duration_ms=3n
+ReadLeasesResponse header=1?@ResponseHeader prefixes=2*b duration_ms=3n phase=4#SealPhase
 #RangeRequestSortOrder NONE=0 ASCEND=1 DESCEND=2
 #RangeRequestSortTarget KEY=0 VERSION=1 CREATE=2 MOD=3 VALUE=4
 #CompareCompareResult EQUAL=0 GREATER=1 LESS=2 NOT_EQUAL=3
@@ -881,4 +900,5 @@ KeyChange type=1#EventEventType kv=2?@KeyValue prev_kv=3?@KeyValue time_ms=4n us
 #AlarmType NONE=0 NOSPACE=1 CORRUPT=2
 #DowngradeRequestDowngradeAction VALIDATE=0 ENABLE=1 CANCEL=2
 #PermissionType READ=0 WRITE=1 READWRITE=2
+#SealPhase OPEN=0 SEALED=1 CLOSING=2
 `;

@@ -7,6 +7,7 @@ import { file_election } from '../gen/election_pb.ts';
 import { file_history } from '../gen/history_pb.ts';
 import { file_kv } from '../gen/kv_pb.ts';
 import { file_lock } from '../gen/lock_pb.ts';
+import { file_read_lease } from '../gen/read_lease_pb.ts';
 import { file_rpc } from '../gen/rpc_pb.ts';
 
 /**
@@ -88,6 +89,7 @@ const plans: ReadonlyMap<string, MessagePlan> = compile([
   file_election,
   file_command,
   file_history,
+  file_read_lease,
 ]);
 
 /** The plan of an API message. */

@@ -72,6 +72,7 @@ export const SESSION_METHODS = [
   '/v3/kv/history',
   '/v3/kv/increment',
   '/v3/lease/hold',
+  '/v3/readleases',
 ] as const;
 
 /** A gateway path that a session can call. */

@@ -72,6 +72,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, MethodRule>>>> = {
   'edgetcd.Counter': { Increment: 'later' }, // READ and WRITE on the key
   'edgetcd.History': { List: 'later' }, // READ on the keys
   'edgetcd.Presence': { Hold: 'later' }, // a user, for the grant
+  'edgetcd.ReadLeases': { Configure: 'admin' },
   // These services are built on KV and leases, whose permissions apply.
   'v3lockpb.Lock': { Lock: 'later', Unlock: 'later' },
   'v3electionpb.Election': {

@@ -8,6 +8,7 @@ import { leaseKeepAlive, leaseService } from './lease_service.ts';
 import { LockQueue } from './lock_queue.ts';
 import { lockService } from './lock_service.ts';
 import { maintenanceService, snapshotService } from './maintenance_service.ts';
+import { readLeaseService } from './read_lease_service.ts';
 import type { RunningMember } from './running_member.ts';
 import type { Route, StreamRoute } from './service.ts';
 import { watchService } from './watch_service.ts';
@@ -23,6 +24,7 @@ export function routesOf(member: RunningMember): ReadonlyMap<string, Route> {
     ...maintenanceService(member),
     ...clusterService(member),
     ...authService(member),
+    readLeaseService(member),
   ]);
 }
 

@@ -14,6 +14,7 @@ import { file_health } from '../../api/gen/health_pb.ts';
 import { file_history } from '../../api/gen/history_pb.ts';
 import { file_lock } from '../../api/gen/lock_pb.ts';
 import { file_presence } from '../../api/gen/presence_pb.ts';
+import { file_read_lease } from '../../api/gen/read_lease_pb.ts';
 import {
   file_reflection,
   type ServerReflectionRequest,
@@ -35,6 +36,7 @@ const FILES = [
   file_history,
   file_presence,
   file_counter,
+  file_read_lease,
   file_health,
   file_reflection,
 ];

@@ -46,6 +46,10 @@ const RULES: { readonly [C in Case]: Rule<C> } = {
   downgradeInfoSet: admin,
   clusterVersionSet: member,
 
+  readLeases: admin,
+  seal: member,
+  sealOpen: member,
+
   authEnable: admin,
   authDisable: admin,
   authUserAdd: admin,

@@ -36,3 +36,15 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   }
   return { start: prefix, end: null };
 }
+
+export function hasPrefix(key: Uint8Array, prefix: Uint8Array): boolean {
+  if (key.length < prefix.length) return false;
+  for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false;
+  return true;
+}
+
+/** Whether the outer range has all keys of the inner one. */
+export function isWithin(inner: KeyRange, outer: KeyRange): boolean {
+  if (compareBytes(inner.start, outer.start) < 0) return false;
+  return outer.end === null || (inner.end !== null && compareBytes(inner.end, outer.end) <= 0);
+}

@@ -135,6 +135,11 @@ export class Mvcc {
     return kv.dirtyBytes + tombstones.dirtyBytes + history.pendingBytes + infos.pendingBytes;
   }
 
+  /** What the command has changed so far. */
+  get changes(): readonly Change[] {
+    return this.#changes;
+  }
+
   /** Ends the command: its changes become one revision. Returns them in order. */
   commit(): readonly Change[] {
     const changes = this.#changes;

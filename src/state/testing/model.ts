@@ -8,6 +8,7 @@ import {
   type KeyValue,
   KeyValueSchema,
 } from '../../api/gen/kv_pb.ts';
+import { SealPhase } from '../../api/gen/read_lease_pb.ts';
 import {
   CompactionResponseSchema,
   type Compare,
@@ -34,6 +35,8 @@ import {
   TxnResponseSchema,
 } from '../../api/gen/rpc_pb.ts';
 import { compareBytes } from '../../lib/bytes.ts';
+import { SEALED } from '../seal.ts';
+import { configured, described, isUnder, MODEL_SEAL, type ModelSeal } from './seal_model.ts';
 
 interface ModelChange {
   readonly rev: bigint;
@@ -50,6 +53,7 @@ interface State {
   /** The generation of each lease, and of the newest one. */
   generations: Map<bigint, bigint>;
   generation: bigint;
+  seal: ModelSeal;
 }
 
 export interface ModelOutcome {
@@ -69,6 +73,7 @@ export class Model {
     leases: new Map(),
     generations: new Map(),
     generation: 0n,
+    seal: MODEL_SEAL,
   };
 
   get revision(): bigint {
@@ -83,6 +88,10 @@ export class Model {
     return this.#state.leases;
   }
 
+  get seal(): ModelSeal {
+    return this.#state.seal;
+  }
+
   clone(): Model {
     const copy = new Model();
     const { changes, leases, generations } = this.#state;
@@ -95,17 +104,22 @@ export class Model {
     return copy;
   }
 
-  /** @param isStaleTerm whether the command is bound to another term than that of its entry */
-  apply(request: Command['request'], isVoid = false): ModelOutcome {
+  /**
+   * @param isVoid whether the command is bound to another term than that of its entry
+   * @param index of its entry
+   */
+  apply(request: Command['request'], isVoid = false, index = 0): ModelOutcome {
     if (isVoid) return { response: null, error: EtcdError.of('notLeader').message };
     const before = this.clone().#state;
     try {
-      const response = this.#evaluate(request);
+      const response = this.#evaluate(request, index);
+      this.#checkSeal(this.#state.changes.slice(before.changes.length));
       if (this.#changed) this.#state.revision++;
       return { response, error: null };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       this.#state = before;
+      if (error === SEALED) before.seal = { ...before.seal, phase: SealPhase.CLOSING };
       return { response: null, error: error.message };
     }
   }
@@ -163,8 +177,33 @@ export class Model {
     return this.#state.revision + (this.#changed ? 1n : 0n);
   }
 
-  #evaluate(request: Command['request']): object {
+  #checkSeal(changes: readonly ModelChange[]): void {
+    const covered = changes.filter(({ key }) => isUnder(this.seal, key));
+    if (covered.some(({ kv }) => kv?.lease)) throw EtcdError.of('leaseUnderSeal');
+    if (covered.length > 0 && this.seal.phase !== SealPhase.OPEN) throw SEALED;
+  }
+
+  #evaluate(request: Command['request'], index: number): object {
+    const { seal } = this;
     switch (request.case) {
+      case 'readLeases': {
+        const live = this.#live(Uint8Array.of(0), Uint8Array.of(0), this.#now);
+        this.#state.seal = configured(seal, request.value, live);
+        return described(this.seal);
+      }
+      case 'seal':
+        if (seal.phase === SealPhase.OPEN && seal.prefixes.length > 0) {
+          this.#state.seal = { ...seal, phase: SealPhase.SEALED, generation: index };
+        }
+        return {};
+      case 'sealOpen':
+        if (
+          seal.phase === SealPhase.CLOSING &&
+          request.value.generation === BigInt(seal.generation)
+        ) {
+          this.#state.seal = { ...seal, phase: SealPhase.OPEN };
+        }
+        return {};
       case 'put':
         // Unlike in a transaction, the lease comes first.
         this.#checkLease(request.value);

@@ -4,6 +4,7 @@ import { encodeCommand } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { ClusterVersionSetSchema, type Command } from '../../api/gen/command_pb.ts';
 import { EventSchema } from '../../api/gen/kv_pb.ts';
+import { ReadLeasesResponseSchema, SealPhase } from '../../api/gen/read_lease_pb.ts';
 import {
   CompactionResponseSchema,
   DeleteRangeResponseSchema,
@@ -18,6 +19,7 @@ import {
 import { FEATURE_LEVEL } from '../../config/features.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
+import { mapKey } from '../../lib/bytes.ts';
 import { type MemoryStoreImage, MemoryTableStore } from '../memory_store.ts';
 import { eventOf } from '../mvcc/event.ts';
 import { recordsOf } from '../mvcc/history.ts';
@@ -30,6 +32,7 @@ import type { TableName } from '../table_store.ts';
 import { validateTxn } from '../validate.ts';
 import { eventsFrom } from './events.ts';
 import { Model } from './model.ts';
+import { isUnder } from './seal_model.ts';
 
 const RESPONSES: Partial<Record<NonNullable<Command['request']['case']>, DescMessage>> = {
   put: PutResponseSchema,
@@ -39,6 +42,7 @@ const RESPONSES: Partial<Record<NonNullable<Command['request']['case']>, DescMes
   leaseGrant: LeaseGrantResponseSchema,
   leaseRevoke: LeaseRevokeResponseSchema,
   leaseExpire: LeaseRevokeResponseSchema,
+  readLeases: ReadLeasesResponseSchema,
 };
 
 /** A difference between machine and model. Its own class distinguishes it from a broken test. */
@@ -96,6 +100,10 @@ export class Rig {
     return this.#model.revision;
   }
 
+  get sealGeneration(): number {
+    return this.#model.seal.generation;
+  }
+
   get machine(): StateMachine {
     return this.#machine;
   }
@@ -116,14 +124,14 @@ export class Rig {
     const author = { timeMs: BigInt(info.timeMs), username: info.user, subject: '' };
     const data = encodeCommand({ ...origin, ...author, request });
     this.#apply(data);
-    const model = this.#model.apply(request, onlyInTerm > 1n);
+    const model = this.#model.apply(request, onlyInTerm > 1n, this.#entries.length);
     const result = must(this.#last, 'no result');
-    const schema = must(RESPONSES[must(request.case, 'no case')], 'no schema');
+    const schema = RESPONSES[must(request.case, 'no case')];
     same(`error of ${request.case}`, result.error?.message ?? null, model.error);
     same(
       `response of ${request.case}`,
-      result.response && shown(schema, result.response as MessageShape<DescMessage>),
-      model.response && shown(schema, model.response as MessageShape<DescMessage>),
+      schema && result.response && shown(schema, result.response as MessageShape<DescMessage>),
+      schema && model.response && shown(schema, model.response as MessageShape<DescMessage>),
     );
     if (result.changes.length > 0) {
       const events = result.changes.map(({ version, previous }) =>
@@ -138,6 +146,7 @@ export class Rig {
     same('revision', BigInt(this.#machine.revision), this.#model.revision);
     if (result.changes.length > 0) this.#infos.set(this.#machine.revision, info);
     same('compact revision', BigInt(this.#machine.compactRevision), this.#model.compactRevision);
+    sameSeal(this.#machine, this.#model);
     if (repeated) this.#repeat(data);
   }
 
@@ -211,6 +220,15 @@ export class Rig {
   /** Compares the responses of both. */
   check(request: RangeRequest): void {
     this.#compareRange(this.#machine, this.#model, request);
+    if (this.#machine.seal.readLeaseMs(request) === 0) return;
+    const { seal } = this.#model;
+    const { kvs } = this.#model.range(request);
+    same('the phase of a read lease', seal.phase, SealPhase.SEALED);
+    same(
+      'keys beside a read lease',
+      kvs.filter(({ key }) => !isUnder(seal, key)),
+      [],
+    );
   }
 
   /** Compares everything that can be read: every revision, event and lease. */
@@ -285,6 +303,7 @@ export class Rig {
   }
 
   #checkMachine(machine: StateMachine, model: Model): void {
+    sameSeal(machine, model);
     const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
     for (let revision = -1n; revision <= model.revision + 1n; revision++) {
       this.#compareRange(machine, model, create(RangeRequestSchema, { ...all, revision }));
@@ -317,6 +336,13 @@ export class Rig {
       outcome(() => shown(RangeResponseSchema, model.range(request))),
     );
   }
+}
+
+function sameSeal(machine: StateMachine, { seal }: Model): void {
+  const { prefixes, durationMs, phase } = machine.seal.record;
+  const actual = [prefixes.map(mapKey), durationMs, phase].join();
+  const expected = [seal.prefixes, seal.durationMs, seal.phase].join();
+  if (actual !== expected) same('seal', actual, expected);
 }
 
 function isValid(request: Parameters<typeof validateTxn>[0]): boolean {

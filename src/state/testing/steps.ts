@@ -1,4 +1,8 @@
+import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
+import { SealOpenSchema, SealSchema } from '../../api/gen/command_pb.ts';
+import { ReadLeasesRequestSchema } from '../../api/gen/read_lease_pb.ts';
+import { utf8 } from '../../lib/bytes.ts';
 import { commandRequest, rangeRequest } from './requests.ts';
 import type { Rig } from './rig.ts';
 
@@ -46,6 +50,32 @@ export const life: fc.Arbitrary<Step[]> = fc.array(
   ),
   { minLength: 1, maxLength: 80, size: 'max' },
 );
+
+const prefixes = fc.subarray(['', 'a', 'aa', 'b', 'c'].map(utf8), { maxLength: 2 });
+
+const sealing: fc.Arbitrary<Step> = fc.oneof(
+  fc
+    .record({ declare: prefixes, remove: prefixes, durationMs: fc.constantFrom(0, 0, 500, 2_000) })
+    .map((fields): Step => {
+      const value = create(ReadLeasesRequestSchema, fields);
+      return (rig) => rig.command({ case: 'readLeases', value });
+    }),
+  fc.constant<Step>((rig) => rig.command({ case: 'seal', value: create(SealSchema) })),
+  fc.constantFrom(0, 0, 1).map(
+    (back): Step =>
+      (rig) => {
+        const generation = BigInt(Math.max(0, rig.sealGeneration - back));
+        rig.command({ case: 'sealOpen', value: create(SealOpenSchema, { generation }) });
+      },
+  ),
+);
+
+/** The same with read leases. Most lives have none, because they refuse many writes. */
+export const sealedLife: fc.Arbitrary<Step[]> = fc.array(fc.oneof(command, sealing, read, upkeep), {
+  minLength: 1,
+  maxLength: 80,
+  size: 'max',
+});
 
 /** Runs the steps, then compares everything, before and after a complete compaction. */
 export function live(rig: Rig, steps: readonly Step[]): void {
