@@ -30,7 +30,7 @@ const protobuf = '@bufbuild/protobuf';
 const parts = [
   ...['member/auth', 'member/bootstrap', 'member/config', 'member/environment', 'member/identity'],
   ...['member/lease', 'member/maintenance', 'member/membership', 'member/platform'],
-  'member/raft_node',
+  ...['member/raft_node', 'member/read_lease'],
 ];
 const member = { types: [...parts, 'raft', 'state', 'storage', 'transport', 'watch'] };
 const layers: Readonly<Record<string, Layer>> = {
@@ -134,7 +134,7 @@ const layers: Readonly<Record<string, Layer>> = {
     values: [
       ...['api', 'config', 'metrics', 'state', 'watch'],
       ...['member/auth', 'member/identity', 'member/lease', 'member/maintenance'],
-      ...['member/membership', 'member/raft_node'],
+      ...['member/membership', 'member/raft_node', 'member/read_lease'],
     ],
     packages: [protobuf],
   },
@@ -151,6 +151,7 @@ const layers: Readonly<Record<string, Layer>> = {
     ],
     packages: [protobuf],
   },
+  'member/read_lease': { ...member, values: ['api', 'config', 'state'], packages: [protobuf] },
   'member/membership': {
     ...member,
     values: [

@@ -4,22 +4,26 @@ import {
   type CommandRequest,
   hasIncrement,
   isLarger,
+  requestBytes,
   type SentRequest,
 } from '../../api/command.ts';
 import { EtcdError } from '../../api/error.ts';
 import { withinQuota } from '../../config/disk.ts';
 import { isEnabled } from '../../config/features.ts';
+import { READ_LEASE_WAIT_MS_MAX } from '../../config/read_lease.ts';
 import { requestTimeoutMs } from '../../config.ts';
 import type { VersionInfo } from '../../state/cluster_version.ts';
 import { STALE_TERM } from '../../state/entry.ts';
 import { IdempotencyDigests } from '../../state/idempotency/digests.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
+import { SEALED } from '../../state/seal.ts';
 import type { Authentication } from '../auth/authentication.ts';
 import { isOldRevision } from '../auth/authentication.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
 import type { Quota } from '../maintenance/quota.ts';
+import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import type { Node } from './node.ts';
 import type { ProposalOutcome } from './proposals.ts';
 
@@ -36,8 +40,9 @@ export type ProposalCallback = (outcome: ProposalOutcome) => void;
 
 /**
  * Passes the clients' requests to the node: checks them, sets their deadlines, translates timeouts,
- * and retries when permissions have changed in between. It uses callbacks, because one turn may
- * complete hundreds of requests of a session; the services wrap them in promises.
+ * and retries when permissions have changed in between or read leases have ended. It uses
+ * callbacks, because one turn may complete hundreds of requests of a session; the services wrap
+ * them in promises.
  */
 export class RaftRequests {
   /** When this member last had a request of each kind, which restarts the idle time. */
@@ -47,6 +52,7 @@ export class RaftRequests {
   readonly #node: Node;
   readonly #authentication: Authentication;
   readonly #quota: Quota;
+  readonly #sealKeeper: SealKeeper;
   #digests: IdempotencyDigests | null = null;
 
   constructor(
@@ -54,12 +60,14 @@ export class RaftRequests {
     node: Node,
     authentication: Authentication,
     quota: Quota,
+    sealKeeper: SealKeeper,
   ) {
     this.#config = environment.config;
     this.#environment = environment;
     this.#node = node;
     this.#authentication = authentication;
     this.#quota = quota;
+    this.#sealKeeper = sealKeeper;
   }
 
   /** Replicates a command and applies it. @throws EtcdError when it is rejected at once */
@@ -70,7 +78,7 @@ export class RaftRequests {
     if (this.#node.machine.auth.enabled && caller.username === '') throw EtcdError.of('userEmpty');
     this.lastMs.write = this.#environment.nowMs();
     if (this.#quota.admits(request)) {
-      return this.#proposeAs(caller, request, context, done, 1);
+      return this.#proposeAs(caller, request, context, done, this.lastMs.write);
     }
     this.#quota.refuse(request).catch((error: EtcdError) => done({ error }));
   }
@@ -102,7 +110,7 @@ export class RaftRequests {
 
   /** Proposes a command of the member itself, without the checks for clients. */
   proposeOwn(request: CommandRequest, context: CallContext, done: ProposalCallback): void {
-    this.#proposeAs(INTERNAL, request, context, done, 1);
+    this.#proposeAs(INTERNAL, request, context, done, this.#environment.nowMs());
   }
 
   /** Changes the membership, on the leader. @throws EtcdError when it is rejected at once */
@@ -175,11 +183,18 @@ export class RaftRequests {
     request: CommandRequest,
     context: CallContext,
     done: ProposalCallback,
-    attempt: number,
+    startMs: number,
+    attempt = 1,
+    timeoutMs = this.#timeoutMs(context),
   ): void {
     const onOutcome = (outcome: ProposalOutcome): void => {
       const error = outcome.error ?? outcome.result.error;
       if (!error) return done(outcome);
+      if (error === SEALED) {
+        return this.#keep(request, context, startMs, done, (leftMs) =>
+          this.#proposeAs(caller, request, context, done, startMs, attempt, leftMs),
+        );
+      }
       // Users or roles have changed since the proposal, so the caller is authenticated again.
       const { access } = this.#authentication;
       const again = isOldRevision(error) && !caller.internal && access.canRefresh(context);
@@ -187,13 +202,38 @@ export class RaftRequests {
         return done({ error: this.#timedOut(context, error) });
       }
       try {
-        this.#proposeAs(access.caller(context), request, context, done, attempt + 1);
+        this.#proposeAs(
+          access.caller(context),
+          request,
+          context,
+          done,
+          startMs,
+          attempt + 1,
+          timeoutMs,
+        );
       } catch (invalid) {
         if (!(invalid instanceof EtcdError)) throw invalid;
         done({ error: invalid });
       }
     };
-    this.#node.propose(request, this.#timeoutMs(context), onOutcome, 0, caller);
+    this.#node.propose(request, timeoutMs, onOutcome, 0, caller);
+  }
+
+  /** The wait for read leases counts towards the client's deadline, but not the server's own. */
+  #keep(
+    request: CommandRequest,
+    context: CallContext,
+    startMs: number,
+    done: ProposalCallback,
+    proposeAgain: (timeoutMs: number) => void,
+  ): void {
+    const ownMs = requestTimeoutMs(this.#config.electionTimeoutMs) + READ_LEASE_WAIT_MS_MAX;
+    const deadlineMs = startMs + Math.min(ownMs, context.timeoutMs ?? ownMs);
+    const ended = (error: EtcdError | null) => {
+      if (error) done({ error: this.#timedOut(context, error) });
+      else proposeAgain(deadlineMs - this.#environment.nowMs());
+    };
+    this.#sealKeeper.keep({ bytes: requestBytes(request), deadlineMs, done: ended });
   }
 
   #checkLeader({ requireLeader }: CallContext): void {

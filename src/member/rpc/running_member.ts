@@ -18,6 +18,7 @@ import { LeaderClient } from '../raft_node/leader_client.ts';
 import type { Node } from '../raft_node/node.ts';
 import { QuorumCheck } from '../raft_node/quorum_check.ts';
 import { RaftRequests } from '../raft_node/raft_requests.ts';
+import { SealKeeper } from '../read_lease/seal_keeper.ts';
 import { StateReader } from './state_reader.ts';
 
 /** The parts of a running member around its Raft node. The services use them. */
@@ -30,6 +31,7 @@ export class RunningMember extends StateReader {
   readonly heldLeases: HeldLeases;
   readonly maintenance: Maintenance;
   readonly quota: Quota;
+  readonly sealKeeper: SealKeeper;
   readonly spaceCompactor: SpaceCompactor | null;
   readonly membership: ClusterMembership;
   readonly leadershipTransfer: LeadershipTransfer;
@@ -51,7 +53,14 @@ export class RunningMember extends StateReader {
     this.spaceCompactor = SpaceCompactor.of(environment, node, this.compaction);
     this.membership = new ClusterMembership(environment, node);
     this.authentication = new Authentication(environment, node);
-    this.requests = new RaftRequests(environment, node, this.authentication, this.quota);
+    this.sealKeeper = new SealKeeper(environment, node);
+    this.requests = new RaftRequests(
+      environment,
+      node,
+      this.authentication,
+      this.quota,
+      this.sealKeeper,
+    );
     this.consensus = new Consensus(this.requests);
     this.login = new Login(environment, node, this.authentication, this.consensus);
     this.quorumCheck = new QuorumCheck(environment, node);

@@ -3,6 +3,7 @@ import { limits } from '../../config.ts';
 import { membersOf } from '../../raft/configuration.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import { SEALED } from '../../state/seal.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { V2Service } from '../../v2/server/v2_service.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -51,6 +52,7 @@ export class EtcdServer extends RunningMember {
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
       this.heldLeases,
+      this.sealKeeper,
       ...this.maintenance.tasks,
       ...(this.v2 ? [this.v2.expirer] : []),
     ];
@@ -82,7 +84,10 @@ export class EtcdServer extends RunningMember {
     this.heldLeases.applied(result);
     this.watching.applied(result);
     this.v2?.applied(result);
+    this.sealKeeper.applied(result);
     const { command, error } = result;
+    // Like a TTL, a closing seal must end after a reset without a request.
+    if (error === SEALED) this.#schedule.setWatchdog();
     if (error) return;
     this.quota.applied(command.request);
     this.spaceCompactor?.applied();

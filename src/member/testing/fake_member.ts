@@ -22,8 +22,9 @@ export class FakeMember extends RunningMember {
     fakeNode.onApplied = (result) => {
       this.lessor.applied(result);
       this.watching.applied(result);
+      this.sealKeeper.applied(result);
     };
-    new TaskSchedule(environment, [this.lessor], false);
+    new TaskSchedule(environment, [this.lessor, this.sealKeeper], false);
   }
 
   /** The state, for changes that the parts do not notice. */

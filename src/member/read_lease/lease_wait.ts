@@ -1,0 +1,23 @@
+import type { MemberEnvironment } from '../environment.ts';
+
+export type WaitClock = Pick<MemberEnvironment, 'databaseClockMs' | 'setTimer'>;
+
+/**
+ * Calls back when at least that time has passed since the call. Read leases rely on this.
+ *
+ * A timer alone cannot promise it: after a stall the platform's clock is held in the past, and a
+ * timer that begins there ends early. No reading of that clock is trusted inside a timer, and a
+ * member may have no other events. So SQLite's clock, which no timer holds, must agree. It is first
+ * read in a later event, because one reading serves a whole event.
+ */
+export function waitAtLeast(clock: WaitClock, ms: number, done: () => void): void {
+  const check = (startMs: number) => {
+    const nowMs = clock.databaseClockMs();
+    if (nowMs - startMs >= ms) return done();
+    // A clock that was set back must not prolong the wait by the whole step.
+    wait(Math.min(startMs, nowMs), nowMs);
+  };
+  const wait = (startMs: number, nowMs = startMs) =>
+    clock.setTimer(() => check(startMs), startMs + ms - nowMs);
+  clock.setTimer(() => wait(clock.databaseClockMs()), 0);
+}
