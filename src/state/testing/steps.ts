@@ -2,9 +2,11 @@ import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { SealOpenSchema, SealSchema } from '../../api/gen/command_pb.ts';
 import { ReadLeasesRequestSchema } from '../../api/gen/read_lease_pb.ts';
+import { LeaseGrantRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { commandRequest, rangeRequest } from './requests.ts';
 import type { Rig } from './rig.ts';
+import { ops, put, range, txn } from './single.ts';
 
 /** One event in the life of a member. */
 export type Step = (rig: Rig) => void;
@@ -53,6 +55,19 @@ export const life: fc.Arbitrary<Step[]> = fc.array(
 
 const prefixes = fc.subarray(['', 'a', 'aa', 'b', 'c'].map(utf8), { maxLength: 2 });
 
+/** Requests of which only a part is under a prefix, or that attach a key to a lease. */
+const crossing = fc.constantFrom<Step>(
+  (rig) => rig.command({ case: 'txn', value: txn({ success: [ops.put('c'), ops.put('aa')] }) }),
+  (rig) => rig.check(range('aa', '\0')),
+  (rig) => {
+    rig.command({
+      case: 'leaseGrant',
+      value: create(LeaseGrantRequestSchema, { ID: 9n, TTL: 9n }),
+    });
+    rig.command({ case: 'put', value: put('b', '', { lease: 9n }) });
+  },
+);
+
 const sealing: fc.Arbitrary<Step> = fc.oneof(
   fc
     .record({ declare: prefixes, remove: prefixes, durationMs: fc.constantFrom(0, 0, 500, 2_000) })
@@ -71,11 +86,14 @@ const sealing: fc.Arbitrary<Step> = fc.oneof(
 );
 
 /** The same with read leases. Most lives have none, because they refuse many writes. */
-export const sealedLife: fc.Arbitrary<Step[]> = fc.array(fc.oneof(command, sealing, read, upkeep), {
-  minLength: 1,
-  maxLength: 80,
-  size: 'max',
-});
+export const sealedLife: fc.Arbitrary<Step[]> = fc.array(
+  fc.oneof(command, crossing, sealing, read, upkeep),
+  {
+    minLength: 1,
+    maxLength: 80,
+    size: 'max',
+  },
+);
 
 /** Runs the steps, then compares everything, before and after a complete compaction. */
 export function live(rig: Rig, steps: readonly Step[]): void {
