@@ -122,7 +122,15 @@ const layers: Readonly<Record<string, Layer>> = {
   },
   'member/clusters': {
     types: [...member.types, 'member/rpc'],
-    values: ['api', 'config', 'state', 'storage', 'member/auth', 'member/platform'],
+    values: [
+      'api',
+      'config',
+      'state',
+      'storage',
+      'member/auth',
+      'member/platform',
+      'member/read_lease',
+    ],
   },
   'member/streams': {
     ...member,

@@ -32,11 +32,16 @@ import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { pause } from '../../lib/timers.ts';
 import { currentAuth } from '../../state/auth/initial_auth.ts';
+import { hasReadLeases } from '../../state/seal.ts';
+import { TABLES } from '../../state/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
+import { SqlTableStore } from '../../storage/sql_table_store.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { NamedEnvironment } from '../environment.ts';
+import { databaseClock } from '../platform/database_clock.ts';
 import { DEFINITION_ROW, hasDatabase, recordName } from '../platform/object_name.ts';
+import { outlastReadLeases } from '../read_lease/lease_wait.ts';
 import type { RunningMember } from '../rpc/running_member.ts';
 import { clusterVariables, jurisdictionOf } from './cluster_variables.ts';
 import { hashUsers } from './hash_users.ts';
@@ -366,6 +371,7 @@ export class NamedCluster implements NamedEnvironment {
   async #completeDeletion(): Promise<void> {
     const { storage, nowMs } = this.#object;
     await storage.setAlarm(nowMs() + limits.wakeRetryMs);
+    const readLeasesEnded = this.#outlastReadLeases();
     const createdMs = this.#definition?.createdMs ?? 0;
     if (this.#role.member === FIRST_MEMBER) {
       const registered = await this.#findRegistered(createdMs);
@@ -378,9 +384,18 @@ export class NamedCluster implements NamedEnvironment {
       }
       await Promise.all(this.#otherMembers.map((other) => this.#deleteMember(other, createdMs)));
     }
+    await readLeasesEnded;
     // This deletes the alarm as well.
     await storage.deleteAll();
     this.#definition = null;
+  }
+
+  /** No copy may answer from the keys once a new cluster can have the name. */
+  #outlastReadLeases(): Promise<void> | null {
+    const { sql } = this.#object;
+    if (!hasReadLeases(new SqlTableStore(sql, this.#meta, TABLES))) return null;
+    const setTimer = (callback: () => void, ms: number) => void pause(ms).then(callback);
+    return outlastReadLeases({ databaseClockMs: databaseClock(sql), setTimer });
   }
 
   /** Those that the deletion has on record. */

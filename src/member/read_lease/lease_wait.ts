@@ -1,3 +1,4 @@
+import { READ_LEASE_WAIT_MS_MAX } from '../../config/read_lease.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
 export type WaitClock = Pick<MemberEnvironment, 'databaseClockMs' | 'setTimer'>;
@@ -20,4 +21,14 @@ export function waitAtLeast(clock: WaitClock, ms: number, done: () => void): voi
   const wait = (startMs: number, nowMs = startMs) =>
     clock.setTimer(() => check(startMs), startMs + ms - nowMs);
   clock.setTimer(() => wait(clock.databaseClockMs()), 0);
+}
+
+/**
+ * Waits before a stopped member drops its keys without the log: in a restore or a deletion.
+ *
+ * Each read lease comes from a leader that was still running when the lease began, and that has
+ * the prefixes in its rows. So the lease has ended when that member has waited.
+ */
+export function outlastReadLeases(clock: WaitClock): Promise<void> {
+  return new Promise((resolve) => waitAtLeast(clock, READ_LEASE_WAIT_MS_MAX, resolve));
 }

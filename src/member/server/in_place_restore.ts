@@ -11,6 +11,7 @@ import { messageOf } from '../../lib/error.ts';
 import { writeInitialState } from '../../state/member_commands.ts';
 import { readMeta } from '../../state/meta.ts';
 import { installBackup, receiveBackup } from '../../state/restore.ts';
+import { hasReadLeases } from '../../state/seal.ts';
 import type { SnapshotReceiver } from '../../state/snapshot.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { TABLES } from '../../state/table_store.ts';
@@ -30,6 +31,7 @@ import {
 import { DEFINITION_ROW, OBJECT_NAME_ROW } from '../platform/object_name.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
 import { BEGINNING } from '../raft_node/boot.ts';
+import { outlastReadLeases, type WaitClock } from '../read_lease/lease_wait.ts';
 
 /** The rows of a member that is stopped for a restore, and of one that has installed it. */
 const PLAN_ROW = 'restore';
@@ -62,6 +64,7 @@ export interface RestoreEnvironment {
   readonly durability: Durability & Pick<DurableObjectStorage, 'setAlarm'>;
   readonly config: MemberConfig;
   readonly bucket: BackupBucket | null;
+  readonly clock: WaitClock;
   /** The members of the cluster, and the entry that last changed them. */
   membership(): { readonly members: readonly RestoredMember[]; readonly confIndex: number };
   /** Ends this instance once the response is sent. The platform starts the next one. */
@@ -100,6 +103,8 @@ export class InPlaceRestore {
   #bytesMax = 0;
   /** The restore is installed or cancelled, and this instance is about to end. */
   #isOver = false;
+  /** Resolves when no copy answers from the old data any longer. */
+  #readLeasesEnded: Promise<void> | null = null;
 
   constructor(env: RestoreEnvironment) {
     this.#env = env;
@@ -141,6 +146,7 @@ export class InPlaceRestore {
     if (step.kind === 'stop') return;
     const identity = await this.#identityIn(plan);
     const part = step.kind === 'copy' ? await this.#read(step.backup) : step;
+    await this.#awaitReadLeases(step);
     // Nothing below waits before it has changed the rows, so steps cannot overlap.
     if (this.#isOver || part === null) return;
     if (part.kind === 'cancel') return this.#cancel();
@@ -152,6 +158,18 @@ export class InPlaceRestore {
     }
     this.#write(plan.id, identity, part);
     await this.#extendDeadline();
+  }
+
+  /**
+   * The wait begins with the first step after the stop, and runs while the backup arrives. A member
+   * that replaces a lost majority may not have heard of the prefixes, and always waits.
+   */
+  async #awaitReadLeases(step: RestoreStep): Promise<void> {
+    const installs = step.kind === 'install';
+    if ((installs && step.replaces) || hasReadLeases(this.#state)) {
+      this.#readLeasesEnded ??= outlastReadLeases(this.#env.clock);
+    }
+    if (installs) await this.#readLeasesEnded;
   }
 
   async #stop({ id, earlier, members }: Plan): Promise<void> {

@@ -4,6 +4,7 @@ import type { MemberBindings } from '../config/bindings.ts';
 import { memberConfig } from '../config/member_config.ts';
 import type { MemberDirectory } from '../membership/member_directory.ts';
 import { wipeIfReadmitted } from '../membership/readmission.ts';
+import { databaseClock } from '../platform/database_clock.ts';
 import { DatabaseMigration, openDatabase } from './database.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from './in_place_restore.ts';
 import type { Instance, ObjectPlatform, OpenData } from './object_platform.ts';
@@ -83,6 +84,7 @@ export class MemberData {
       durability: platform.ctx.storage,
       config,
       bucket: bindings.BACKUPS ?? null,
+      clock: { databaseClockMs: databaseClock(platform.sql), setTimer: platform.after },
       membership: () => {
         const { members, confIndex } = this.#owner.directory ?? { ...config, confIndex: -1 };
         return { members: members.map(({ name, url }) => ({ name, url })), confIndex };
