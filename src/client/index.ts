@@ -38,7 +38,7 @@ export { KeyValue, type KeyValueJson } from './key_value.ts';
 export { Lease, type LeaseOptions } from './lease.ts';
 export type { LeaseId } from './lease_id.ts';
 export { Lock, LockBuilder } from './lock.ts';
-export { Maintenance } from './maintenance.ts';
+export { Maintenance, type ReadLeaseChange } from './maintenance.ts';
 export { Namespace } from './namespace.ts';
 export type { AuthOptions, CallOptions, EtcdOptions, WriteOptions } from './options.ts';
 export { Presence, type PresenceOptions } from './presence.ts';

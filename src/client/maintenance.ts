@@ -2,11 +2,23 @@ import type {
   AlarmMember,
   DowngradeRequestDowngradeAction,
   HashKVResponse,
+  ReadLeasesResponse,
   StatusResponse,
 } from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
+import { type Bytes, bytesOf } from './key_space.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
+
+/** A change of the prefixes with read leases. They are whole keys, also in a namespace. */
+export interface ReadLeaseChange {
+  /** Prefixes to add. The empty one is the whole store. */
+  readonly declare?: readonly Bytes[];
+  /** Prefixes to remove. */
+  readonly remove?: readonly Bytes[];
+  /** For all prefixes: 500 to 4,000. A write under them waits for this and 500 ms more. */
+  readonly durationMs?: number;
+}
 
 /** etcd's Maintenance service, and the compaction of the KV service. */
 export class Maintenance {
@@ -76,6 +88,13 @@ export class Maintenance {
   ): Promise<string> {
     const request = { action, version };
     return (await this.#calls.unary('/v3/maintenance/downgrade', request, options)).version;
+  }
+
+  /** Lists the prefixes with read leases, after the change if there is one. Needs the role root. */
+  readLeases(change: ReadLeaseChange = {}, options?: CallOptions): Promise<ReadLeasesResponse> {
+    const { declare, remove, durationMs } = change;
+    const request = { declare: declare?.map(bytesOf), remove: remove?.map(bytesOf), durationMs };
+    return this.#calls.unary('/v3/readleases', request, options).then(withToJson);
   }
 
   /** A snapshot of the whole state, in chunks. An incomplete stream throws. @throws EtcdError */

@@ -23,8 +23,8 @@ describe('the published client', () => {
 
   it('is about 37 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(37_500);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(27_500);
+    expect(gzipSync(code).length).toBeLessThan(37_800);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(27_750);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -16,6 +16,7 @@ export class MemberMetrics {
   readonly disk = diskMetrics(this.registry);
   readonly mvcc = mvccMetrics(this.registry);
   readonly debugging = debuggingMetrics(this.registry);
+  readonly readLeases = readLeaseMetrics(this.registry);
   readonly peers = new PeerMetrics(this.registry);
   readonly clients = clientMetrics(this.registry);
   readonly calls = new CallMetrics(this.registry);
@@ -172,6 +173,16 @@ function debuggingMetrics(r: Registry) {
     leasesRevoked: r.counter('etcd_debugging_lease_revoked_total', 'Leases revoked.'),
     leasesExpired: r.counter('etcd_debugging_server_lease_expired_total', 'Leases expired.'),
     authRevision: r.gauges('etcd_debugging_auth_revision', 'The revision of users and roles.', []),
+  };
+}
+
+function readLeaseMetrics(r: Registry) {
+  return {
+    prefixes: r.gauge('edgetcd_read_lease_prefixes', 'Prefixes with read leases.'),
+    phase: r.gauge('edgetcd_read_lease_phase', '0: open, 1: sealed, 2: closing.'),
+    waiting: r.gauge('edgetcd_read_lease_waiting_writes', 'Writes that wait for read leases.'),
+    waits: r.counter('edgetcd_read_lease_waits_total', 'Writes that have waited for read leases.'),
+    waitSeconds: r.counter('edgetcd_read_lease_wait_seconds_total', 'The time of these waits.'),
   };
 }
 

@@ -6,6 +6,7 @@ import { MemberMetrics } from '../../metrics/member_metrics.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import { SEALED } from '../../state/seal.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, idToUint64 } from '../identity.ts';
@@ -103,7 +104,7 @@ export class MetricsRecorder {
   }
 
   applied({ command: { request }, response, error, granted, firstRevision }: ApplyResult): void {
-    if (firstRevision !== null) return;
+    if (firstRevision !== null || error === SEALED) return;
     const { mvcc, debugging } = this.metrics;
     if (request.case === 'put' || request.case === 'increment') mvcc.puts.inc();
     if (request.case === 'deleteRange') mvcc.deletes.inc();
@@ -232,6 +233,17 @@ export class MetricsRecorder {
     debugging.currentRevision.with().set(machine.revision);
     debugging.compactRevision.with().set(machine.compactRevision);
     this.#setPeers([...raft.confState.voters, ...raft.confState.learners]);
+    this.#readSeal(etcdServer);
+  }
+
+  #readSeal({ machine, sealKeeper }: EtcdServer): void {
+    const { readLeases } = this.metrics;
+    const { waitingWrites, waits, waitedMs } = sealKeeper.status;
+    readLeases.prefixes.set(machine.seal.record.prefixes.length);
+    readLeases.phase.set(machine.seal.record.phase);
+    readLeases.waiting.set(waitingWrites);
+    readLeases.waits.value = waits;
+    readLeases.waitSeconds.value = waitedMs / 1_000;
   }
 
   /**

@@ -44,6 +44,7 @@ const endpoints = () => import('./client/endpoint_commands.ts');
 const users = () => import('./client/user_commands.ts');
 const roles = () => import('./client/role_commands.ts');
 const maintenance = () => import('./client/maintenance_commands.ts');
+const readLeases = () => import('./client/read_lease_commands.ts');
 const snapshots = () => import('./client/snapshot_commands.ts');
 
 const CURRENT_NODE = { needsNode: 'own' } as const;
@@ -103,6 +104,9 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     'endpoint hashkv': ['compare the data of members', endpoints],
     'alarm list': ['list alarms', maintenance],
     'alarm disarm': ['end alarms', maintenance],
+    'read-lease add': ['allow read leases for prefixes', readLeases],
+    'read-lease remove': ['end the read leases of prefixes', readLeases],
+    'read-lease list': ['list the prefixes with read leases', readLeases],
     'move-leader': ['choose another leader', maintenance],
     defrag: ['return unused space', endpoints],
     'user add': ['create a user', users],
