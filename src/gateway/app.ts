@@ -13,6 +13,7 @@ import { isLogged, logged } from './access_log.ts';
 import { billOf } from './bill.ts';
 import { type BodyBounds, discardBody, readText, requestOf } from './body.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
+import { serveCall } from './client_call.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { answerWebRpc, isWebRpc, preflight } from './connect.ts';
 import { mayUseCookie, restrictOrigins } from './cors.ts';
@@ -26,9 +27,8 @@ import { answerKeys } from './keys/key_route.ts';
 import { LargeBodies } from './large_bodies.ts';
 import { respondWhenDone } from './long_call.ts';
 import { lostEvents } from './lost_events.ts';
-import { callDestination, callWithFailover, destinationOf } from './member_call.ts';
+import { callWithFailover, destinationOf } from './member_call.ts';
 import { showMembers } from './members_page.ts';
-import { callMethod } from './method_call.ts';
 import { hasSecret, requireMetricsAccess } from './metrics_auth.ts';
 import { unrouted } from './not_found.ts';
 import { openSocket, openStream } from './open_stream.ts';
@@ -208,8 +208,7 @@ async function method(
   }
   const reply = await largeBodies.run(request, async () => {
     const body = await readBody();
-    const destination = callDestination(request, path, body);
-    return callMethod(site.cluster, destination, path, body, { ...context, pieces: 'json' });
+    return serveCall(request, site, { path, body, context: { ...context, pieces: 'json' } });
   });
   if (reply.retry) return notExecutedResponse(reply);
   if (reply.content) return methodResponse(reply.status, reply.content.body);

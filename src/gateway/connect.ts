@@ -6,13 +6,13 @@ import { METHODS, type Method, waits } from '../api/methods.ts';
 import { concatBytes, textOf } from '../lib/bytes.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import { admitted, callContext } from './call_context.ts';
+import { serveCall } from './client_call.ts';
 import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from './cors.ts';
 import type { Deployment } from './deployment.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
 import { KEY_HEADERS } from './keys/key_responses.ts';
 import { askWaiting } from './long_call.ts';
 import { callDestination, callWithFailover } from './member_call.ts';
-import { callMethod } from './method_call.ts';
 import { KEYS_PATH } from './path.ts';
 import { knownBody } from './text_fields.ts';
 
@@ -141,10 +141,9 @@ function ask(
   { path, body, context }: { path: string; body: string; context: CallContext },
   pieces: NonNullable<CallContext['pieces']>,
 ): Promise<CallReply> {
-  const destination = callDestination(request, path, body);
   if (!waits(path))
-    return callMethod(site.cluster, destination, path, body, { ...context, pieces });
-  return callWithFailover(site.cluster, destination, (member) =>
+    return serveCall(request, site, { path, body, context: { ...context, pieces } });
+  return callWithFailover(site.cluster, callDestination(request, path, body), (member) =>
     askWaiting(member, { path, body, context }, request.signal),
   );
 }

@@ -1,11 +1,15 @@
 import type { Admission } from '../api/call.ts';
+import { within } from '../lib/timers.ts';
 import { Cluster } from './cluster_members.ts';
 import { type GatewayEnv, type Settings, settingsOf } from './gateway_config.ts';
+import { ReadCache } from './read_cache.ts';
 
 /** What the gateway knows about its deployment, or about one of its named clusters. */
 export interface Deployment {
   readonly settings: Settings;
   readonly cluster: Cluster;
+  /** All clusters of a gateway share it. */
+  readonly cache: ReadCache;
   /** The rights that the deployment has given the request, instead of those of its token. */
   readonly admission?: Admission;
   /** The path in front of those of the root, if the URL of the request names the cluster. */
@@ -24,13 +28,14 @@ export function withAdmission(site: Deployment, admission: Admission | null): De
  */
 export class Deployments {
   readonly #sites = new WeakMap<GatewayEnv, Deployment>();
+  readonly #cache = new ReadCache({ nowMs: () => Date.now(), within });
 
   /** @throws SettingsError */
   of(env: GatewayEnv): Deployment {
     const known = this.#sites.get(env);
     if (known !== undefined) return known;
     const settings = settingsOf(env);
-    const site = { settings, cluster: new Cluster(env.MEMBER, settings) };
+    const site = { settings, cluster: new Cluster(env.MEMBER, settings), cache: this.#cache };
     this.#sites.set(env, site);
     return site;
   }

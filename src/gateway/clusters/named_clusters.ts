@@ -47,7 +47,7 @@ export class NamedClusters {
   async siteOf(name: string): Promise<Deployment> {
     const known = this.#find(name);
     if (!known.isLocated) await this.#locate(name, known);
-    return { settings: known.settings, cluster: known.cluster };
+    return { settings: known.settings, cluster: known.cluster, cache: this.#site.cache };
   }
 
   /** The next request finds out again where the cluster is. */

@@ -4,9 +4,8 @@ import { decodeError } from '../../api/error_body.ts';
 import { methodOf } from '../../api/methods.ts';
 import { must } from '../../lib/assert.ts';
 import { admitted, callContext } from '../call_context.ts';
+import { serveCall } from '../client_call.ts';
 import type { Deployment } from '../deployment.ts';
-import { callDestination } from '../member_call.ts';
-import { callMethod } from '../method_call.ts';
 import { withText } from '../text_fields.ts';
 
 /** What every response of etcd's API has. */
@@ -43,8 +42,7 @@ export class KeyCalls {
   async call<T>(path: string, message: object, context = this.context): Promise<T & WithHeader> {
     const { cluster } = this.#site;
     const body = JSON.stringify(message);
-    const destination = callDestination(this.#request, path, body);
-    const reply = await callMethod(cluster, destination, path, body, context);
+    const reply = await serveCall(this.#request, this.#site, { path, body, context });
     if (reply.status !== 200) throw new MemberError(reply);
     const method = must(methodOf(path), 'the path is that of a method');
     return JSON.parse(context.utf8 ? withText(cluster, method, reply) : reply.body);

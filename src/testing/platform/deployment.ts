@@ -62,7 +62,8 @@ export class Deployment {
     input: string | URL | Request,
     init: RequestInit = {},
     env: object = this.env,
-    context?: object,
+    // Work after the response goes on here in any case.
+    context: object = { waitUntil: () => {} },
   ): Promise<Response> {
     const caller = init.signal ?? (input instanceof Request ? input.signal : null);
     caller?.throwIfAborted();

@@ -1,0 +1,27 @@
+import type { CallContext, CallReply } from '../api/call.ts';
+import type { Deployment } from './deployment.ts';
+import { invocationOf } from './invocation.ts';
+import { callDestination } from './member_call.ts';
+import { callMethod } from './method_call.ts';
+
+/**
+ * Serves a client's unary call that does not wait for events, whichever door it came through. The
+ * isolate's cache answers it if it can.
+ * @throws EtcdError if there is no reply
+ */
+export function serveCall(
+  request: Request,
+  { cluster, cache }: Deployment,
+  { path, body, context }: { path: string; body: string; context: CallContext },
+): Promise<CallReply> {
+  const send = (own: CallContext) =>
+    callMethod(cluster, callDestination(request, path, body), path, body, own);
+  const { freshness } = context;
+  if (freshness === undefined || request.headers.has('x-etcd-endpoint')) return send(context);
+  const { context: background } = invocationOf(request);
+  // The runtime may hold the clock back at a pending timer. Only a Worker's request begins with
+  // none, so only there has the clock at least the time at which the request arrived.
+  const isClockTrusted = background !== undefined && !('storage' in background);
+  if (freshness.isLeased && !isClockTrusted) return send(context);
+  return cache.read({ cluster, path, body, context, send, background });
+}
