@@ -59,6 +59,8 @@ export interface Copy extends ClusterRevision {
 /** What a response states about the copy that it comes from. */
 export interface Provenance extends Copy {
   readonly source: Source;
+  /** How long the caller's token is still valid, if it ends. Only the gateway learns this. */
+  readonly credentialMs?: number;
 }
 
 /** The methods that heed a {@link Freshness}, unless they write. All others ignore it. */

@@ -117,6 +117,15 @@ export class Authenticator {
     throw EtcdError.of('invalidAuthToken');
   }
 
+  /** How long the credential of an accepted caller is still valid; null: it has no end. */
+  remainingMs({ credential }: CallContext): number | null {
+    if (credential === undefined || credential.kind === 'refused') return null;
+    const held =
+      credential.kind === 'kept' ? this.#machine.tokens.get(credential.digest) : credential;
+    const expiresMs = held === null ? 0 : held.expiresMs;
+    return expiresMs === null ? null : Math.max(0, expiresMs - this.#environment.wallClockMs());
+  }
+
   /** Whether a retry could get a caller with the current revision for the same credential. */
   canRefresh({ credential }: CallContext): boolean {
     return credential?.kind === 'kept' || credential?.kind === 'admitted';

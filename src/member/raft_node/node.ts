@@ -19,6 +19,7 @@ import type { NodeEnvironment } from './node_environment.ts';
 import type { NodeOptions, NodeStatus } from './node_options.ts';
 import { PendingPeerRequests } from './peer_requests.ts';
 import { PendingRequests } from './pending_requests.ts';
+import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
 import { SnapshotSender } from './snapshot_sender.ts';
 import { type Turn, TurnScheduler } from './turn_scheduler.ts';
@@ -89,6 +90,11 @@ export class Node {
 
   get machine(): StateMachine {
     return this.#applier.machine;
+  }
+
+  /** Every read index of this instance is a proof of freshness. */
+  get proofs(): Proofs {
+    return this.#requests.proofs;
   }
 
   get soft(): SoftState {

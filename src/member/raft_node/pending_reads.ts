@@ -24,7 +24,7 @@ export interface ReadStatus {
 export class PendingReads {
   #waiting: Waiter[] = [];
   /** The reads of each request in flight, by its id. */
-  readonly #inFlight = new Map<number, Waiter[]>();
+  readonly #inFlight = new Map<number, { readonly requestedMs: number; waiters: Waiter[] }>();
   #startedMs = 0;
   #confirmed: { readonly index: number; readonly waiters: readonly Waiter[] }[] = [];
   #lastId = 0;
@@ -78,23 +78,27 @@ export class PendingReads {
   /** Starts a read index request. Returns its id, or null when none is due. */
   startReadIndex(nowMs: number): number | null {
     if (nowMs < (this.dueMs ?? Infinity)) return null;
-    this.#inFlight.set(++this.#lastId, this.#waiting);
+    this.#inFlight.set(++this.#lastId, { requestedMs: nowMs, waiters: this.#waiting });
     this.#waiting = [];
     this.#startedMs = nowMs;
     return this.#lastId;
   }
 
-  /** The core has confirmed the request: its reads must see everything up to `index`. */
-  confirmed(id: number, index: number): void {
-    const waiters = this.#inFlight.get(id);
-    if (waiters === undefined) return;
-    this.#confirmed.push({ index, waiters });
+  /**
+   * The core has confirmed the request: its reads must see everything up to `index`.
+   * @returns when the request was started; null if it is unknown
+   */
+  confirmed(id: number, index: number): number | null {
+    const request = this.#inFlight.get(id);
+    if (request === undefined) return null;
+    this.#confirmed.push({ index, waiters: request.waiters });
     this.#inFlight.delete(id);
+    return request.requestedMs;
   }
 
   /** The core could not confirm the request. Its reads join the next one. */
   failed(id: number): void {
-    const waiters = this.#inFlight.get(id);
+    const waiters = this.#inFlight.get(id)?.waiters;
     if (waiters === undefined) return;
     this.#failed++;
     this.#waiting = waiters.concat(this.#waiting);
@@ -120,7 +124,7 @@ export class PendingReads {
       return true;
     };
     this.#waiting = this.#waiting.filter(keep);
-    for (const [id, waiters] of this.#inFlight) this.#inFlight.set(id, waiters.filter(keep));
+    for (const request of this.#inFlight.values()) request.waiters = request.waiters.filter(keep);
     this.#confirmed = this.#confirmed.map(({ index, waiters }) => ({
       index,
       waiters: waiters.filter(keep),
@@ -130,8 +134,8 @@ export class PendingReads {
   }
 
   failAll(error: EtcdError): void {
-    const confirmed = this.#confirmed.map(({ waiters }) => waiters);
-    const all = [this.#waiting, ...this.#inFlight.values(), ...confirmed];
+    const started = [...this.#inFlight.values(), ...this.#confirmed];
+    const all = [this.#waiting, ...started.map(({ waiters }) => waiters)];
     this.#waiting = [];
     this.#inFlight.clear();
     this.#confirmed = [];

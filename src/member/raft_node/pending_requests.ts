@@ -10,6 +10,7 @@ import type { StateMachine } from '../../state/state_machine.ts';
 import type { NodeOptions } from './node_options.ts';
 import { PendingConfChanges } from './pending_conf_changes.ts';
 import { PendingReads, type ReadStatus } from './pending_reads.ts';
+import { Proofs } from './proofs.ts';
 import {
   type CommandParts,
   commandEncoder,
@@ -31,6 +32,7 @@ type PendingOptions = Pick<NodeOptions, 'memberId' | 'memory'>;
 
 /** Pending requests of this member's clients: writes, membership changes, linearizable reads. */
 export class PendingRequests {
+  readonly proofs = new Proofs();
   readonly #memberId: MemberId;
   readonly #epoch: number;
   readonly #proposals: Proposals;
@@ -173,7 +175,10 @@ export class PendingRequests {
       if (isMembershipChange(command.request)) this.#confChanges.applied(result);
       else this.#proposals.applied(result);
     }
-    for (const { id, index } of ready.readStates) this.#reads.confirmed(id, index);
+    for (const { id, index } of ready.readStates) {
+      const requestedMs = this.#reads.confirmed(id, index);
+      if (requestedMs !== null) this.proofs.add(requestedMs, index, appliedIndex);
+    }
     for (const { id } of ready.readFailures) this.#reads.failed(id);
     this.#reads.applied(appliedIndex);
     this.#proposals.reached(appliedIndex);

@@ -9,7 +9,7 @@ import type { Node } from './node.ts';
 
 export type ReaderNode = Pick<
   Node,
-  'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'propose'
+  'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'propose' | 'proofs'
 >;
 
 export interface ReaderEnvironment
@@ -20,6 +20,7 @@ export interface ReaderEnvironment
     | 'prng'
     | 'signedTokens'
     | 'nowMs'
+    | 'trustedNowMs'
     | 'wallClockMs'
     | 'setTimer'
     | 'setWakeup'

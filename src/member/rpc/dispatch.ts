@@ -2,6 +2,7 @@ import type { DescMessage, Message } from '@bufbuild/protobuf';
 import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError, messageTooLarge } from '../../api/error_body.ts';
+import type { Provenance } from '../../api/freshness.ts';
 import type { HistoryRequest } from '../../api/gen/history_pb.ts';
 import type { RangeRequest } from '../../api/gen/rpc_pb.ts';
 import { decodeJson } from '../../api/json/json.ts';
@@ -77,7 +78,11 @@ export const PROTOBUF_CODEC: Codec<Uint8Array, Uint8Array> = {
 };
 
 /** Called once, with the encoded response or with the error. */
-export type OnResponse<Out> = (response: Out | Pieces | null, error: EtcdError | null) => void;
+export type OnResponse<Out> = (
+  response: Out | Pieces | null,
+  error: EtcdError | null,
+  provenance?: Provenance,
+) => void;
 
 /**
  * The one way from a transport to a method. A unary call passes these rules, in this order:
@@ -121,14 +126,14 @@ export class Dispatcher {
     context: CallContext,
     signal: AbortSignal | undefined,
     done: OnResponse<Out>,
-  ): { readonly user: string | null } {
+  ): { readonly user: string | null; readonly provenance?: Provenance | undefined } {
     const call = new UnaryCall(this, codec, path, body, context, signal, done);
     try {
       this.count(context);
       const served = this.#unary.get(path);
       if (!served) throw notServed(path);
       const request = codec.decode(served.method.input, body);
-      this.#checkLearner(path, request);
+      this.#checkLearner(path, context.freshness ? null : request);
       call.serve(served, request, this.#admitAwake(served.method, context));
     } catch (error) {
       call.fail(error);
@@ -158,7 +163,8 @@ export class Dispatcher {
     const { leaderName: leader } = member;
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
     const hints = { leader, retry: false, featureLevel: member.machine.version.featureLevel };
-    const reply = { status: 200, ...contentOf(result ?? ''), ...hints };
+    const stated = call?.provenance && { provenance: call.provenance };
+    const reply = { status: 200, ...contentOf(result ?? ''), ...hints, ...stated };
     const user = call?.user ?? null;
     if (user !== null) return { ...reply, user };
     const { memberHints: members } = member.membership;
@@ -211,7 +217,7 @@ export class Dispatcher {
     if (!this.member.membership.isLearner) return;
     if (path === STATUS_PATH || path === '/v3/maintenance/snapshot') return;
     const readsKeys = path === '/v3/kv/range' || path === '/v3/kv/history';
-    if (readsKeys && (request as RangeRequest | HistoryRequest).serializable) return;
+    if (readsKeys && (request as RangeRequest | HistoryRequest | null)?.serializable) return;
     throw EtcdError.of('learnerUnsupported');
   }
 }
@@ -228,6 +234,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
   again: ServedCall['again'] = null;
   /** The user of an internal call. */
   user: string | null = null;
+  provenance: Provenance | undefined = undefined;
   readonly #dispatcher: Dispatcher;
   readonly #codec: Codec<In, Out>;
   readonly #path: string;
@@ -315,7 +322,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     const { meter } = this.#dispatcher.host;
     meter.handled(this.#path, error?.code ?? Code.ok, this.#startMs);
     meter.sent(response instanceof Pieces ? response.bytes : (response?.length ?? 0));
-    this.#done(response, error);
+    this.#done(response, error, this.provenance);
   }
 }
 

@@ -105,12 +105,15 @@ function write(member: RunningMember, command: CommandRequest, call: Call<KvResp
   });
 }
 
+/** A freshness is a promise, so it overrides `serializable`. */
 function read(
   member: RunningMember,
   isSerializable: boolean,
   call: Call<KvResponse>,
   state: () => KvResponse,
 ): void {
+  const wanted = call.context.freshness;
+  if (wanted) return member.copyReads.serve({ wanted, call, state, readLeaseMs: () => 0 });
   if (isSerializable) return call.read(state);
   member.requests.readBarrier(call.context, (late) => (late ? call.fail(late) : call.read(state)));
 }

@@ -8,6 +8,7 @@ import type {
 import { create } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
+import type { Provenance } from '../../api/freshness.ts';
 
 type Serve = (request: never, context: CallContext, signal?: AbortSignal) => Promise<Message>;
 
@@ -24,6 +25,8 @@ export interface Call<Response extends Message = Message> {
   readonly context: CallContext;
   /** The request in protobuf, if the client sent it so. */
   readonly encoded: Uint8Array | undefined;
+  /** A read with a freshness sets it whenever it reads the state. */
+  provenance?: Provenance | undefined;
   respond(response: Response): void;
   /** Responds with a read of the state, which is repeated later if its result finds no room. */
   read(read: () => Response): void;

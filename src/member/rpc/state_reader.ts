@@ -1,5 +1,6 @@
 import { ANONYMOUS, type CallContext } from '../../api/call.ts';
 import type { Caller } from '../../api/caller.ts';
+import type { Source } from '../../api/freshness.ts';
 import type { ResponseHeader } from '../../api/gen/rpc_pb.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { WatchHub } from '../../watch/watch_hub.ts';
@@ -12,6 +13,7 @@ import type { QuorumCheck } from '../raft_node/quorum_check.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { ResponseHeaders } from '../raft_node/response_headers.ts';
+import { CopyReads } from './copy_reads.ts';
 import { RequestLimit } from './request_limit.ts';
 import type { ProgressNotifier } from './watch_progress.ts';
 import { Watching } from './watching.ts';
@@ -23,6 +25,9 @@ export abstract class StateReader {
   readonly compaction: CompactionTask;
   readonly largeValues: LargeValuesTask;
   readonly watching: Watching;
+  readonly copyReads: CopyReads;
+  /** What responses name as their source. */
+  readonly source: Source = 'member';
   /** Whatever serves a request of a client counts it here. Null: there is no limit. */
   readonly requestLimit: RequestLimit | null;
   abstract readonly authentication: Pick<Authentication, 'access'>;
@@ -39,6 +44,7 @@ export abstract class StateReader {
     this.compaction = new CompactionTask(environment, node);
     this.largeValues = new LargeValuesTask(environment, node);
     this.headers = new ResponseHeaders(environment, node);
+    this.copyReads = new CopyReads(this);
     this.watching = new Watching(environment, node, this.headers);
   }
 

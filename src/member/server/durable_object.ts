@@ -128,8 +128,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
     if (path !== '/v3/kv/range') return status.dispatcher.call(path, body, context);
     try {
+      // The timer of the yield would hold the clock, which a read with a freshness needs.
+      const early = context.freshness && status.dispatcher.call(path, body, context);
       await this.#eventLoopYield.begin();
-      return await status.dispatcher.call(path, body, context);
+      return await (early ?? status.dispatcher.call(path, body, context));
     } finally {
       this.#eventLoopYield.end();
     }

@@ -1,5 +1,6 @@
 import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
+import { type Provenance, STALENESS_MS_MAX } from '../../api/freshness.ts';
 import { type Method, methodOf, waits } from '../../api/methods.ts';
 import {
   methodPath,
@@ -35,6 +36,8 @@ interface OpenOperation {
   readonly hungUp: AbortController | null;
   stream: ServerStream | null;
   readonly path: string;
+  /** Of a read whose response is ready. */
+  provenance?: Provenance | undefined;
 }
 
 /** A stream that continues after a hibernation. */
@@ -211,16 +214,25 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
     const method = methodOf(methodPath(operation.method) ?? '');
     if (method === undefined) return this.#refuse(id, EtcdError.of('unknownMethod'));
-    const { timeoutMs, idempotency } = operation;
+    const { timeoutMs, idempotency, freshness } = operation;
+    if (freshness === null) return this.#refuse(id, EtcdError.of('invalidMinRevision'));
+    if ((freshness?.maxStalenessMs ?? 0) > STALENESS_MS_MAX) {
+      return this.#refuse(id, EtcdError.of('invalidMaxStaleness'));
+    }
     if (action === Action.repeat) {
       if (!idempotency?.since) return this.#refuse(id, EtcdError.of('invalidIdempotencySince'));
     } else if (action !== Action.send && action !== Action.finish) {
       return this.#refuse(id, EtcdError.of('unknownAction'));
     }
-    const isPlain = timeoutMs === 0 && idempotency === undefined;
+    const isPlain = timeoutMs === 0 && idempotency === undefined && freshness === undefined;
     const context = isPlain
       ? this.#context
-      : { ...this.#context, timeoutMs: timeoutMs || this.#context.timeoutMs, idempotency };
+      : {
+          ...this.#context,
+          timeoutMs: timeoutMs || this.#context.timeoutMs,
+          idempotency,
+          freshness,
+        };
     if (this.#operations.size >= limits.sessionOperationsMax) {
       this.#refuse(id, EtcdError.of('tooManyOperations'));
     } else if (method.kind === 'unary') {
@@ -242,7 +254,8 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     const request = hungUp === null ? operation.request : ownBytes(operation.request);
     const open: OpenOperation = { hungUp, stream: null, path: method.path };
     this.#operations.set(id, open);
-    const done: OnResponse<Uint8Array> = (response, error) => {
+    const done: OnResponse<Uint8Array> = (response, error, provenance) => {
+      open.provenance = provenance;
       if (this.#operations.get(id) !== open) {
         // The client has cancelled the call or disconnected.
         if (response instanceof Pieces) response.close();
@@ -257,9 +270,9 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   }
 
   #endCall(id: number, result: Uint8Array | EtcdError): void {
-    this.#operations.delete(id);
     if (result instanceof EtcdError) this.#writer.fail(id, result);
-    else this.#write(id, result, 'nothing');
+    else this.#write(id, result, 'nothing', this.#operations.get(id)?.provenance);
+    this.#operations.delete(id);
     this.#flushSoon();
   }
 
@@ -267,7 +280,12 @@ export class Session implements SocketClient, SessionPort, Bufferer {
    * The only place that cuts a response into frames.
    * @param follows what comes after these bytes: more of this response, another one, or nothing
    */
-  #write(id: number, bytes: Uint8Array, follows: 'piece' | 'response' | 'nothing'): void {
+  #write(
+    id: number,
+    bytes: Uint8Array,
+    follows: 'piece' | 'response' | 'nothing',
+    provenance?: Provenance,
+  ): void {
     const { frameBytesMax } = responseLimits;
     let rest = bytes;
     for (; this.#takesPieces && rest.length > frameBytesMax; rest = rest.subarray(frameBytesMax)) {
@@ -275,7 +293,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       this.#flush();
     }
     if (follows === 'piece') this.#writer.piece(id, rest);
-    else this.#writer.answer(id, rest, follows === 'response');
+    else this.#writer.answer(id, rest, follows === 'response', provenance);
   }
 
   /** Encodes large responses as long as the client keeps up. Its next acknowledgement continues. */

@@ -10,6 +10,7 @@ import type { CommittedEntry, StateMachine } from '../../state/state_machine.ts'
 import { Single } from '../../state/testing/single.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
+import { Proofs } from '../raft_node/proofs.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
 
 /** A node without Raft, which commits proposals at once. By default it leads. */
@@ -22,6 +23,7 @@ export class FakeNode {
   isQuiescent = false;
   /** The size of the writes in flight. */
   pendingBytes = 0;
+  readonly proofs = new Proofs();
   /** The other voters. */
   readonly peers: MemberId[] = [];
   /** What the leader knows of them. */
@@ -115,9 +117,12 @@ export class FakeNode {
   }
 
   barrier(_timeoutMs: number, done: (error: EtcdError | null) => void): void {
+    const requestedMs = this.#environment.nowMs();
     queueMicrotask(() => {
       if (!this.#canCommit) return done(EtcdError.of('timeout'));
       this.beforeConfirmed();
+      const { appliedIndex } = this.machine;
+      this.proofs.add(requestedMs, appliedIndex, appliedIndex);
       done(null);
     });
   }
