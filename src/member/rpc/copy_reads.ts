@@ -8,10 +8,12 @@ import {
   reachesFloor,
   type Source,
 } from '../../api/freshness.ts';
+import type { RangeRequest } from '../../api/gen/rpc_pb.ts';
 import type { Authentication } from '../auth/authentication.ts';
 import { idToUint64 } from '../identity.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
+import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import type { Call } from './service.ts';
 
 /** A member or a replica. */
@@ -21,6 +23,7 @@ interface Reader {
   readonly node: ReaderNode;
   readonly authentication: Pick<Authentication, 'access'>;
   readonly requests: Pick<RaftRequests, 'readBarrier'>;
+  readonly sealKeeper: Pick<SealKeeper, 'leaseWanted'>;
 }
 
 /** A read with a freshness. */
@@ -29,8 +32,8 @@ export interface CopyRead<T extends Message> {
   readonly call: Call<T>;
   /** Reads the current state, with the caller's permissions. @throws EtcdError */
   readonly state: () => T;
-  /** The read lease that the current state gives this read; 0: none. */
-  readonly readLeaseMs: () => number;
+  /** Absent unless the read is a range. Only a range gets a read lease. */
+  readonly keys: RangeRequest | undefined;
 }
 
 /**
@@ -116,10 +119,13 @@ export class CopyReads {
 
   /** The permissions come first, so that only a user learns about revisions. @throws EtcdError */
   #answer(read: CopyRead<Message>, ageMs: number): Message {
-    const { call, wanted, state } = read;
+    const { call, wanted, state, keys } = read;
     const response = state();
     const copy = this.#copy(read, ageMs);
     if (!reachesFloor(wanted, copy)) throw EtcdError.of('floorNotReached');
+    const lacksLease = wanted.isLeased && keys && copy.readLeaseMs === 0;
+    const { node, sealKeeper } = this.#reader;
+    if (lacksLease && node.machine.seal.coversRange(keys)) sealKeeper.leaseWanted();
     call.provenance = { ...copy, source: this.#reader.source, ...this.#credential(call.context) };
     return response;
   }
@@ -134,8 +140,9 @@ export class CopyReads {
     return proofs.ageMs(machine.appliedIndex, nowMs);
   }
 
-  #copy({ readLeaseMs }: CopyRead<Message>, ageMs: number): Copy {
-    const { revision } = this.#reader.node.machine;
-    return { clusterId: this.#clusterId, revision, ageMs, readLeaseMs: readLeaseMs() };
+  #copy({ keys }: CopyRead<Message>, ageMs: number): Copy {
+    const { revision, seal } = this.#reader.node.machine;
+    const readLeaseMs = keys ? seal.readLeaseMs(keys) : 0;
+    return { clusterId: this.#clusterId, revision, ageMs, readLeaseMs };
   }
 }

@@ -35,7 +35,8 @@ export function kvService(member: RunningMember): Route[] {
   return [
     frequent(KV.method.range, (request, call) => {
       validateRange(request);
-      read(member, request.serializable, call, () => range(member, request, call.context));
+      const state = () => range(member, request, call.context);
+      read(member, request.serializable, call, state, request);
     }),
     frequent(History.method.list, (request, call) => {
       if (request.key.length === 0) throw EtcdError.of('keyNotProvided');
@@ -106,14 +107,16 @@ function write(member: RunningMember, command: CommandRequest, call: Call<KvResp
 }
 
 /** A freshness is a promise, so it overrides `serializable`. */
+/** @param keys of a range, which may have a read lease */
 function read(
   member: RunningMember,
   isSerializable: boolean,
   call: Call<KvResponse>,
   state: () => KvResponse,
+  keys?: RangeRequest,
 ): void {
   const wanted = call.context.freshness;
-  if (wanted) return member.copyReads.serve({ wanted, call, state, readLeaseMs: () => 0 });
+  if (wanted) return member.copyReads.serve({ wanted, call, state, keys });
   if (isSerializable) return call.read(state);
   member.requests.readBarrier(call.context, (late) => (late ? call.fail(late) : call.read(state)));
 }

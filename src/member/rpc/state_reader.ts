@@ -13,6 +13,7 @@ import type { QuorumCheck } from '../raft_node/quorum_check.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { ResponseHeaders } from '../raft_node/response_headers.ts';
+import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import { CopyReads } from './copy_reads.ts';
 import { RequestLimit } from './request_limit.ts';
 import type { ProgressNotifier } from './watch_progress.ts';
@@ -32,6 +33,8 @@ export abstract class StateReader {
   readonly requestLimit: RequestLimit | null;
   abstract readonly authentication: Pick<Authentication, 'access'>;
   abstract readonly requests: Pick<RaftRequests, 'readBarrier'>;
+  /** A replica passes the wish for a read lease on to a member. */
+  abstract readonly sealKeeper: Pick<SealKeeper, 'leaseWanted'>;
   abstract readonly membership: Pick<ClusterMembership, 'leaderName' | 'isLearner' | 'memberHints'>;
   /** Null at a replica, which does not notice when the cluster loses its leader. */
   abstract readonly quorumCheck: QuorumCheck | null;
