@@ -1,4 +1,5 @@
 import { CLIENT_ERRORS } from '../api/client_errors.ts';
+import type { Freshness } from '../api/freshness.ts';
 import type { IdempotencyKey } from '../api/idempotency.ts';
 import { SESSION_RECEIVED_EVERY_BYTES, SESSION_VERSION } from '../api/session/methods.ts';
 import { Action, ClientFrameWriter } from '../api/session/request.ts';
@@ -142,13 +143,14 @@ export class SessionConnection {
     to: Operation,
     action: number = Action.send,
     idempotency?: IdempotencyKey,
+    freshness?: Freshness,
   ): number {
     const id = this.#lastId + 1;
     // Silence before the first pending operation does not count, because no response was due.
     if (this.#operations.size === 0) this.#heardMs = Infinity;
     this.#operations.set(id, to);
     const own = idempotency?.since ? Action.repeat : action;
-    this.#write({ id, method, request, timeoutMs, action: own, idempotency });
+    this.#write({ id, method, request, timeoutMs, action: own, idempotency, freshness });
     this.#lastId = id;
     if (to.deadlineMs !== undefined) this.#checkAt(to.deadlineMs);
     return id;

@@ -211,9 +211,9 @@ async function method(
     return serveCall(request, site, { path, body, context: { ...context, pieces: 'json' } });
   });
   if (reply.retry) return notExecutedResponse(reply);
-  if (reply.content) return methodResponse(reply.status, reply.content.body);
+  if (reply.content) return methodResponse(reply.status, reply.content.body, reply.provenance);
   const answer = context.utf8 ? withText(site.cluster, called, reply) : reply.body;
-  return methodResponse(reply.status, answer);
+  return methodResponse(reply.status, answer, reply.provenance);
 }
 
 /**

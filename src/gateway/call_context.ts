@@ -1,6 +1,7 @@
 import type { CallContext } from '../api/call.ts';
 import { certificateTokenOf } from '../api/certificate_token.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { freshnessOf } from '../api/freshness_headers.ts';
 import { grpcTimeoutMs } from '../api/grpc_timeout.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
 import { idempotencyOf } from '../api/idempotency_headers.ts';
@@ -14,10 +15,12 @@ const BEARER = /^bearer /i;
 export function callContext(headers: Pick<Headers, 'get'>): CallContext {
   const context = connectionContext(headers);
   const idempotency = idempotencyOf(headers.get(IDEMPOTENCY_KEY), headers.get(IDEMPOTENCY_SINCE));
-  return idempotency ? { ...context, idempotency } : context;
+  const freshness = freshnessOf(headers);
+  if (!idempotency && !freshness) return context;
+  return { ...context, ...(idempotency && { idempotency }), ...(freshness && { freshness }) };
 }
 
-/** What all calls of a connection may share, which an idempotency key must not. */
+/** What all calls of a connection may share, unlike an idempotency key or a freshness. */
 function connectionContext(headers: Pick<Headers, 'get'>): CallContext {
   return {
     token: tokenOf(headers),

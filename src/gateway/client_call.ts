@@ -1,5 +1,7 @@
 import type { CallContext, CallReply } from '../api/call.ts';
+import { takesFreshness } from '../api/freshness.ts';
 import type { Deployment } from './deployment.ts';
+import { linearizableBody, withProvenance } from './earlier_reads.ts';
 import { invocationOf } from './invocation.ts';
 import { callDestination } from './member_call.ts';
 import { callMethod } from './method_call.ts';
@@ -14,10 +16,17 @@ export function serveCall(
   { cluster, cache }: Deployment,
   { path, body, context }: { path: string; body: string; context: CallContext },
 ): Promise<CallReply> {
-  const send = (own: CallContext) =>
-    callMethod(cluster, callDestination(request, path, body), path, body, own);
   const { freshness } = context;
-  if (freshness === undefined || request.headers.has('x-etcd-endpoint')) return send(context);
+  if (freshness === undefined || !takesFreshness(path)) {
+    return callMethod(cluster, callDestination(request, path, body), path, body, context);
+  }
+  const send = async (own: CallContext) => {
+    // Most of these reads need no read index, so the nearest member is the fastest.
+    const destination = { ...callDestination(request, path, body), confirms: false };
+    const reply = await callMethod(cluster, destination, path, linearizableBody(path, body), own);
+    return withProvenance(path, own, reply);
+  };
+  if (request.headers.has('x-etcd-endpoint')) return send(context);
   const { context: background } = invocationOf(request);
   // The runtime may hold the clock back at a pending timer. Only a Worker's request begins with
   // none, so only there has the clock at least the time at which the request arrived.

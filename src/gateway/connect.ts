@@ -1,13 +1,14 @@
 import type { CallContext, CallReply, Content } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
 import { decodeError } from '../api/error_body.ts';
+import { type Provenance, provenanceHeaders } from '../api/freshness.ts';
 import { binaryOfJson, jsonOfBinary } from '../api/json/transcode.ts';
 import { METHODS, type Method, waits } from '../api/methods.ts';
 import { concatBytes, textOf } from '../lib/bytes.ts';
 import { type BodyBounds, readBuffer } from './body.ts';
 import { admitted, callContext } from './call_context.ts';
 import { serveCall } from './client_call.ts';
-import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from './cors.ts';
+import { CORS_HEADERS, OWN_HEADERS, PROVENANCE_HEADERS } from './cors.ts';
 import type { Deployment } from './deployment.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
 import { KEY_HEADERS } from './keys/key_responses.ts';
@@ -26,8 +27,8 @@ const WEB_RPC_HEADERS = {
   'Access-Control-Allow-Headers':
     `${CORS_HEADERS['Access-Control-Allow-Headers']}, connect-protocol-version, ` +
     'connect-timeout-ms, grpc-timeout, x-grpc-web, x-user-agent, token, hasleader, ' +
-    IDEMPOTENCY_HEADERS,
-  'Access-Control-Expose-Headers': 'grpc-status, grpc-message',
+    OWN_HEADERS,
+  'Access-Control-Expose-Headers': `grpc-status, grpc-message, ${PROVENANCE_HEADERS}`,
 };
 
 /** Allows the headers of edgetcd's own client. Other pages get etcd's list. */
@@ -35,7 +36,7 @@ const CLIENT_HEADERS = {
   ...CORS_HEADERS,
   'Access-Control-Allow-Headers':
     `${CORS_HEADERS['Access-Control-Allow-Headers']}, grpc-timeout, grpc-metadata-hasleader, ` +
-    IDEMPOTENCY_HEADERS,
+    OWN_HEADERS,
 };
 
 /** Whether the path is the gRPC name of a method. */
@@ -49,7 +50,7 @@ export function preflight(request: Request, path: string): Response {
   if (path.endsWith(KEYS_PATH)) return new Response(null, { headers: KEY_HEADERS });
   if (isWebRpc(path)) return new Response(null, { headers: WEB_RPC_HEADERS });
   const asked = request.headers.get('access-control-request-headers') ?? '';
-  const headers = /grpc-|idempotency-/i.test(asked) ? CLIENT_HEADERS : CORS_HEADERS;
+  const headers = /grpc-|idempotency-|x-edgetcd-/i.test(asked) ? CLIENT_HEADERS : CORS_HEADERS;
   return new Response(null, { headers });
 }
 
@@ -70,8 +71,9 @@ export async function answerWebRpc(
   if (method === undefined || protocol === null) return null;
   const headers = { ...WEB_RPC_HEADERS, 'Content-Type': protocol.contentType };
   try {
-    const answer = await call(request, method, protocol, { site, bounds });
-    return new Response(answer, { headers });
+    const { body, provenance } = await call(request, method, protocol, { site, bounds });
+    const stated = provenance && provenanceHeaders(provenance);
+    return new Response(body, { headers: { ...headers, ...stated } });
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const { status, contentType, body } = protocol.failure(error);
@@ -85,7 +87,7 @@ async function call(
   method: Method,
   protocol: WebProtocol,
   { site, bounds }: { readonly site: Deployment; readonly bounds: BodyBounds },
-): Promise<BodyInit> {
+): Promise<{ readonly body: BodyInit; readonly provenance: Provenance | undefined }> {
   if (method.kind !== 'unary') {
     const words = `${method.name} is a stream: POST ${method.path}, or a session, has it`;
     throw new EtcdError(Code.unimplemented, words);
@@ -101,8 +103,9 @@ async function call(
   const pieces = protocol.isJson ? 'json' : 'protobuf';
   const reply = await ask(request, site, { path: method.path, body, context }, pieces);
   if (reply.status !== 200) throw decodeError(reply.body);
-  if (protocol.isJson) return reply.content?.body ?? reply.body;
-  return enveloped(protocol, reply.content ?? transcoded(method, reply.body));
+  const { content, provenance } = reply;
+  if (protocol.isJson) return { body: content?.body ?? reply.body, provenance };
+  return { body: enveloped(protocol, content ?? transcoded(method, reply.body)), provenance };
 }
 
 /** For calls that wait, and members of earlier releases. @throws EtcdError */

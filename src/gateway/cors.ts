@@ -1,3 +1,15 @@
+import {
+  AGE,
+  MAX_STALENESS,
+  MIN_REVISION,
+  type Provenance,
+  provenanceHeaders,
+  READ,
+  READ_LEASE,
+  REVISION,
+  SOURCE,
+  STALE_IF_ERROR,
+} from '../api/freshness.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
 
 /**
@@ -10,7 +22,18 @@ export const CORS_HEADERS = {
   'Access-Control-Allow-Origin': '*',
 } as const;
 
-export const IDEMPOTENCY_HEADERS = `${IDEMPOTENCY_KEY}, ${IDEMPOTENCY_SINCE}`;
+/** The headers of a request that etcd does not have. */
+export const OWN_HEADERS = [
+  ...[IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE],
+  ...[MAX_STALENESS, MIN_REVISION, READ, STALE_IF_ERROR],
+].join(', ');
+
+export const PROVENANCE_HEADERS = [REVISION, AGE, SOURCE, READ_LEASE].join(', ');
+
+/** The headers that state a provenance, also to a page of another origin. */
+export function exposedProvenance(provenance: Provenance): Record<string, string> {
+  return { ...provenanceHeaders(provenance), 'Access-Control-Expose-Headers': PROVENANCE_HEADERS };
+}
 
 /**
  * Restricts a response to the origins in ETCD_CORS ("https://a.example:443,…"). The header names a

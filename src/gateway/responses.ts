@@ -1,8 +1,9 @@
 import type { CallReply } from '../api/call.ts';
 import type { EtcdError } from '../api/error.ts';
 import { encodeError } from '../api/error_body.ts';
+import type { Provenance } from '../api/freshness.ts';
 import { NOTHING_DONE } from '../api/stream_call.ts';
-import { CORS_HEADERS } from './cors.ts';
+import { CORS_HEADERS, exposedProvenance } from './cors.ts';
 
 /** Created once: a Response copies native headers faster than it reads them from an object. */
 const SUCCESS_HEADERS = new Headers({
@@ -21,11 +22,15 @@ const TEXT_ERROR_HEADERS = {
 } as const;
 
 /** The response of a method, as the member encoded it. */
-export function methodResponse(status: number, body: BodyInit): Response {
-  return new Response(body, {
-    status,
-    headers: status === 200 ? SUCCESS_HEADERS : FAILURE_HEADERS,
-  });
+export function methodResponse(status: number, body: BodyInit, provenance?: Provenance): Response {
+  const headers = status === 200 ? SUCCESS_HEADERS : FAILURE_HEADERS;
+  const response = new Response(body, { status, headers });
+  if (provenance) setHeaders(response, exposedProvenance(provenance));
+  return response;
+}
+
+export function setHeaders({ headers }: Response, values: Record<string, string>): void {
+  for (const [name, value] of Object.entries(values)) headers.set(name, value);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { decodeBase64 } from '../../api/base64.ts';
-import { toHex } from '../../lib/bytes.ts';
+import { toHex, utf8 } from '../../lib/bytes.ts';
 
 /** A key with its value, in the form of its JSON. */
 export interface KeyJson {
@@ -17,8 +17,26 @@ const TAG = /^([1-9]\d{0,17})-[\da-f]{16}$/;
  * have the same id.
  */
 export async function entityTag(revision: string, value: Uint8Array): Promise<string> {
-  const digest = await crypto.subtle.digest('SHA-256', value);
-  return `${revision}-${toHex(new Uint8Array(digest, 0, 8))}`;
+  return `${revision}-${await digestOf(value)}`;
+}
+
+/**
+ * The tag of a page: the cluster's id, the highest mod_revision and the number of keys, so that a
+ * deletion changes it and a write to another prefix does not. These alone would miss a restore,
+ * and a key that moves up into a full page, so a digest follows.
+ * @param content all of the page except the revision of the store
+ */
+export async function pageTag(
+  clusterId: string,
+  kvs: readonly KeyJson[],
+  content: string,
+): Promise<string> {
+  const highest = kvs.reduce((most, kv) => Math.max(most, Number(kv.mod_revision)), 0);
+  return `${clusterId}.${highest}.${kvs.length}-${await digestOf(utf8(content))}`;
+}
+
+async function digestOf(bytes: Uint8Array): Promise<string> {
+  return toHex(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes), 0, 8));
 }
 
 /** Null for a key that does not exist. */

@@ -1,6 +1,6 @@
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
-import { CORS_HEADERS, IDEMPOTENCY_HEADERS } from '../cors.ts';
+import { CORS_HEADERS, OWN_HEADERS, PROVENANCE_HEADERS } from '../cors.ts';
 
 /** The revision of the store to which a response belongs. A watch can start after it. */
 export const REVISION_HEADER = 'X-Etcd-Revision';
@@ -11,8 +11,8 @@ export const REVISION_HEADER = 'X-Etcd-Revision';
  */
 export const KEY_HEADERS = {
   ...CORS_HEADERS,
-  'Access-Control-Allow-Headers': `accept, content-type, authorization, if-match, if-none-match, ${IDEMPOTENCY_HEADERS}`,
-  'Access-Control-Expose-Headers': `etag, ${REVISION_HEADER.toLowerCase()}`,
+  'Access-Control-Allow-Headers': `accept, content-type, authorization, if-match, if-none-match, ${OWN_HEADERS}`,
+  'Access-Control-Expose-Headers': `etag, ${REVISION_HEADER.toLowerCase()}, ${PROVENANCE_HEADERS}`,
   // A proxy that compresses a response makes its tag weak, and If-Match would fail with that.
   'Cache-Control': 'no-store, no-transform',
   'X-Content-Type-Options': 'nosniff',
@@ -24,18 +24,19 @@ export const KEY_HEADERS = {
 export interface Version {
   /** The revision of the store. */
   readonly store: string;
-  /** The entity tag of the key, if it exists. */
+  /** The entity tag of the key, if it exists, or of a page. */
   readonly tag?: string | null;
+  readonly isWeak?: boolean;
 }
 
 /** A response about the state of the store at a revision. */
 export function keyResponse(
   status: number,
-  { store, tag }: Version,
+  { store, tag, isWeak }: Version,
   content?: { readonly type: string; readonly body: Uint8Array | string },
 ): Response {
   const headers = new Headers({ [REVISION_HEADER]: store });
-  if (tag) headers.set('ETag', `"${tag}"`);
+  if (tag) headers.set('ETag', `${isWeak ? 'W/' : ''}"${tag}"`);
   if (content) headers.set('Content-Type', content.type);
   return new Response(content?.body ?? null, { status, headers });
 }

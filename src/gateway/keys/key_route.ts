@@ -3,10 +3,11 @@ import { encodeError } from '../../api/error_body.ts';
 import { NOTHING_DONE } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
 import { type BodyBounds, readBuffer } from '../body.ts';
+import { CORS_HEADERS } from '../cors.ts';
 import type { Deployment } from '../deployment.ts';
 import { sized } from '../head.ts';
 import type { LargeBodies } from '../large_bodies.ts';
-import { errorResponse, methodResponse, textError } from '../responses.ts';
+import { errorResponse, methodResponse, setHeaders, textError } from '../responses.ts';
 import { KeyCalls, MemberError } from './key_calls.ts';
 import { KEY_HEADERS } from './key_responses.ts';
 import { KeyUrl } from './key_url.ts';
@@ -27,7 +28,9 @@ export async function answerKeys(
   largeBodies: LargeBodies,
 ): Promise<Response> {
   const response = await sized(request, answer(request, site, bounds, largeBodies).catch(failure));
-  for (const [name, value] of Object.entries(KEY_HEADERS)) response.headers.set(name, value);
+  for (const [name, value] of Object.entries(KEY_HEADERS)) {
+    if (!response.headers.has(name) || name in CORS_HEADERS) response.headers.set(name, value);
+  }
   return response;
 }
 
@@ -37,13 +40,25 @@ async function answer(
   bounds: BodyBounds,
   largeBodies: LargeBodies,
 ): Promise<Response> {
-  const { method, headers } = request;
+  const { method } = request;
   if (method === 'OPTIONS') return new Response(null);
   // Any page can send a POST without a preflight, so no header turns one into a write.
   if (!ALLOWED.includes(method)) {
     return textError(405, 'Method Not Allowed', { Allow: `${ALLOWED.join(', ')}, OPTIONS` });
   }
   const calls = new KeyCalls(request, site);
+  const response = await translate(request, calls, bounds, largeBodies);
+  setHeaders(response, calls.stated);
+  return response;
+}
+
+async function translate(
+  request: Request,
+  calls: KeyCalls,
+  bounds: BodyBounds,
+  largeBodies: LargeBodies,
+): Promise<Response> {
+  const { method, headers } = request;
   const url = new KeyUrl(request);
   const conditions = preconditionsOf(headers);
   if (method === 'DELETE') return deleteKeys(calls, url, conditions);

@@ -1,12 +1,29 @@
 import { Code, EtcdError } from '../../api/error.ts';
+import {
+  type Freshness,
+  MAX_STALENESS,
+  MIN_REVISION,
+  READ,
+  STALE_IF_ERROR,
+} from '../../api/freshness.ts';
+import { freshnessOf } from '../../api/freshness_headers.ts';
 import { concatBytes, utf8 } from '../../lib/bytes.ts';
 import { Parameters } from '../parameters.ts';
 import { requestKey, requestQuery } from '../path.ts';
 
+/** The parameters that replace a header, for a client that has only a URL. */
+const FRESHNESS_PARAMETERS = {
+  [MAX_STALENESS]: 'max_staleness',
+  [MIN_REVISION]: 'min_revision',
+  [READ]: 'read',
+  [STALE_IF_ERROR]: 'stale_if_error',
+} as const;
+const FRESHNESS = Object.values(FRESHNESS_PARAMETERS);
+
 /** The parameters that each kind of request takes. */
 export const KEY_PARAMETERS = {
-  get: ['key', 'prefix', 'revision', 'serializable'],
-  list: ['key', 'prefix', 'revision', 'serializable', 'limit', 'after', 'keys_only'],
+  get: ['key', 'prefix', 'revision', 'serializable', ...FRESHNESS],
+  list: ['key', 'prefix', 'revision', 'serializable', 'limit', 'after', 'keys_only', ...FRESHNESS],
   put: ['key', 'ttl'],
   delete: ['key', 'prefix'],
 } as const;
@@ -17,12 +34,14 @@ export class KeyUrl extends Parameters {
   readonly key: Uint8Array;
   readonly isPrefix: boolean;
   readonly #pairs: readonly string[];
+  readonly #headers: Headers;
 
   /** @throws EtcdError */
   constructor(request: Request) {
     const query = requestQuery(request);
     super(query);
     this.#pairs = query.split('&');
+    this.#headers = request.headers;
     this.isPrefix = this.flag('prefix');
     const inPath = requestKey(request);
     const inQuery = this.bytes('key');
@@ -53,6 +72,18 @@ export class KeyUrl extends Parameters {
       name,
       most === undefined ? 'must be 1 or more' : `must be from 1 to ${most}`,
     );
+  }
+
+  /** What a read asks for, by its headers or by parameters. @throws EtcdError */
+  freshness(): Freshness | undefined {
+    const get = (header: keyof typeof FRESHNESS_PARAMETERS) => {
+      const name = FRESHNESS_PARAMETERS[header];
+      const inQuery = this.text(name);
+      if (inQuery === null) return this.#headers.get(header);
+      if (this.#headers.has(header)) throw this.twice(name, `the header ${header}`);
+      return inQuery;
+    };
+    return freshnessOf({ get });
   }
 
   /** The URL of the page after this key, relative to that of the request. */

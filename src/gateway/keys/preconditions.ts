@@ -30,7 +30,7 @@ function tagsOf(headers: Headers, name: 'If-Match' | 'If-None-Match'): Tags | nu
   for (const [item, weak, tag = ''] of text.matchAll(ITEM)) {
     length += item.length;
     // If-Match compares strongly, so no weak tag matches.
-    if (revisionOfTag(tag) !== null && !(weak && name === 'If-Match')) tags.add(tag);
+    if (tag !== '' && !(weak && name === 'If-Match')) tags.add(tag);
   }
   if (length === text.length) return [...tags];
   const form = 'must be * or a list of entity tags with their quotes, as in the header ETag';

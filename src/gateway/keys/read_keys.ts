@@ -1,10 +1,11 @@
 import { decodeBase64, encodeBase64 } from '../../api/base64.ts';
+import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { prefixRequest, ZERO_BYTE } from '../../api/key_prefix.ts';
 import { isRefusal } from '../../api/outcome.ts';
 import { limits } from '../../config.ts';
 import { compareBytes, concatBytes, textOrNull } from '../../lib/bytes.ts';
-import { entityTag, type KeyJson, tagOfKey } from './entity_tag.ts';
+import { entityTag, type KeyJson, pageTag, tagOfKey } from './entity_tag.ts';
 import type { KeyCalls, WithHeader } from './key_calls.ts';
 import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
 import type { KeyUrl } from './key_url.ts';
@@ -24,7 +25,8 @@ export async function getKey(
   url.expect('get');
   const when = whenOf(url);
   const range = { key: encodeBase64(url.key), ...when };
-  const { header, kvs: [kv] = [] } = await calls.call<RangeJson>('/v3/kv/range', range);
+  const context = { ...calls.context, freshness: url.freshness() };
+  const { header, kvs: [kv] = [] } = await calls.call<RangeJson>('/v3/kv/range', range, context);
   const store = when.revision ?? header.revision;
   if (kv === undefined) return keyNotFound(store);
   const body = decodeBase64(kv.value ?? '');
@@ -61,25 +63,34 @@ export async function listKeys(
     ...when,
   };
   const limit = Number(url.positive('limit', limits.keyPageMax) ?? limits.keyPageDefault);
-  const { header, kvs = [], more } = await readPage(calls, range, limit);
+  const context = { ...calls.context, freshness: url.freshness(), utf8: true };
+  const { header, kvs = [], more } = await readPage(calls, context, range, limit);
   const revision = when.revision ?? header.revision;
-  const status = statusOfRead(conditions, null);
-  if (status === 412) return preconditionFailed({ store: revision });
-  if (status === 304) return keyResponse(status, { store: revision });
   const last = more ? kvs.at(-1) : undefined;
   const next = last && url.next(revision, decodeBase64(last.key));
-  return keyResponse(status, { store: revision }, json(JSON.stringify({ revision, kvs, next })));
+  const content = JSON.stringify({ kvs, next }).slice(1);
+  // Pages with the same tag may differ in their revision, so it is weak.
+  const tag = await pageTag(header.cluster_id, kvs, content);
+  const version = { store: revision, tag, isWeak: true };
+  const status = statusOfRead(conditions, tag);
+  if (status === 412) return preconditionFailed(version);
+  if (status === 304) return keyResponse(status, version);
+  return keyResponse(status, version, json(`{"revision":"${revision}",${content}`));
 }
 
 /** Shortens a page whose values are more than a member sends at once. @throws EtcdError */
-async function readPage(calls: KeyCalls, range: object, limit: number): Promise<RangeJson> {
+async function readPage(
+  calls: KeyCalls,
+  context: CallContext,
+  range: object,
+  limit: number,
+): Promise<RangeJson> {
   try {
-    const context = { ...calls.context, utf8: true };
     return await calls.call<RangeJson>('/v3/kv/range', { ...range, limit }, context);
   } catch (error) {
     const isExhausted = error instanceof EtcdError && error.code === Code.resourceExhausted;
     if (!isExhausted || isRefusal(error.message) || limit === 1) throw error;
-    return readPage(calls, range, Math.ceil(limit / 4));
+    return readPage(calls, context, range, Math.ceil(limit / 4));
   }
 }
 

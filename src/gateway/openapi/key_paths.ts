@@ -4,8 +4,11 @@ import { KEY_PARAMETERS } from '../keys/key_url.ts';
 import {
   content,
   errorResponse,
+  FRESHNESS,
+  FRESHNESS_PARAMETERS,
   IDEMPOTENCY_PARAMETERS,
   type Paths,
+  PROVENANCE,
   parameter,
   response,
 } from './operation.ts';
@@ -36,6 +39,7 @@ function query(kind: Kind, without?: Name): Json[] {
     after: ['the page begins after this key'],
     keys_only: ['the page has no values', flag],
     ttl: ['the seconds after which the key is deleted', positive],
+    ...FRESHNESS,
   };
   return KEY_PARAMETERS[kind]
     .filter((name) => name !== without)
@@ -44,7 +48,7 @@ function query(kind: Kind, without?: Name): Json[] {
 
 function operations(parametersOf: (kind: Kind) => Json[]): Record<string, Json> {
   const text = { type: 'string' };
-  const stored = { headers: { [REVISION_HEADER]: { schema: text } } };
+  const stored = { headers: { [REVISION_HEADER]: { schema: text }, ...PROVENANCE } };
   const tagged = { headers: { ...stored.headers, ETag: { schema: text } } };
   const operation = (kind: Kind, summary: string, responses: Json): Json => ({
     tags: ['Keys'],
@@ -52,7 +56,7 @@ function operations(parametersOf: (kind: Kind) => Json[]): Record<string, Json> 
     parameters: [
       ...parametersOf(kind),
       ...['If-Match', 'If-None-Match'].map((name) => parameter('header', name, '* or ETags')),
-      ...(kind === 'list' ? [] : IDEMPOTENCY_PARAMETERS),
+      ...(kind === 'list' ? FRESHNESS_PARAMETERS : IDEMPOTENCY_PARAMETERS),
     ],
     responses: { ...responses, 412: errorResponse('A condition does not hold') },
   });
@@ -69,7 +73,7 @@ function operations(parametersOf: (kind: Kind) => Json[]): Record<string, Json> 
         'application/json': { schema: page },
       },
     }),
-    304: response('If-None-Match has the tag of the key', tagged),
+    304: response('If-None-Match has the tag of the key or the page', tagged),
     404: missing,
   });
   const put = operation('put', 'Writes a value', {

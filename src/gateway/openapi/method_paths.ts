@@ -1,6 +1,15 @@
+import { takesFreshness } from '../../api/freshness.ts';
 import { takesIdempotencyKey } from '../../api/idempotency.ts';
 import { METHODS, type Method } from '../../api/methods.ts';
-import { content, IDEMPOTENCY_PARAMETERS, type Paths, parameter, response } from './operation.ts';
+import {
+  content,
+  FRESHNESS_PARAMETERS,
+  IDEMPOTENCY_PARAMETERS,
+  type Paths,
+  PROVENANCE,
+  parameter,
+  response,
+} from './operation.ts';
 import { type Json, reference } from './schemas.ts';
 
 /** The methods of the API's table: in JSON, over a WebSocket, and by Connect and gRPC-Web. */
@@ -21,7 +30,7 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
   const line = { type: 'object', properties: { result, error: { type: 'object' } } };
   const success =
     kind === 'unary'
-      ? response(output.name, content('application/json', result))
+      ? response(output.name, { ...content('application/json', result), ...stated(path) })
       : response('A stream with one such object in each line', content('application/json', line));
   return {
     tags: [service],
@@ -30,6 +39,7 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
       parameter('query', 'utf8', 'adds text beside base64', { type: 'boolean' }),
       parameter('header', 'Grpc-Timeout', 'the deadline of the call, such as 5S'),
       ...(takesIdempotencyKey(path) ? IDEMPOTENCY_PARAMETERS : []),
+      ...(takesFreshness(path) ? FRESHNESS_PARAMETERS : []),
     ],
     requestBody: content('application/json', reference(input.typeName)),
     responses: { 200: success },
@@ -49,7 +59,11 @@ function overSocket({ path, name, input, output }: Method): Json {
   };
 }
 
-function byName({ name, input, output }: Method): Json {
+function stated(path: string): Json {
+  return takesFreshness(path) ? { headers: PROVENANCE } : {};
+}
+
+function byName({ path, name, input, output }: Method): Json {
   const forms = (typeName: string) => ({
     content: {
       'application/json': { schema: reference(typeName) },
@@ -60,9 +74,10 @@ function byName({ name, input, output }: Method): Json {
   return {
     tags: ['Connect and gRPC-Web'],
     summary: name,
+    ...(takesFreshness(path) && { parameters: FRESHNESS_PARAMETERS }),
     requestBody: forms(input.typeName),
     responses: {
-      200: response(output.name, forms(output.typeName)),
+      200: response(output.name, { ...forms(output.typeName), ...stated(path) }),
       default: response("An error in the protocol's form"),
     },
   };

@@ -2,6 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
+import type { Provenance } from '../../api/freshness.ts';
 import type {
   DeleteRangeRequest,
   RangeRequest,
@@ -11,9 +12,11 @@ import type {
 import { decodeJson, encodeJson } from '../../api/json/json.ts';
 import type { Method } from '../../api/methods.ts';
 import { decodeBinary, encodeBinary } from '../../api/protobuf/protobuf.ts';
+import { clearSerializable } from '../../api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
 import { Action } from '../../api/session/request.ts';
 import type { Answer } from '../../api/session/response.ts';
+import { exposedProvenance } from '../../gateway/cors.ts';
 import { must } from '../../lib/assert.ts';
 import { EMPTY_BYTES } from '../../lib/bytes.ts';
 import { credentials } from './connection.ts';
@@ -84,14 +87,14 @@ export class FastConnection implements Operation {
     socket.on('data', this.#onData).on('end', this.#onEnd).resume();
   }
 
-  answered({ response, failure, more }: Answer): void {
+  answered({ response, failure, more, provenance }: Answer): void {
     if (failure !== null) return this.#failed(EtcdError.reported(failure.code, failure.message));
     if (response !== null) this.#response = response;
     if (more) return;
     const { output, kind } = must(this.#method, 'a call is under way');
     const json = encodeJson(output, decodeBinary(output, this.#response));
     this.#response = EMPTY_BYTES;
-    this.#answer(kind === 'unary' ? successAnswer(json) : streamAnswer(json), 'latin1');
+    this.#answer(kind === 'unary' ? successAnswer(json, provenance) : streamAnswer(json), 'latin1');
   }
 
   lost(sent: boolean): void {
@@ -129,6 +132,7 @@ export class FastConnection implements Operation {
       const message = decodeJson(method.input, body);
       isList = isPage(message);
       if (!isList && !isFastPath(message)) return false;
+      if (context.freshness) clearSerializable(message);
       request = encodeBinary(method.input, message);
     } catch {
       // The member responds with etcd's error.
@@ -149,6 +153,7 @@ export class FastConnection implements Operation {
         this,
         Action.finish,
         context.idempotency,
+        context.freshness,
       );
     });
     return true;
@@ -224,8 +229,13 @@ function areShort(operations: readonly RequestOp[]): boolean {
 }
 
 /** The response of a method. It is ASCII, because keys and values are base64. */
-function successAnswer(json: string): string {
-  return `HTTP/1.1 200 OK\r\nContent-Length: ${json.length}${SUCCESS_END}${json}`;
+function successAnswer(json: string, provenance: Provenance | undefined): string {
+  const stated = provenance === undefined ? '' : lines(exposedProvenance(provenance));
+  return `HTTP/1.1 200 OK\r\nContent-Length: ${json.length}${stated}${SUCCESS_END}${json}`;
+}
+
+function lines(headers: Record<string, string>): string {
+  return Object.entries(headers).reduce((all, [name, value]) => `${all}\r\n${name}: ${value}`, '');
 }
 
 /** The only response of a stream. */

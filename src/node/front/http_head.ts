@@ -1,4 +1,5 @@
 import type { CallContext } from '../../api/call.ts';
+import { MAX_STALENESS, MIN_REVISION, READ } from '../../api/freshness.ts';
 import { IDEMPOTENCY_KEY } from '../../api/idempotency.ts';
 import { isCallMethod } from '../../api/idempotency_headers.ts';
 import { type Method, methodOf } from '../../api/methods.ts';
@@ -32,6 +33,9 @@ const KNOWN: ReadonlySet<string> = new Set([
   'grpc-metadata-hasleader',
   'grpc-metadata-token',
   IDEMPOTENCY_KEY,
+  MAX_STALENESS,
+  MIN_REVISION,
+  READ,
   'host',
   'user-agent',
   'accept',

@@ -1,8 +1,11 @@
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
+import { takesFreshness } from '../../api/freshness.ts';
 import type { Method } from '../../api/methods.ts';
 import { mayRepeat, outcomeOfLoss } from '../../api/outcome.ts';
+import { decodeBinary, encodeBinary } from '../../api/protobuf/protobuf.ts';
 import { isRead } from '../../api/read_methods.ts';
+import { clearSerializable } from '../../api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
 import { Action } from '../../api/session/request.ts';
 import type { Answer } from '../../api/session/response.ts';
@@ -163,10 +166,10 @@ class SessionCall implements UpstreamCall, Operation {
     if (DEDICATED.has(this.#method.path)) this.#session?.pause(false);
   }
 
-  answered({ response, more, failure }: Answer): void {
+  answered({ response, more, failure, provenance }: Answer): void {
     if (this.#over) return;
     if (failure !== null) return this.#end(EtcdError.reported(failure.code, failure.message));
-    if (response !== null) this.#listener.message(response);
+    if (response !== null) this.#listener.message(response, provenance);
     if (!more) this.#end(null);
   }
 
@@ -189,7 +192,17 @@ class SessionCall implements UpstreamCall, Operation {
     const method = methodNumber(this.#method.path as SessionPath);
     const timeoutMs = Math.ceil(this.#context.timeoutMs ?? 0);
     const idempotency = this.#method.kind === 'unary' ? this.#context.idempotency : undefined;
-    this.#id = this.#session.begin(method, bytes, timeoutMs, this, Action.send, idempotency);
+    const freshness = takesFreshness(this.#method.path) ? this.#context.freshness : undefined;
+    const own = freshness ? linearizable(this.#method, bytes) : bytes;
+    this.#id = this.#session.begin(
+      method,
+      own,
+      timeoutMs,
+      this,
+      Action.send,
+      idempotency,
+      freshness,
+    );
   }
 
   #end(error: EtcdError | null): void {
@@ -201,6 +214,16 @@ class SessionCall implements UpstreamCall, Operation {
 
   #closeDedicated(): void {
     if (DEDICATED.has(this.#method.path)) this.#session?.close();
+  }
+}
+
+/** The member responds to a malformed request with etcd's error. */
+function linearizable({ input }: Method, bytes: Uint8Array): Uint8Array {
+  try {
+    const request = decodeBinary(input, bytes);
+    return clearSerializable(request) ? encodeBinary(input, request) : bytes;
+  } catch {
+    return bytes;
   }
 }
 

@@ -1,11 +1,12 @@
 import type { CallContext } from '../../api/call.ts';
 import type { EtcdError } from '../../api/error.ts';
+import type { Provenance } from '../../api/freshness.ts';
 import type { Method } from '../../api/methods.ts';
 
 /** Receives the responses of a call, but nothing after its end or its cancellation. */
 export interface CallListener {
   /** A response message in protobuf's encoding, which the listener may keep. */
-  message(bytes: Uint8Array): void;
+  message(bytes: Uint8Array, provenance?: Provenance): void;
   /** @param error null if the call succeeded */
   end(error: EtcdError | null): void;
 }

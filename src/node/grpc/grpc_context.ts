@@ -1,4 +1,5 @@
 import type { CallContext } from '../../api/call.ts';
+import { freshnessOf } from '../../api/freshness_headers.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../api/idempotency.ts';
 import { idempotencyOf } from '../../api/idempotency_headers.ts';
 import type { ServerCall } from './server_call.ts';
@@ -10,5 +11,6 @@ export function callContext({ headers, timeoutMs, credential }: ServerCall): Cal
     timeoutMs,
     requireLeader: headers.get('hasleader') === 'true',
     idempotency: idempotencyOf(headers.get(IDEMPOTENCY_KEY), headers.get(IDEMPOTENCY_SINCE)),
+    freshness: freshnessOf(headers),
   };
 }

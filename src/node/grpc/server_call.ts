@@ -50,6 +50,7 @@ export class ServerCall implements StreamReceiver {
   /** The received parts of an incomplete message. */
   #parts: Buffer[] = [];
   #partsBytes = 0;
+  #head = HEAD;
   #hasBegun = false;
   #over = false;
   #timer: NodeJS.Timeout | null = null;
@@ -71,6 +72,11 @@ export class ServerCall implements StreamReceiver {
     this.#receiver = service(this);
   }
 
+  /** Adds metadata to the headers of the response, before its first message. */
+  setMetadata(metadata: Record<string, string>): void {
+    this.#head = encodeHeaders([...RESPONSE_HEAD, ...Object.entries(metadata)]);
+  }
+
   /**
    * Sends one message. Large chunks are not copied, so that many clients can share them.
    * @param written called when flow control has let the whole message pass
@@ -78,7 +84,7 @@ export class ServerCall implements StreamReceiver {
   send(chunks: readonly Uint8Array[], written: (() => void) | null): void {
     if (this.#over) return;
     const { out } = this.#stream;
-    if (!this.#hasBegun) out.headers(HEAD);
+    if (!this.#hasBegun) out.headers(this.#head);
     this.#hasBegun = true;
     const length = lengthOf(chunks);
     if (length <= COPIED_BYTES_MAX) return out.data(framed(chunks), written);
@@ -99,7 +105,7 @@ export class ServerCall implements StreamReceiver {
       return this.end(null);
     }
     this.#finish();
-    this.#stream.out.answer(HEAD, framed([bytes]), OK);
+    this.#stream.out.answer(this.#head, framed([bytes]), OK);
   }
 
   /** Ends the call after all messages that were sent. */

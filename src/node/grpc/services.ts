@@ -1,5 +1,6 @@
 import type { CallContext } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
+import { provenanceHeaders } from '../../api/freshness.ts';
 import { METHODS, type Method } from '../../api/methods.ts';
 import { grpcProxyLimits } from '../../config/bridge.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
@@ -72,8 +73,9 @@ class UnaryCall implements CallReceiver {
     this.#method = method;
     let answer: Uint8Array | null = null;
     this.#opened = upstream.open(method, callContext(call), {
-      message: (bytes) => {
+      message: (bytes, provenance) => {
         answer = bytes;
+        if (provenance) call.setMetadata(provenanceHeaders(provenance));
       },
       end: (error) => {
         metrics.handled(method, error?.code ?? Code.ok);
