@@ -1,4 +1,5 @@
 import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore_step.ts';
+import type { BatchedCall, BatchResult } from './call_batch.ts';
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
@@ -60,6 +61,8 @@ export interface CallContext {
   readonly socketId?: number;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
+  /** The calls of a batch, each with its own context. */
+  readonly batch?: readonly BatchedCall[];
 }
 
 /** The context of a call that has no token and no deadline. */
@@ -115,6 +118,8 @@ export interface CallReply {
   readonly user?: string;
   /** The object belongs to no cluster: see {@link ClusterRequest}. `retry` is true as well. */
   readonly isAbsent?: boolean;
+  /** Of a batch, in the order of its calls. */
+  readonly results?: readonly BatchResult[];
 }
 
 /** The response of an endpoint that is not a method. */

@@ -85,7 +85,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     given: ExecutionContext | BindingOptions = {},
   ): Promise<Response> => {
     const context = 'waitUntil' in given ? given : undefined;
-    setInvocation(request, 'waitUntil' in given ? { context } : given);
+    setInvocation(request, 'waitUntil' in given ? { context, isKeptAlive: true } : given);
     if (isTarget(given)) return clusters.serveFor(request, env, given).catch(failure);
     const refused = await refusal(request, env, siteOf).catch(failure);
     return refused ?? completed(app.fetch(request, env, context), context);

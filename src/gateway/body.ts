@@ -14,15 +14,22 @@ export interface BodyBounds {
   readonly timeoutMs: number;
 }
 
+const TEXT = Symbol('text');
+
+/** A request of a client in the same Worker may have its body at hand. */
+type Embedded = Request & { [TEXT]?: string };
+
 /**
  * Reads the body as text, whatever its content type. Invalid UTF-8 becomes U+FFFD, which the JSON
  * decoder treats as any other character.
  * @throws EtcdError if the body is too large, too slow or truncated
  */
-export async function readText(request: Request, bounds: BodyBounds): Promise<string> {
+export async function readText(request: Embedded, bounds: BodyBounds): Promise<string> {
   const declared = declaredBytes(request);
   if (declared === null) return textOf(await readCounted(request, bounds));
   refuseLarger(declared, bounds);
+  const known = request[TEXT];
+  if (known !== undefined) return known;
   // HTTP enforces a declared length, so the runtime's own reader is safe. It returns one string,
   // where a counting loop takes a turn for each chunk.
   const text = await beforeDeadline(request.text(), bounds.timeoutMs, () => {});
@@ -74,12 +81,16 @@ async function collect(
 
 /**
  * The request of a client in the same Worker. It declares the length of a text, as HTTP would, so
- * that the gateway reads it in one step and counts a large one towards its budget.
+ * that the gateway counts a large one towards its budget. The runtime would deliver each body in an
+ * event of its own, and concurrent calls could not share a batch.
  */
 export function requestOf(input: RequestInfo | URL, init?: RequestInit): Request {
-  const request = new Request(input, init);
+  const request: Embedded = new Request(input, init);
   const body = init?.body;
-  if (typeof body === 'string') request.headers.set('content-length', `${utf8(body).length}`);
+  if (typeof body !== 'string') return request;
+  const bytes = utf8(body);
+  request.headers.set('content-length', `${bytes.length}`);
+  request[TEXT] = textOf(bytes);
   return request;
 }
 

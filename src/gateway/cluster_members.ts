@@ -8,6 +8,7 @@ import { type Feature, isEnabled } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert, must } from '../lib/assert.ts';
 import { Distances, type Layout, type Timing } from './distances.ts';
+import { CallBatches } from './call_batches.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
 
@@ -65,6 +66,7 @@ export class Cluster {
   #layout: Layout | null = null;
   readonly #distances = new Distances();
   readonly load = new MemberLoad();
+  readonly batches = new CallBatches();
 
   /** @param origin null for the deployment's own cluster, which always exists */
   constructor(namespace: MemberNamespace, settings: Settings, origin: ClusterOrigin | null = null) {

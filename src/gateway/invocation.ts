@@ -8,16 +8,19 @@ export interface Invocation {
   readonly context?: Pick<ExecutionContext, 'waitUntil'> | undefined;
 }
 
+/** Only the gateway's own handler passes each request to `waitUntil`. */
+type Known = Invocation & { readonly isKeptAlive?: true };
+
 const INVOCATION = Symbol('invocation');
 
-type Invoked = Request & { [INVOCATION]?: Invocation };
+type Invoked = Request & { [INVOCATION]?: Known };
 
 /** Attaches the invocation to a request, because only the request passes all routers. */
-export function setInvocation(request: Invoked, invocation: Invocation): void {
+export function setInvocation(request: Invoked, invocation: Known): void {
   request[INVOCATION] = invocation;
 }
 
-export function invocationOf(request: Invoked): Invocation {
+export function invocationOf(request: Invoked): Known {
   return request[INVOCATION] ?? {};
 }
 

@@ -7,7 +7,7 @@ import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
 import { pause } from '../lib/timers.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
-import { originOf } from './invocation.ts';
+import { invocationOf, originOf } from './invocation.ts';
 
 /**
  * Whether the method hashes a password. That takes long, and members of one deployment may share a
@@ -35,6 +35,8 @@ export interface RoutingHints {
   readonly mustExist?: boolean;
   /** Under load, members that are as near as the first one share such requests. */
   readonly shared: boolean;
+  /** The call may share a batch with those of other requests: see call_batches.ts. */
+  readonly isKeptAlive?: boolean;
 }
 
 /** For requests of the gateway itself, which no client is near. */
@@ -53,7 +55,9 @@ const SERIALIZABLE = /"serializable"\s*:\s*true/;
 export function callDestination(request: Request, path: string, body: string): RoutingHints {
   const read = isRead(path);
   const confirms = read && !SERIALIZABLE.test(body);
-  return { ...destinationOf(request, read), avoidLeader: isCpuHeavy(path), shared: read, confirms };
+  const { isKeptAlive = false } = invocationOf(request);
+  const avoidLeader = isCpuHeavy(path);
+  return { ...destinationOf(request, read), avoidLeader, shared: read, confirms, isKeptAlive };
 }
 
 /** Reads the destination from a request. */

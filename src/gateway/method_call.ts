@@ -1,10 +1,12 @@
-import { type CallContext, type CallReply, REPEAT_PREFIX } from '../api/call.ts';
+import { ANONYMOUS, type CallContext, type CallReply, type MemberRpc, REPEAT_PREFIX } from '../api/call.ts';
+import { type BatchedCall, LATE_PATH, type LateWrite } from '../api/call_batch.ts';
 import { EtcdError } from '../api/error.ts';
 import { decodeError } from '../api/error_body.ts';
 import { isDefinite, REPEAT_MS_MAX, takesIdempotencyKey } from '../api/idempotency.ts';
 import { outcomeOfError } from '../api/outcome.ts';
+import { isBatched, type Send } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
-import { callWithFailover, type RoutingHints } from './member_call.ts';
+import { ANYWHERE, callWithFailover, type RoutingHints } from './member_call.ts';
 
 /**
  * Calls a unary method that does not wait for events. If the call of a write with an idempotency
@@ -18,10 +20,8 @@ export function callMethod(
   body: string,
   context: CallContext,
 ): Promise<CallReply> {
-  const send = (to: RoutingHints, own: CallContext) => {
-    const marked = own.idempotency?.since ? REPEAT_PREFIX + path : path;
-    return callWithFailover(cluster, to, (member) => member.call(marked, body, own));
-  };
+  const send = (to: RoutingHints, own: CallContext) =>
+    deliver(cluster, to, [own.idempotency?.since ? REPEAT_PREFIX + path : path, body, own]);
   const { idempotency, timeoutMs } = context;
   if (idempotency === undefined || !takesIdempotencyKey(path)) return send(destination, context);
   // A revision that this gateway has seen may be from before a restore.
@@ -36,4 +36,25 @@ export function callMethod(
     if (reply?.status === 200 || (reply && isDefinite(decodeError(reply.body).code))) return reply;
     throw lost;
   });
+}
+
+/** Sends a call, together with concurrent ones if it can. */
+async function deliver(cluster: Cluster, to: RoutingHints, call: BatchedCall): Promise<CallReply> {
+  const send: Send = (...own) => callWithFailover(cluster, to, (member) => member.call(...own));
+  if (!isBatched(call[0], call[1])) return send(...call);
+  const route = `${to.read} ${to.confirms} ${to.mustExist} ${to.endpoint}`;
+  const result = await cluster.batches.call(route, to.isKeptAlive === true, call, send);
+  if (result === null) return send(...call);
+  return 'ticket' in result ? lateReply(cluster, result) : result;
+}
+
+/** The write has begun, so no failure may say that it had no effect. */
+async function lateReply(cluster: Cluster, { member, ticket }: LateWrite): Promise<CallReply> {
+  const to = { ...ANYWHERE, endpoint: member, mustExist: true };
+  const ask = (object: MemberRpc) => object.call(LATE_PATH, ticket, ANONYMOUS);
+  const reply = await callWithFailover(cluster, to, ask).catch(() => null);
+  if (!reply?.results?.[0] || 'ticket' in reply.results[0]) {
+    throw EtcdError.of('timeoutDueToConnectionLost');
+  }
+  return reply.results[0];
 }

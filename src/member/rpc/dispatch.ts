@@ -1,5 +1,6 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
 import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../api/call.ts';
+import { BATCH_PATH, type BatchResult, LATE_PATH } from '../../api/call_batch.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError, messageTooLarge } from '../../api/error_body.ts';
 import type { Provenance } from '../../api/freshness.ts';
@@ -12,6 +13,7 @@ import { decodeBinary } from '../../api/protobuf/protobuf.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { limits } from '../../config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
+import { CallBatches } from './call_batches.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
@@ -102,6 +104,7 @@ export class Dispatcher {
   readonly host: Host;
   readonly largeReads: LargeReads;
   readonly responses: ResponseEncoder;
+  readonly #batches: CallBatches;
   readonly #unary = new Map<string, { readonly method: Method; readonly route: Route }>();
 
   constructor(member: ServingMember, host: Host) {
@@ -109,6 +112,7 @@ export class Dispatcher {
     this.host = host;
     this.largeReads = new LargeReads(member.environment);
     this.responses = new ResponseEncoder(member.environment);
+    this.#batches = new CallBatches(member.environment, (...call) => this.call(...call));
     for (const method of METHODS) {
       const route = member.routes.get(`${method.service}/${method.name}`);
       if (route) this.#unary.set(method.path, { method, route });
@@ -150,6 +154,8 @@ export class Dispatcher {
   ): Promise<CallReply> {
     const { member, host } = this;
     if (host.unavailable !== null) return unavailableReply(host.unavailable);
+    if (path === BATCH_PATH) return this.#replyOf(await this.#batches.serve(context.batch ?? []));
+    if (path === LATE_PATH) return this.#replyOf([await this.#batches.late(body)]);
     host.active.begin();
     let call: ReturnType<Dispatcher['begin']> | undefined;
     const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
@@ -169,6 +175,13 @@ export class Dispatcher {
     if (user !== null) return { ...reply, user };
     const { memberHints: members } = member.membership;
     return members === null ? reply : { ...reply, members };
+  }
+
+  /** The gateway takes the hints of a batch from its outer reply. */
+  #replyOf(results: readonly BatchResult[]): CallReply {
+    const done = results.find((result): result is CallReply => result !== null && 'body' in result);
+    const { content: _, ...hints } = done ?? { leader: this.member.leaderName, content: null };
+    return { ...hints, status: 200, body: '', retry: false, results };
   }
 
   /** The route of a stream that this member may open. @throws EtcdError */

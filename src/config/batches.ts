@@ -1,0 +1,21 @@
+const KiB = 1024;
+
+/** Calls that share one call to a member: see api/call_batch.ts. */
+export const batchLimits = {
+  /** The call itself then costs each request under 2 %. */
+  callsMax: 64,
+  /** A larger request gains little from a batch. */
+  bodyCharsMax: 4 * KiB,
+  /** The responses of one batch. Further reads come alone, and wait for memory as usual. */
+  replyCharsMax: 1_024 * KiB,
+  /** How long finished calls wait for the others, such as a write under a read lease. */
+  lateMs: 20,
+  /** How long a member keeps the reply to a late write: many round trips around the world. */
+  ticketMs: 5_000,
+  /** How often a call checks whether the platform has ended the request that sends its batch. */
+  checkMs: 1_000,
+  /** A member ends a call after seven seconds by default, and the platform a request after 30. */
+  lostMs: 30_000,
+  /** After this time the gateway tries again whether the members know batches. */
+  unsupportedMs: 60_000,
+} as const;

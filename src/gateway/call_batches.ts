@@ -1,0 +1,105 @@
+import { ANONYMOUS, type CallReply } from '../api/call.ts';
+import { BATCH_PATH, type BatchedCall, type BatchResult } from '../api/call_batch.ts';
+import { EtcdError } from '../api/error.ts';
+import { batchLimits } from '../config/batches.ts';
+import { within } from '../lib/timers.ts';
+
+/** Sends one call to a member. @throws EtcdError if there is no reply */
+export type Send = (...call: BatchedCall) => Promise<CallReply>;
+
+interface Waiting {
+  readonly call: BatchedCall;
+  resolve(result: BatchResult): void;
+  reject(error: unknown): void;
+}
+
+interface Batch {
+  readonly waiting: Waiting[];
+  isSent: boolean;
+}
+
+/** Methods with small responses, unless a write asks for previous values. */
+const WRITES: ReadonlySet<string> = new Set(['/v3/kv/put', '/v3/kv/deleterange', '/v3/kv/increment']);
+/** The gateway does not parse a body, whose names may have escapes. */
+const MAY_ASK_FOR_VALUES = /prev|\\/i;
+
+/** Calls that a request begins together reach this point within so many microtasks. */
+const MICROTASKS = 8;
+
+/** Whether the call may share a batch. */
+export function isBatched(path: string, body: string): boolean {
+  if (body.length > batchLimits.bodyCharsMax) return false;
+  return path === '/v3/kv/range' || (WRITES.has(path) && !MAY_ASK_FOR_VALUES.test(body));
+}
+
+/**
+ * Gathers the concurrent calls to one cluster. A batch never waits for an earlier one, so it adds no
+ * round trip.
+ *
+ * The request that opens a batch sends it. The platform lets other requests wait for that, if they
+ * get only plain data, have a timer of their own, and the sender lives on by `waitUntil`. Without
+ * `waitUntil` a batch is open only for some microtasks, during which no other request can run.
+ */
+export class CallBatches {
+  readonly #open = new Map<string, Batch>();
+  #unsupportedUntilMs = 0;
+
+  /**
+   * @param route equal for all calls that `send` may deliver
+   * @param isShared other requests may join, because the platform keeps this one alive
+   * @returns null if the call had no effect, and must be sent alone
+   */
+  call(route: string, isShared: boolean, call: BatchedCall, send: Send): Promise<BatchResult> {
+    const key = isShared ? `shared ${route}` : route;
+    const known = this.#open.get(key);
+    const batch = known ?? { waiting: [], isSent: false };
+    const flush = () => this.#flush(key, batch, send);
+    const result = new Promise<BatchResult>((resolve, reject) => {
+      batch.waiting.push({ call, resolve, reject });
+    });
+    if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
+    if (!known) this.#open.set(key, batch);
+    if (!isShared) void afterMicrotasks().then(flush);
+    else if (known) return watched(result, flush);
+    else setTimeout(flush, 0);
+    return result;
+  }
+
+  #flush(key: string, batch: Batch, send: Send): void {
+    if (batch.isSent) return;
+    batch.isSent = true;
+    if (this.#open.get(key) === batch) this.#open.delete(key);
+    const { waiting } = batch;
+    this.#results(waiting, send).then(
+      (results) => {
+        for (const [i, { resolve }] of waiting.entries()) resolve(results[i] ?? null);
+      },
+      (error) => {
+        for (const { reject } of waiting) reject(error);
+      },
+    );
+  }
+
+  async #results(waiting: readonly Waiting[], send: Send): Promise<readonly BatchResult[]> {
+    if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
+    const batch = waiting.map(({ call }) => call);
+    const reply = await send(BATCH_PATH, '', { ...ANONYMOUS, batch });
+    if (reply.retry) return batch.map(() => reply);
+    if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
+    return reply.results ?? [];
+  }
+}
+
+async function afterMicrotasks(): Promise<void> {
+  for (let i = 0; i < MICROTASKS; i++) await null;
+}
+
+/** Waits for another request, which the platform may end before or after it has sent the batch. */
+async function watched<T>(result: Promise<T>, flush: () => void): Promise<T> {
+  for (let waitedMs = 0; waitedMs < batchLimits.lostMs; waitedMs += batchLimits.checkMs) {
+    const settled = await within(batchLimits.checkMs, result);
+    if (settled !== 'late') return settled;
+    flush();
+  }
+  throw EtcdError.of('timeoutDueToConnectionLost');
+}
