@@ -1,5 +1,4 @@
 import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore_step.ts';
-import type { BatchedCall, BatchResult } from './call_batch.ts';
 import type { Caller } from './caller.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
@@ -20,6 +19,25 @@ import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
  * ignore the idempotency key, does not know such a path.
  */
 export const REPEAT_PREFIX = 'repeat:';
+
+/**
+ * Several calls in one, because a call to an object costs more time and money than a get or a put.
+ * They are in `batch` of the context. A member of an earlier release does not know this path.
+ */
+export const BATCH_PATH = 'batch';
+/** Waits for the reply to a late write. The body is its ticket. */
+export const LATE_PATH = 'batch/late';
+
+export type BatchedCall = readonly [path: string, body: string, context: CallContext];
+
+/** A write that goes on after the reply to its batch. Only this member knows the ticket. */
+export interface LateWrite {
+  readonly member: string;
+  readonly ticket: string;
+}
+
+/** Null: a read was too slow or too large for the batch, and the gateway must send it alone. */
+export type BatchResult = CallReply | LateWrite | null;
 
 /** What a token stands for, as determined by the member that received the request. */
 export type Credential =

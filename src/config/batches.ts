@@ -1,6 +1,6 @@
 const KiB = 1024;
 
-/** Calls that share one call to a member: see api/call_batch.ts. */
+/** Calls that share one call to a member: see api/call.ts. */
 export const batchLimits = {
   /** The call itself then costs each request under 2 %. */
   callsMax: 64,

@@ -1,5 +1,10 @@
-import { ANONYMOUS, type CallReply } from '../api/call.ts';
-import { BATCH_PATH, type BatchedCall, type BatchResult } from '../api/call_batch.ts';
+import {
+  ANONYMOUS,
+  BATCH_PATH,
+  type BatchedCall,
+  type BatchResult,
+  type CallReply,
+} from '../api/call.ts';
 import { EtcdError } from '../api/error.ts';
 import { batchLimits } from '../config/batches.ts';
 import { within } from '../lib/timers.ts';
@@ -19,7 +24,11 @@ interface Batch {
 }
 
 /** Methods with small responses, unless a write asks for previous values. */
-const WRITES: ReadonlySet<string> = new Set(['/v3/kv/put', '/v3/kv/deleterange', '/v3/kv/increment']);
+const WRITES: ReadonlySet<string> = new Set([
+  '/v3/kv/put',
+  '/v3/kv/deleterange',
+  '/v3/kv/increment',
+]);
 /** The gateway does not parse a body, whose names may have escapes. */
 const MAY_ASK_FOR_VALUES = /prev|\\/i;
 
@@ -33,8 +42,8 @@ export function isBatched(path: string, body: string): boolean {
 }
 
 /**
- * Gathers the concurrent calls to one cluster. A batch never waits for an earlier one, so it adds no
- * round trip.
+ * Gathers the concurrent calls to one cluster. A batch never waits for an earlier one, so it adds
+ * no round trip.
  *
  * The request that opens a batch sends it. The platform lets other requests wait for that, if they
  * get only plain data, have a timer of their own, and the sender lives on by `waitUntil`. Without

@@ -7,8 +7,8 @@ import { type Origin, placeOf } from '../api/placement/origin.ts';
 import { type Feature, isEnabled } from '../config/features.ts';
 import { limits } from '../config.ts';
 import { assert, must } from '../lib/assert.ts';
-import { Distances, type Layout, type Timing } from './distances.ts';
 import { CallBatches } from './call_batches.ts';
+import { Distances, type Layout, type Timing } from './distances.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
 

@@ -1,5 +1,13 @@
-import { ANONYMOUS, type CallContext, type CallReply, type MemberRpc, REPEAT_PREFIX } from '../api/call.ts';
-import { type BatchedCall, LATE_PATH, type LateWrite } from '../api/call_batch.ts';
+import {
+  ANONYMOUS,
+  type BatchedCall,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  type LateWrite,
+  type MemberRpc,
+  REPEAT_PREFIX,
+} from '../api/call.ts';
 import { EtcdError } from '../api/error.ts';
 import { decodeError } from '../api/error_body.ts';
 import { isDefinite, REPEAT_MS_MAX, takesIdempotencyKey } from '../api/idempotency.ts';

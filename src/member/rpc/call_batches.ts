@@ -1,5 +1,10 @@
-import type { CallContext, CallReply } from '../../api/call.ts';
-import type { BatchedCall, BatchResult, LateWrite } from '../../api/call_batch.ts';
+import type {
+  BatchedCall,
+  BatchResult,
+  CallContext,
+  CallReply,
+  LateWrite,
+} from '../../api/call.ts';
 import { isRead } from '../../api/read_methods.ts';
 import { batchLimits } from '../../config/batches.ts';
 import type { MemberEnvironment } from '../environment.ts';

@@ -1,6 +1,12 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
-import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../api/call.ts';
-import { BATCH_PATH, type BatchResult, LATE_PATH } from '../../api/call_batch.ts';
+import {
+  BATCH_PATH,
+  type BatchResult,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  REPEAT_PREFIX,
+} from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { encodeError, messageTooLarge } from '../../api/error_body.ts';
 import type { Provenance } from '../../api/freshness.ts';

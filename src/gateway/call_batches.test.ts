@@ -1,0 +1,131 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import {
+  ANONYMOUS,
+  BATCH_PATH,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  type MemberRpc,
+} from '../api/call.ts';
+import { NOTHING_DONE } from '../api/stream_call.ts';
+import { batchLimits } from '../config/batches.ts';
+import { createGateway } from './app.ts';
+import { CallBatches, type Send } from './call_batches.ts';
+import type { GatewayEnv } from './gateway_config.ts';
+
+const ok = (body: string): CallReply => ({ status: 200, body, leader: 'm1', retry: false });
+const echo = ({ batch = [] }: CallContext) => ({
+  ...ok(''),
+  results: batch.map(([, body, { token }]) => ok(`${body}${token ?? ''}`)),
+});
+
+type Call = MemberRpc['call'];
+
+function deployment(
+  call: Call = async (_, body, context) => (context.batch ? echo(context) : ok(body)),
+) {
+  const paths: string[] = [];
+  const seen: Call = (...args) => {
+    paths.push(args[0]);
+    return call(...args);
+  };
+  const env: GatewayEnv = {
+    ALLOW_NONE_AUTHENTICATION: 'yes',
+    EDGETCD_ACCESS_LOG: 'off',
+    ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+    MEMBER: { getByName: () => ({ call: seen }) as MemberRpc },
+  };
+  const binding = createGateway().binding(env);
+  const post = (path: string, body: string, headers = {}) =>
+    binding.fetch(`http://etcd/v3/kv/${path}`, { method: 'POST', body, headers });
+  const all = async (path: string, bodies: readonly string[]) => {
+    const responses = await Promise.all(bodies.map((body) => post(path, body)));
+    return Promise.all(responses.map((response) => response.text()));
+  };
+  return { paths, post, all };
+}
+
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`);
+
+afterEach(() => vi.useRealTimers());
+
+describe('concurrent calls of one request', () => {
+  it.each([
+    ['range', numbers(1), ['/v3/kv/range']],
+    ['range', numbers(10), [BATCH_PATH]],
+    ['put', numbers(batchLimits.callsMax + 2), [BATCH_PATH, BATCH_PATH]],
+    ['put', ['"prev_kv"', '"\\u0070revKv"'], ['/v3/kv/put', '/v3/kv/put']],
+    ['txn', numbers(2), ['/v3/kv/txn', '/v3/kv/txn']],
+  ])('of the method %s get their own responses (%#)', async (path, bodies, expected) => {
+    const { paths, all } = deployment();
+    expect(await all(path, bodies)).toEqual(bodies);
+    expect(paths).toEqual(expected);
+  });
+
+  it('keep their own tokens', async () => {
+    const { post } = deployment();
+    const get = async (authorization: string) =>
+      (await post('range', '', { authorization })).text();
+    expect(await Promise.all([get('ann'), get('bob')])).toEqual(['ann', 'bob']);
+  });
+
+  it('go alone to a member of an earlier release', async () => {
+    const { paths, all } = deployment(async (path, body) =>
+      path === BATCH_PATH ? { ...ok('not served'), status: 501 } : ok(body),
+    );
+    expect([await all('put', ['a', 'b']), await all('put', ['c', 'd'])].join()).toBe('a,b,c,d');
+    expect(paths).toEqual([BATCH_PATH, ...Array(4).fill('/v3/kv/put')]);
+  });
+
+  it.each([
+    ['range', 200, 2],
+    ['put', 503, 1],
+  ])('of the method %s get %i after a lost batch', async (path, status, calls) => {
+    const { paths, post } = deployment(async (_path, _body, context) => {
+      if (paths.length === 1) throw new Error('lost');
+      return echo(context);
+    });
+    for (const response of await Promise.all([post(path, 'a'), post(path, 'b')])) {
+      expect([response.status, response.headers.get(NOTHING_DONE[0])]).toEqual([status, null]);
+    }
+    expect(paths).toHaveLength(calls);
+  });
+
+  it.each([
+    ['its reply', { ...ok(''), results: [ok('late')] }, 200],
+    ['no ticket', { ...ok(''), results: [null] }, 503],
+    ['no service', { ...ok(''), status: 503, retry: true }, 503],
+  ])('never call a late write undone, if its member has %s', async (_, late, status) => {
+    const results = [ok('a'), { member: 'm2', ticket: 't' }];
+    const { paths, post } = deployment(async (path) =>
+      path === LATE_PATH ? late : { ...ok(''), results },
+    );
+    const [, response] = await Promise.all([post('put', 'a'), post('put', 'b')]);
+    expect([response.status, response.headers.get(NOTHING_DONE[0])]).toEqual([status, null]);
+    expect(paths).toEqual([BATCH_PATH, LATE_PATH]);
+  });
+});
+
+describe('a call in the batch of another request', () => {
+  const call = (body: string) => ['/v3/kv/range', body, ANONYMOUS] as const;
+  const send: Send = async (_path, _body, context) => echo(context);
+
+  it('sends the batch itself if the platform has ended that request', async () => {
+    vi.useFakeTimers();
+    const batches = new CallBatches();
+    void batches.call('', true, call('a'), send);
+    vi.clearAllTimers();
+    const joined = batches.call('', true, call('b'), send);
+    await vi.advanceTimersByTimeAsync(batchLimits.checkMs);
+    expect(await joined).toEqual(ok('b'));
+  });
+
+  it('fails if the reply never arrives', async () => {
+    vi.useFakeTimers();
+    const batches = new CallBatches();
+    void batches.call('', true, call('a'), () => new Promise(() => {}));
+    const failed = expect(batches.call('', true, call('b'), send)).rejects.toThrow(/connection/);
+    await vi.advanceTimersByTimeAsync(batchLimits.lostMs);
+    await failed;
+  });
+});

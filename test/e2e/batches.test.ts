@@ -1,0 +1,38 @@
+import { fileURLToPath } from 'node:url';
+import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { Etcd } from '../../src/client/index.ts';
+import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
+import { bundledDeployment } from '../deployment.ts';
+
+let miniflare: Miniflare;
+let url = '';
+
+beforeAll(async () => {
+  const script = await bundleWorker(fileURLToPath(new URL('batches_worker.ts', import.meta.url)));
+  const app = { ...(await bundledDeployment('app')), script, serviceBindings: { SELF: 'app' } };
+  miniflare = new Miniflare(convertV4MiniflareOptions({ workers: [app], port: 0, cf: false }));
+  url = (await miniflare.ready).origin;
+  using etcd = new Etcd({ endpoints: [url], timeoutMs: 30_000 });
+  for (let i = 0; i < 10; i++) await etcd.put(`k${i}`, `${i}`);
+});
+afterAll(() => miniflare.dispose());
+
+it.each(['embedded', 'service'])('ten concurrent gets cost one call: %s binding', async (way) => {
+  const response = await fetch(`${url}/ten-gets/${way}`);
+  expect(await response.json()).toEqual({ values: '0123456789', calls: 1 });
+});
+
+it('concurrent requests get their own results, also beside clients that hang up', async () => {
+  using etcd = new Etcd({ endpoints: [url], timeoutMs: 30_000, idempotency: false });
+  const count = async (key: string) => {
+    for (let n = 1; n <= 10; n++) {
+      const signal = AbortSignal.timeout(n % 4);
+      const impatient = etcd.increment('other', 1, { signal }).exec();
+      void impatient.catch(() => {});
+      expect((await etcd.increment(key)).value).toBe(n);
+      expect(await etcd.get(key)).toBe(`${n}`);
+    }
+  };
+  await Promise.all(Array.from({ length: 32 }, (_, i) => count(`n${i}`)));
+});
