@@ -21,6 +21,13 @@ function tableOf(heading: string): string[][] {
   );
 }
 
+/** One row for each variable of a table whose rows list several, in the order of their names. */
+function byVariable(rows: readonly (readonly string[])[]): string[][] {
+  return rows
+    .flatMap(([names = '', ...rest]) => (names.match(/\w+/g) ?? []).map((name) => [name, ...rest]))
+    .sort();
+}
+
 /** The variables in the interfaces of the code. */
 function declared(): string[] {
   const folders = [
@@ -40,7 +47,7 @@ function declared(): string[] {
   return [...new Set(names)].sort();
 }
 
-const obeyed = tableOf('Obeyed').map(([name = '', value = '']) => ({ name, value }));
+const obeyed = tableOf('Variables').map(([name = '', value = '']) => ({ name, value }));
 /** Variables of the gateway, and those that identify the member. */
 const elsewhere = new Set([
   'ETCD_CORS',
@@ -80,11 +87,11 @@ describe('docs/reference/configuration.md', () => {
       value === '' ? '(not set)' : value,
       reason,
     ]);
-    expect(tableOf('One possible value')).toEqual(rows);
+    expect(byVariable(tableOf('Fixed values'))).toEqual(rows.sort());
   });
 
   it('lists the variables without effect', () => {
-    expect(tableOf('Without effect')).toEqual(Object.entries(NO_EFFECT));
+    expect(byVariable(tableOf('Ignored variables'))).toEqual(Object.entries(NO_EFFECT).sort());
   });
 });
 

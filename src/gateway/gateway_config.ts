@@ -34,7 +34,7 @@ export interface RetryOptions {
   readonly timeoutMs?: number;
 }
 
-/** The Worker variables that the gateway reads; wrangler.toml explains them. */
+/** The Worker variables that the gateway reads: see docs/reference/configuration.md. */
 export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly MEMBER: MemberNamespace;
   readonly EDGETCD_CLUSTER?: string;

@@ -6,7 +6,7 @@ import {
 import { type EnvReader, SettingsError } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
 
-/** The variables about named clusters; wrangler.toml explains them. */
+/** The variables about named clusters: see docs/reference/configuration.md. */
 export interface NamedClusterEnv {
   readonly EDGETCD_CLUSTERS?: string;
   readonly EDGETCD_CLUSTERS_URL?: string;

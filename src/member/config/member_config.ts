@@ -21,7 +21,7 @@ import { checkVariables } from './unsupported_vars.ts';
 export { SettingsError } from '../../lib/env_reader.ts';
 export type { Peer } from './cluster_config.ts';
 
-/** The variables that members read, under etcd's own names. wrangler.toml explains them. */
+/** The variables that members read, under etcd's names: see docs/reference/configuration.md. */
 export interface MemberEnv extends ClusterEnv, MaintenanceEnv, AuthEnv {
   readonly ETCD_ADVERTISE_CLIENT_URLS?: string;
   readonly ETCD_HEARTBEAT_INTERVAL?: string;
