@@ -1,0 +1,1 @@
+export function buildTesting(outDirectory: string): Promise<void>;

@@ -1,0 +1,99 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { parse } from 'smol-toml';
+import { describe, expect, it } from 'vitest';
+import { anchorsOf, blocksOf, linksOf, pagesIn, read, root } from './manual/markdown.ts';
+
+/** The form of the manual. test/manual runs its examples. */
+
+const pages = pagesIn('docs');
+const manual = ['README.md', ...pages];
+const manifest = JSON.parse(read('package.json')) as {
+  files: string[];
+  cloudflare: { bindings: Record<string, unknown> };
+};
+const linesOf = (path: string): number => read(path).trimEnd().split('\n').length;
+const isExternal = (link: string): boolean => /^\w+:/.test(link);
+
+function resolve(page: string, link: string): { path: string; anchor: string | undefined } {
+  const [file = '', anchor] = link.split('#');
+  return { path: file === '' ? page : posix.join(posix.dirname(page), file), anchor };
+}
+
+/** External links are checked only for their form, so that the tests need no network. */
+function isBroken(page: string, link: string): boolean {
+  if (isExternal(link)) return !/^https?:\/\/\S+$/.test(link) || !URL.canParse(link);
+  const { path, anchor } = resolve(page, link);
+  if (!existsSync(join(root, path))) return true;
+  return anchor !== undefined && !anchorsOf(read(path)).includes(anchor);
+}
+
+const linksIn = (paths: readonly string[]) =>
+  paths.flatMap((page) => linksOf(read(page)).map((link) => [page, link] as const));
+
+describe('the manual', () => {
+  it('stays short', () => {
+    expect(pages.length).toBeLessThanOrEqual(20);
+    expect(linesOf('README.md')).toBeLessThanOrEqual(150);
+    expect(linesOf('wrangler.toml')).toBeLessThanOrEqual(80);
+  });
+
+  it('lists every page in the README', () => {
+    expect(linksOf(read('README.md'))).toEqual(expect.arrayContaining(pages));
+  });
+
+  it('has no broken link or anchor', () => {
+    const links = linksIn([...manual, ...pagesIn('examples'), ...pagesIn('test')]);
+    expect(links.filter(([page, link]) => isBroken(page, link))).toEqual([]);
+  });
+
+  it('links only to files that the package contains', () => {
+    const packed = ['README.md', ...manifest.files];
+    const outside = linksIn(manual).filter(
+      ([page, link]) =>
+        !isExternal(link) && !packed.includes(resolve(page, link).path.split('/')[0] ?? ''),
+    );
+    expect(outside).toEqual([]);
+  });
+
+  it('has every page that the source names', () => {
+    const sources = ['src', 'proto', 'contrib'].flatMap((folder) =>
+      readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+        .filter((name) => /\.(tsx?|mjs|proto|service)$/.test(name))
+        .map((name) => `${folder}/${name}`),
+    );
+    const named = [...sources, 'wrangler.toml', 'Dockerfile', 'docker-compose.yml'].flatMap(
+      (path) => read(path).match(/(?<![\w/])docs\/[\w/-]+\.md/g) ?? [],
+    );
+    expect(named.filter((page) => !pages.includes(page))).toEqual([]);
+  });
+});
+
+it('the deploy button has a description for each value that it asks for', () => {
+  const secrets = read('.dev.vars.example').match(/^\w+(?==$)/gm) ?? [];
+  const variables = Object.keys(parse(read('wrangler.toml'))['vars'] ?? {});
+  const asked = ['MEMBER', ...secrets, ...variables];
+  expect(Object.keys(manifest.cloudflare.bindings).sort()).toEqual(asked.sort());
+});
+
+describe('the checks', () => {
+  it.each([
+    'missing.md',
+    'docs/guide/api.md#missing',
+    '#missing',
+    'htps://example.com',
+    'https://example.com/a b',
+  ])('reject the link %s', (link) => {
+    expect(isBroken('README.md', link)).toBe(true);
+  });
+
+  it('tell headings, links and blocks apart', () => {
+    const page = '# A `b`\n<!-- prints: c -->\n```sh\n# [d](e)\n```\n## A b\n[`f`](g) `[h](i)`\n';
+    expect(anchorsOf(page)).toEqual(['a-b', 'a-b-1']);
+    expect(linksOf(page)).toEqual(['g']);
+    expect(blocksOf(page)).toEqual([
+      { line: 3, language: 'sh', code: '# [d](e)\n', directives: { prints: 'c' } },
+    ]);
+    expect(() => blocksOf('<!-- not run -->\n```sh\n```\n')).toThrow('unknown');
+  });
+});

@@ -1,0 +1,41 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
+import { blocksOf, pagesIn, read } from './markdown.ts';
+import { LANGUAGES, Reader } from './reader.ts';
+
+/** Runs the examples of the README and the guide: see docs/internals/development.md. */
+
+const workshop = new Workshop();
+let reader: Reader;
+
+beforeAll(async () => {
+  const env = { EDGETCD_CLUSTERS: 'open' };
+  const port = await freeFirstPort();
+  const cluster = workshop.start({ dataDir: workshop.dataDir(), port, env });
+  reader = new Reader(cluster.endpoints, workshop.dataDir());
+  await Promise.all([cluster.ready(), reader.install()]);
+});
+
+afterAll(() => workshop.clear());
+
+describe.each(['README.md', ...pagesIn('docs/guide')])('%s', (page) => {
+  beforeAll(() => reader.startPage());
+
+  for (const block of blocksOf(read(page))) {
+    if (['', 'text', 'json', 'jsonc', 'toml'].includes(block.language)) continue;
+    it(`line ${block.line}`, async ({ skip }) => {
+      const { prints, streams, 'not run': reason } = block.directives;
+      skip(reason !== undefined, reason);
+      expect(LANGUAGES).toContain(block.language);
+      expect(await reader.run(block)).toContain(prints ?? streams ?? '');
+    });
+  }
+});
+
+it.each([
+  ['sh', 'curl http://127.0.0.1:2379/v3/kv/put -d {}\ntrue'],
+  ['ts', "await etcd.put('', 'a key is required');"],
+  ['ts', "export default { fetch: () => new Response('', { status: 500 }) };"],
+])('an example fails: %s %s', async (language, code) => {
+  await expect(reader.run({ line: 1, language, code, directives: {} })).rejects.toThrow('failed');
+});

@@ -1,0 +1,168 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+import { type BuildOptions, build } from 'esbuild';
+import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { Etcd } from '../../src/client/index.ts';
+import { assert, must } from '../../src/lib/assert.ts';
+import { sendSignal } from '../../src/node/supervisor/process.ts';
+import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
+import { workerBundle } from '../../src/node/worker_bundle.mjs';
+import { buildProgram } from '../../src/package/build_program.mjs';
+import { buildTesting } from '../../src/testing/build.mjs';
+import { quietBindings } from '../deployment.ts';
+import { type Block, root } from './markdown.ts';
+
+export const LANGUAGES = ['sh', 'ts', 'js'];
+const PORTS = ['2379', '22379', '32379'];
+const EXAMPLE_MS = 40_000;
+
+/** The exports of the package that need no build. */
+const alias = {
+  edgetcd: './src/index.ts',
+  'edgetcd/client': './src/client/index.ts',
+  'edgetcd/kv': './src/adapters/kv.ts',
+  'edgetcd/keyv': './src/adapters/keyv.ts',
+};
+
+/** Runs examples as a reader would: in a directory of its own, against a running cluster. */
+export class Reader {
+  readonly #endpoints: readonly string[];
+  readonly #endpoint: string;
+  readonly #directory: string;
+
+  constructor(endpoints: readonly string[], directory: string) {
+    this.#endpoints = endpoints;
+    this.#endpoint = must(endpoints[0], 'a cluster has a member');
+    this.#directory = directory;
+  }
+
+  /** Builds the parts of the package that Node runs. */
+  async install(): Promise<void> {
+    writeFileSync(this.#path('package.json'), '{ "type": "module" }');
+    const globals = `
+      import { Etcd } from 'edgetcd/client';
+      Object.assign(globalThis, { Etcd, etcd: new Etcd({ endpoints: '${this.#endpoint}' }) });`;
+    await Promise.all([
+      buildProgram(root, this.#path('cli'), {}),
+      buildTesting(this.#path('testing')),
+      build({
+        entryPoints: [join(root, 'src/client/index.ts')],
+        outfile: this.#path('client/index.js'),
+        bundle: true,
+        format: 'esm',
+        target: 'es2022',
+      }),
+      this.#module('globals.js', globals),
+    ]);
+  }
+
+  /** Forgets the keys and the shell variables of the previous page. */
+  async startPage(): Promise<void> {
+    writeFileSync(this.#path('variables.sh'), '');
+    await new Etcd({ endpoints: this.#endpoint }).delete().all();
+  }
+
+  /** @returns the output of the example @throws if it fails */
+  async run({ language, code, directives }: Block): Promise<string> {
+    const source = `${directives.given ?? ''}\n${code}`.replace(
+      /127\.0\.0\.1:(\d+)/g,
+      (address, port: string) =>
+        new URL(must(this.#endpoints[PORTS.indexOf(port)], `${address} is a member`)).host,
+    );
+    if (language === 'sh') return this.#shell(source, directives.streams);
+    if (/^export default /m.test(source)) return this.#worker(source);
+    await this.#module('example.js', source);
+    const flags = ['--experimental-eventsource', '--import', './globals.js', 'example.js'];
+    return this.#execute(process.execPath, flags, directives.streams);
+  }
+
+  #shell(source: string, until: string | undefined): Promise<string> {
+    const script = `
+      curl() { command curl --silent --show-error --fail-with-body "$@"; }
+      npx() { [ "$1" = edgetcd ] && "${process.execPath}" cli/edgetcd.js "\${@:2}"; }
+      source variables.sh
+      set -a
+      ${source}
+      export -p > variables.sh`;
+    return this.#execute('bash', ['-e', '-o', 'pipefail', '-c', script], until);
+  }
+
+  async #worker(source: string): Promise<string> {
+    const imports = source.includes("'edgetcd/client'")
+      ? ''
+      : "import { Etcd } from 'edgetcd/client';";
+    const hasMembers = source.includes('EtcdMember');
+    const worker = {
+      modules: true as const,
+      script: await bundle(imports + source, workerBundle),
+      compatibilityDate,
+      bindings: quietBindings,
+      serviceBindings: { ETCD: { external: { address: new URL(this.#endpoint).host, http: {} } } },
+      durableObjects: hasMembers ? { MEMBER: { className: 'EtcdMember', useSQLite: true } } : {},
+    };
+    const miniflare = new Miniflare(convertV4MiniflareOptions({ cf: false, workers: [worker] }));
+    try {
+      const response = await miniflare.dispatchFetch('http://app/');
+      const body = await response.text();
+      assert(response.ok, `the example failed with ${response.status}: ${body}`);
+      return body;
+    } finally {
+      await miniflare.dispose();
+    }
+  }
+
+  async #module(name: string, source: string): Promise<void> {
+    const options: BuildOptions = { platform: 'node', external: ['./client/*', './testing/*'] };
+    const built = source.replace(/'edgetcd\/(client|testing)'/g, "'./$1/index.js'");
+    const code = await bundle(built, options);
+    writeFileSync(this.#path(name), code);
+  }
+
+  /** @param until the output at which to stop a program that does not end */
+  async #execute(file: string, args: string[], until: string | undefined): Promise<string> {
+    const env = {
+      PATH: process.env['PATH'],
+      HOME: this.#directory,
+      ETCDCTL_API: '3',
+      ETCDCTL_ENDPOINTS: this.#endpoint,
+    };
+    // In a process group of its own, so that a shell's children end with it.
+    const child = spawn(file, args, { cwd: this.#directory, env, detached: true });
+    const stop = () => sendSignal(-must(child.pid, 'it has started'), 'SIGKILL');
+    let output = '';
+    const isDone = () => until !== undefined && output.includes(until);
+    child.stdin.end();
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', (chunk: Buffer) => {
+        output += chunk.toString();
+        if (isDone()) stop();
+      });
+    }
+    const timer = setTimeout(stop, EXAMPLE_MS);
+    await once(child, 'close').finally(() => clearTimeout(timer));
+    const end = child.exitCode ?? 'a timeout';
+    assert(isDone() || end === 0, `the example failed with ${end}:\n${output}`);
+    return output;
+  }
+
+  #path(name: string): string {
+    return join(this.#directory, name);
+  }
+}
+
+async function bundle(contents: string, options: BuildOptions): Promise<string> {
+  const { outputFiles } = await build({
+    bundle: true,
+    format: 'esm',
+    target: 'es2022',
+    ...options,
+    stdin: { contents, loader: 'ts', resolveDir: root },
+    absWorkingDir: root,
+    alias,
+    write: false,
+  });
+  return must(outputFiles[0], 'one entry gives one file').text;
+}
