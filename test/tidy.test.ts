@@ -120,6 +120,7 @@ const layers: Readonly<Record<string, Layer>> = {
     types: ['watch'],
     packages: [protobuf, 'cloudflare:workers'],
   },
+  'member/replica_pool': { values: ['api', 'config'], types: ['metrics'] },
   'member/clusters': {
     types: [...member.types, 'member/rpc'],
     values: [
