@@ -6,6 +6,7 @@ import type { Freshness, Provenance } from './freshness.ts';
 import type { IdempotencyKey } from './idempotency.ts';
 import type { MemberState } from './member_state.ts';
 import type { MemberHint } from './placement/member_hint.ts';
+import type { PoolHint, PoolRpc } from './replica_pool.ts';
 import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
 
 /**
@@ -138,6 +139,8 @@ export interface CallReply {
   readonly isAbsent?: boolean;
   /** Of a batch, in the order of its calls. */
   readonly results?: readonly BatchResult[];
+  /** Only from a replica. */
+  readonly pool?: PoolHint | undefined;
 }
 
 /** The response of an endpoint that is not a method. */
@@ -153,7 +156,7 @@ export interface PlainReply {
  * A member as the gateway sees it. No method throws an error of its own: an exception comes from
  * the platform and means that the object was unreachable or was lost during the call.
  */
-export interface MemberRpc {
+export interface MemberRpc extends PoolRpc {
   /** Calls one unary gateway method, with a path such as "/v3/kv/put" and the body as text. */
   call(path: string, body: string, context: CallContext): Promise<CallReply>;
   /** Calls the v2 API, except for requests that wait, which are streams. */

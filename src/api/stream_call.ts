@@ -1,4 +1,5 @@
 import type { CallContext } from './call.ts';
+import type { PoolHint } from './replica_pool.ts';
 
 /**
  * The interface between the gateway and a member for calls whose response is not a single text. The
@@ -19,6 +20,7 @@ const CONTEXT_HEADER = 'x-edgetcd-context';
 const LEADER_HEADER = 'x-edgetcd-leader';
 const RETRY_HEADER = 'x-edgetcd-retry';
 const ABSENT_HEADER = 'x-edgetcd-absent';
+const POOL_HEADER = 'x-edgetcd-pool';
 
 /**
  * On a waiting call: the gateway accepts a response whose head precedes its outcome. On such a
@@ -63,19 +65,28 @@ export interface StreamHints {
   readonly leader: string | null;
   readonly retry: boolean;
   readonly isAbsent?: boolean;
+  readonly pool?: PoolHint | undefined;
 }
 
-export function encodeHints({ leader, retry, isAbsent }: StreamHints): Record<string, string> {
+export function encodeHints({
+  leader,
+  retry,
+  isAbsent,
+  pool,
+}: StreamHints): Record<string, string> {
   const headers: Record<string, string> = {};
   if (leader !== null) headers[LEADER_HEADER] = encodeURIComponent(leader);
   if (retry) headers[RETRY_HEADER] = '1';
   if (isAbsent) headers[ABSENT_HEADER] = '1';
+  if (pool) headers[POOL_HEADER] = JSON.stringify(pool);
   return headers;
 }
 
 export function decodeHints(headers: Headers): StreamHints {
   const leader = headers.get(LEADER_HEADER);
+  const pool = headers.get(POOL_HEADER);
   return {
+    ...(pool !== null && { pool: JSON.parse(pool) as PoolHint }),
     leader: leader === null ? null : decodeURIComponent(leader),
     retry: headers.get(RETRY_HEADER) !== null,
     isAbsent: headers.get(ABSENT_HEADER) !== null,

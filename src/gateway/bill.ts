@@ -3,13 +3,14 @@ import { usageLimits } from '../config/prices.ts';
 import { within } from '../lib/timers.ts';
 import { renderBill } from '../metrics/deployment_bill.ts';
 import { renderMembers } from '../metrics/deployment_members.ts';
+import { renderReplicas } from '../metrics/deployment_replicas.ts';
 import type { MemberUsage } from '../metrics/usage.ts';
 import type { Cluster } from './cluster_members.ts';
 
 /**
  * The part of /metrics about the deployment: costs, places, and what keeps members awake. It has
- * every member and their sum, or only the member that the client has named. The request starts no
- * member that sleeps.
+ * every member and replica and their sum, or only the member that the client has named. The request
+ * starts none that sleeps.
  */
 export async function billOf(cluster: Cluster, endpoint: string | null): Promise<string> {
   const usages = new Map<string, MemberUsage | null>();
@@ -27,8 +28,10 @@ export async function billOf(cluster: Cluster, endpoint: string | null): Promise
     }
     await ask(cluster.names.filter((name) => !usages.has(name)));
   }
-  const bill = renderBill(usages, endpoint === null);
-  return bill + renderMembers(usages, (member) => cluster.placeOf(member));
+  const replicas = endpoint === null ? await cluster.replicas.list([...usages.values()]) : [];
+  const bill = renderBill(usages, endpoint === null, replicas);
+  const members = renderMembers(usages, (member) => cluster.placeOf(member));
+  return bill + members + renderReplicas(replicas);
 }
 
 /** Returns null if the member is unreachable, or of a release without this request. */

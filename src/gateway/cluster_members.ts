@@ -11,6 +11,7 @@ import { CallBatches } from './call_batches.ts';
 import { Distances, type Layout, type Timing } from './distances.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
+import { ClusterReplicas } from './replicas/cluster_replicas.ts';
 
 /** The name of a member's object in the namespace. */
 export function objectName(cluster: string, member: string): string {
@@ -67,6 +68,7 @@ export class Cluster {
   readonly #distances = new Distances();
   readonly load = new MemberLoad();
   readonly batches = new CallBatches();
+  readonly replicas: ClusterReplicas;
 
   /** @param origin null for the deployment's own cluster, which always exists */
   constructor(namespace: MemberNamespace, settings: Settings, origin: ClusterOrigin | null = null) {
@@ -77,6 +79,7 @@ export class Cluster {
     this.#members = settings.members;
     this.#locations = settings.locations;
     this.#preferred = must(settings.members[0], 'a cluster has a member');
+    this.replicas = new ClusterReplicas(namespace, settings, this);
   }
 
   /** The last known leader, or the next member after one that was unreachable. */
@@ -205,6 +208,11 @@ export class Cluster {
     return this.#jurisdiction;
   }
 
+  /** The known locations of the voters. */
+  get hosts(): readonly HostLocation[] {
+    return [...this.#currentLayout.hosts.values()];
+  }
+
   /** Where the platform was asked to keep the member. */
   placeOf(member: string): { location: Location | null; jurisdiction: Jurisdiction | null } {
     return { location: this.#locations.get(member) ?? null, jurisdiction: this.#jurisdiction };
@@ -245,9 +253,13 @@ export class Cluster {
     const free = this.load.free(this.#members);
     const from = this.#locations.size === 0 ? null : placeOf(origin);
     if (from === null) return free;
-    this.#layout ??= layoutOf(this.#members, this.#locations, this.#leader);
-    const near = this.#distances.fastest(free, this.#layout, { from, confirms }, Date.now());
+    const near = this.#distances.fastest(free, this.#currentLayout, { from, confirms }, Date.now());
     return near.length > 0 ? near : free;
+  }
+
+  get #currentLayout(): Layout {
+    this.#layout ??= layoutOf(this.#members, this.#locations, this.#leader);
+    return this.#layout;
   }
 
   #layoutChanged(): void {

@@ -128,6 +128,10 @@ export class FakeMembers {
         answer({ path: '/restore', body: step.kind, context: null });
         return { ...RUNNING, name: object.replace(/.*\//, '') };
       },
+      pool: async ({ kind }) => {
+        answer({ path: '/pool', body: kind, context: null });
+        return kind === 'report' ? [] : null;
+      },
       snapshot: async () => {
         answer({ path: '/snapshot', body: '', context: null });
         return { body: new Blob([object]).stream() };

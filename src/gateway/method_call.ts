@@ -15,6 +15,7 @@ import { outcomeOfError } from '../api/outcome.ts';
 import { isBatched, type Send } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
 import { ANYWHERE, callWithFailover, type RoutingHints } from './member_call.ts';
+import { readNear } from './replicas/read_near.ts';
 
 /**
  * Calls a unary method that does not wait for events. If the call of a write with an idempotency
@@ -28,8 +29,11 @@ export function callMethod(
   body: string,
   context: CallContext,
 ): Promise<CallReply> {
-  const send = (to: RoutingHints, own: CallContext) =>
-    deliver(cluster, to, [own.idempotency?.since ? REPEAT_PREFIX + path : path, body, own]);
+  const send = (to: RoutingHints, own: CallContext) => {
+    const call: BatchedCall = [own.idempotency?.since ? REPEAT_PREFIX + path : path, body, own];
+    if (own.freshness === undefined) return deliver(cluster, to, call);
+    return readNear(cluster, to, call, (rest) => deliver(cluster, to, rest));
+  };
   const { idempotency, timeoutMs } = context;
   if (idempotency === undefined || !takesIdempotencyKey(path)) return send(destination, context);
   // A revision that this gateway has seen may be from before a restore.

@@ -18,6 +18,8 @@ interface StreamReply extends StreamHints {
   readonly response: Response;
 }
 
+const WATCH_PATH = '/v3/watch';
+
 /** Streams go to the same member as reads, and to another one only if nothing has been sent. */
 export async function openStream(
   request: Request,
@@ -40,7 +42,8 @@ export async function openStream(
   // A misspelled name would otherwise get an empty backup.
   const mustExist = path === '/v3/maintenance/snapshot';
   const destination = { ...destinationOf(request, true), mustExist };
-  const { response } = await callWithFailover(site.cluster, destination, ask);
+  const isWatch = path === WATCH_PATH && !context.requireLeader;
+  const { response } = await connect(site, destination, isWatch, ask);
   if (typeof body !== 'string') body.accepted();
   return new Response(response.body, {
     status: response.status,
@@ -61,7 +64,10 @@ export async function openSocket(
   const init = { headers: { upgrade: 'websocket' } };
   const ask = (member: MemberRpc) =>
     askForStream(member, encodeStreamCall({ delivery: 'socket', path, context }, init));
-  const { response } = await callWithFailover(site.cluster, socketDestination(request, path), ask);
+  const preference = path === SESSION_PATH ? preferenceOf(request) : null;
+  const destination = socketDestination(request, preference);
+  const isWatch = (path === WATCH_PATH || preference === 'watches') && !context.requireLeader;
+  const { response } = await connect(site, destination, isWatch, ask);
   const { webSocket } = response;
   if (!webSocket) {
     const refused = { status: response.status, headers: headersOf(response, 'socket') };
@@ -75,18 +81,50 @@ export async function openSocket(
   return new Response(null, { status: 101, webSocket, headers });
 }
 
+/** What a session is for. One for `watches` promises to carry nothing else. */
+const PREFERENCES = ['writes', 'reads', 'watches'] as const;
+type Preference = (typeof PREFERENCES)[number];
+
+/** @throws EtcdError */
+function preferenceOf(request: Request): Preference {
+  const query = new Parameters(requestQuery(request));
+  const given = query.text('prefer') ?? 'writes';
+  const preference = PREFERENCES.find((each) => each === given);
+  if (preference === undefined) throw query.refusal('prefer', 'must be reads, watches or writes');
+  return preference;
+}
+
 /**
  * Streams go to the same member as reads. A session also has writes, which are fastest at the
- * leader, unless its client prefers reads. @throws EtcdError
+ * leader, unless its client prefers otherwise.
  */
-function socketDestination(request: Request, path: string): RoutingHints {
+function socketDestination(request: Request, preference: Preference | null): RoutingHints {
   const destination = destinationOf(request, true);
-  if (path !== SESSION_PATH) return destination;
-  const query = new Parameters(requestQuery(request));
-  const preference = query.text('prefer') ?? 'writes';
   if (preference === 'reads') return { ...destination, confirms: true };
-  if (preference === 'writes') return { ...destination, origin: undefined };
-  throw query.refusal('prefer', 'must be reads or writes');
+  return preference === 'writes' ? { ...destination, origin: undefined } : destination;
+}
+
+/** @param isWatch the stream only watches, and needs no member that knows the leader */
+async function connect(
+  { cluster }: Deployment,
+  destination: RoutingHints,
+  isWatch: boolean,
+  ask: (member: MemberRpc) => Promise<StreamReply>,
+): Promise<StreamReply> {
+  const mayUse = isWatch && destination.endpoint === null;
+  const replicas = mayUse ? cluster.replicas.near(destination.origin) : null;
+  const askReplica = async (replica: MemberRpc) => {
+    const reply = await ask(replica);
+    return { ...reply, status: reply.response.status };
+  };
+  const near = await replicas?.call('watch', askReplica, null, hangUp);
+  return near ?? callWithFailover(cluster, destination, ask);
+}
+
+function hangUp({ response: { webSocket, body } }: StreamReply): void {
+  webSocket?.accept();
+  webSocket?.close(1000, '');
+  body?.cancel().catch(() => {});
 }
 
 /**

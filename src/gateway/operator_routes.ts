@@ -71,7 +71,18 @@ export async function restoreMember(
   }
   const step = await readStep(request, bounds);
   if (step === null) return textError(400, 'not a step of a restore');
-  return Response.json(await take(site, member, step));
+  const problem = step.kind === 'install' ? await wipeReplicas(site) : null;
+  if (problem === null) return Response.json(await take(site, member, step));
+  return Response.json({ ...(await take(site, member, { kind: 'status' })), problem });
+}
+
+/**
+ * All members have stopped by the first installation, so no replica can load the old data again.
+ * One that sleeps would never learn of the new cluster, and its watchers would wait for ever.
+ * @returns why the restore must not go on, or null
+ */
+function wipeReplicas({ cluster }: Deployment): Promise<string | null> {
+  return cluster.replicas.wipe().then(() => null, messageOf);
 }
 
 /** Serves GET /snapshot: all that the member in X-Etcd-Endpoint has stored, without a quorum. */

@@ -1,4 +1,5 @@
 import { prices } from '../config/prices.ts';
+import type { ListedReplica } from './deployment_replicas.ts';
 import { Registry } from './registry.ts';
 import { costBeyondIncluded, costOf, KINDS, type MemberUsage } from './usage.ts';
 
@@ -12,17 +13,21 @@ export type Usages = ReadonlyMap<string, MemberUsage | null>;
 
 /**
  * The costs of a deployment's members, in the format of /metrics.
- * @param hasSums whether to add the costs of all members together. They are left out if a member
- * did not respond, because a smaller sum would look like a saving.
+ * @param hasSums whether to add the costs of all members and replicas together. They are left out
+ * if one did not respond, because a smaller sum would look like a saving.
  */
-export function renderBill(usages: Usages, hasSums: boolean): string {
+export function renderBill(
+  usages: Usages,
+  hasSums: boolean,
+  replicas: readonly ListedReplica[] = [],
+): string {
   const registry = new Registry();
-  const all = [...usages.values()];
-  if (all.every((usage) => usage === null)) return '';
+  if ([...usages.values()].every((usage) => usage === null)) return '';
+  const all = [...usages.values(), ...replicas.map(({ usage }) => usage)];
   const isComplete = !all.includes(null);
   for (const period of PERIODS) {
     recordMembers(registry, period, usages);
-    if (hasSums && isComplete) recordSums(registry, period, usages);
+    if (hasSums && isComplete) recordSums(registry, period, all);
   }
   if (hasSums && isComplete) recordIncluded(registry);
   return registry.render();
@@ -42,26 +47,30 @@ function recordMembers(r: Registry, [period, name, text]: Period, usages: Usages
   }
 }
 
-function recordSums(r: Registry, [period, name, text]: Period, usages: Usages): void {
+function recordSums(
+  r: Registry,
+  [period, name, text]: Period,
+  usages: readonly (Pick<MemberUsage, Period[0]> | null)[],
+): void {
   const cost = r.gauges(
     `edgetcd_deployment_${name}_cost_dollars`,
-    `The cost of all members ${text}, at list prices, before included amounts.`,
+    `The cost of all members and replicas ${text}, at list prices, before included amounts.`,
     ['kind'],
   );
   const used = r.gauges(
     `edgetcd_deployment_${name}_usage`,
-    `What all members use ${text}: see docs/operation/metrics.md for the units.`,
+    `What all members and replicas use ${text}: see docs/operation/metrics.md for the units.`,
     ['kind'],
   );
   const bill = r.gauges(
     `edgetcd_deployment_${name}_bill_dollars`,
-    `The cost of all members ${text}, after the amounts that the paid plan includes, as if nothing ` +
-      'else in the account used them, and without the $5 of the plan.',
+    `The cost of all members and replicas ${text}, after the amounts that the paid plan includes, ` +
+      'as if nothing else in the account used them, and without the $5 of the plan.',
     ['kind'],
   );
   for (const kind of KINDS) {
     let quantity = 0;
-    for (const usage of usages.values()) quantity += usage?.[period][kind] ?? 0;
+    for (const usage of usages) quantity += usage?.[period][kind] ?? 0;
     used.with(kind).set(quantity);
     cost.with(kind).set(costOf(kind, quantity));
     bill.with(kind).set(costBeyondIncluded(kind, quantity));

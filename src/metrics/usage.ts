@@ -1,3 +1,4 @@
+import type { HostLocation } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
 import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';
 import type { Activity } from './activity.ts';
@@ -41,6 +42,17 @@ export interface MemberUsage {
   readonly members: readonly MemberHint[] | null;
   /** Absent in earlier releases. */
   readonly activity?: Activity;
+  /** Where the replicas are that have followed this member. */
+  readonly replicas?: readonly HostLocation[];
+}
+
+/** What one replica reports. */
+export interface ReplicaUsage extends Pick<MemberUsage, 'month' | 'projection'> {
+  readonly isAwake: boolean;
+  /** Both null while its state is not in memory. */
+  readonly ageMs: number | null;
+  readonly revision: number | null;
+  readonly sockets: number;
 }
 
 export function noCounts(): Counts {
@@ -78,7 +90,10 @@ export function costBeyondIncluded(kind: Kind, quantity: number): number {
 
 /** The price of everything that was counted. */
 export function totalCost(counts: Counts): number {
-  const usage = usageOf(counts);
+  return dollarsOf(usageOf(counts));
+}
+
+export function dollarsOf(usage: Usage): number {
   return KINDS.reduce((sum, kind) => sum + costOf(kind, usage[kind]), 0);
 }
 

@@ -1,4 +1,5 @@
 import type { Jurisdiction } from '../placement/jurisdiction.ts';
+import type { HostLocation } from '../placement/location.ts';
 import type { MemberHint } from '../placement/member_hint.ts';
 import type { ClusterDefinition, ClusterLimits, CopySource, InitialAuth } from './definition.ts';
 import type { ClusterPlan, LimitChanges } from './options.ts';
@@ -67,6 +68,8 @@ export interface MemberDescription {
   readonly members: readonly MemberHint[] | null;
   /** The cost of this month so far, at list prices. */
   readonly monthDollars: number;
+  /** Where the replicas are that have followed this member. */
+  readonly replicas?: readonly HostLocation[];
   /** The usage of a month like the last hour. Absent in earlier releases. */
   readonly projection?: Readonly<Record<string, number>>;
   /** The cluster is a copy that does not have all keys yet. */

@@ -28,7 +28,12 @@ const LOCATIONS_IN: Readonly<Record<Jurisdiction, readonly HostLocation[]>> = {
 };
 
 export function replicaObject({ cluster, location, number }: ReplicaPlace): string {
-  return `${cluster}/replicas/${location}/${number}`;
+  return `${cluster}/${replicaName(location, number)}`;
+}
+
+/** The name of a replica beside those of the members, which have no slash. */
+export function replicaName(location: HostLocation, number: number): string {
+  return `replicas/${location}/${number}`;
 }
 
 /** The inverse of {@link replicaObject}; null for any other object. */

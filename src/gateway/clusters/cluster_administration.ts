@@ -6,10 +6,11 @@ import {
   parseClusterOptions,
   parseLimits,
 } from '../../api/clusters/options.ts';
-import type { CopyPlan } from '../../api/clusters/request.ts';
+import type { CopyPlan, MemberDescription } from '../../api/clusters/request.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { limits } from '../../config.ts';
 import { pause } from '../../lib/timers.ts';
+import { dollarsOf } from '../../metrics/usage.ts';
 import { planCopy } from './copy_cluster.ts';
 import { ask, failed, type NamedClusters } from './named_clusters.ts';
 
@@ -30,7 +31,7 @@ export interface ClusterView {
   readonly month_dollars: number;
   /** The usage of a month like the last hour, by the kinds of docs/operation/metrics.md. */
   readonly projection: Readonly<Record<string, number>>;
-  /** Members that did not respond, whose size and cost the figures lack. */
+  /** Members and replicas that did not respond, whose size and cost the figures lack. */
   readonly unreachable?: readonly string[];
   /** The cluster is a copy that does not have all keys yet. */
   readonly incomplete?: true;
@@ -216,7 +217,17 @@ export class ClusterAdministration {
     const known = replies.flatMap((reply) =>
       reply.outcome === 'described' ? [reply.description] : [],
     );
-    const lost = members.filter((_, i) => replies[i]?.outcome === 'failed');
+    const replicas = await cluster.replicas.list(known);
+    const lost = [
+      ...members.filter((_, i) => replies[i]?.outcome === 'failed'),
+      ...replicas.filter(({ usage }) => usage === null),
+    ];
+    const bills: Pick<MemberDescription, 'monthDollars' | 'projection'>[] = [
+      ...known,
+      ...replicas.flatMap(({ usage }) =>
+        usage ? { monthDollars: dollarsOf(usage.month), projection: usage.projection } : [],
+      ),
+    ];
     const usedMs = Math.max(0, ...known.map((each) => each.usedMs ?? 0));
     return {
       name,
@@ -226,8 +237,8 @@ export class ClusterAdministration {
       members: byName(known[0]?.members ?? members),
       jurisdiction,
       limits: limitsToJson(known[0]?.limits ?? {}),
-      month_dollars: known.reduce((sum, { monthDollars }) => sum + monthDollars, 0),
-      projection: sumOf(known.map(({ projection = {} }) => projection)),
+      month_dollars: bills.reduce((sum, { monthDollars }) => sum + monthDollars, 0),
+      projection: sumOf(bills.map(({ projection = {} }) => projection)),
       ...(lost.length > 0 && { unreachable: lost.map((member) => member.name) }),
       ...(known.some(({ isIncomplete }) => isIncomplete) && { incomplete: true }),
     };

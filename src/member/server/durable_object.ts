@@ -6,6 +6,7 @@ import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { methodOf } from '../../api/methods.ts';
+import type { PoolReply, PoolRequest } from '../../api/replica_pool.ts';
 import { decodeStreamCall } from '../../api/stream_call.ts';
 import {
   type BasicCredentials,
@@ -219,6 +220,11 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (status.kind !== 'running') return unavailableStream(status);
     if (methodOf(call.path)?.kind === 'unary') this.#meter.metrics.edge.calls.inc();
     return this.#lifecycle.streams.fetch(request, call);
+  }
+
+  /** Only replicas belong to a pool. */
+  async pool(request: PoolRequest): Promise<PoolReply> {
+    throw new Error(`${this.#name} is no replica, and has no reply to ${request.kind}`);
   }
 
   /** A snapshot of all that the member has stored, which the gateway has authorized. */

@@ -58,6 +58,7 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
     raft: far((body) => member.raft(body)),
     cluster: far((request) => member.cluster(request)),
     restoreInPlace: far((step) => member.restoreInPlace(step)),
+    pool: far((request) => member.pool(request)),
     snapshot: far(() => member.snapshot()),
     // Peers pass a URL and an init instead of a Request.
     fetch: far(async (...args) => distant(await member.fetch(...args))),

@@ -84,6 +84,7 @@ export class MemberObject {
       raft: (body) => call((object) => object.raft(body.slice(0))),
       cluster: (request) => call((object) => object.cluster(structuredClone(request))),
       restoreInPlace: (step) => call((object) => object.restoreInPlace(structuredClone(step))),
+      pool: (request) => call((object) => object.pool(structuredClone(request))),
       snapshot: () => this.#event(caller, ({ object }) => object.snapshot()),
       fetch: (input: string | Request, init?: RequestInit) => {
         const request = new WorkerRequest(input, init);
