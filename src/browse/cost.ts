@@ -14,6 +14,8 @@ export interface Cost {
   /** The parts of the sums; empty where these are null. */
   readonly kinds: readonly KindOfCost[];
   readonly members: readonly MemberCost[];
+  /** The sums include them. */
+  readonly replicas: readonly ReplicaState[];
   /** Leases of the cluster. Null: the member that responded sleeps. */
   readonly leases: number | null;
   /** Watches at the member that responded. */
@@ -46,6 +48,18 @@ export interface MemberCost {
   readonly reasons: readonly AwakeReason[];
   /** When a task wakes it, in milliseconds since 1970. */
   readonly wakesAtMs: number | null;
+}
+
+/** A replica that has data. */
+export interface ReplicaState {
+  readonly name: string;
+  readonly monthSoFar: number | null;
+  /** Null: it did not respond. */
+  readonly isAwake: boolean | null;
+  /** Null: it has no proof of its age. */
+  readonly ageMs: number | null;
+  readonly revision: number | null;
+  readonly sockets: number;
 }
 
 export interface AwakeReason {
@@ -87,6 +101,7 @@ export function readCost(metrics: string): Cost {
         included: sumOf('edgetcd_plan_included_usage', kind),
       })),
     members: membersOf(samples),
+    replicas: replicasOf(samples),
     leases: single('edgetcd_leases'),
     watches: single('etcd_debugging_mvcc_watcher_total'),
   };
@@ -118,6 +133,32 @@ function membersOf(samples: readonly Sample[]): MemberCost[] {
         .filter((each) => each.name === 'edgetcd_awake_reasons')
         .map(({ labels: { reason = '' }, value }) => ({ reason, count: value })),
       wakesAtMs: wakeSeconds === null ? null : wakeSeconds * 1000,
+    };
+  });
+}
+
+function replicasOf(samples: readonly Sample[]): ReplicaState[] {
+  const figures = new Map<string, Record<string, number>>();
+  for (const {
+    name,
+    labels: { replica },
+    value,
+  } of samples) {
+    if (replica === undefined) continue;
+    figures.set(replica, {
+      ...figures.get(replica),
+      [name.replace('edgetcd_replica_', '')]: value,
+    });
+  }
+  return Array.from(figures, ([name, own]) => {
+    const { awake, age_seconds, month_cost_dollars = null, revision = null, sockets = 0 } = own;
+    return {
+      name,
+      monthSoFar: month_cost_dollars,
+      isAwake: awake === undefined ? null : awake === 1,
+      ageMs: age_seconds === undefined ? null : age_seconds * 1000,
+      revision,
+      sockets,
     };
   });
 }

@@ -33,6 +33,7 @@ export function Cost() {
       {value !== null && value.members.length > 0 && (
         <>
           <Sums cost={withNamed(value, named)} />
+          <ReplicaShare cost={value} />
           {named !== null && <NamedShare named={named} />}
           {value.members.length === 1 && (
             <p class="muted">
@@ -51,7 +52,7 @@ export function Cost() {
 function Sums({ cost }: { readonly cost: Costs }) {
   const { monthSoFar, month, monthAsleep, monthBill } = cost;
   if (monthSoFar === null) {
-    return <Problem text="A member does not respond, so the sum is not known now." />;
+    return <Problem text="A member or a replica does not respond, so the sum is not known now." />;
   }
   return (
     <div class="cards">
@@ -64,6 +65,18 @@ function Sums({ cost }: { readonly cost: Costs }) {
         note={`for a month like the last hour: $${PLAN_DOLLARS} for the plan, plus the use above its allowance`}
       />
     </div>
+  );
+}
+
+function ReplicaShare({ cost: { replicas } }: { readonly cost: Costs }) {
+  if (replicas.length === 0) return null;
+  const soFar = replicas.reduce((sum, { monthSoFar }) => sum + (monthSoFar ?? 0), 0);
+  const awake = replicas.filter(({ isAwake }) => isAwake).length;
+  return (
+    <p class="muted">
+      The sums include {counted(replicas.length, 'replica')}, with {dollars(soFar)} so far. Awake
+      now: {awake}.
+    </p>
   );
 }
 

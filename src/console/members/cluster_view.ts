@@ -1,4 +1,5 @@
 import { locationInUrl } from '../../api/placement/peer_url.ts';
+import type { ReplicaState } from '../../browse/cost.ts';
 import type { messages } from '../../client/index.ts';
 
 /** `silent`: it does not respond. `hidden`: this server tells only its own status, as etcd does. */
@@ -24,6 +25,8 @@ export interface ClusterView {
   readonly isComplete: boolean;
   /** Absent if the user may not read the metrics, which have it. */
   readonly quotaBytes?: number;
+  /** Also from the metrics. */
+  readonly replicas?: readonly ReplicaState[];
 }
 
 export interface Quorum {

@@ -14,6 +14,7 @@ import {
 import { Compact, Disarm, Snapshot } from './maintenance_dialogs.tsx';
 import { MemberCard } from './member_card.tsx';
 import { Overview } from './overview.tsx';
+import { Replicas } from './replica_card.tsx';
 import { useCluster } from './use_cluster.ts';
 
 /** The members of the cluster, how they are, and what can be done with them. */
@@ -35,6 +36,7 @@ export function Members() {
           <MemberCard key={member.ID.toString()} member={member} cluster={view} reload={reload} />
         ))}
       </div>
+      <Replicas replicas={view?.replicas ?? []} />
     </>
   );
 }

@@ -1,5 +1,5 @@
 import { useCallback, useState } from 'preact/hooks';
-import { readCost } from '../../browse/cost.ts';
+import { type ReplicaState, readCost } from '../../browse/cost.ts';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
 import { problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
@@ -46,8 +46,13 @@ async function readCluster(
   const places = new Map<string, string>();
   let alarms: readonly messages.AlarmMember[] = [];
   let quotaBytes = 0;
+  let replicas: readonly ReplicaState[] = [];
   const showAll = (): void =>
-    show({ ...viewOf(members, statuses, alarms, places), ...(quotaBytes > 0 && { quotaBytes }) });
+    show({
+      ...viewOf(members, statuses, alarms, places),
+      replicas,
+      ...(quotaBytes > 0 && { quotaBytes }),
+    });
   showAll();
   const options = { signal, timeoutMs: RESPONSE_MS };
   const readAlarms = async (): Promise<void> => {
@@ -64,7 +69,9 @@ async function readCluster(
     // Only root may read them.
     const metrics = await etcd.maintenance.metrics(options).catch(() => '');
     quotaBytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics)?.[1]);
-    const placed = kindOf(members) === 'objects' ? readCost(metrics).members : [];
+    const cost = readCost(metrics);
+    replicas = cost.replicas;
+    const placed = kindOf(members) === 'objects' ? cost.members : [];
     for (const { name, location, jurisdiction } of placed) {
       const place = [location, jurisdiction].filter((part) => part !== null).join(', ');
       if (place !== '') places.set(name, place);

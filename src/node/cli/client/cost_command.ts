@@ -35,7 +35,7 @@ async function cost(task: Task): Promise<void> {
   const own = readCost(await metricsOf(task, secret));
   if (own.monthSoFar === null) {
     throw new Failure(
-      `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member does not respond`,
+      `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member or a replica does not respond`,
     );
   }
   const named = await namedOf(task);
@@ -57,7 +57,13 @@ async function cost(task: Task): Promise<void> {
       reasons: Object.fromEntries(reasons.map(({ reason, count }) => [reason, count])),
       wakes: wakesAtMs === null ? null : new Date(wakesAtMs).toISOString(),
     }));
-    out.line(JSON.stringify({ ...sums, leases, watches, members }));
+    const replicas = found.replicas.map(({ name, isAwake, monthSoFar }) => ({
+      name,
+      awake: isAwake,
+      so_far: monthSoFar,
+    }));
+    const listed = replicas.length > 0 && { replicas };
+    out.line(JSON.stringify({ ...sums, leases, watches, members, ...listed }));
     return;
   }
   const dollars = (value: number | null): string => {
@@ -72,6 +78,9 @@ async function cost(task: Task): Promise<void> {
     out.line(`these sums include ${counted(named.count, 'named cluster')}, with ${share}`);
   }
   for (const member of found.members) out.line(`${member.name} ${stateOf(member)}`);
+  for (const { name, isAwake, monthSoFar } of found.replicas) {
+    out.line(`${name} ${isAwake ? 'is awake' : 'sleeps'}, and has cost ${dollars(monthSoFar)}`);
+  }
   if (leases === null) return;
   out.line(`open now: ${counted(leases, 'lease')}, ${watches} watches at this member`);
 }
