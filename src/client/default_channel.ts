@@ -2,7 +2,7 @@ import type { StreamMethods } from '../api/gen/messages.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
 import { HttpChannel } from './http_channel.ts';
 import { fromJson } from './json.ts';
-import { HangUp, nowMs, onAbort } from './limits.ts';
+import { HangUp, nowMs, onAbort, sleep } from './limits.ts';
 import { requestSchema } from './schema.ts';
 import type { SessionChannel } from './session_channel.ts';
 
@@ -18,18 +18,21 @@ interface Shared {
   streams: number;
 }
 
+/** The kind of stream that has opened a session. That of a watch may be at a replica. */
+type Opener = 'watch' | 'hold';
+
 /**
  * Sends each call as a request, and all watches over one WebSocket: a stream over HTTP keeps its
  * member awake, and takes one of the six connections that a browser has for a server. Where no
  * WebSocket opens, as at etcd or behind some proxies, watches use HTTP.
  */
 export class DefaultChannel extends HttpChannel {
-  readonly #newSession: () => SessionChannel;
-  #shared: Shared | null = null;
+  readonly #newSession: (opener: Opener) => SessionChannel;
+  readonly #shared: { [Kind in Opener]?: Shared | undefined } = {};
   /** The server responds over HTTP, but the last WebSocket has not opened. */
   #isBlocked = false;
 
-  constructor(url: string, fetcher: Fetcher, newSession: () => SessionChannel) {
+  constructor(url: string, fetcher: Fetcher, newSession: (opener: Opener) => SessionChannel) {
     super(url, fetcher);
     this.#newSession = newSession;
   }
@@ -41,9 +44,14 @@ export class DefaultChannel extends HttpChannel {
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
     const isHold = path === '/v3/lease/hold';
     if (path !== '/v3/watch' && !isHold) return yield* super.stream(path, request, context);
-    const shared = this.#shared ?? { session: this.#newSession(), streams: 0 };
+    const { watch, hold } = this.#shared;
+    // A replica holds no leases. Otherwise both kinds share the session that exists.
+    const isOpen = isHold && !hold && (await watch?.session.opens(context));
+    const isAtMember = isOpen && this.#shared.watch?.session.replica === null;
+    const opener = (isHold ? !isAtMember : hold && !watch) ? 'hold' : 'watch';
+    const shared = this.#shared[opener] ?? { session: this.#newSession(opener), streams: 0 };
     // In a Worker, a socket belongs to the request that has opened it.
-    if (!('WebSocketPair' in globalThis)) this.#shared = shared;
+    if (!('WebSocketPair' in globalThis)) this.#shared[opener] = shared;
     const { session } = shared;
     const over = new HangUp(Infinity, context.signal);
     shared.streams++;
@@ -51,7 +59,7 @@ export class DefaultChannel extends HttpChannel {
     onAbort(over.signal, (reason) => {
       // The watch that moves returns at once. Otherwise the session closes when it is idle.
       if (--shared.streams > 0 || reason === MOVED) return;
-      this.#shared = null;
+      this.#shared[opener] = undefined;
       session.close();
     });
     try {
@@ -69,7 +77,10 @@ export class DefaultChannel extends HttpChannel {
         yield answer;
       }
     } catch (error) {
-      if (error !== MOVED) throw error;
+      if (error === MOVED) return;
+      // A deploy closes all sockets at once, and a replica may have had thousands.
+      if (session.replica?.isLost) await sleep(session.replica.reconnectMs, over.signal);
+      throw error;
     } finally {
       over.abort();
     }
@@ -77,12 +88,12 @@ export class DefaultChannel extends HttpChannel {
 
   override close(): void {
     super.close();
-    this.#shared?.session.close();
+    for (const shared of Object.values(this.#shared)) shared?.session.close();
   }
 
   /** The socket may only have been slow, or the network may have returned just after it failed. */
   async #tryAgain(shared: Shared, context: CallContext, over: HangUp): Promise<void> {
     this.#isBlocked = !(await shared.session.opens(context));
-    if (!this.#isBlocked && shared === this.#shared) over.abort(MOVED);
+    if (!this.#isBlocked && Object.values(this.#shared).includes(shared)) over.abort(MOVED);
   }
 }

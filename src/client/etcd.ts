@@ -157,14 +157,22 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   // The platform's WebSocket would bypass whatever the caller's fetch adds, such as a certificate.
   if (transport === 'fetch' || (!transport && fetch && !webSocket)) return newHttp();
   const openAt = webSocket ?? (binding ? socketOpenerOf(binding) : openPlatformSocket);
-  const query = prefer ? `?prefer=${prefer}` : '';
-  const open: typeof openAt = (at, protocols) => openAt(at + query, protocols);
   // The fetch of a binding takes an http URL; a WebSocket takes a ws URL.
   const target = binding ? url : url.replace(/^http/, 'ws');
-  const newSession = () => new SessionChannel(target, open, isClusterUrl(url) ? newHttp() : null);
-  if (!transport) return new DefaultChannel(httpUrl, fetcher, newSession);
+  const newSession = (preferred: string | undefined, http = newHttp()) => {
+    const query = preferred ? `?prefer=${preferred}` : '';
+    const open: typeof openAt = (at, protocols) => openAt(at + query, protocols);
+    return new SessionChannel(target, open, isClusterUrl(url) ? http : null);
+  };
+  // A replica cannot tell whether the cluster has a leader.
+  const ofWatches = prefer === 'reads' && !options.requireLeader ? 'watches' : prefer;
+  if (!transport) {
+    return new DefaultChannel(httpUrl, fetcher, (opener) =>
+      newSession(opener === 'watch' ? ofWatches : prefer),
+    );
+  }
   const http = newHttp();
-  const session = new SessionChannel(target, open, isClusterUrl(url) ? http : null);
+  const session = newSession(prefer, http);
   session.json = http.json.bind(http);
   return session;
 }

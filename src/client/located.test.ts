@@ -22,7 +22,9 @@ test('tells a service binding where the request comes from, and no more', async 
 
 test('asks for a near session if it only carries watches, or if the caller says so', async () => {
   const near = { url: '/session?prefer=reads' };
-  expect(await sent({}, (etcd) => etcd.watch().key('a').create())).toEqual(near);
+  expect(await sent({}, (etcd) => etcd.watch().key('a').create())).toEqual({
+    url: '/session?prefer=watches',
+  });
   const get = (etcd: Etcd) => etcd.get('a');
   expect(await sent({ transport: 'session', prefer: 'reads' }, get)).toEqual(near);
   expect(await sent({ transport: 'session' }, get)).toEqual({ url: '/session' });

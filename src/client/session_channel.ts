@@ -108,6 +108,12 @@ export class SessionChannel implements Channel {
     return welcome.leaderId === welcome.memberId;
   }
 
+  /** Null unless a replica has accepted the last connection. */
+  get replica(): { readonly isLost: boolean; readonly reconnectMs: number } | null {
+    const reconnectMs = this.#connection?.welcome?.replicaReconnectMs;
+    return reconnectMs === undefined ? null : { isLost: this.#live === null, reconnectMs };
+  }
+
   get #live(): ClientSession | null {
     return this.#connection?.over === false ? this.#connection : null;
   }

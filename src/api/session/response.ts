@@ -15,6 +15,8 @@ export interface Welcome {
   readonly memberId: bigint;
   /** 0 if no leader is known. */
   readonly leaderId: bigint;
+  /** Only from a replica: how long the client waits after it has lost the connection. */
+  readonly replicaReconnectMs?: number;
 }
 
 export interface Failure {
@@ -41,7 +43,7 @@ export interface ServerFrame {
 
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { welcome: 10, answer: 18 } as const;
-const WELCOME = { version: 8, clusterId: 16, memberId: 24, leaderId: 32 } as const;
+const WELCOME = { version: 8, clusterId: 16, memberId: 24, leaderId: 32, reconnect: 40 } as const;
 const ANSWER = { id: 8, response: 18, more: 24, failure: 34, isPiece: 40, provenance: 50 } as const;
 const PROVENANCE = { revision: 10, age: 16, source: 26, readLease: 32 } as const;
 const FAILURE = { code: 8, message: 18 } as const;
@@ -62,15 +64,17 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
 
 function readWelcome(reader: WireReader): Welcome {
   const welcome = { version: 0, clusterId: 0n, memberId: 0n, leaderId: 0n };
+  let replicaReconnectMs = 0;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === WELCOME.version) welcome.version = readNumber(reader);
     else if (tag === WELCOME.clusterId) welcome.clusterId = readInteger(reader);
     else if (tag === WELCOME.memberId) welcome.memberId = readInteger(reader);
     else if (tag === WELCOME.leaderId) welcome.leaderId = readInteger(reader);
+    else if (tag === WELCOME.reconnect) replicaReconnectMs = readNumber(reader);
     else skipField(reader, tag);
   }
-  return welcome;
+  return replicaReconnectMs > 0 ? { ...welcome, replicaReconnectMs } : welcome;
 }
 
 function readAnswer(reader: WireReader): Answer {
@@ -131,12 +135,13 @@ function readFailure(reader: WireReader): Failure {
 
 /** Packs responses into frames: responses that are ready at the same time share a frame. */
 export class ServerFrameWriter extends WireWriter {
-  welcome({ version, clusterId, memberId, leaderId }: Welcome): void {
+  welcome({ version, clusterId, memberId, leaderId, replicaReconnectMs = 0 }: Welcome): void {
     const inside = new WireWriter();
     inside.number(WELCOME.version, version);
     inside.integer(WELCOME.clusterId, clusterId);
     inside.integer(WELCOME.memberId, memberId);
     inside.integer(WELCOME.leaderId, leaderId);
+    inside.number(WELCOME.reconnect, replicaReconnectMs);
     this.message(FRAME.welcome, inside.written);
   }
 

@@ -83,12 +83,16 @@ describe('session frames', () => {
 
   it('from servers match the protobuf schema', () => {
     const anyMemberId = fc.bigInt(0n, 2n ** 64n - 1n);
-    const anyWelcome = fc.record({
-      version: fc.nat({ max: 9 }),
-      clusterId: anyMemberId,
-      memberId: anyMemberId,
-      leaderId: anyMemberId,
-    });
+    const anyWelcome = fc.record(
+      {
+        version: fc.nat({ max: 9 }),
+        clusterId: anyMemberId,
+        memberId: anyMemberId,
+        leaderId: anyMemberId,
+        replicaReconnectMs: fc.integer({ min: 1, max: 10_000 }),
+      },
+      { requiredKeys: ['version', 'clusterId', 'memberId', 'leaderId'] },
+    );
     const anyAnswer = fc.record({
       id: anyId,
       response: fc.option(fc.uint8Array({ maxLength: 300 })),
