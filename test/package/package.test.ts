@@ -79,6 +79,11 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['edgetcd']);
   });
 
+  it('contains the manual', () => {
+    const files = (parent: string) => readdirSync(join(parent, 'docs'), { recursive: true }).sort();
+    expect(files(join(directory, 'node_modules', 'edgetcd'))).toEqual(files(root));
+  });
+
   it('has adapters that work on the client, and are no part of it', () => {
     const script = `
       import { EtcdKV } from 'edgetcd/kv';
