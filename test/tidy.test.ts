@@ -474,6 +474,15 @@ describe('determinism', () => {
     expect(found).toEqual([]);
   });
 
+  it('sets the timers of an object in one place, which can tell whether they hold the clock', () => {
+    const inObject = product.filter(
+      (path) => /^src\/(member|transport|v2\/server)\//.test(path) && !path.endsWith('/timers.ts'),
+    );
+    const timer =
+      /\b(set(Timeout|Interval|Immediate)|AbortSignal\.timeout|scheduler\.wait)\(|lib\/timers/;
+    expect(lineOffences(inObject, (line) => timer.exec(line)?.[0] ?? null)).toEqual([]);
+  });
+
   it('keeps nothing mutable at module level', () => {
     // A page of a browser has its modules for itself; objects of a Worker share theirs.
     const shared = product.filter((path) => layerOf(path) !== 'console');

@@ -50,7 +50,7 @@ function link(
   options: LinkOptions,
 ): PeerLink {
   const single: PeerLink = {
-    request: (body) => post(fetcher(), url, headers, body, options.timeoutMs),
+    request: (body) => post(fetcher(), url, headers, body, options),
   };
   return new WebSocketLink(() => upgrade(fetcher(), url, headers, options), single, options);
 }
@@ -60,13 +60,16 @@ async function post(
   url: string,
   headers: Record<string, string>,
   body: Uint8Array,
-  timeoutMs: number,
+  { timeoutMs, after }: LinkOptions,
 ): Promise<Uint8Array> {
+  const late = new AbortController();
+  const waitMs = timeoutMs * timeoutsForWhole(body.length);
+  after(() => late.abort(new Error(`no response within ${waitMs} ms`)), waitMs);
   const response = await fetcher.fetch(url, {
     method: 'POST',
     headers: { 'content-type': 'application/cbor', ...headers },
     body,
-    signal: AbortSignal.timeout(timeoutMs * timeoutsForWhole(body.length)),
+    signal: late.signal,
   });
   // Always read the body: an unread one occupies one of the platform's few connections.
   const answer = new Uint8Array(await response.arrayBuffer());

@@ -92,9 +92,8 @@ export class DiscoveryClient {
     let response: Response;
     let text: string;
     try {
-      const signal = AbortSignal.timeout(timeoutMs);
       const headers = { ...this.#headers, ...init.headers };
-      response = await this.#fetch(`${this.#url}${path}`, { ...init, headers, signal });
+      response = await this.#fetch(`${this.#url}${path}`, { ...init, headers }, timeoutMs);
       text = await boundedText(response);
     } catch (error) {
       throw new Unreachable(messageOf(error));

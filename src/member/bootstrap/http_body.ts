@@ -2,7 +2,7 @@ import { limits } from '../../config.ts';
 import { concatBytes, textOf } from '../../lib/bytes.ts';
 
 /** The part of `fetch` that the bootstrap needs. A service binding has it too. */
-export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+export type Fetch = (url: string, init: RequestInit, timeoutMs: number) => Promise<Response>;
 
 /**
  * Reads the body of a response as text. Its size is limited, because the server may be any.

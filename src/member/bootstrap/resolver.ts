@@ -51,10 +51,8 @@ export class DnsOverHttps implements Resolver {
     const url = new URL(this.#url);
     url.searchParams.set('name', name);
     url.searchParams.set('type', type);
-    const response = await this.#fetch(url.href, {
-      headers: { accept: 'application/dns-json' },
-      signal: AbortSignal.timeout(limits.dnsTimeoutMs),
-    });
+    const headers = { accept: 'application/dns-json' };
+    const response = await this.#fetch(url.href, { headers }, limits.dnsTimeoutMs);
     const text = await boundedText(response);
     if (!response.ok) throw new Error(`lookup ${name}: the resolver answered ${response.status}`);
     const answer: unknown = JSON.parse(text);
@@ -69,7 +67,7 @@ export class DnsOverHttps implements Resolver {
 }
 
 /** The resolver of the process around the member, by its binding. Null on Cloudflare. */
-export function boundResolver(binding: Fetcher | undefined): Resolver | null {
+export function boundResolver(binding: Fetch | undefined): Resolver | null {
   if (binding === undefined) return null;
-  return new DnsOverHttps(BINDING_URL, (url, init) => binding.fetch(url, init));
+  return new DnsOverHttps(BINDING_URL, binding);
 }

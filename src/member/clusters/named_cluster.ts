@@ -30,7 +30,6 @@ import type {
 import { objectsIn } from '../../api/placement/jurisdiction.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
-import { pause } from '../../lib/timers.ts';
 import { currentAuth } from '../../state/auth/initial_auth.ts';
 import { hasReadLeases } from '../../state/seal.ts';
 import { TABLES } from '../../state/table_store.ts';
@@ -73,6 +72,7 @@ export interface ClusterObject {
   /** That member while it serves. */
   server(): Pick<RunningMember, 'environment' | 'machine'> | null;
   nowMs(): number;
+  sleep(ms: number): Promise<void>;
   /** Ends this instance once the response is sent. */
   restart(reason: string): void;
 }
@@ -262,7 +262,7 @@ export class NamedCluster implements NamedEnvironment {
     if (known.record === null && kind === 'create') {
       // A token has only the second of its issue, and one from that of the deletion is invalid.
       const sinceMs = this.#object.nowMs() - Math.floor((known.deletedMs ?? 0) / 1_000) * 1_000;
-      if (sinceMs < 1_000) await pause(Math.min(1_000 - sinceMs, 1_000));
+      if (sinceMs < 1_000) await this.#object.sleep(Math.min(1_000 - sinceMs, 1_000));
       known = await register(known.deletion);
     }
     if (known.record === null) return { outcome: 'wasDeleted', deletedMs: known.deletedMs ?? 0 };
@@ -394,7 +394,8 @@ export class NamedCluster implements NamedEnvironment {
   #outlastReadLeases(): Promise<void> | null {
     const { sql } = this.#object;
     if (!hasReadLeases(new SqlTableStore(sql, this.#meta, TABLES))) return null;
-    const setTimer = (callback: () => void, ms: number) => void pause(ms).then(callback);
+    const setTimer = (callback: () => void, ms: number) =>
+      void this.#object.sleep(ms).then(callback);
     return outlastReadLeases({ databaseClockMs: databaseClock(sql), setTimer });
   }
 
@@ -412,7 +413,7 @@ export class NamedCluster implements NamedEnvironment {
         .cluster(request)
         .catch(() => null);
       if (reply?.outcome === 'absent') return;
-      await pause(RESTART_MS);
+      await this.#object.sleep(RESTART_MS);
     }
     throw new Error(`${member} could not be deleted`);
   }
@@ -454,7 +455,7 @@ export class NamedCluster implements NamedEnvironment {
     const name = directoryObject(this.#role.deployment);
     const open = () => objectsIn(bindings.MEMBER, jurisdictionOf(bindings)).getByName(name);
     try {
-      return await callDirectory(open, request, () => pause(RESTART_MS));
+      return await callDirectory(open, request, () => this.#object.sleep(RESTART_MS));
     } catch (error) {
       throw new Error(`the directory of clusters: ${messageOf(error)}`);
     }

@@ -124,3 +124,29 @@ it('the object is active while a timer is pending', () => {
   vi.advanceTimersByTime(1_000);
   expect(rig.active.ms).toBe(100);
 });
+
+describe('a reading of the clock', () => {
+  it('is trusted only before the earliest pending timer', () => {
+    const rig = new Rig();
+    let heldMs = 9;
+    const timers = new Timers(() => heldMs, rig.active);
+    const cancelFirst = timers.schedule(() => {}, 1);
+    timers.after(() => {}, 11);
+    expect(timers.trustedNowMs()).toBe(9);
+    heldMs = 10;
+    expect(timers.trustedNowMs()).toBeNull();
+    cancelFirst();
+    expect(timers.trustedNowMs()).toBe(10);
+    heldMs = 20;
+    expect(timers.trustedNowMs()).toBeNull();
+  });
+
+  it('is not trusted in the event of a timer, which still holds the clock', async () => {
+    const { timers } = new Rig();
+    const reading = timers.sleep(10).then(() => timers.trustedNowMs());
+    await vi.advanceTimersByTimeAsync(10);
+    expect(await reading).toBeNull();
+    vi.advanceTimersByTime(1);
+    expect(timers.trustedNowMs()).toBe(11);
+  });
+});

@@ -1,15 +1,24 @@
 import type { ActiveTime } from './active_time.ts';
 
-/** The timers of one member. At most one alarm is set; one that fires early is harmless. */
+/** Calls back after that time. @returns the function that cancels the timer */
+export type Schedule = (callback: () => void, ms: number) => () => void;
+
+/**
+ * All timers of one object. The platform's clock does not pass a pending timer, so only the owner
+ * of all timers can tell whether a reading is current. test/tidy.test.ts finds any other timer.
+ * At most one alarm is set; one that fires early is harmless.
+ */
 export class Timers {
   readonly #nowMs: () => number;
   readonly #active: Pick<ActiveTime, 'begin' | 'end'>;
   /** When each pending timer is due. */
   readonly #dueMs = new Map<ReturnType<typeof setTimeout>, number>();
+  /** No pending timer is due before this time. */
+  #earliestMs = Number.POSITIVE_INFINITY;
   /** When the timer that ran last was due. It also holds the promises that it resolves. */
   #ranMs = Number.NEGATIVE_INFINITY;
   #armedAtMs: number | null = null;
-  #handle: ReturnType<typeof setTimeout> | null = null;
+  #cancelAlarm: (() => void) | null = null;
 
   /** @param active counts the time while a timer is pending */
   constructor(nowMs: () => number, active: Pick<ActiveTime, 'begin' | 'end'>) {
@@ -25,24 +34,51 @@ export class Timers {
   set(atMs: number | null, callback: () => void): void {
     if (atMs === null) return this.#disarm();
     if (this.#armedAtMs !== null && this.#armedAtMs <= atMs) return;
-    const replaced = this.#handle;
+    const cancelReplaced = this.#cancelAlarm;
     this.#armedAtMs = atMs;
-    this.#handle = this.#start(
+    this.#cancelAlarm = this.#start(
       () => {
-        this.#handle = null;
+        this.#cancelAlarm = null;
         this.#armedAtMs = null;
         callback();
       },
       Math.max(0, atMs - this.#nowMs()),
     );
-    if (replaced !== null) this.#cancel(replaced);
+    cancelReplaced?.();
   }
 
   /** See `trustedNowMs` in environment.ts. */
   trustedNowMs(): number | null {
     const nowMs = this.#nowMs();
-    for (const dueMs of this.#dueMs.values()) if (dueMs <= nowMs) return null;
-    return nowMs > this.#ranMs ? nowMs : null;
+    if (nowMs >= this.#earliestMs) {
+      this.#earliestMs = Number.POSITIVE_INFINITY;
+      for (const dueMs of this.#dueMs.values())
+        this.#earliestMs = Math.min(this.#earliestMs, dueMs);
+    }
+    return nowMs > this.#ranMs && nowMs < this.#earliestMs ? nowMs : null;
+  }
+
+  /** Unlike the other timers, this one does not count as active time. */
+  readonly schedule: Schedule = (callback, ms) => {
+    const dueMs = this.#nowMs() + ms;
+    const handle = setTimeout(() => {
+      this.#dueMs.delete(handle);
+      this.#ranMs = dueMs;
+      callback();
+    }, ms);
+    this.#dueMs.set(handle, dueMs);
+    this.#earliestMs = Math.min(this.#earliestMs, dueMs);
+    return () => {
+      clearTimeout(handle);
+      this.#dueMs.delete(handle);
+    };
+  };
+
+  /** Like `AbortSignal.timeout`, which is a timer too. */
+  timeoutSignal(ms: number): AbortSignal {
+    const late = new AbortController();
+    this.schedule(() => late.abort(new Error(`no response within ${ms} ms`)), ms);
+    return late.signal;
   }
 
   after(callback: () => void, ms: number): void {
@@ -60,12 +96,9 @@ export class Timers {
     this.#start(callback, 0);
   }
 
-  #start(callback: () => void, ms: number): ReturnType<typeof setTimeout> {
+  #start(callback: () => void, ms: number): () => void {
     this.#active.begin();
-    const dueMs = this.#nowMs() + ms;
-    const handle = setTimeout(() => {
-      this.#dueMs.delete(handle);
-      this.#ranMs = dueMs;
+    const cancel = this.schedule(() => {
       try {
         callback();
       } finally {
@@ -73,19 +106,15 @@ export class Timers {
         this.#active.end();
       }
     }, ms);
-    this.#dueMs.set(handle, dueMs);
-    return handle;
+    return () => {
+      cancel();
+      this.#active.end();
+    };
   }
 
   #disarm(): void {
-    if (this.#handle !== null) this.#cancel(this.#handle);
-    this.#handle = null;
+    this.#cancelAlarm?.();
+    this.#cancelAlarm = null;
     this.#armedAtMs = null;
-  }
-
-  #cancel(handle: ReturnType<typeof setTimeout>): void {
-    clearTimeout(handle);
-    this.#dueMs.delete(handle);
-    this.#active.end();
   }
 }

@@ -42,7 +42,9 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   #cluster: NamedCluster | null = null;
   #opening: Promise<void> | null = null;
   #isOpen = false;
-  readonly #eventLoopYield = new EventLoopYield((callback) => void setTimeout(callback, 0));
+  readonly #eventLoopYield = new EventLoopYield((callback) => {
+    this.#lifecycle.platform.schedule(callback, 0);
+  });
 
   constructor(ctx: DurableObjectState, env: MemberBindings) {
     super(ctx, env);
@@ -81,6 +83,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       call: (...call) => this.call(...call),
       server: () => lifecycle.server,
       nowMs: () => Date.now(),
+      sleep: (ms) => new Promise((resolve) => lifecycle.platform.schedule(resolve, ms)),
       restart: (reason) => {
         lifecycle.streams.stop();
         lifecycle.platform.restart(reason);

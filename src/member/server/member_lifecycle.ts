@@ -50,7 +50,7 @@ export class MemberLifecycle implements Host, Instance {
     this.platform = new ObjectPlatform(ctx);
     this.meter = this.platform.meter;
     this.data = new MemberData(this.platform, this);
-    this.streams = new StreamEndpoint(ctx, () => this.#checkCurrent(), this.platform.nowMs);
+    this.streams = new StreamEndpoint(ctx, () => this.#checkCurrent(), this.platform);
   }
 
   get active(): ActiveTime {

@@ -3,6 +3,7 @@ import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
 import type { SignedTokens } from '../auth/signed_tokens.ts';
+import type { Fetch } from '../bootstrap/http_body.ts';
 import { boundResolver } from '../bootstrap/resolver.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { MemberConfig } from '../config/member_config.ts';
@@ -15,7 +16,7 @@ import { databaseClock } from '../platform/database_clock.ts';
 import { logger } from '../platform/logger.ts';
 import { hasDatabase } from '../platform/object_name.ts';
 import { cryptoRandom, monotonicClock } from '../platform/platform.ts';
-import { Timers } from '../platform/timers.ts';
+import { type Schedule, Timers } from '../platform/timers.ts';
 import { ConditionLog } from './condition_log.ts';
 import type { EtcdServer } from './etcd_server.ts';
 import { instrumented } from './instrumented_disk.ts';
@@ -54,6 +55,7 @@ export class ObjectPlatform {
   readonly meter: MetricsRecorder;
   readonly after = (callback: () => void, ms: number) => this.#timers.after(callback, ms);
   readonly trustedNowMs = () => this.#timers.trustedNowMs();
+  readonly schedule: Schedule = (callback, ms) => this.#timers.schedule(callback, ms);
   /** Resolves when everything written so far is durable. */
   readonly sync = () => this.ctx.storage.sync();
   readonly #timers: Timers;
@@ -70,7 +72,7 @@ export class ObjectPlatform {
   /** Ends this instance, by default once the response is sent. The platform starts the next one. */
   restart(reason: string, afterMs = RESPONSE_MS): void {
     // Not a timer that counts as active time, whose end would write to the storage afterwards.
-    setTimeout(() => this.ctx.abort(reason), afterMs);
+    this.schedule(() => this.ctx.abort(reason), afterMs);
   }
 
   /**
@@ -89,6 +91,11 @@ export class ObjectPlatform {
     return true;
   }
 
+  #timed(fetcher: { fetch(url: string, init: RequestInit): Promise<Response> }): Fetch {
+    return (url, init, ms) =>
+      fetcher.fetch(url, { ...init, signal: this.#timers.timeoutSignal(ms) });
+  }
+
   /** What a member uses before it runs. */
   joinEnvironment(
     { settings, bindings, disk: { meta, state } }: OpenData,
@@ -103,8 +110,8 @@ export class ObjectPlatform {
       meta,
       state,
       log,
-      resolver: boundResolver(bindings.RESOLVER),
-      fetch: (url, init) => fetch(url, init),
+      resolver: boundResolver(bindings.RESOLVER && this.#timed(bindings.RESOLVER)),
+      fetch: this.#timed(globalThis),
       connect: (peer) => connectPeer(peer, settings, bindings, after, mayUsePieces),
       nowMs: this.nowMs,
       sleep: (ms) => this.#timers.sleep(ms),

@@ -81,7 +81,7 @@ export class ClientSocket implements SocketClient {
   /** Begins the method, or continues it from the saved state. */
   start(service: SocketService, attached: Attachment | null): void {
     this.#service = service;
-    const sink = new WebSocketSink(this.socket, () => service.nowMs());
+    const sink = new WebSocketSink(this.socket, () => service.nowMs(), service.streams.schedule);
     this.#sink = sink;
     const method = methodOf(this.#path);
     if (method === undefined) return sink.answer('Not Found');

@@ -4,7 +4,7 @@ import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { utf8 } from '../../lib/bytes.ts';
 import { ClientSockets } from './client_sockets.ts';
-import { ANYBODY, StreamingMember } from './fake_service.ts';
+import { ANYBODY, StreamingMember, schedule } from './fake_service.ts';
 import { SessionRegistry } from './session_registry.ts';
 import { StreamRegistry } from './stream_registry.ts';
 import { WebSocketSink } from './websocket_sink.ts';
@@ -56,10 +56,10 @@ class Platform {
   /** An instance of the member, by default running. */
   instance({ running = true } = {}) {
     const member = new StreamingMember();
-    const sockets = new ClientSockets(this);
+    const sockets = new ClientSockets(this, schedule);
     const calls: { body: string; signal: AbortSignal; answer: (reply: string) => void }[] = [];
     const { dispatcher } = member;
-    const streams = new StreamRegistry(dispatcher);
+    const streams = new StreamRegistry(dispatcher, schedule);
     dispatcher.call = (_path, body, _context, signal) =>
       new Promise<CallReply>((resolve) => {
         const answer = (text: string) =>
@@ -251,7 +251,7 @@ describe('hibernation', () => {
 describe('the buffered bytes of a WebSocket', () => {
   it('are estimated from the throughput of a connection', () => {
     let now = 0;
-    const sink = new WebSocketSink(new FakeSocket(), () => now);
+    const sink = new WebSocketSink(new FakeSocket(), () => now, schedule);
     sink.frame('a'.repeat(limits.socketBytesPerSecond));
     expect(sink.bufferedBytes).toBeGreaterThanOrEqual(limits.socketBytesPerSecond);
     let drained = false;

@@ -2,6 +2,7 @@ import { SESSION_PATH } from '../../api/session/methods.ts';
 import type { StreamCall } from '../../api/stream_call.ts';
 import { limits } from '../../config.ts';
 import type { SocketPings } from '../environment.ts';
+import type { Schedule } from '../platform/timers.ts';
 import {
   type Attachment,
   ClientSocket,
@@ -32,11 +33,13 @@ export class ClientSockets implements SocketPings {
   readonly #dirty = new Set<SocketClient>();
   /** Messages that arrived before the member started. */
   readonly #early = new Map<WebSocket, (string | ArrayBuffer)[]>();
-  #saving: ReturnType<typeof setTimeout> | null = null;
+  readonly #schedule: Schedule;
+  #isSaveDue = false;
   #service: SocketService | null = null;
 
   /** Finds the sockets of an earlier instance. They continue at `start`. */
-  constructor(platform: Hibernation) {
+  constructor(platform: Hibernation, schedule: Schedule) {
+    this.#schedule = schedule;
     this.#platform = platform;
     for (const socket of platform.getWebSockets(TAG)) {
       const attached = attachmentOf(socket);
@@ -124,11 +127,12 @@ export class ClientSockets implements SocketPings {
     if (this.#dirty.has(client)) return;
     this.#dirty.add(client);
     attach(client, client.provisional());
-    this.#saving ??= setTimeout(() => this.#save(), limits.socketSaveMs);
+    if (!this.#isSaveDue) this.#schedule(() => this.#save(), limits.socketSaveMs);
+    this.#isSaveDue = true;
   }
 
   #save(): void {
-    this.#saving = null;
+    this.#isSaveDue = false;
     const dirty = [...this.#dirty];
     this.#dirty.clear();
     for (const client of dirty) attach(client, client.attachment());

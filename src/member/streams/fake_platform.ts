@@ -3,7 +3,7 @@ import { ClientFrameWriter, type Hello, type Operation } from '../../api/session
 import { decodeServerFrame } from '../../api/session/response.ts';
 import type { OnResponse } from '../rpc/dispatch.ts';
 import { ClientSockets } from './client_sockets.ts';
-import { StreamingMember } from './fake_service.ts';
+import { StreamingMember, schedule } from './fake_service.ts';
 import { SessionRegistry } from './session_registry.ts';
 import { StreamRegistry } from './stream_registry.ts';
 
@@ -75,14 +75,14 @@ export class Platform {
   instance() {
     const member = new StreamingMember();
     const calls: Call[] = [];
-    const streams = new StreamRegistry(member.dispatcher);
+    const streams = new StreamRegistry(member.dispatcher, schedule);
     const { dispatcher } = member;
     dispatcher.begin = (_codec, path, body, { token, timeoutMs }, signal, onResponse) => {
       const [request, done] = [body as Uint8Array, onResponse as Call['done']];
       calls.push({ path, request, signal: signal ?? null, token, timeoutMs, done });
       return { user: null };
     };
-    const sockets = new ClientSockets(this);
+    const sockets = new ClientSockets(this, schedule);
     const sessions = new SessionRegistry();
     const nowMs = () => member.environment.nowMs();
     const start = () => sockets.start({ dispatcher, streams, sessions, nowMs });

@@ -10,6 +10,7 @@ import { Watch, type WatchRequestSchema, WatchResponseSchema } from '../../api/g
 import { must } from '../../lib/assert.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { ActiveTime } from '../platform/active_time.ts';
+import type { Schedule } from '../platform/timers.ts';
 import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { routesOf } from '../rpc/routes.ts';
 import { type ResponseSink, type StreamRoute, stream } from '../rpc/service.ts';
@@ -100,5 +101,11 @@ export class StreamingMember extends FakeMember implements Host {
     throw error;
   }
 }
+
+/** Timers on the test's clock, real or fake. */
+export const schedule: Schedule = (callback, ms) => {
+  const handle = setTimeout(callback, ms);
+  return () => clearTimeout(handle);
+};
 
 export const ANYBODY: CallContext = { token: null, timeoutMs: null, requireLeader: false };

@@ -5,6 +5,7 @@ import { type WatchResponse, WatchResponseSchema } from '../../api/gen/rpc_pb.ts
 import { encodeJson } from '../../api/json/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { schedule } from './fake_service.ts';
 import { HttpSink, jsonLines } from './http_sink.ts';
 import { serverSentEvents } from './server_sent_events.ts';
 import { SessionSink } from './session_sink.ts';
@@ -70,7 +71,11 @@ describe.each([
 ])('the parts of a response %s', (_name, bytesMax, expected) => {
   it('on a WebSocket', () => {
     const sent: string[] = [];
-    const sink = new WebSocketSink({ send: (text) => sent.push(text), close: () => {} }, () => 0);
+    const sink = new WebSocketSink(
+      { send: (text) => sent.push(text), close: () => {} },
+      () => 0,
+      schedule,
+    );
     for (const part of PARTS) sink.sendPart(part, false, bytesMax);
     expect(sent).toEqual(expected.map((each) => `{"result":${jsonOf(each)}}`));
   });

@@ -6,6 +6,7 @@ import { decodeJsonNext } from '../../api/json/json.ts';
 import type { Method } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
+import type { Schedule } from '../platform/timers.ts';
 import { type Dispatcher, JSON_CODEC, measured, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
 import type { StreamSink } from './stream_sink.ts';
@@ -16,6 +17,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The registry of a member's streams. */
 export interface StreamOwner {
   readonly dispatcher: Dispatcher;
+  readonly schedule: Schedule;
   /** How much a stream may buffer. */
   readonly bufferBytesMax: number;
   /** The stream has begun, and counts as open. */
@@ -47,7 +49,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   readonly #owner: StreamOwner;
   readonly #dispatcher: Dispatcher;
   #session: StreamSession | null = null;
-  #deadline: ReturnType<typeof setTimeout> | null = null;
+  #cancelDeadline: (() => void) | null = null;
   /** The number of requests that the session has received. */
   #requests = 0;
   /** Deferred calls of a client that is not authenticated yet; null after that. */
@@ -225,7 +227,8 @@ export class ServerStream implements ResponseSink, WatchTransport {
     const { timeoutMs } = this.context;
     if (timeoutMs !== null && timeoutMs < TIMER_MS_MAX) {
       if (timeoutMs <= 0) return this.end(EtcdError.of('deadlineExceeded'));
-      this.#deadline = setTimeout(() => this.end(EtcdError.of('deadlineExceeded')), timeoutMs);
+      const late = () => this.end(EtcdError.of('deadlineExceeded'));
+      this.#cancelDeadline = this.#owner.schedule(late, timeoutMs);
     }
     this.#guarded(() => {
       const session = open();
@@ -293,8 +296,8 @@ export class ServerStream implements ResponseSink, WatchTransport {
   #finish(code: Code): void {
     if (this.#over) return;
     this.#over = true;
-    if (this.#deadline !== null) clearTimeout(this.#deadline);
-    this.#deadline = null;
+    this.#cancelDeadline?.();
+    this.#cancelDeadline = null;
     this.#owner.closed(this, code);
     this.#guarded(() => this.#session?.closed());
   }

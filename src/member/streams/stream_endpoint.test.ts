@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { limits } from '../../config.ts';
-import { StreamingMember } from './fake_service.ts';
+import { StreamingMember, schedule } from './fake_service.ts';
 import { StreamEndpoint } from './stream_endpoint.ts';
 
 /** A socket of an earlier instance, with a watch that this instance continues. */
@@ -34,7 +34,7 @@ it('a superseded instance ignores messages of clients', () => {
     if (isReplaced) throw new Error('replaced');
   };
   let nowMs = 0;
-  const streams = new StreamEndpoint(platform, checkCurrent, () => nowMs);
+  const streams = new StreamEndpoint(platform, checkCurrent, { nowMs: () => nowMs, schedule });
   streams.start(member.dispatcher, null);
   const { service } = member;
   service.onReceive = () => service.send(3n);

@@ -6,6 +6,7 @@ import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { textOf } from '../../lib/bytes.ts';
 import type { SocketPings } from '../environment.ts';
+import type { Schedule } from '../platform/timers.ts';
 import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/dispatch.ts';
 import { ClientSockets, type Hibernation } from './client_sockets.ts';
 import { type Format, HttpSink, jsonLines } from './http_sink.ts';
@@ -40,21 +41,27 @@ export class StreamEndpoint {
   readonly #sockets: ClientSockets;
   readonly #checkCurrent: () => void;
   readonly #nowMs: () => number;
+  readonly #schedule: Schedule;
   /** The next message after this time makes the instance check that it is current. */
   #checkMs = 0;
   #running: RunningStreams | null = null;
   readonly #waits = new Set<StreamingResponse>();
 
   /** @param checkCurrent throws in an instance of the object that another one has replaced */
-  constructor(platform: Hibernation, checkCurrent: () => void, nowMs: () => number) {
+  constructor(
+    platform: Hibernation,
+    checkCurrent: () => void,
+    { nowMs, schedule }: { nowMs: () => number; schedule: Schedule },
+  ) {
+    this.#schedule = schedule;
     this.#checkCurrent = checkCurrent;
     this.#nowMs = nowMs;
-    this.#sockets = new ClientSockets(platform);
+    this.#sockets = new ClientSockets(platform, schedule);
   }
 
   /** The member has started: accepts streams, and continues those of hibernating sockets. */
   start(dispatcher: Dispatcher, keys: KeysWaiter | null): void {
-    const streams = new StreamRegistry(dispatcher);
+    const streams = new StreamRegistry(dispatcher, this.#schedule);
     const sessions = new SessionRegistry();
     this.#running = { dispatcher, streams, keys };
     this.#sockets.start({ dispatcher, streams, sessions, nowMs: this.#nowMs });

@@ -4,7 +4,7 @@ import { Code, EtcdError } from '../../api/error.ts';
 import { methodOf } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
-import { ANYBODY, StreamingMember } from './fake_service.ts';
+import { ANYBODY, StreamingMember, schedule } from './fake_service.ts';
 import { FakeOutlet } from './fake_sink.ts';
 import { StreamRegistry } from './stream_registry.ts';
 
@@ -15,7 +15,7 @@ const CREATE = '{"create_request":{"key":"YQ=="}}';
 
 function setUp(streamsMax = 10, requestsPerSecondMax = Number.POSITIVE_INFINITY) {
   const member = new StreamingMember({ streamsMax, requestsPerSecondMax });
-  const streams = new StreamRegistry(member.dispatcher);
+  const streams = new StreamRegistry(member.dispatcher, schedule);
   const open = (context: CallContext = ANYBODY, method = WATCH) => {
     const sink = new FakeOutlet();
     const stream = streams.open(method, context, sink);

@@ -2,6 +2,7 @@ import type { CallContext } from '../../api/call.ts';
 import { type Code, EtcdError } from '../../api/error.ts';
 import type { Method } from '../../api/methods.ts';
 import { limits } from '../../config.ts';
+import type { Schedule } from '../platform/timers.ts';
 import type { Dispatcher, ServingMember } from '../rpc/dispatch.ts';
 import type { StreamRoute } from '../rpc/service.ts';
 import { ServerStream, type StreamOwner } from './server_stream.ts';
@@ -21,6 +22,7 @@ export interface Heartbeat {
  */
 export class StreamRegistry implements StreamOwner {
   readonly dispatcher: Dispatcher;
+  readonly schedule: Schedule;
   readonly #member: ServingMember;
   readonly #open = new Set<ServerStream>();
   readonly #beating = new Set<Heartbeat>();
@@ -31,10 +33,11 @@ export class StreamRegistry implements StreamOwner {
   #bufferedBytes = 0;
   /** Called when the buffers are no longer crowded. */
   readonly #awaitingRoom = new Set<() => void>();
-  #sweeping: ReturnType<typeof setTimeout> | null = null;
-  #leaderless: ReturnType<typeof setTimeout> | null = null;
+  #cancelSweep: (() => void) | null = null;
+  #cancelLeaderless: (() => void) | null = null;
 
-  constructor(dispatcher: Dispatcher) {
+  constructor(dispatcher: Dispatcher, schedule: Schedule) {
+    this.schedule = schedule;
     this.dispatcher = dispatcher;
     this.#member = dispatcher.member;
     this.leaderChanged();
@@ -96,14 +99,14 @@ export class StreamRegistry implements StreamOwner {
   /** The member has found or lost the leader. */
   leaderChanged(): void {
     if (this.#hasLeader || !this.#member.quorumCheck) {
-      if (this.#leaderless !== null) clearTimeout(this.#leaderless);
-      this.#leaderless = null;
+      this.#cancelLeaderless?.();
+      this.#cancelLeaderless = null;
       return;
     }
     const { electionTimeoutMs } = this.#member.environment.config;
     const ms = limits.streamLeaderLossElections * electionTimeoutMs;
-    this.#leaderless ??= setTimeout(() => {
-      this.#leaderless = null;
+    this.#cancelLeaderless ??= this.schedule(() => {
+      this.#cancelLeaderless = null;
       for (const stream of [...this.#requiringLeader.keys()]) stream.end(EtcdError.of('noLeader'));
     }, ms);
   }
@@ -111,11 +114,11 @@ export class StreamRegistry implements StreamOwner {
   /** The member stops: ends all streams and timers. Clients may connect to another member. */
   stop(): void {
     for (const stream of [...this.#open]) stream.end(EtcdError.of('stopped'));
-    if (this.#leaderless !== null) clearTimeout(this.#leaderless);
-    this.#leaderless = null;
-    if (this.#sweeping === null) return;
-    clearTimeout(this.#sweeping);
-    this.#sweeping = null;
+    this.#cancelLeaderless?.();
+    this.#cancelLeaderless = null;
+    if (this.#cancelSweep === null) return;
+    this.#cancelSweep();
+    this.#cancelSweep = null;
     this.dispatcher.host.active.end();
   }
 
@@ -226,7 +229,7 @@ export class StreamRegistry implements StreamOwner {
 
   /** @param leftMs until clients are disconnected, so that they cannot hold up the others */
   #awaitRoom(leftMs: number): void {
-    setTimeout(() => {
+    this.schedule(() => {
       const largest = this.#crowding();
       if (largest !== null) {
         if (leftMs <= 0) largest.sink.cutOff();
@@ -239,10 +242,10 @@ export class StreamRegistry implements StreamOwner {
   }
 
   #sweepLater(): void {
-    if (this.#sweeping !== null) return;
+    if (this.#cancelSweep !== null) return;
     this.dispatcher.host.active.begin();
-    this.#sweeping = setTimeout(() => {
-      this.#sweeping = null;
+    this.#cancelSweep = this.schedule(() => {
+      this.#cancelSweep = null;
       const nowMs = this.#member.environment.nowMs();
       for (const each of [...this.#beating]) each.sendHeartbeat(nowMs);
       for (const stream of this.#open) stream.confirmAdmission();

@@ -5,6 +5,7 @@ import type { WatchResponse } from '../../api/gen/rpc_pb.ts';
 import { encodeJson } from '../../api/json/json.ts';
 import { limits } from '../../config.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import type { Schedule } from '../platform/timers.ts';
 import { HeldParts, JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
 import type { StreamSink } from './stream_sink.ts';
 
@@ -39,11 +40,13 @@ export interface SocketEnd {
 export class WebSocketSink implements StreamSink {
   readonly #socket: SocketEnd;
   readonly #nowMs: () => number;
+  readonly #schedule: Schedule;
   readonly #held = new HeldParts<string>();
   #reckonedBytes = 0;
   #reckonedAtMs: number;
 
-  constructor(socket: SocketEnd, nowMs: () => number) {
+  constructor(socket: SocketEnd, nowMs: () => number, schedule: Schedule) {
+    this.#schedule = schedule;
     this.#socket = socket;
     this.#nowMs = nowMs;
     this.#reckonedAtMs = nowMs();
@@ -97,7 +100,7 @@ export class WebSocketSink implements StreamSink {
 
   drained(callback: () => void): void {
     const tooMany = this.bufferedBytes - limits.streamHighWaterBytes;
-    setTimeout(callback, Math.max(0, (tooMany / limits.socketBytesPerSecond) * 1000));
+    this.#schedule(callback, Math.max(0, (tooMany / limits.socketBytesPerSecond) * 1000));
   }
 
   /** Sends the response of a unary method, which has no frame around it, and closes. */

@@ -1,6 +1,5 @@
 import { proxyLimits } from '../../config/proxy.ts';
 import { DiscoveryClient } from '../../member/bootstrap/discovery_client.ts';
-import type { Fetch } from '../../member/bootstrap/http_body.ts';
 import type { Lookup } from '../supervisor/system_resolver.ts';
 import { type MemberList, originOf, type Search } from './member_list.ts';
 
@@ -97,8 +96,14 @@ function hasPath(url: string): boolean {
 }
 
 /** The peer URLs that members have registered, oldest first; none if the service does not say. */
-export async function peersByToken(url: string, send: Fetch = fetch): Promise<readonly string[]> {
-  const registry = await new DiscoveryClient(url, send).get('').catch(() => null);
+export async function peersByToken(
+  url: string,
+  send: (url: string, init: RequestInit) => Promise<Response> = fetch,
+): Promise<readonly string[]> {
+  const client = new DiscoveryClient(url, (to, init, ms) =>
+    send(to, { ...init, signal: AbortSignal.timeout(ms) }),
+  );
+  const registry = await client.get('').catch(() => null);
   const nodes = [...(registry?.node.nodes ?? [])].sort((a, b) => a.createdIndex - b.createdIndex);
   // Each value is a list of name=url, in which the name may repeat.
   const pairs = nodes.flatMap(({ value }) => value.split(','));
