@@ -21,7 +21,7 @@ async function round(seed: number): Promise<number> {
   // A slow round is not a failure.
   const time = ['--testTimeout', '600000'];
   const options = ['--config', 'test/vitest.config.ts', '--reporter', 'dot', ...time];
-  const env = { ...process.env, PROPERTY_SEED: String(seed) };
+  const env = { ...process.env, ALL_CASES: 'yes', PROPERTY_SEED: String(seed) };
   const tests = spawn(process.execPath, [vitest, 'run', ...options, ...files], {
     cwd: root,
     env,
@@ -36,7 +36,8 @@ for (let rounds = 1; performance.now() < endMs; rounds++) {
   const seed = Math.floor(Math.random() * 2 ** 31);
   const code = await round(seed);
   if (code !== 0) {
-    console.error(`round ${rounds} failed: PROPERTY_SEED=${seed} npm test shows it again`);
+    const command = `ALL_CASES=yes PROPERTY_SEED=${seed} npm test`;
+    console.error(`round ${rounds} failed: ${command} shows it again`);
     process.exit(code);
   }
   console.log(`round ${rounds} held, with seed ${seed}`);

@@ -248,17 +248,26 @@ const code = files.filter((path) => isCode(path) && /^(src|test|bench|examples)\
 /** The product's code: src without its tests. */
 const product = code.filter((path) => path.startsWith('src/') && !isTest(path));
 
+const PARSING = {
+  languageVersion: ts.ScriptTarget.ES2022,
+  jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+};
+
 const parsed = new Map<string, ts.SourceFile>();
 function parse(path: string): ts.SourceFile {
   const known = parsed.get(path);
   if (known !== undefined) return known;
-  const source = ts.createSourceFile(path, read(path), ts.ScriptTarget.ES2022, true);
+  const source = ts.createSourceFile(path, read(path), PARSING, true);
   parsed.set(path, source);
   return source;
 }
 
-function nodesOf(source: ts.SourceFile): ts.Node[] {
+const nodes = new Map<ts.SourceFile, ts.Node[]>();
+function nodesOf(source: ts.SourceFile): readonly ts.Node[] {
+  const known = nodes.get(source);
+  if (known !== undefined) return known;
   const all: ts.Node[] = [];
+  nodes.set(source, all);
   const visit = (at: ts.Node): void => {
     all.push(at);
     ts.forEachChild(at, visit);
@@ -278,10 +287,12 @@ function offences(
 ): string[] {
   return paths.flatMap((path) => {
     const source = parse(path);
-    return nodesOf(source).flatMap((at) => {
+    const found: string[] = [];
+    for (const at of nodesOf(source)) {
       const text = what(at, source);
-      return text === null ? [] : [`${path}:${lineOf(source, at)}: ${text}`];
-    });
+      if (text !== null) found.push(`${path}:${lineOf(source, at)}: ${text}`);
+    }
+    return found;
   });
 }
 

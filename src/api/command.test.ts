@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { limits } from '../config.ts';
 import { concatBytes } from '../lib/bytes.ts';
+import { cases } from '../lib/cases.test-util.ts';
 import { anyMessage } from './arbitrary.test-util.ts';
 import {
   decodeAnyCommand,
@@ -37,7 +38,7 @@ describe('encodeCommand', () => {
       fc.property(fc.oneof(anyCommand, anyWrite), (command) => {
         expect(encodeCommand(command)).toEqual(encodeAnyCommand(command));
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -71,7 +72,7 @@ describe('decodeCommand', () => {
         expect(decodeCommand(bytes)).toEqual(command);
         expect(decodeAnyCommand(bytes)).toEqual(command);
       }),
-      { numRuns: 500 },
+      { numRuns: cases(500) },
     );
   });
 
@@ -102,7 +103,7 @@ describe('decodeCommand', () => {
         const byHand = decodeWrite(damaged);
         if (byHand !== null) expect(byHand).toEqual(decodeAnyCommand(damaged));
       }),
-      { numRuns: 2000 },
+      { numRuns: cases(2000) },
     );
   });
 });

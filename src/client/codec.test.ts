@@ -6,6 +6,7 @@ import { decodeJson as decodeAny, encodeJson as encodeAny } from '../api/json/js
 import { METHODS } from '../api/methods.ts';
 import { methodPath, SESSION_METHODS } from '../api/session/methods.ts';
 import { MalformedFrame } from '../api/session/wire.ts';
+import { cases } from '../lib/cases.test-util.ts';
 import { decodeBinary, encodeBinary } from './binary.ts';
 import { encodeJson, fromJson } from './json.ts';
 import { methodNumber, requestSchema, responseSchema } from './schema.ts';
@@ -40,7 +41,7 @@ describe.each(methods)('messages of $path', ({ path, method }) => {
           const isExact = !hasLargeNumbers(decoded);
           if (isExact) expect(again).toEqual(message);
         }),
-        { numRuns: 40 },
+        { numRuns: cases(40) },
       );
     }
   });
@@ -56,7 +57,7 @@ describe.each(methods)('messages of $path', ({ path, method }) => {
             decodeAny(schema, encodeAny(schema, message as never)),
           );
         }),
-        { numRuns: 40 },
+        { numRuns: cases(40) },
       );
     }
   });
@@ -78,6 +79,6 @@ it('rejects malformed bytes', () => {
         expect(error).toBeInstanceOf(MalformedFrame);
       }
     }),
-    { numRuns: 2_000 },
+    { numRuns: cases(2_000) },
   );
 });

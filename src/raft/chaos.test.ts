@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
+import { cases } from '../lib/cases.test-util.ts';
 import { chaos, converge } from './chaos.test-util.ts';
 import { EntryKind } from './message.ts';
 
-const SEEDS = 60;
+const SEEDS = cases(60);
 
 test('safety holds under random faults, and the group converges once the faults end', () => {
   const total = { committed: 0, terms: 0, configurations: 0, installed: 0, reads: 0 };
@@ -23,9 +24,9 @@ test('safety holds under random faults, and the group converges once the faults 
     }
   }
   // The faults must leave room for progress, or nothing was tested.
-  expect(total.committed).toBeGreaterThan(1_000);
-  expect(total.terms).toBeGreaterThan(60);
-  expect(total.configurations).toBeGreaterThan(60);
-  expect(total.installed).toBeGreaterThan(10);
-  expect(total.reads).toBeGreaterThan(500);
+  expect(total.committed).toBeGreaterThan(cases(1_000));
+  expect(total.terms).toBeGreaterThan(cases(60));
+  expect(total.configurations).toBeGreaterThan(cases(60));
+  expect(total.installed).toBeGreaterThan(cases(10));
+  expect(total.reads).toBeGreaterThan(cases(500));
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import type { BinaryWriter } from '../lib/binary.ts';
 import { bytesOfMapKey, textOf, utf8 } from '../lib/bytes.ts';
+import { cases } from '../lib/cases.test-util.ts';
 import { BufferedTable } from './buffered_table.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import { ALL_KEYS } from './mvcc/key_range.ts';
@@ -69,7 +70,7 @@ describe('a buffered table', () => {
           }
         },
       ),
-      { numRuns: 200, seed: 3 },
+      { numRuns: cases(200), seed: 3 },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, it } from 'vitest';
+import { cases } from '../lib/cases.test-util.ts';
 import { Rig } from './testing/rig.ts';
 import { life, live, sealedLife } from './testing/steps.ts';
 
@@ -7,7 +8,7 @@ describe('state machine compared with the model', () => {
   it('returns the same responses, regardless of flushes, crashes, compactions and snapshots', () => {
     fc.assert(
       fc.property(life, (steps) => live(new Rig(), steps)),
-      { numRuns: 250, seed: 20_260_101 },
+      { numRuns: cases(250), seed: 20_260_101 },
     );
   });
 

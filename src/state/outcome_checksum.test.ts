@@ -41,10 +41,10 @@ describe('outcome checksum', () => {
       // Every third entry is empty and does not change the checksum.
       if (index % 3 > 0) chain.extend(index, 1, outcome(String(index)));
       seen.set(index, chain.sum.value);
-      for (let at = 95; at <= index + 1; at++) {
-        const known = at >= Math.max(100, index - recent) && at <= index;
-        expect(chain.at(at)?.value, `${at} at ${index}`).toBe(known ? seen.get(at) : undefined);
-      }
+      const indexes = Array.from({ length: index - 93 }, (_, i) => 95 + i);
+      const known = (at: number) => (at >= index - recent ? seen.get(at) : undefined);
+      const wrong = indexes.filter((at) => chain.at(at)?.value !== known(at));
+      expect(wrong, `at ${index}`).toEqual([]);
     }
   });
 

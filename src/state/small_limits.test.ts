@@ -9,6 +9,7 @@ import {
 } from '../api/gen/rpc_pb.ts';
 import { limits } from '../config.ts';
 import { utf8 } from '../lib/bytes.ts';
+import { cases } from '../lib/cases.test-util.ts';
 import { execute } from './commands.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import { readMeta } from './meta.ts';
@@ -68,7 +69,7 @@ describe('state machine with tiny limits compared with the model', () => {
   it('returns the same responses', () => {
     fc.assert(
       fc.property(life, (steps) => live(new Rig(), steps)),
-      { numRuns: 250, seed: 20_260_102 },
+      { numRuns: cases(250), seed: 20_260_102 },
     );
   });
 
@@ -90,7 +91,7 @@ describe('state machine with tiny limits compared with the model', () => {
         }
         rig.checkAll();
       }),
-      { numRuns: 100, seed: 20_261_122 },
+      { numRuns: cases(100), seed: 20_261_122 },
     );
   });
 

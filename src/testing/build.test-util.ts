@@ -39,7 +39,12 @@ function keepSource({ onResolve }: import('esbuild').PluginBuild): void {
   onResolve({ filter: /\.ts$/ }, ({ path }) => ({ path, external: true }));
 }
 
-/** The built module, for tests of this source. */
-export async function builtModule(): Promise<{ readonly createCluster: typeof createCluster }> {
-  return import(await buildPackage(false));
+type BuiltModule = { readonly createCluster: typeof createCluster };
+
+let built: Promise<BuiltModule> | undefined;
+
+/** The built module, for tests of this source. The files of one process share it. */
+export function builtModule(): Promise<BuiltModule> {
+  built ??= buildPackage(false).then((path) => import(path));
+  return built;
 }

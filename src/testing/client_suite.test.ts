@@ -12,11 +12,12 @@ for (const transport of ['fetch', 'session'] as const) {
     cluster = await createCluster();
     return () => cluster.close();
   });
-  clientSuite(`a cluster in the process, by ${transport}`, () => cluster.client({ transport }));
-  clientSuite(`a named cluster in the process, by ${transport}`, () => {
-    // By default, calls are requests as well, and watches share a WebSocket.
-    return cluster.client(transport === 'fetch' ? {} : { transport }).cluster('suite');
-  });
+  const pass = (ms: number) => cluster.clock.advance(ms);
+  const ofDeployment = () => cluster.client({ transport });
+  // By default, calls are requests as well, and watches share a WebSocket.
+  const named = () => cluster.client(transport === 'fetch' ? {} : { transport }).cluster('suite');
+  clientSuite(`a cluster in the process, by ${transport}`, ofDeployment, pass);
+  clientSuite(`a named cluster in the process, by ${transport}`, named, pass);
 
   // Earlier releases, which also pass the suite, do not have these.
   it(`lists changes, and omits counts, by ${transport}`, async () => {

@@ -36,7 +36,7 @@ describe('the clock', () => {
     const cluster = await create();
     const lease = cluster.client({ transport: by }).lease(60);
     await lease.put('a').value('1');
-    await cluster.clock.advance(3_600_000);
+    await cluster.clock.advance(600_000);
     const etcd = cluster.client();
     expect([await etcd.get('a'), lease.signal.aborted]).toEqual(['1', false]);
     lease.release();

@@ -257,7 +257,8 @@ it('an interrupted copy serves no client, until the same request completes it', 
   sites.push(site);
   const gateway = site.openGateway();
   await json(gateway.fetch('/clusters/old/v3/kv/put', post({ key_utf8: 'a' })));
-  await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 503, /subreq/);
+  const copying = gateway.fetch('/clusters/old/copy', post({ to: 'new' }));
+  await expectStatus(await site.clock.hurry(copying, 60_000), 503, /subreq/);
   const other = site.openGateway();
   await expectStatus(await other.fetch('/clusters/new/v3/kv/range', COUNT), 400, /not complete/);
   await expectStatus(await other.fetch('/clusters/new'), 200, /"incomplete":true/);

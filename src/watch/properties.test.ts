@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, it, vi } from 'vitest';
+import { cases } from '../lib/cases.test-util.ts';
 import { life, live } from './testing/life.ts';
 
 // Batches so small that every limit is reached, and so little memory that puts do not read the
@@ -25,7 +26,7 @@ vi.mock('../config.ts', async (original) => {
   return { ...config, limits };
 });
 
-const numRuns = 600;
+const numRuns = cases(600);
 
 describe('random watch clients', () => {
   it('see every event exactly once, complete and in order', () => {

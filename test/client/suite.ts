@@ -35,8 +35,11 @@ const codeOf = (work: PromiseLike<unknown>): Promise<unknown> =>
     (error: unknown) => (error instanceof EtcdError ? error.code : error),
   );
 
-/** The behaviour of the client, independent of its transport. Every transport passes all tests. */
-export function clientSuite(name: string, open: OpenClient): void {
+/**
+ * The behaviour of the client, independent of its transport. Every transport passes all tests.
+ * @param pass lets the time of the cluster and its clients pass
+ */
+export function clientSuite(name: string, open: OpenClient, pass = pause): void {
   describe(`the client over ${name}`, () => {
     let whole: Etcd;
     let etcd: Keys;
@@ -48,11 +51,11 @@ export function clientSuite(name: string, open: OpenClient): void {
     afterAll(() => whole.close());
 
     keysAndValues(() => etcd);
-    putsAtOnce(() => etcd);
+    putsAtOnce(() => etcd, pass);
     crowds(() => etcd);
     transactions(() => etcd);
     watches(() => ({ etcd, whole }));
-    leases(() => ({ etcd, whole }));
+    leases(() => ({ etcd, whole }), pass);
     locks(() => etcd);
     attemptsToLock(() => etcd);
     elections(() => etcd);
@@ -157,7 +160,7 @@ function keysAndValues(of: () => Keys): void {
   });
 }
 
-function putsAtOnce(of: () => Keys): void {
+function putsAtOnce(of: () => Keys, pass: typeof pause): void {
   it('puts a value at once, without an await, and with a time to live', async () => {
     const etcd = of();
     const sent = etcd.put('at once', 'v');
@@ -166,7 +169,7 @@ function putsAtOnce(of: () => Keys): void {
     await etcd.put('short', 'v', { ttl: 1 });
     const { lease = 0n } = (await etcd.get('short').kv()) ?? {};
     expect(await etcd.leaseById(lease).timeToLive()).toBeLessThan(10);
-    for (let i = 0; i < 200 && (await etcd.get('short').exists()); i++) await pause(100);
+    for (let i = 0; i < 200 && (await etcd.get('short').exists()); i++) await pass(100);
     expect(await etcd.get('short')).toBe(null);
   });
 }
@@ -284,14 +287,14 @@ function watches(of: () => { etcd: Keys; whole: Etcd }): void {
   });
 }
 
-function leases(of: () => { etcd: Keys; whole: Etcd }): void {
+function leases(of: () => { etcd: Keys; whole: Etcd }, pass: typeof pause): void {
   it('grants a lease on first use, renews it, and revokes it with its keys', async () => {
     const { etcd, whole } = of();
     const lease = etcd.lease(4);
     await lease.put('leased').value('v');
     const id = await lease.grant();
     expect(await etcd.get('leased').kv()).toMatchObject({ lease: id });
-    await pause(6_000);
+    await pass(6_000);
     expect(await etcd.get('leased')).toBe('v');
     expect(await lease.keepaliveOnce()).toBe(lease.ttlSeconds);
     const { grantedTTL } = await whole.call('/v3/lease/timetolive', { ID: id });

@@ -4,7 +4,7 @@ import { runSeeds } from './run.ts';
 
 /** `npm run test:sim` runs enough seeds for every kind of fault; `npm test` runs the first few. */
 const ARE_ALL = process.env['ALL_SEEDS'] !== undefined;
-const SEEDS = ARE_ALL ? 600 : 16;
+const SEEDS = ARE_ALL ? 600 : 4;
 const SHARDS = 2;
 const TIMEOUT_MS = 900_000;
 

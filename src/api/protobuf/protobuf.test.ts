@@ -1,6 +1,7 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { cases } from '../../lib/cases.test-util.ts';
 import { anyMessage } from '../arbitrary.test-util.ts';
 import { EtcdError } from '../error.ts';
 import {
@@ -51,7 +52,7 @@ describe('protobuf requests', () => {
         const byHand = decodeTxn(new WireReader(damaged));
         if (byHand !== null) expect(byHand).toEqual(fromBinary(TxnRequestSchema, damaged));
       }),
-      { numRuns: 3000 },
+      { numRuns: cases(3000) },
     );
   });
 });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ERRORS } from '../../api/error.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import type { SocketEnd } from '../../testing/platform/web_socket.ts';
 import { CLUSTERS, type Credential, IsolationSite, post, secretOf } from './isolation.test-util.ts';
 
@@ -10,7 +11,7 @@ import { CLUSTERS, type Credential, IsolationSite, post, secretOf } from './isol
  * cluster is contacted. Every other response has only what belongs to the cluster of its path.
  * `npm run hunt` continues with other seeds.
  */
-const CALLS = 600;
+const CALLS = cases(600);
 
 const ALL = { key: 'AA==', range_end: 'AA==' };
 const HISTORY = { create_request: { ...ALL, start_revision: '1' } };

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { cases } from '../../lib/cases.test-util.ts';
 import { intBetween } from '../../lib/prng.ts';
 import { type Done, FaultySite } from './life_cycle.test-util.ts';
 
@@ -7,7 +8,7 @@ import { type Done, FaultySite } from './life_cycle.test-util.ts';
  * Several clients use, create and delete the same clusters through several gateways, while calls
  * are late or lost and objects end at any moment. `npm run hunt` continues with other seeds.
  */
-const RUNS = 20;
+const RUNS = cases(20);
 const NAMES = ['a', 'b'];
 const CLIENTS = 4;
 const OPERATIONS = 12;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { cases } from '../../lib/cases.test-util.ts';
 import { intBetween, seededPrng } from '../../lib/prng.ts';
 import { LeaseTable } from './lease_table.ts';
 
@@ -39,7 +40,7 @@ it('behaves like a map with a sorted list, under any operations', () => {
   const table = new LeaseTable();
   const model = new Map<bigint, { deadlineMs: number; dueMs: number }>();
   let nowMs = 0;
-  for (let step = 0; step < 30_000; step++) {
+  for (let step = 0; step < cases(30_000); step++) {
     const what = intBetween(prng, 0, 9);
     // Ids that collide: equal halves of 32 bits, small numbers and negative ones.
     const n = BigInt(intBetween(prng, 0, 400));

@@ -4,6 +4,7 @@ import { encodeCommand } from '../../api/command.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import { LeaseGrantRequestSchema, LeaseRevokeRequestSchema } from '../../api/gen/rpc_pb.ts';
 import { must } from '../../lib/assert.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import { intBetween, type Prng, seededPrng } from '../../lib/prng.ts';
 import { MemoryTableStore } from '../../state/memory_store.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
@@ -331,22 +332,25 @@ function run(seed: number, bug: Bug | null = null): World {
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 
 describe('leases', () => {
-  it.each(SEEDS)('never expire early, and all expire in the end (seed %d)', (seed) => {
-    const world = run(seed);
-    expect(world.violations).toEqual([]);
-    // Enough must have happened for the checks to mean anything.
-    expect(world.renewals).toBeGreaterThan(20);
-    expect(world.expiries).toBeGreaterThan(20);
-    world.elect();
-    // The longest delay of a proposal, and then the longest promise.
-    for (let ms = 0; ms < 12_000 + BOUND_MS; ms += 100) world.pass(100);
-    expect(world.leaseCount).toBe(0);
-  });
+  it.each(SEEDS.slice(0, cases(SEEDS.length)))(
+    'never expire early, and all expire in the end (seed %d)',
+    (seed) => {
+      const world = run(seed);
+      expect(world.violations).toEqual([]);
+      // Enough must have happened for the checks to mean anything.
+      expect(world.renewals).toBeGreaterThan(20);
+      expect(world.expiries).toBeGreaterThan(20);
+      world.elect();
+      // The longest delay of a proposal, and then the longest promise.
+      for (let ms = 0; ms < 12_000 + BOUND_MS; ms += 100) world.pass(100);
+      expect(world.leaseCount).toBe(0);
+    },
+  );
 
   it.each(['term not named', 'generation not named', 'not confirmed'] as const)(
     'would expire early with the bug: %s',
     (bug) => {
-      expect(SEEDS.flatMap((seed) => run(seed, bug).violations)).not.toEqual([]);
+      expect(SEEDS.some((seed) => run(seed, bug).violations.length > 0)).toBe(true);
     },
   );
 });

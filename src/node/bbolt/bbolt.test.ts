@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../lib/assert.ts';
 import { compareBytes, mapKey, utf8 } from '../../lib/bytes.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import { BboltReader, type FileSource } from './bbolt_reader.ts';
 import { BboltWriter } from './bbolt_writer.ts';
 import { BboltError, fnv1a, Meta, PAGE_BYTES, PAGE_HEADER_BYTES, viewOf } from './layout.ts';
@@ -101,7 +102,7 @@ describe('a bbolt file', () => {
         expect(read(file.source, 'other')).toEqual([]);
         expect(pagesOf(file).reached).toBe(pagesOf(file).all);
       }),
-      { numRuns: 60 },
+      { numRuns: cases(60) },
     );
   });
 
@@ -197,7 +198,7 @@ describe('a damaged bbolt file', () => {
           expect(error).toBeInstanceOf(BboltError);
         }
       }),
-      { numRuns: 400 },
+      { numRuns: cases(400) },
     );
   });
 });

@@ -6,6 +6,7 @@ import type { Command } from '../../api/gen/command_pb.ts';
 import type { KeyValue } from '../../api/gen/kv_pb.ts';
 import type { RequestOp, TxnRequest } from '../../api/gen/rpc_pb.ts';
 import { mapKey, utf8 } from '../../lib/bytes.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import type { ApplyResult } from '../apply_result.ts';
 import { MemoryTableStore } from '../memory_store.ts';
 import { isReadOnlyTxn } from '../mvcc/txn.ts';
@@ -279,9 +280,9 @@ describe('permissions checked against an oracle', () => {
           seen[refusal === null ? 'done' : 'refused']++;
         }
       }),
-      { numRuns: 1_500, seed: 11 },
+      { numRuns: cases(1_500), seed: 11 },
     );
-    expect(Math.min(seen.refused, seen.done)).toBeGreaterThan(1_000);
+    expect(Math.min(seen.refused, seen.done)).toBeGreaterThan(cases(1_000));
   });
 
   it('apply to reads, watches and the keys of leases', () => {
@@ -324,7 +325,7 @@ describe('permissions checked against an oracle', () => {
           }
         }
       }),
-      { numRuns: 500, seed: 13 },
+      { numRuns: cases(500), seed: 13 },
     );
   });
 });
@@ -375,7 +376,7 @@ describe('a log with authentication', () => {
         expect(twin.auth.revision).toBe(member.machine.auth.revision);
         expect(twin.hashKv(0)).toEqual(member.machine.hashKv(0));
       }),
-      { numRuns: 300, seed: 17 },
+      { numRuns: cases(300), seed: 17 },
     );
   });
 });

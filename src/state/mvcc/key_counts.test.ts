@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../lib/assert.ts';
 import { bytesOfMapKey, mapKey, utf8 } from '../../lib/bytes.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import { intBetween, seededPrng } from '../../lib/prng.ts';
 import { range, Single } from '../testing/single.ts';
 import { KeyCounts } from './key_counts.ts';
@@ -15,7 +16,9 @@ function countIn(keys: Iterable<string>, { start, end }: Range): number {
 }
 
 describe('counts of keys', () => {
-  it.each([1, 2, 3])('are those of the keys, now and at past revisions (seed %i)', (seed) => {
+  const seeds = [1, 2, 3].slice(0, cases(3));
+
+  it.each(seeds)('are those of the keys, now and at past revisions (seed %i)', (seed) => {
     const prng = seededPrng(seed);
     // More keys than fences, and more changes than are remembered.
     const name = () => String(intBetween(prng, 0, 3_000)).padStart(intBetween(prng, 1, 6), '0');

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { afterEach, describe, it } from 'vitest';
 import { V2ChangeSchema, V2Method } from '../../api/gen/command_pb.ts';
 import { limits } from '../../config.ts';
+import { cases } from '../../lib/cases.test-util.ts';
 import { TreeRig } from './testing/tree_rig.ts';
 
 const NAMES = ['a', 'b', 'aa', '_h', 'ü'];
@@ -80,7 +81,7 @@ describe('v2 tree compared with a model', () => {
   const lives = fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), live);
 
   it('returns the same responses, regardless of flushes, crashes and snapshots', () => {
-    fc.assert(lives, { numRuns: 300, seed: 20_260_201 });
+    fc.assert(lives, { numRuns: cases(300), seed: 20_260_201 });
   });
 
   it('returns the same responses with tiny pages, chunks and history', () => {
@@ -88,6 +89,6 @@ describe('v2 tree compared with a model', () => {
     changeable.snapshotChunkBytes = 1;
     changeable.v2EventRowBytes = 60;
     changeable.v2HistoryEvents = 6;
-    fc.assert(lives, { numRuns: 300, seed: 20_260_202 });
+    fc.assert(lives, { numRuns: cases(300), seed: 20_260_202 });
   });
 });

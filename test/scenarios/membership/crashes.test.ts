@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { INTERNAL } from '../../../src/api/caller.ts';
 import { RangeRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
 import { textOf } from '../../../src/lib/bytes.ts';
+import { ALL_CASES } from '../../../src/lib/cases.test-util.ts';
 import { confStateOf } from '../../../src/member/raft_node/conf_state.ts';
 import type { MemberInfo } from '../../../src/state/member_table.ts';
 import { changes, idOf, Rig } from './rig.ts';
@@ -71,7 +72,8 @@ describe('a sequence of membership changes', () => {
   });
 
   it.each([1, 2, 3, 4])('succeeds regardless of when member %i crashes', (n) => {
-    for (let step = n % 3; step < calm.steps; step += 3) {
+    const stride = ALL_CASES ? 3 : 19;
+    for (let step = n % stride; step < calm.steps; step += stride) {
       const rig = new Rig([1, 2, 3]);
       rig.crashes.set(step, idOf(n));
       try {

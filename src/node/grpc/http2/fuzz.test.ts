@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { cases } from '../../../lib/cases.test-util.ts';
 import { intBetween, seededPrng } from '../../../lib/prng.ts';
 import { FakeSocket } from './fake_socket.test-util.ts';
 import {
@@ -89,7 +90,7 @@ class Conversation {
   }
 }
 
-const seeds = Array.from({ length: 40 }, (_, seed) => seed);
+const seeds = Array.from({ length: cases(40) }, (_, seed) => seed);
 
 describe('with a random valid client', () => {
   it.each(seeds)(
