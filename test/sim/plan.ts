@@ -84,8 +84,11 @@ export interface Plan {
   readonly timersHoldClock: boolean;
 }
 
-export interface MemberPlan {
+export interface MemberPlan extends ClockPlan {
   readonly id: MemberId;
+}
+
+export interface ClockPlan {
   /** Local milliseconds per simulated millisecond. */
   readonly clockRate: number;
   readonly clockOffsetMs: number;
