@@ -133,6 +133,11 @@ const layers: Readonly<Record<string, Layer>> = {
       'member/read_lease',
     ],
   },
+  'member/replica': {
+    types: [...member.types, 'member/rpc'],
+    values: ['api', 'config', 'state', 'storage', 'member/maintenance', 'member/raft_node'],
+    packages: [protobuf],
+  },
   'member/streams': {
     ...member,
     values: ['api', 'config', 'member/rpc'],

@@ -43,6 +43,7 @@ const SEAL_COMMANDS = new Set<CommandRequest['case']>(['readLeases', 'seal', 'se
 /** The value of `only_in_term` for a command that needs a feature, or 0: see command.proto. */
 export function levelMarkOf(request: CommandRequest): bigint {
   if (request.idempotency) return levelMark('idempotencyKeys');
+  if (request.case === 'replicaSubscribe') return levelMark('replicas');
   if (SEAL_COMMANDS.has(request.case)) return levelMark('readLeases');
   return hasIncrement(request) ? levelMark('increment') : 0n;
 }

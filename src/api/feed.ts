@@ -1,5 +1,4 @@
 import type { ClusterDefinition } from './clusters/definition.ts';
-import type { MemberHint } from './placement/member_hint.ts';
 
 /**
  * The interface between a replica and its parent: any member for the first replica of a location,
@@ -46,8 +45,10 @@ export interface FollowRequest {
   readonly origin: string;
   /** The last entry that the replica has. */
   readonly index: number;
-  /** The parent's state must be at most this old. 0: a new proof; null: of any age. */
-  readonly ageMsMax: number | null;
+  /** The parent's state must be at most this old. 0 asks for a new proof. */
+  readonly ageMsMax: number;
+  /** A client of the replica has asked for a read lease, and the seal was open. */
+  readonly wantsReadLease: boolean;
   /** The parent records it before it takes the proof. */
   readonly subscription: Subscription | null;
 }
@@ -73,13 +74,13 @@ export type FeedOutcome =
       readonly kind: 'entries';
       readonly batch: Batch;
       /** The age of the state at `batch.lastIndex` when the request was sent, at most. */
-      readonly ageMs: number | null;
+      readonly ageMs: number;
     }
   /** The entries are compacted, so the replica needs a snapshot. */
   | { readonly kind: 'compacted' }
   /** The parent has a subscription with this number or a higher one, which it keeps. */
   | { readonly kind: 'superseded'; readonly number: number }
-  /** @property chunk null after the last one */
+  /** The chunk is null after the last one. */
   | { readonly kind: 'chunk'; readonly transferId: string; readonly chunk: Uint8Array | null }
   | { readonly kind: 'renewed' }
   /** The cluster does not exist or can have no replicas. The replica deletes its data. */
@@ -88,16 +89,15 @@ export type FeedOutcome =
   | { readonly kind: 'unavailable'; readonly reason: string };
 
 export type FeedReply = FeedOutcome & {
-  /** Hints of a member, as in a CallReply. */
+  /** The names of the leader and of other members, if a member knows them. */
   readonly leader?: string | null;
-  readonly members?: readonly MemberHint[] | null;
+  readonly members?: readonly string[];
 };
 
 export interface Push {
+  /** A replica of any other cluster deletes its data. */
   readonly origin: string;
-  /** The number of the subscription. */
-  readonly number: number;
-  /** The replica fetches by itself what is missing before or after these entries. */
+  /** Without entries, a replica that is behind catches up by `follow`. */
   readonly batch: Batch;
 }
 

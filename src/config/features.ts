@@ -33,6 +33,8 @@ const FEATURES = {
   subjects: 3,
   /** The commands for read leases, and the table `seal`: see state/seal.ts. */
   readLeases: 4,
+  /** Members feed replicas, and keep the table `subscription`: see state/subscriptions.ts. */
+  replicas: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

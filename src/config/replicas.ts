@@ -9,7 +9,7 @@ export const replicaLimits = {
   /** Each replica is billed for a copy of the store, and loads all of it at its first use. */
   storeBytesMax: 256 * MiB,
   /** The members and replicas that may share an isolate with a replica, for its part of memory. */
-  neighbours: 4,
+  neighbours: 3,
   /** The log that a replica keeps for those that it feeds follows this quota: see disk.ts. */
   logQuotaBytes: 32 * MiB,
   /** The entries of one response or push, besides the first. */
@@ -20,6 +20,10 @@ export const replicaLimits = {
   renewalShare: 1 / 8,
   /** How long after its last read a replica renews its proof, and stays awake. */
   idleMs: 5_000,
+  /** How long a replica stays awake after a push or a proof, so that a burst costs one flush. */
+  awakeMs: 1_000,
+  /** A replica opens a stream on a state of this age. Each watch then takes a proof of its own. */
+  streamAgeMsMax: 1_000,
   /** A parent may have to wake its cluster and to elect a leader, before it responds. */
   callTimeoutMs: 10_000,
   /** How long a replica without data waits after a refusal, before a request makes it ask again. */

@@ -1,6 +1,7 @@
 import type { BackupBucket } from '../api/backup/backup.ts';
 import type { Sponsor } from '../api/call.ts';
 import type { FoundingMember } from '../api/clusters/definition.ts';
+import type { Push, PushReply } from '../api/feed.ts';
 import type { Prng } from '../lib/prng.ts';
 import type { PeerTransport } from '../transport/peer_transport.ts';
 import type { SignedTokens } from './auth/signed_tokens.ts';
@@ -44,6 +45,8 @@ export interface MemberEnvironment extends NodeEnvironment {
   left(): void;
   /** Absent in the deployment's own cluster. */
   readonly named?: NamedEnvironment;
+  /** Calls the replica with this object name. Absent where the cluster can have none. */
+  readonly push?: (replica: string, push: Push) => Promise<PushReply>;
   /** Absent where clients have no WebSockets. */
   readonly sockets?: SocketPings;
 }

@@ -127,7 +127,7 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     if (hadUnrecorded) forgetEarlierWrites(parts, origin);
     return {};
   },
-  downgradeInfoSet: ({ version, idempotency, seal }, request) => {
+  downgradeInfoSet: ({ version, idempotency, seal, subscriptions }, request) => {
     version.setDowngrade(request);
     // The previous release would write under the prefixes without a wait.
     if (!version.supports('readLeases')) {
@@ -135,6 +135,7 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
       seal.set(NO_SEAL);
     }
     if (!version.supports('idempotencyKeys')) idempotency.clear();
+    if (!version.supports('replicas')) subscriptions.clear();
     return {};
   },
   readLeases: ({ seal, leases }, request) => configureReadLeases(seal, leases, request),
@@ -144,6 +145,10 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
   },
   sealOpen: ({ seal }, { generation }) => {
     seal.open(Number(generation));
+    return {};
+  },
+  replicaSubscribe: ({ subscriptions }, { replica, number, prefixes }) => {
+    subscriptions.record({ replica, number: Number(number), prefixes });
     return {};
   },
   memberPublish: ({ members }, request) => {

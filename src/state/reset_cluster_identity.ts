@@ -9,8 +9,8 @@ import { raiseIndex } from './v2/event_history.ts';
 /**
  * Turns an installed snapshot into the initial state of a new cluster, as etcd's restore does.
  * Keys, revisions, leases, users and alarms stay. The members, the proposers' sequence numbers and
- * the log position belong to the old cluster and are removed, and so are the session tokens and the
- * cluster's version, which the new members decide.
+ * the log position belong to the old cluster and are removed, and so are the session tokens, the
+ * subscriptions of replicas and the cluster's version, which the new members decide.
  *
  * @param bumpRevision by how much to raise the revision. The new revision is marked as compacted,
  * so that a read or watch at a revision of the lost history fails instead of waiting.
@@ -21,6 +21,7 @@ export function resetClusterIdentity(store: TableStore, bumpRevision = 0): void 
   guarded.clear('member');
   guarded.clear('token');
   guarded.clear('version');
+  guarded.clear('subscription');
   resetSeal(guarded);
   const meta = readMeta(guarded);
   const revision = meta.revision + bumpRevision;

@@ -51,6 +51,7 @@ import { Pins } from './pins.ts';
 import type { ProposalDedup } from './proposal_dedup.ts';
 import type { SealReader } from './seal.ts';
 import { Store } from './store.ts';
+import type { SubscriptionReader } from './subscriptions.ts';
 import type { Row, TableName, TableStore } from './table_store.ts';
 import type { V2Reader } from './v2/v2_store.ts';
 import type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts';
@@ -350,6 +351,11 @@ export class StateMachine {
   /** The prefixes with read leases. */
   get seal(): SealReader {
     return this.#parts.seal;
+  }
+
+  /** The replicas to which the leader pushes. */
+  get subscriptions(): SubscriptionReader {
+    return this.#parts.subscriptions;
   }
 
   alarms(): readonly AlarmMember[] {

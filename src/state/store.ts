@@ -14,6 +14,7 @@ import { LargeValues } from './mvcc/large_values.ts';
 import { Mvcc } from './mvcc/mvcc.ts';
 import { DEFAULT_OPTIONS } from './options.ts';
 import { Seal } from './seal.ts';
+import { Subscriptions } from './subscriptions.ts';
 import type { Row, TableName, TableStore } from './table_store.ts';
 import { UndoLog } from './undo_log.ts';
 import { V2Store } from './v2/v2_store.ts';
@@ -36,6 +37,7 @@ export class Store {
   readonly v2: V2Store;
   readonly idempotency: IdempotencyRecord;
   readonly seal: Seal;
+  readonly subscriptions: Subscriptions;
 
   constructor(store: TableStore, meta: Meta, options = DEFAULT_OPTIONS) {
     const { hasLargeValues } = meta;
@@ -52,6 +54,7 @@ export class Store {
     this.v2 = new V2Store(store, this.undoLog);
     this.idempotency = new IdempotencyRecord(store);
     this.seal = new Seal(store, this.undoLog);
+    this.subscriptions = new Subscriptions(store, this.undoLog);
   }
 
   /** Small tables: a snapshot copies them when it is opened. */
@@ -65,6 +68,7 @@ export class Store {
       auth.table,
       tokens.table,
       seal.table,
+      this.subscriptions.table,
     ];
   }
 

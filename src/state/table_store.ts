@@ -28,6 +28,7 @@ export const TABLES = [
   'value',
   'idempotency',
   'seal',
+  'subscription',
 ] as const;
 export type TableName = (typeof TABLES)[number];
 

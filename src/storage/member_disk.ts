@@ -25,6 +25,9 @@ export type ValueName =
   | 'lastBackup'
   | 'tokenSweep'
   | 'shortestTtl'
+  | 'pushes'
+  | 'subscription'
+  | 'subscribers'
   | 'idleSince';
 
 /** The leader that a member knew in a term. */

@@ -14,6 +14,9 @@ const deployment = await bundledDeployment('deployment');
 /** Tests that create clusters with options of their own. */
 const NAMED_ONLY = ['bounds', 'presence'];
 
+/** Tests of a deployment that allows replicas. */
+const REPLICAS = { EDGETCD_CLUSTERS: 'open', EDGETCD_REPLICAS: 'wnam,enam,weur,apac,oc' };
+
 const pathOf = (file: string) => `test/workerd/${file}.test.ts`;
 
 /** @param bindings of the first deployment */
@@ -34,7 +37,7 @@ function project(name: string, include: readonly string[], bindings: Record<stri
     test: {
       name,
       include: include.map(pathOf),
-      exclude: bindings['CLUSTER_PATH'] ? [] : NAMED_ONLY.map(pathOf),
+      exclude: include.includes('**/*') ? [...NAMED_ONLY, 'replicas'].map(pathOf) : [],
       setupFiles: ['test/property_seed.ts'],
       testTimeout: 60_000,
       hookTimeout: 60_000,
@@ -59,6 +62,7 @@ export default defineConfig({
     projects: [
       project('the cluster of the deployment', ['**/*'], { CLUSTER_PATH: '' }),
       project('a named cluster', [...API, ...NAMED_ONLY], NAMED),
+      project('replicas', ['replicas'], { CLUSTER_PATH: '', ...REPLICAS }),
     ],
   },
 });

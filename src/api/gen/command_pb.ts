@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file command.proto.
  */
 export const file_command: GenFile = /*@__PURE__*/
-  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIoITCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSKQoLaWRlbXBvdGVuY3kYEyABKAsyFC5lZGdldGNkLklkZW1wb3RlbmN5EicKA3B1dBgKIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5QdXRSZXF1ZXN0SAASOAoMZGVsZXRlX3JhbmdlGAsgASgLMiAuZXRjZHNlcnZlcnBiLkRlbGV0ZVJhbmdlUmVxdWVzdEgAEicKA3R4bhgMIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5UeG5SZXF1ZXN0SAASNQoKY29tcGFjdGlvbhgNIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5Db21wYWN0aW9uUmVxdWVzdEgAEjYKC2xlYXNlX2dyYW50GA4gASgLMh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0SAASOAoMbGVhc2VfcmV2b2tlGA8gASgLMiAuZXRjZHNlcnZlcnBiLkxlYXNlUmV2b2tlUmVxdWVzdEgAEisKBWFsYXJtGBAgASgLMhouZXRjZHNlcnZlcnBiLkFsYXJtUmVxdWVzdEgAEjAKDm1lbWJlcl9wdWJsaXNoGBEgASgLMhYuZWRnZXRjZC5NZW1iZXJQdWJsaXNoSAASMwoJaW5jcmVtZW50GBIgASgLMh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3RIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEjEKC3JlYWRfbGVhc2VzGFAgASgLMhouZWRnZXRjZC5SZWFkTGVhc2VzUmVxdWVzdEgAEh0KBHNlYWwYUSABKAsyDS5lZGdldGNkLlNlYWxIABImCglzZWFsX29wZW4YUiABKAsyES5lZGdldGNkLlNlYWxPcGVuSAASKAoKbWVtYmVyX2FkZBg8IAEoCzISLmVkZ2V0Y2QuTWVtYmVyQWRkSAASLgoNbWVtYmVyX3JlbW92ZRg9IAEoCzIVLmVkZ2V0Y2QuTWVtYmVyUmVtb3ZlSAASMAoObWVtYmVyX3Byb21vdGUYPiABKAsyFi5lZGdldGNkLk1lbWJlclByb21vdGVIABIuCg1tZW1iZXJfdXBkYXRlGD8gASgLMhUuZWRnZXRjZC5NZW1iZXJVcGRhdGVIABImCgl2Ml9jaGFuZ2UYRiABKAsyES5lZGdldGNkLlYyQ2hhbmdlSAASJgoJdjJfZXhwaXJlGEcgASgLMhEuZWRnZXRjZC5WMkV4cGlyZUgAEikKC3YyX3VzZXJfcHV0GEggASgLMhIuZWRnZXRjZC5WMlVzZXJQdXRIABIvCg52Ml91c2VyX2RlbGV0ZRhJIAEoCzIVLmVkZ2V0Y2QuVjJVc2VyRGVsZXRlSAASKQoLdjJfcm9sZV9wdXQYSiABKAsyEi5lZGdldGNkLlYyUm9sZVB1dEgAEi8KDnYyX3JvbGVfZGVsZXRlGEsgASgLMhUuZWRnZXRjZC5WMlJvbGVEZWxldGVIABIvCg52Ml9hdXRoX3N3aXRjaBhMIAEoCzIVLmVkZ2V0Y2QuVjJBdXRoU3dpdGNoSABCCQoHcmVxdWVzdCJUCgtJZGVtcG90ZW5jeRIOCgZkaWdlc3QYASABKAwSEwoLZmluZ2VycHJpbnQYAiABKAwSDQoFc2luY2UYAyABKAQSEQoJYnl0ZXNfbWF4GAQgASgNIjsKEUNsdXN0ZXJWZXJzaW9uU2V0Eg8KB3ZlcnNpb24YASABKAkSFQoNZmVhdHVyZV9sZXZlbBgCIAEoDSI7ChBEb3duZ3JhZGVJbmZvU2V0Eg8KB2VuYWJsZWQYASABKAgSFgoOdGFyZ2V0X3ZlcnNpb24YAiABKAkiBgoEU2VhbCIeCghTZWFsT3BlbhISCgpnZW5lcmF0aW9uGAEgASgEIlgKDU1lbWJlclB1Ymxpc2gSEQoJbWVtYmVyX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSEwoLY2xpZW50X3VybHMYAyADKAkSEQoJcGVlcl91cmxzGAQgAygJInEKCUF1dGhMb2dpbhIMCgRuYW1lGAEgASgJEhkKEXBhc3N3b3JkX3JldmlzaW9uGAIgASgEEhUKDXVwZ3JhZGVkX2hhc2gYAyABKAkSFAoMdG9rZW5fZGlnZXN0GAQgASgMEg4KBnR0bF9tcxgFIAEoAyI2Cg5BdXRoVG9rZW5SZW5ldxIUCgx0b2tlbl9kaWdlc3QYASABKAwSDgoGdHRsX21zGAIgASgDIhIKEEF1dGhUb2tlbnNFeHBpcmUiIgoNQXV0aEJvb3RzdHJhcBIRCglyb290X2hhc2gYASABKAkiRQoJTWVtYmVyQWRkEhEKCW1lbWJlcl9pZBgBIAEoBBIRCglwZWVyX3VybHMYAiADKAkSEgoKaXNfbGVhcm5lchgDIAEoCCIhCgxNZW1iZXJSZW1vdmUSEQoJbWVtYmVyX2lkGAEgASgEIiIKDU1lbWJlclByb21vdGUSEQoJbWVtYmVyX2lkGAEgASgEIjQKDE1lbWJlclVwZGF0ZRIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJIjMKC0xlYXNlRXhwaXJlEhAKCGxlYXNlX2lkGAEgASgDEhIKCmdlbmVyYXRpb24YAiABKAQi8AEKCFYyQ2hhbmdlEiEKBm1ldGhvZBgBIAEoDjIRLmVkZ2V0Y2QuVjJNZXRob2QSDAoEcGF0aBgCIAEoCRINCgV2YWx1ZRgDIAEoCRILCgNkaXIYBCABKAgSEQoJcmVjdXJzaXZlGAUgASgIEhIKCnByZXZfdmFsdWUYBiABKAkSEgoKcHJldl9pbmRleBgHIAEoBBIXCgpwcmV2X2V4aXN0GAggASgISACIAQESFQoNZXhwaXJhdGlvbl9tcxgJIAEoAxIPCgdyZWZyZXNoGAogASgIEgwKBHVzZXIYCyABKAlCDQoLX3ByZXZfZXhpc3QiHQoIVjJFeHBpcmUSEQoJY291bnRfbWF4GAEgASgNIiwKDVYyUGVybWlzc2lvbnMSDAoEcmVhZBgBIAMoCRINCgV3cml0ZRgCIAMoCSJtCglWMlVzZXJQdXQSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCRIVCg1wYXNzd29yZF9oYXNoGAMgASgJEg0KBXJvbGVzGAQgAygJEg0KBWdyYW50GAUgAygJEg4KBnJldm9rZRgGIAMoCSIrCgxWMlVzZXJEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSKkAQoJVjJSb2xlUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSKwoLcGVybWlzc2lvbnMYAyABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJQoFZ3JhbnQYBCABKAsyFi5lZGdldGNkLlYyUGVybWlzc2lvbnMSJgoGcmV2b2tlGAUgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zIisKDFYyUm9sZURlbGV0ZRINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJIi4KDFYyQXV0aFN3aXRjaBINCgVhc2tlchgBIAEoCRIPCgdlbmFibGVkGAIgASgIIicKElJlbmV3TGVhc2VzUmVxdWVzdBIRCglsZWFzZV9pZHMYASADKAMiIwoTUmVuZXdMZWFzZXNSZXNwb25zZRIMCgR0dGxzGAEgAygDKkcKCFYyTWV0aG9kEhEKDVYyX01FVEhPRF9QVVQQABISCg5WMl9NRVRIT0RfUE9TVBABEhQKEFYyX01FVEhPRF9ERUxFVEUQAjJSCgZMZWFkZXISSAoLUmVuZXdMZWFzZXMSGy5lZGdldGNkLlJlbmV3TGVhc2VzUmVxdWVzdBocLmVkZ2V0Y2QuUmVuZXdMZWFzZXNSZXNwb25zZWIGcHJvdG8z", [file_read_lease, file_rpc]);
+  fileDesc("Cg1jb21tYW5kLnByb3RvEgdlZGdldGNkIroTCgdDb21tYW5kEhEKCW1lbWJlcl9pZBgBIAEoCRINCgVlcG9jaBgCIAEoBBIQCghzZXF1ZW5jZRgDIAEoBBIPCgd0aW1lX21zGAQgASgDEhQKDG9ubHlfaW5fdGVybRgFIAEoBBIQCgh1c2VybmFtZRgGIAEoCRIVCg1hdXRoX3JldmlzaW9uGAcgASgEEhAKCGludGVybmFsGAggASgIEg8KB3N1YmplY3QYCSABKAkSKQoLaWRlbXBvdGVuY3kYEyABKAsyFC5lZGdldGNkLklkZW1wb3RlbmN5EicKA3B1dBgKIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5QdXRSZXF1ZXN0SAASOAoMZGVsZXRlX3JhbmdlGAsgASgLMiAuZXRjZHNlcnZlcnBiLkRlbGV0ZVJhbmdlUmVxdWVzdEgAEicKA3R4bhgMIAEoCzIYLmV0Y2RzZXJ2ZXJwYi5UeG5SZXF1ZXN0SAASNQoKY29tcGFjdGlvbhgNIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5Db21wYWN0aW9uUmVxdWVzdEgAEjYKC2xlYXNlX2dyYW50GA4gASgLMh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0SAASOAoMbGVhc2VfcmV2b2tlGA8gASgLMiAuZXRjZHNlcnZlcnBiLkxlYXNlUmV2b2tlUmVxdWVzdEgAEisKBWFsYXJtGBAgASgLMhouZXRjZHNlcnZlcnBiLkFsYXJtUmVxdWVzdEgAEjAKDm1lbWJlcl9wdWJsaXNoGBEgASgLMhYuZWRnZXRjZC5NZW1iZXJQdWJsaXNoSAASMwoJaW5jcmVtZW50GBIgASgLMh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3RIABI2CgthdXRoX2VuYWJsZRgUIAEoCzIfLmV0Y2RzZXJ2ZXJwYi5BdXRoRW5hYmxlUmVxdWVzdEgAEjgKDGF1dGhfZGlzYWJsZRgVIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoRGlzYWJsZVJlcXVlc3RIABI5Cg1hdXRoX3VzZXJfYWRkGBYgASgLMiAuZXRjZHNlcnZlcnBiLkF1dGhVc2VyQWRkUmVxdWVzdEgAEj8KEGF1dGhfdXNlcl9kZWxldGUYFyABKAsyIy5ldGNkc2VydmVycGIuQXV0aFVzZXJEZWxldGVSZXF1ZXN0SAASUAoZYXV0aF91c2VyX2NoYW5nZV9wYXNzd29yZBgYIAEoCzIrLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlckNoYW5nZVBhc3N3b3JkUmVxdWVzdEgAEkYKFGF1dGhfdXNlcl9ncmFudF9yb2xlGBkgASgLMiYuZXRjZHNlcnZlcnBiLkF1dGhVc2VyR3JhbnRSb2xlUmVxdWVzdEgAEkgKFWF1dGhfdXNlcl9yZXZva2Vfcm9sZRgaIAEoCzInLmV0Y2RzZXJ2ZXJwYi5BdXRoVXNlclJldm9rZVJvbGVSZXF1ZXN0SAASOQoNYXV0aF9yb2xlX2FkZBgbIAEoCzIgLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZUFkZFJlcXVlc3RIABI/ChBhdXRoX3JvbGVfZGVsZXRlGBwgASgLMiMuZXRjZHNlcnZlcnBiLkF1dGhSb2xlRGVsZXRlUmVxdWVzdEgAElIKGmF1dGhfcm9sZV9ncmFudF9wZXJtaXNzaW9uGB0gASgLMiwuZXRjZHNlcnZlcnBiLkF1dGhSb2xlR3JhbnRQZXJtaXNzaW9uUmVxdWVzdEgAElQKG2F1dGhfcm9sZV9yZXZva2VfcGVybWlzc2lvbhgeIAEoCzItLmV0Y2RzZXJ2ZXJwYi5BdXRoUm9sZVJldm9rZVBlcm1pc3Npb25SZXF1ZXN0SAASKAoKYXV0aF9sb2dpbhgfIAEoCzISLmVkZ2V0Y2QuQXV0aExvZ2luSAASMwoQYXV0aF90b2tlbl9yZW5ldxggIAEoCzIXLmVkZ2V0Y2QuQXV0aFRva2VuUmVuZXdIABI3ChJhdXRoX3Rva2Vuc19leHBpcmUYISABKAsyGS5lZGdldGNkLkF1dGhUb2tlbnNFeHBpcmVIABIwCg5hdXRoX2Jvb3RzdHJhcBgiIAEoCzIWLmVkZ2V0Y2QuQXV0aEJvb3RzdHJhcEgAEiwKDGxlYXNlX2V4cGlyZRgyIAEoCzIULmVkZ2V0Y2QuTGVhc2VFeHBpcmVIABI5ChNjbHVzdGVyX3ZlcnNpb25fc2V0GCggASgLMhouZWRnZXRjZC5DbHVzdGVyVmVyc2lvblNldEgAEjcKEmRvd25ncmFkZV9pbmZvX3NldBgpIAEoCzIZLmVkZ2V0Y2QuRG93bmdyYWRlSW5mb1NldEgAEjEKC3JlYWRfbGVhc2VzGFAgASgLMhouZWRnZXRjZC5SZWFkTGVhc2VzUmVxdWVzdEgAEh0KBHNlYWwYUSABKAsyDS5lZGdldGNkLlNlYWxIABImCglzZWFsX29wZW4YUiABKAsyES5lZGdldGNkLlNlYWxPcGVuSAASNgoRcmVwbGljYV9zdWJzY3JpYmUYWiABKAsyGS5lZGdldGNkLlJlcGxpY2FTdWJzY3JpYmVIABIoCgptZW1iZXJfYWRkGDwgASgLMhIuZWRnZXRjZC5NZW1iZXJBZGRIABIuCg1tZW1iZXJfcmVtb3ZlGD0gASgLMhUuZWRnZXRjZC5NZW1iZXJSZW1vdmVIABIwCg5tZW1iZXJfcHJvbW90ZRg+IAEoCzIWLmVkZ2V0Y2QuTWVtYmVyUHJvbW90ZUgAEi4KDW1lbWJlcl91cGRhdGUYPyABKAsyFS5lZGdldGNkLk1lbWJlclVwZGF0ZUgAEiYKCXYyX2NoYW5nZRhGIAEoCzIRLmVkZ2V0Y2QuVjJDaGFuZ2VIABImCgl2Ml9leHBpcmUYRyABKAsyES5lZGdldGNkLlYyRXhwaXJlSAASKQoLdjJfdXNlcl9wdXQYSCABKAsyEi5lZGdldGNkLlYyVXNlclB1dEgAEi8KDnYyX3VzZXJfZGVsZXRlGEkgASgLMhUuZWRnZXRjZC5WMlVzZXJEZWxldGVIABIpCgt2Ml9yb2xlX3B1dBhKIAEoCzISLmVkZ2V0Y2QuVjJSb2xlUHV0SAASLwoOdjJfcm9sZV9kZWxldGUYSyABKAsyFS5lZGdldGNkLlYyUm9sZURlbGV0ZUgAEi8KDnYyX2F1dGhfc3dpdGNoGEwgASgLMhUuZWRnZXRjZC5WMkF1dGhTd2l0Y2hIAEIJCgdyZXF1ZXN0IkUKEFJlcGxpY2FTdWJzY3JpYmUSDwoHcmVwbGljYRgBIAEoCRIOCgZudW1iZXIYAiABKAQSEAoIcHJlZml4ZXMYAyADKAwiVAoLSWRlbXBvdGVuY3kSDgoGZGlnZXN0GAEgASgMEhMKC2ZpbmdlcnByaW50GAIgASgMEg0KBXNpbmNlGAMgASgEEhEKCWJ5dGVzX21heBgEIAEoDSI7ChFDbHVzdGVyVmVyc2lvblNldBIPCgd2ZXJzaW9uGAEgASgJEhUKDWZlYXR1cmVfbGV2ZWwYAiABKA0iOwoQRG93bmdyYWRlSW5mb1NldBIPCgdlbmFibGVkGAEgASgIEhYKDnRhcmdldF92ZXJzaW9uGAIgASgJIgYKBFNlYWwiHgoIU2VhbE9wZW4SEgoKZ2VuZXJhdGlvbhgBIAEoBCJYCg1NZW1iZXJQdWJsaXNoEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEhMKC2NsaWVudF91cmxzGAMgAygJEhEKCXBlZXJfdXJscxgEIAMoCSJxCglBdXRoTG9naW4SDAoEbmFtZRgBIAEoCRIZChFwYXNzd29yZF9yZXZpc2lvbhgCIAEoBBIVCg11cGdyYWRlZF9oYXNoGAMgASgJEhQKDHRva2VuX2RpZ2VzdBgEIAEoDBIOCgZ0dGxfbXMYBSABKAMiNgoOQXV0aFRva2VuUmVuZXcSFAoMdG9rZW5fZGlnZXN0GAEgASgMEg4KBnR0bF9tcxgCIAEoAyISChBBdXRoVG9rZW5zRXhwaXJlIiIKDUF1dGhCb290c3RyYXASEQoJcm9vdF9oYXNoGAEgASgJIkUKCU1lbWJlckFkZBIRCgltZW1iZXJfaWQYASABKAQSEQoJcGVlcl91cmxzGAIgAygJEhIKCmlzX2xlYXJuZXIYAyABKAgiIQoMTWVtYmVyUmVtb3ZlEhEKCW1lbWJlcl9pZBgBIAEoBCIiCg1NZW1iZXJQcm9tb3RlEhEKCW1lbWJlcl9pZBgBIAEoBCI0CgxNZW1iZXJVcGRhdGUSEQoJbWVtYmVyX2lkGAEgASgEEhEKCXBlZXJfdXJscxgCIAMoCSIzCgtMZWFzZUV4cGlyZRIQCghsZWFzZV9pZBgBIAEoAxISCgpnZW5lcmF0aW9uGAIgASgEIvABCghWMkNoYW5nZRIhCgZtZXRob2QYASABKA4yES5lZGdldGNkLlYyTWV0aG9kEgwKBHBhdGgYAiABKAkSDQoFdmFsdWUYAyABKAkSCwoDZGlyGAQgASgIEhEKCXJlY3Vyc2l2ZRgFIAEoCBISCgpwcmV2X3ZhbHVlGAYgASgJEhIKCnByZXZfaW5kZXgYByABKAQSFwoKcHJldl9leGlzdBgIIAEoCEgAiAEBEhUKDWV4cGlyYXRpb25fbXMYCSABKAMSDwoHcmVmcmVzaBgKIAEoCBIMCgR1c2VyGAsgASgJQg0KC19wcmV2X2V4aXN0Ih0KCFYyRXhwaXJlEhEKCWNvdW50X21heBgBIAEoDSIsCg1WMlBlcm1pc3Npb25zEgwKBHJlYWQYASADKAkSDQoFd3JpdGUYAiADKAkibQoJVjJVc2VyUHV0Eg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkSFQoNcGFzc3dvcmRfaGFzaBgDIAEoCRINCgVyb2xlcxgEIAMoCRINCgVncmFudBgFIAMoCRIOCgZyZXZva2UYBiADKAkiKwoMVjJVc2VyRGVsZXRlEg0KBWFza2VyGAEgASgJEgwKBG5hbWUYAiABKAkipAEKCVYyUm9sZVB1dBINCgVhc2tlchgBIAEoCRIMCgRuYW1lGAIgASgJEisKC3Blcm1pc3Npb25zGAMgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zEiUKBWdyYW50GAQgASgLMhYuZWRnZXRjZC5WMlBlcm1pc3Npb25zEiYKBnJldm9rZRgFIAEoCzIWLmVkZ2V0Y2QuVjJQZXJtaXNzaW9ucyIrCgxWMlJvbGVEZWxldGUSDQoFYXNrZXIYASABKAkSDAoEbmFtZRgCIAEoCSIuCgxWMkF1dGhTd2l0Y2gSDQoFYXNrZXIYASABKAkSDwoHZW5hYmxlZBgCIAEoCCInChJSZW5ld0xlYXNlc1JlcXVlc3QSEQoJbGVhc2VfaWRzGAEgAygDIiMKE1JlbmV3TGVhc2VzUmVzcG9uc2USDAoEdHRscxgBIAMoAypHCghWMk1ldGhvZBIRCg1WMl9NRVRIT0RfUFVUEAASEgoOVjJfTUVUSE9EX1BPU1QQARIUChBWMl9NRVRIT0RfREVMRVRFEAIyUgoGTGVhZGVyEkgKC1JlbmV3TGVhc2VzEhsuZWRnZXRjZC5SZW5ld0xlYXNlc1JlcXVlc3QaHC5lZGdldGNkLlJlbmV3TGVhc2VzUmVzcG9uc2ViBnByb3RvMw", [file_read_lease, file_rpc]);
 
 /**
  * @generated from message edgetcd.Command
@@ -287,6 +287,12 @@ export type Command = Message<"edgetcd.Command"> & {
     case: "sealOpen";
   } | {
     /**
+     * @generated from field: edgetcd.ReplicaSubscribe replica_subscribe = 90;
+     */
+    value: ReplicaSubscribe;
+    case: "replicaSubscribe";
+  } | {
+    /**
      * Membership changes. All except the update are also entries of the Raft configuration.
      *
      * @generated from field: edgetcd.MemberAdd member_add = 60;
@@ -366,6 +372,35 @@ export const CommandSchema: GenMessage<Command> = /*@__PURE__*/
   messageDesc(file_command, 0);
 
 /**
+ * The keys whose changes the leader pushes to a replica: see Subscription in src/api/feed.ts.
+ *
+ * @generated from message edgetcd.ReplicaSubscribe
+ */
+export type ReplicaSubscribe = Message<"edgetcd.ReplicaSubscribe"> & {
+  /**
+   * @generated from field: string replica = 1;
+   */
+  replica: string;
+
+  /**
+   * @generated from field: uint64 number = 2;
+   */
+  number: bigint;
+
+  /**
+   * @generated from field: repeated bytes prefixes = 3;
+   */
+  prefixes: Uint8Array[];
+};
+
+/**
+ * Describes the message edgetcd.ReplicaSubscribe.
+ * Use `create(ReplicaSubscribeSchema)` to create a new message.
+ */
+export const ReplicaSubscribeSchema: GenMessage<ReplicaSubscribe> = /*@__PURE__*/
+  messageDesc(file_command, 1);
+
+/**
  * The idempotency key of a write: see src/state/idempotency.
  *
  * @generated from message edgetcd.Idempotency
@@ -405,7 +440,7 @@ export type Idempotency = Message<"edgetcd.Idempotency"> & {
  * Use `create(IdempotencySchema)` to create a new message.
  */
 export const IdempotencySchema: GenMessage<Idempotency> = /*@__PURE__*/
-  messageDesc(file_command, 1);
+  messageDesc(file_command, 2);
 
 /**
  * The versions that every member supports.
@@ -433,7 +468,7 @@ export type ClusterVersionSet = Message<"edgetcd.ClusterVersionSet"> & {
  * Use `create(ClusterVersionSetSchema)` to create a new message.
  */
 export const ClusterVersionSetSchema: GenMessage<ClusterVersionSet> = /*@__PURE__*/
-  messageDesc(file_command, 2);
+  messageDesc(file_command, 3);
 
 /**
  * Enables a downgrade to the previous version, or cancels it. Enabling it also lowers the feature
@@ -458,7 +493,7 @@ export type DowngradeInfoSet = Message<"edgetcd.DowngradeInfoSet"> & {
  * Use `create(DowngradeInfoSetSchema)` to create a new message.
  */
 export const DowngradeInfoSetSchema: GenMessage<DowngradeInfoSet> = /*@__PURE__*/
-  messageDesc(file_command, 3);
+  messageDesc(file_command, 4);
 
 /**
  * A client has asked for a read lease. The command has no effect unless the seal is open.
@@ -473,7 +508,7 @@ export type Seal = Message<"edgetcd.Seal"> & {
  * Use `create(SealSchema)` to create a new message.
  */
 export const SealSchema: GenMessage<Seal> = /*@__PURE__*/
-  messageDesc(file_command, 4);
+  messageDesc(file_command, 5);
 
 /**
  * A member has waited until the read leases of this generation have ended.
@@ -492,7 +527,7 @@ export type SealOpen = Message<"edgetcd.SealOpen"> & {
  * Use `create(SealOpenSchema)` to create a new message.
  */
 export const SealOpenSchema: GenMessage<SealOpen> = /*@__PURE__*/
-  messageDesc(file_command, 5);
+  messageDesc(file_command, 6);
 
 /**
  * A member publishes its name and its client URLs.
@@ -526,7 +561,7 @@ export type MemberPublish = Message<"edgetcd.MemberPublish"> & {
  * Use `create(MemberPublishSchema)` to create a new message.
  */
 export const MemberPublishSchema: GenMessage<MemberPublish> = /*@__PURE__*/
-  messageDesc(file_command, 6);
+  messageDesc(file_command, 7);
 
 /**
  * A member has verified a user's password, and issues a token.
@@ -571,7 +606,7 @@ export type AuthLogin = Message<"edgetcd.AuthLogin"> & {
  * Use `create(AuthLoginSchema)` to create a new message.
  */
 export const AuthLoginSchema: GenMessage<AuthLogin> = /*@__PURE__*/
-  messageDesc(file_command, 7);
+  messageDesc(file_command, 8);
 
 /**
  * Extends a token that is in use, from the time of this command.
@@ -595,7 +630,7 @@ export type AuthTokenRenew = Message<"edgetcd.AuthTokenRenew"> & {
  * Use `create(AuthTokenRenewSchema)` to create a new message.
  */
 export const AuthTokenRenewSchema: GenMessage<AuthTokenRenew> = /*@__PURE__*/
-  messageDesc(file_command, 8);
+  messageDesc(file_command, 9);
 
 /**
  * Removes the tokens that had expired by the time of this command.
@@ -610,7 +645,7 @@ export type AuthTokensExpire = Message<"edgetcd.AuthTokensExpire"> & {
  * Use `create(AuthTokensExpireSchema)` to create a new message.
  */
 export const AuthTokensExpireSchema: GenMessage<AuthTokensExpire> = /*@__PURE__*/
-  messageDesc(file_command, 9);
+  messageDesc(file_command, 10);
 
 /**
  * Gives the first access to a closed deployment: creates the root user and turns authentication on,
@@ -630,7 +665,7 @@ export type AuthBootstrap = Message<"edgetcd.AuthBootstrap"> & {
  * Use `create(AuthBootstrapSchema)` to create a new message.
  */
 export const AuthBootstrapSchema: GenMessage<AuthBootstrap> = /*@__PURE__*/
-  messageDesc(file_command, 10);
+  messageDesc(file_command, 11);
 
 /**
  * Adds a member. From this entry on the leader sends it the log, and a voter counts in the quorum.
@@ -661,7 +696,7 @@ export type MemberAdd = Message<"edgetcd.MemberAdd"> & {
  * Use `create(MemberAddSchema)` to create a new message.
  */
 export const MemberAddSchema: GenMessage<MemberAdd> = /*@__PURE__*/
-  messageDesc(file_command, 11);
+  messageDesc(file_command, 12);
 
 /**
  * Removes a member permanently.
@@ -680,7 +715,7 @@ export type MemberRemove = Message<"edgetcd.MemberRemove"> & {
  * Use `create(MemberRemoveSchema)` to create a new message.
  */
 export const MemberRemoveSchema: GenMessage<MemberRemove> = /*@__PURE__*/
-  messageDesc(file_command, 12);
+  messageDesc(file_command, 13);
 
 /**
  * Promotes a learner to a voter.
@@ -699,7 +734,7 @@ export type MemberPromote = Message<"edgetcd.MemberPromote"> & {
  * Use `create(MemberPromoteSchema)` to create a new message.
  */
 export const MemberPromoteSchema: GenMessage<MemberPromote> = /*@__PURE__*/
-  messageDesc(file_command, 13);
+  messageDesc(file_command, 14);
 
 /**
  * Changes the peer URLs of a member.
@@ -723,7 +758,7 @@ export type MemberUpdate = Message<"edgetcd.MemberUpdate"> & {
  * Use `create(MemberUpdateSchema)` to create a new message.
  */
 export const MemberUpdateSchema: GenMessage<MemberUpdate> = /*@__PURE__*/
-  messageDesc(file_command, 14);
+  messageDesc(file_command, 15);
 
 /**
  * The leader has determined that a lease has expired. The command has no effect on a lease other
@@ -748,7 +783,7 @@ export type LeaseExpire = Message<"edgetcd.LeaseExpire"> & {
  * Use `create(LeaseExpireSchema)` to create a new message.
  */
 export const LeaseExpireSchema: GenMessage<LeaseExpire> = /*@__PURE__*/
-  messageDesc(file_command, 15);
+  messageDesc(file_command, 16);
 
 /**
  * A change of one node of the v2 tree, like the request of that name in etcd's own log.
@@ -825,7 +860,7 @@ export type V2Change = Message<"edgetcd.V2Change"> & {
  * Use `create(V2ChangeSchema)` to create a new message.
  */
 export const V2ChangeSchema: GenMessage<V2Change> = /*@__PURE__*/
-  messageDesc(file_command, 16);
+  messageDesc(file_command, 17);
 
 /**
  * Removes the nodes that had expired by the time of this command, the earliest first, up to this
@@ -845,7 +880,7 @@ export type V2Expire = Message<"edgetcd.V2Expire"> & {
  * Use `create(V2ExpireSchema)` to create a new message.
  */
 export const V2ExpireSchema: GenMessage<V2Expire> = /*@__PURE__*/
-  messageDesc(file_command, 17);
+  messageDesc(file_command, 18);
 
 /**
  * The paths that a v2 role may read and write; a path with * at its end is a prefix.
@@ -869,7 +904,7 @@ export type V2Permissions = Message<"edgetcd.V2Permissions"> & {
  * Use `create(V2PermissionsSchema)` to create a new message.
  */
 export const V2PermissionsSchema: GenMessage<V2Permissions> = /*@__PURE__*/
-  messageDesc(file_command, 18);
+  messageDesc(file_command, 19);
 
 /**
  * Creates or changes a v2 user. The log contains only the hash of the password.
@@ -917,7 +952,7 @@ export type V2UserPut = Message<"edgetcd.V2UserPut"> & {
  * Use `create(V2UserPutSchema)` to create a new message.
  */
 export const V2UserPutSchema: GenMessage<V2UserPut> = /*@__PURE__*/
-  messageDesc(file_command, 19);
+  messageDesc(file_command, 20);
 
 /**
  * @generated from message edgetcd.V2UserDelete
@@ -939,7 +974,7 @@ export type V2UserDelete = Message<"edgetcd.V2UserDelete"> & {
  * Use `create(V2UserDeleteSchema)` to create a new message.
  */
 export const V2UserDeleteSchema: GenMessage<V2UserDelete> = /*@__PURE__*/
-  messageDesc(file_command, 20);
+  messageDesc(file_command, 21);
 
 /**
  * Creates a v2 role; with grant or revoke, changes an existing one.
@@ -978,7 +1013,7 @@ export type V2RolePut = Message<"edgetcd.V2RolePut"> & {
  * Use `create(V2RolePutSchema)` to create a new message.
  */
 export const V2RolePutSchema: GenMessage<V2RolePut> = /*@__PURE__*/
-  messageDesc(file_command, 21);
+  messageDesc(file_command, 22);
 
 /**
  * @generated from message edgetcd.V2RoleDelete
@@ -1000,7 +1035,7 @@ export type V2RoleDelete = Message<"edgetcd.V2RoleDelete"> & {
  * Use `create(V2RoleDeleteSchema)` to create a new message.
  */
 export const V2RoleDeleteSchema: GenMessage<V2RoleDelete> = /*@__PURE__*/
-  messageDesc(file_command, 22);
+  messageDesc(file_command, 23);
 
 /**
  * @generated from message edgetcd.V2AuthSwitch
@@ -1022,7 +1057,7 @@ export type V2AuthSwitch = Message<"edgetcd.V2AuthSwitch"> & {
  * Use `create(V2AuthSwitchSchema)` to create a new message.
  */
 export const V2AuthSwitchSchema: GenMessage<V2AuthSwitch> = /*@__PURE__*/
-  messageDesc(file_command, 23);
+  messageDesc(file_command, 24);
 
 /**
  * @generated from message edgetcd.RenewLeasesRequest
@@ -1039,7 +1074,7 @@ export type RenewLeasesRequest = Message<"edgetcd.RenewLeasesRequest"> & {
  * Use `create(RenewLeasesRequestSchema)` to create a new message.
  */
 export const RenewLeasesRequestSchema: GenMessage<RenewLeasesRequest> = /*@__PURE__*/
-  messageDesc(file_command, 24);
+  messageDesc(file_command, 25);
 
 /**
  * @generated from message edgetcd.RenewLeasesResponse
@@ -1058,7 +1093,7 @@ export type RenewLeasesResponse = Message<"edgetcd.RenewLeasesResponse"> & {
  * Use `create(RenewLeasesResponseSchema)` to create a new message.
  */
 export const RenewLeasesResponseSchema: GenMessage<RenewLeasesResponse> = /*@__PURE__*/
-  messageDesc(file_command, 25);
+  messageDesc(file_command, 26);
 
 /**
  * @generated from enum edgetcd.V2Method

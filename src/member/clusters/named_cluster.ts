@@ -3,7 +3,6 @@ import { ownBackupsAfterMs } from '../../api/backup/backup.ts';
 import type { MemberRpc, Sponsor } from '../../api/call.ts';
 import type { ClusterDefinition, FoundingMember } from '../../api/clusters/definition.ts';
 import {
-  callDirectory,
   type DirectoryRequest,
   findRequest,
   NEVER_DELETED,
@@ -14,13 +13,7 @@ import {
   removeRequest,
   updateRequest,
 } from '../../api/clusters/directory.ts';
-import {
-  clusterPath,
-  directoryObject,
-  FIRST_MEMBER,
-  type ObjectRole,
-  roleOf,
-} from '../../api/clusters/objects.ts';
+import { clusterPath, FIRST_MEMBER, type ObjectRole, roleOf } from '../../api/clusters/objects.ts';
 import { changeLimits } from '../../api/clusters/options.ts';
 import type {
   ClusterReply,
@@ -42,10 +35,10 @@ import { databaseClock } from '../platform/database_clock.ts';
 import { DEFINITION_ROW, hasDatabase, recordName } from '../platform/object_name.ts';
 import { outlastReadLeases } from '../read_lease/lease_wait.ts';
 import type { RunningMember } from '../rpc/running_member.ts';
-import { clusterVariables, jurisdictionOf } from './cluster_variables.ts';
+import { clusterVariables } from './cluster_variables.ts';
 import { hashUsers } from './hash_users.ts';
 import { KeyCopy, LEAST_KEY } from './key_copy.ts';
-import { callOther, isPermitted } from './other_cluster.ts';
+import { askDirectory, callOther, isPermitted } from './other_cluster.ts';
 
 /** The row of a member that is being deleted: for the first one, the names of the others. */
 const DELETION_ROW = 'deletion';
@@ -449,16 +442,9 @@ export class NamedCluster implements NamedEnvironment {
     await this.#askDirectory(removeRequest(registered, this.#object.nowMs()));
   }
 
-  /** @throws Error if the directory does not respond */
-  async #askDirectory(request: DirectoryRequest): Promise<string> {
-    const { bindings } = this.#object;
-    const name = directoryObject(this.#role.deployment);
-    const open = () => objectsIn(bindings.MEMBER, jurisdictionOf(bindings)).getByName(name);
-    try {
-      return await callDirectory(open, request, () => this.#object.sleep(RESTART_MS));
-    } catch (error) {
-      throw new Error(`the directory of clusters: ${messageOf(error)}`);
-    }
+  #askDirectory(request: DirectoryRequest): Promise<string> {
+    const object = this.#object;
+    return askDirectory(object.bindings, this.#role.deployment, request, (ms) => object.sleep(ms));
   }
 }
 

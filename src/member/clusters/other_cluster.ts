@@ -1,9 +1,15 @@
 import { admitAs, type Call, permittedUser } from '../../api/admission.ts';
 import type { CallReply, Sponsor } from '../../api/call.ts';
+import { callDirectory, type DirectoryRequest } from '../../api/clusters/directory.ts';
+import { directoryObject } from '../../api/clusters/objects.ts';
 import { EtcdError } from '../../api/error.ts';
 import { type Jurisdiction, objectsIn } from '../../api/placement/jurisdiction.ts';
+import { messageOf } from '../../lib/error.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { jurisdictionOf } from './cluster_variables.ts';
+
+/** How long a directory may take to restart. */
+const RESTART_MS = 100;
 
 /** The objects of a cluster of the same deployment. */
 export interface OtherCluster {
@@ -28,6 +34,22 @@ export async function callOther(
     if (reply !== null && !reply.retry) return reply;
   }
   throw EtcdError.of('noLeader');
+}
+
+/** @throws Error if the directory does not respond */
+export async function askDirectory(
+  bindings: MemberBindings,
+  deployment: string,
+  request: DirectoryRequest,
+  sleep: (ms: number) => Promise<void>,
+): Promise<string> {
+  const name = directoryObject(deployment);
+  const open = () => objectsIn(bindings.MEMBER, jurisdictionOf(bindings)).getByName(name);
+  try {
+    return await callDirectory(open, request, () => sleep(RESTART_MS));
+  } catch (error) {
+    throw new Error(`the directory of clusters: ${messageOf(error)}`);
+  }
 }
 
 /** Asks the deployment's own cluster about a sponsor. @throws EtcdError if it cannot tell */

@@ -1,6 +1,7 @@
 import type { BackupBucket } from '../../api/backup/backup.ts';
 import type { MemberRpc } from '../../api/call.ts';
 import type { ClusterDefinition } from '../../api/clusters/definition.ts';
+import type { FeedRpc } from '../../api/feed.ts';
 import type { PeerNamespace } from '../membership/peer_set.ts';
 import type { MemberEnv } from './member_config.ts';
 
@@ -8,7 +9,7 @@ import type { MemberEnv } from './member_config.ts';
 interface MemberObjects extends PeerNamespace {
   getByName(
     ...args: Parameters<PeerNamespace['getByName']>
-  ): ReturnType<PeerNamespace['getByName']> & Pick<MemberRpc, 'call' | 'cluster'>;
+  ): ReturnType<PeerNamespace['getByName']> & Pick<MemberRpc, 'call' | 'cluster'> & FeedRpc;
 }
 
 /** The bindings of a member's object: its variables, and its connections to other services. */

@@ -1,8 +1,9 @@
 import type { ClusterDefinition, InitialAuth } from '../../api/clusters/definition.ts';
 import { sharedPlaces } from '../../api/placement/location.ts';
 import { nameInUrl } from '../../api/placement/peer_url.ts';
-import { type ReplicaSettings, readReplicas } from '../../api/placement/replicas.ts';
+import { type ReplicaSettings, readReplicas, replicaOf } from '../../api/placement/replicas.ts';
 import { type MemoryBudget, memoryBudget, namedMemory } from '../../config/memory.ts';
+import { replicaLimits } from '../../config/replicas.ts';
 import { defaults, limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
 import { EnvReader, SettingsError } from '../../lib/env_reader.ts';
@@ -104,11 +105,17 @@ export function memberConfig(
   const { definition, ...env } = variables;
   const read = new EnvReader<keyof MemberEnv>(env);
   const slash = objectName.lastIndexOf('/');
-  const cluster = objectName.slice(0, slash);
-  const name = objectName.slice(slash + 1);
+  const replica = replicaOf(objectName);
+  const cluster = replica?.cluster ?? objectName.slice(0, slash);
+  // A replica has the settings of the member that a deployment without ETCD_INITIAL_CLUSTER has.
+  const name = replica ? 'default' : objectName.slice(slash + 1);
   const { notes, problems } = checkVariables({ ...env });
   read.refuse(...problems);
-  const memory = objectName.includes('/clusters/') ? namedMemory : memoryOf(name, read);
+  const memory = objectName.includes('/clusters/')
+    ? namedMemory
+    : replica
+      ? memoryBudget(replicaLimits.neighbours)
+      : memoryOf(name, read);
   const maintenance = maintenanceConfig(read);
   const own = {
     cluster,

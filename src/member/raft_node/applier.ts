@@ -2,7 +2,7 @@ import { longApplyLimits } from '../../config/long_apply.ts';
 import { assert } from '../../lib/assert.ts';
 import { contextOf } from '../../raft/conf_change_codec.ts';
 import type { Input } from '../../raft/input.ts';
-import { type ConfState, type Entry, EntryKind } from '../../raft/message.ts';
+import { type ConfState, type Entry, EntryKind, type SnapshotMeta } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { touchesMembers } from '../../state/member_commands.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
@@ -121,6 +121,11 @@ export class Applier {
   isInstallable(input: Input): boolean {
     if (input.type !== 'message' || input.message.type !== 'snapshot') return true;
     return this.#staging.isComplete(input.message);
+  }
+
+  /** The snapshot of this transfer; null unless it is staged completely. */
+  staged(transferId: string): SnapshotMeta | null {
+    return this.#staging.staged(transferId);
   }
 
   /** The disk has replaced the state rows by the staged snapshot, which ends at `index`. */

@@ -16,6 +16,8 @@ export interface CheckpointPolicy {
   /** By default that of the default quota. */
   readonly log?: LogBudget;
   readonly prng: Prng;
+  /** Whether replicas read the log, so that even a lone member keeps it within its budget. */
+  readonly isFollowed?: () => boolean;
   /** The idle time after which the group falls silent; 0: never. */
   readonly quiesceAfterMs: number;
 }
@@ -154,7 +156,8 @@ export class Checkpoints {
 
   /** The index up to which the log is too large. A lone member keeps no entries for followers. */
   #overflow({ isAlone }: Group, upTo: number): number {
-    return this.#disk.logOverflow(isAlone ? 0 : this.#log.bytesMax, upTo);
+    const isUnread = isAlone && !this.#policy.isFollowed?.();
+    return this.#disk.logOverflow(isUnread ? 0 : this.#log.bytesMax, upTo);
   }
 
   #transferOverflow(upTo: number): number {

@@ -1,3 +1,4 @@
+import type { CommandRequest } from '../../api/command.ts';
 import type { MemberEnvironment, NamedEnvironment } from '../environment.ts';
 import type { ClusterIdentity } from '../identity.ts';
 import type { Node } from './node.ts';
@@ -7,10 +8,11 @@ import type { Node } from './node.ts';
  * both, and so has a replica, whose node is outside Raft.
  */
 
-export type ReaderNode = Pick<
-  Node,
-  'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'propose' | 'proofs'
->;
+export interface ReaderNode
+  extends Pick<Node, 'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'proofs'> {
+  /** A reader proposes only the renewal of a token, and needs no result. */
+  propose(request: CommandRequest, timeoutMs: number, done: () => void): void;
+}
 
 export interface ReaderEnvironment
   extends Pick<

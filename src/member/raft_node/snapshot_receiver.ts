@@ -1,8 +1,8 @@
-import type { InstallSnapshot } from '../../raft/message.ts';
+import type { InstallSnapshot, SnapshotMeta } from '../../raft/message.ts';
 import { membersInRows } from '../../state/member_table.ts';
 import { SnapshotError, SnapshotReceiver } from '../../state/snapshot.ts';
 import type { Row, TableStore } from '../../state/table_store.ts';
-import { matchesConfState } from './conf_state.ts';
+import { confStateOf, matchesConfState } from './conf_state.ts';
 
 /** Stages an incoming snapshot, one at a time, in the store's second set of tables. */
 export class StagedSnapshot {
@@ -41,13 +41,21 @@ export class StagedSnapshot {
    * message names other members than the rows, installing it would end this member.
    */
   isComplete({ transferId, snapshot }: InstallSnapshot): boolean {
-    if (this.#transferId !== transferId) return false;
+    const staged = this.staged(transferId);
+    if (staged?.index !== snapshot.index || staged.term !== snapshot.term) return false;
+    return matchesConfState(snapshot.confState, membersInRows(this.#memberRows));
+  }
+
+  /** What the rows of this transfer say about their snapshot; null unless it is complete. */
+  staged(transferId: string): SnapshotMeta | null {
+    if (this.#transferId !== transferId) return null;
     try {
-      const { index, term } = this.#receiver.finish();
-      if (index !== snapshot.index || term !== snapshot.term) return false;
-      return matchesConfState(snapshot.confState, membersInRows(this.#memberRows));
+      return {
+        ...this.#receiver.finish(),
+        confState: confStateOf(membersInRows(this.#memberRows)),
+      };
     } catch (error) {
-      if (error instanceof SnapshotError) return false;
+      if (error instanceof SnapshotError) return null;
       throw error;
     }
   }

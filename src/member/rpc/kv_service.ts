@@ -22,16 +22,17 @@ import {
 } from '../../state/validate.ts';
 import type { RunningMember } from './running_member.ts';
 import { type Call, frequent, type Route, unary } from './service.ts';
+import type { StateReader } from './state_reader.ts';
 
 type KvResponse = Message & { header?: ResponseHeader | undefined };
 /** Every response of the KV service has a header. */
 type WithHeader<T> = T & { readonly header: ResponseHeader };
 
-/**
- * etcd's KV service, counters, and the history of keys. As in etcd, requests are validated before
- * they are proposed, so that invalid ones never reach the log.
- */
-export function kvService(member: RunningMember): Route[] {
+/** The methods that read keys, at a member or a replica. */
+export function kvReads(
+  member: StateReader,
+  onWrite: (txn: TxnRequest, call: Call<KvResponse>) => void,
+): Route[] {
   return [
     frequent(KV.method.range, (request, call) => {
       validateRange(request);
@@ -44,6 +45,23 @@ export function kvService(member: RunningMember): Route[] {
         withHeader(member, member.machine.history(request, member.caller(call.context))),
       );
     }),
+    frequent(KV.method.txn, (value, call) => {
+      validateTxn(value, member.environment.config.txnOpsMax);
+      if (!isReadOnlyTxn(value)) return onWrite(value, call);
+      read(member, isSerializableTxn(value), call, () => readTxn(member, value, call.context));
+    }),
+  ];
+}
+
+/**
+ * etcd's KV service, counters, and the history of keys. As in etcd, requests are validated before
+ * they are proposed, so that invalid ones never reach the log.
+ */
+export function kvService(member: RunningMember): Route[] {
+  return [
+    ...kvReads(member, (value, call) => {
+      write(member, { case: 'txn', value, encoded: call.encoded }, call);
+    }),
     frequent(KV.method.put, (value, call) => {
       validatePut(value);
       write(member, { case: 'put', value, encoded: call.encoded }, call);
@@ -55,14 +73,6 @@ export function kvService(member: RunningMember): Route[] {
     frequent(Counter.method.increment, (value, call) => {
       validateIncrement(value);
       write(member, { case: 'increment', value }, call);
-    }),
-    frequent(KV.method.txn, (value, call) => {
-      validateTxn(value, member.environment.config.txnOpsMax);
-      if (isReadOnlyTxn(value)) {
-        read(member, isSerializableTxn(value), call, () => readTxn(member, value, call.context));
-      } else {
-        write(member, { case: 'txn', value, encoded: call.encoded }, call);
-      }
     }),
     unary(KV.method.compact, async (request, context) => {
       const { header } = await member.commit({ case: 'compaction', value: request }, context);
@@ -82,7 +92,7 @@ export function writeTxn(member: RunningMember, value: TxnRequest, context: Call
 
 /** Executes a read-only transaction on this member's current state. @throws EtcdError */
 export function readTxn(
-  member: RunningMember,
+  member: StateReader,
   request: TxnRequest,
   context: CallContext,
 ): WithHeader<TxnResponse> {
@@ -91,7 +101,7 @@ export function readTxn(
 
 /** Reads keys from this member's current state. @throws EtcdError */
 export function range(
-  member: RunningMember,
+  member: StateReader,
   request: RangeRequest,
   context: CallContext,
 ): WithHeader<RangeResponse> {
@@ -109,7 +119,7 @@ function write(member: RunningMember, command: CommandRequest, call: Call<KvResp
 /** A freshness is a promise, so it overrides `serializable`. */
 /** @param keys of a range, which may have a read lease */
 function read(
-  member: RunningMember,
+  member: StateReader,
   isSerializable: boolean,
   call: Call<KvResponse>,
   state: () => KvResponse,
@@ -117,13 +127,14 @@ function read(
 ): void {
   const wanted = call.context.freshness;
   if (wanted) return member.copyReads.serve({ wanted, call, state, keys });
-  if (isSerializable) return call.read(state);
+  // Nothing keeps an idle replica up to date.
+  if (isSerializable && member.source === 'member') return call.read(state);
   member.requests.readBarrier(call.context, (late) => (late ? call.fail(late) : call.read(state)));
 }
 
 /** Sets the header in place, because each response belongs to a single caller. */
 function withHeader<T extends KvResponse>(
-  member: RunningMember,
+  member: StateReader,
   response: T,
   revision?: number,
 ): WithHeader<T> {

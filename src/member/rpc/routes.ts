@@ -39,6 +39,6 @@ export function streamRoutesOf(member: RunningMember): ReadonlyMap<string, Strea
   ]);
 }
 
-function byName<R extends Route | StreamRoute>(routes: readonly R[]): Map<string, R> {
+export function byName<R extends Route | StreamRoute>(routes: readonly R[]): Map<string, R> {
   return new Map(routes.map((r) => [`${r.method.parent.typeName}/${r.method.name}`, r]));
 }

@@ -5,7 +5,9 @@ import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '.
 import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
+import type { FeedReply, FeedRequest, FeedRpc, Push, PushReply } from '../../api/feed.ts';
 import { methodOf } from '../../api/methods.ts';
+import { replicaOf } from '../../api/placement/replicas.ts';
 import type { PoolReply, PoolRequest } from '../../api/replica_pool.ts';
 import { decodeStreamCall } from '../../api/stream_call.ts';
 import {
@@ -30,16 +32,19 @@ import { MemberLifecycle } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
 import { tryDecodeFrame } from './peer_handler.ts';
+import { ReplicaLifecycle } from './replica_lifecycle.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
 
 /**
  * A member of the cluster as a Durable Object. It serves RPC from the gateway, streams and frames
  * of peers by fetch, and WebSocket events; {@link MemberLifecycle} starts and stops the member.
+ * An object with the name of a replica runs a {@link ReplicaLifecycle} instead.
  */
-export class EtcdMember extends DurableObject<MemberBindings> implements MemberRpc {
+export class EtcdMember extends DurableObject<MemberBindings> implements MemberRpc, FeedRpc {
   readonly #lifecycle: MemberLifecycle;
   readonly #meter: MetricsRecorder;
   #cluster: NamedCluster | null = null;
+  #replica: ReplicaLifecycle | null = null;
   #opening: Promise<void> | null = null;
   #isOpen = false;
   readonly #eventLoopYield = new EventLoopYield((callback) => {
@@ -60,13 +65,20 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
    */
   #open(): Promise<void> {
     this.#opening ??= this.ctx.blockConcurrencyWhile(async () => {
-      const cluster = this.#named;
-      this.#lifecycle.named = cluster;
-      const variables = cluster ? cluster.start() : ownVariables(this.#name, this.env);
-      await this.#lifecycle.open(this.#name, variables);
+      const place = replicaOf(this.#name);
+      const { platform, streams } = this.#lifecycle;
+      this.#replica = place && new ReplicaLifecycle(place, platform, streams, this.env);
+      await (this.#replica?.open() ?? this.#openMember());
       this.#isOpen = true;
     });
     return this.#opening;
+  }
+
+  #openMember(): Promise<void> {
+    const cluster = this.#named;
+    this.#lifecycle.named = cluster;
+    const variables = cluster ? cluster.start() : ownVariables(this.#name, this.env);
+    return this.#lifecycle.open(this.#name, variables);
   }
 
   get #name(): string {
@@ -127,6 +139,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   async call(path: string, body: string, context: CallContext): Promise<CallReply> {
     if (!this.#isOpen) await this.#open();
     this.#meter.metrics.edge.calls.inc();
+    if (this.#replica) return this.#replica.call(path, body, context);
     const status = await this.#lifecycle.settled(body.length);
     if (status.kind !== 'running') return unavailableReply(status);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
@@ -139,6 +152,20 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     } finally {
       this.#eventLoopYield.end();
     }
+  }
+
+  /** Serves a replica. */
+  async feed(request: FeedRequest): Promise<FeedReply> {
+    if (!this.#isOpen) await this.#open();
+    this.#meter.metrics.edge.calls.inc();
+    return (this.#replica ?? this.#lifecycle).feed(request);
+  }
+
+  /** Delivers entries of its parent to a replica. */
+  async push(push: Push): Promise<PushReply> {
+    if (!this.#isOpen) await this.#open();
+    this.#meter.metrics.edge.calls.inc();
+    return this.#replica?.push(push) ?? { kind: 'ended' };
   }
 
   /** Serves a request of the v2 API that does not wait for events. It never throws, like `call`. */
@@ -217,6 +244,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (new URL(request.url).pathname === PEER_PATH) return this.#exchange(request);
     const call = decodeStreamCall(request);
     if (call === null) return new Response('Not Found\n', { status: 404 });
+    if (this.#replica) return this.#replica.fetch(request, call);
     const refusal = call.delivery === 'keys' ? this.#refusal(call.context.admission) : null;
     if (refusal !== null) return new Response(refusal.body, { status: refusal.status });
     const status = await this.#lifecycle.settled();
@@ -265,6 +293,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   override async alarm(): Promise<void> {
     if (await this.#lifecycle.platform.sleepOn(this.#lifecycle.sockets)) return;
     if (!this.#isOpen) await this.#open();
+    if (this.#replica) return this.#replica.alarm();
     if (!this.#cluster?.isUnfinished) return this.#lifecycle.alarm();
     await this.#change(this.#cluster, { kind: 'describe' });
   }

@@ -1,3 +1,4 @@
+import type { FeedReply, FeedRequest } from '../../api/feed.ts';
 import { logBudget, withinQuota } from '../../config/disk.ts';
 import { limits } from '../../config.ts';
 import { membersOf } from '../../raft/configuration.ts';
@@ -12,6 +13,9 @@ import { LeaseIds } from '../lease/lease_ids.ts';
 import { Node } from '../raft_node/node.ts';
 import type { NodeOptions } from '../raft_node/node_options.ts';
 import { Readiness } from '../raft_node/readiness.ts';
+import { Feed } from '../replica/feed.ts';
+import { MemberSource } from '../replica/member_source.ts';
+import { Pusher } from '../replica/pusher.ts';
 import { PeerCalls } from '../rpc/peer_calls.ts';
 import { routesOf, streamRoutesOf } from '../rpc/routes.ts';
 import { RunningMember } from '../rpc/running_member.ts';
@@ -37,6 +41,8 @@ export class EtcdServer extends RunningMember {
   readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
   readonly v2: V2Service | null;
   readonly #peerCalls: PeerCalls;
+  readonly #feed: Feed;
+  readonly #pusher: Pusher;
   readonly #schedule: TaskSchedule;
 
   constructor(environment: MemberEnvironment, observer: ServerObserver) {
@@ -49,10 +55,14 @@ export class EtcdServer extends RunningMember {
     this.readiness = new Readiness(environment, this.node);
     this.readiness.whenReady(() => this.watches.ready());
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
+    const source = new MemberSource(environment, this.node, this.sealKeeper);
+    this.#feed = new Feed(environment, source);
+    this.#pusher = new Pusher(environment, source, () => this.#schedule.setWatchdog());
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
       this.heldLeases,
       this.sealKeeper,
+      this.#pusher,
       ...this.maintenance.tasks,
       ...(this.v2 ? [this.v2.expirer] : []),
     ];
@@ -63,6 +73,7 @@ export class EtcdServer extends RunningMember {
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
       hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
     });
+    this.#pusher.start();
     this.node.start();
     void this.compaction.run();
     this.largeValues.run();
@@ -71,6 +82,17 @@ export class EtcdServer extends RunningMember {
   /** Serves a call that another member forwards. */
   answerCall(frame: Frame & { body: { kind: 'call' } }): Promise<FrameReply['call']> {
     return this.#peerCalls.serve(frame);
+  }
+
+  /** Serves a replica. */
+  async feed(request: FeedRequest): Promise<FeedReply> {
+    const outcome = await this.#feed.serve(request);
+    return { ...outcome, leader: this.leaderName };
+  }
+
+  /** Whether replicas read the log of this member. */
+  get isFollowed(): boolean {
+    return this.#feed.isRead || this.#pusher.hasSubscribers;
   }
 
   /** The platform's alarm has rung. If the wake finds no leader, the member stays awake. */
@@ -83,6 +105,7 @@ export class EtcdServer extends RunningMember {
     this.lessor.applied(result);
     this.heldLeases.applied(result);
     this.watching.applied(result);
+    this.#pusher.applied(result);
     this.v2?.applied(result);
     this.sealKeeper.applied(result);
     const { command, error } = result;
@@ -101,6 +124,7 @@ export class EtcdServer extends RunningMember {
   /** A leader's snapshot has replaced the state. */
   restored(): void {
     this.watching.restored();
+    this.#pusher.restored();
     this.v2?.restored();
     this.largeValues.run();
   }
@@ -116,6 +140,7 @@ export class EtcdServer extends RunningMember {
       lessor.promote(state.term);
       this.authentication.promoted();
       this.maintenance.promoted();
+      this.#pusher.tick();
     }
     if (state.role !== 'leader' && lessor.leading) lessor.demote();
     this.membership.softStateChanged(state);
@@ -153,6 +178,7 @@ function nodeOptions(
       memory,
       needsPrevKv: (name) => server().watches.wantsPrevious(name),
     },
+    isFollowed: () => server().isFollowed,
     isAttended: () => server().watches.isWatched,
     onApplied: (result) => {
       server().applied(result);

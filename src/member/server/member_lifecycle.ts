@@ -1,4 +1,5 @@
 import { EtcdError } from '../../api/error.ts';
+import type { FeedReply, FeedRequest } from '../../api/feed.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { StorageLossError } from '../../raft/storage_loss.ts';
@@ -117,6 +118,15 @@ export class MemberLifecycle implements Host, Instance {
     const server = this.server;
     if (server === null) this.#isWakeDue = true;
     else await server.alarm();
+  }
+
+  /** Serves a replica. A member that was removed still names the others. */
+  async feed(request: FeedRequest): Promise<FeedReply> {
+    const status = await this.settled();
+    if (status.kind === 'running') return status.server.feed(request);
+    if (status.kind === 'absent') return { kind: 'refused', reason: status.reason };
+    const members = this.directory?.members.map(({ name }) => name) ?? [];
+    return { kind: 'unavailable', reason: status.reason, members };
   }
 
   /** A client has closed its WebSocket. @param code null if the connection broke */

@@ -1,3 +1,4 @@
+import { type Jurisdiction, objectsIn } from '../../api/placement/jurisdiction.ts';
 import { microtask } from '../../lib/microtask.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
@@ -96,6 +97,28 @@ export class ObjectPlatform {
       fetcher.fetch(url, { ...init, signal: this.#timers.timeoutSignal(ms) });
   }
 
+  /** What members and replicas use alike. */
+  get clocksAndTimers() {
+    return {
+      nowMs: this.nowMs,
+      wallClockMs: () => Date.now(),
+      trustedNowMs: this.trustedNowMs,
+      prng: cryptoRandom(),
+      setTimer: this.after,
+      setWakeup: (atMs: number | null) => void this.#alarm.set(atMs),
+      soon: microtask,
+      defer: (callback: () => void) => this.#timers.defer(callback),
+    };
+  }
+
+  /** A replica that has subscribed exists, so the call needs no location. */
+  pushes(
+    { MEMBER }: MemberBindings,
+    jurisdiction: Jurisdiction | null,
+  ): NonNullable<MemberEnvironment['push']> {
+    return async (replica, push) => objectsIn(MEMBER, jurisdiction).getByName(replica).push(push);
+  }
+
   /** What a member uses before it runs. */
   joinEnvironment(
     { settings, bindings, disk: { meta, state } }: OpenData,
@@ -159,11 +182,9 @@ export class ObjectPlatform {
       left: () => member.stopServing(),
       ...(member.named && { named: member.named }),
       sockets: member.sockets,
-      nowMs: this.nowMs,
-      wallClockMs: () => Date.now(),
-      trustedNowMs: this.trustedNowMs,
+      ...this.clocksAndTimers,
+      push: this.pushes(bindings, settings.jurisdiction),
       databaseClockMs: databaseClock(this.sql),
-      prng: cryptoRandom(),
       peerStats: this.meter.peerStats,
       signedTokens,
       backupBucket: this.meter.usage.metered(bindings.BACKUPS),
@@ -172,10 +193,6 @@ export class ObjectPlatform {
           if (atMs !== null) this.meter.rang(atMs);
           member.server?.node.tick();
         }),
-      setTimer: this.after,
-      setWakeup: (atMs) => void this.#alarm.set(atMs),
-      soon: microtask,
-      defer: (callback) => this.#timers.defer(callback),
       log,
       fatal: (error) => member.stop(error),
     };

@@ -54,6 +54,11 @@ export class UsageRecorder {
     this.#history = new UsageHistory(recordedUsage(this.#sql), this.#wallClockMs());
   }
 
+  /** The object has deleted its rows, and must write none until the next `load`. */
+  unload(): void {
+    this.#history = null;
+  }
+
   /** The member has written a line to the log. */
   logged(message: string): void {
     this.#logBytes += message.length + billing.logLineBytes;

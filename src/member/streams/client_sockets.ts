@@ -48,6 +48,10 @@ export class ClientSockets implements SocketPings {
     }
   }
 
+  get count(): number {
+    return this.#sockets.size;
+  }
+
   /** The member has started. */
   start(service: SocketService): void {
     this.#service = service;

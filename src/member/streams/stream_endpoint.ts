@@ -80,6 +80,11 @@ export class StreamEndpoint {
     return this.#sockets;
   }
 
+  /** Also those of an earlier instance, whose streams may not have been resumed yet. */
+  get socketCount(): number {
+    return this.#sockets.count;
+  }
+
   get openCount(): number {
     return this.#running?.streams.count ?? 0;
   }

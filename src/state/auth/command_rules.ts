@@ -49,6 +49,7 @@ const RULES: { readonly [C in Case]: Rule<C> } = {
   readLeases: admin,
   seal: member,
   sealOpen: member,
+  replicaSubscribe: member,
 
   authEnable: admin,
   authDisable: admin,

@@ -1,0 +1,232 @@
+import type { Batch, Push, PushReply, Subscription } from '../../api/feed.ts';
+import { replicaLimits } from '../../config/replicas.ts';
+import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
+import type { TimedTask } from '../environment.ts';
+import { type FeedEnvironment, originOf } from './environment.ts';
+import { batchAfter, type FeedSource } from './feed_source.ts';
+import { covers } from './prefixes.ts';
+import { within } from './within.ts';
+
+/** A parent without rows has no alarm, so it repeats its last push only for some seconds. */
+const DISMISSALS_MAX = 5;
+
+/** A replica with a subscription. */
+interface Subscriber {
+  subscription: Subscription;
+  /** Where the next push begins: the replica's index as last reported, at first a guess. */
+  fromIndex: number;
+  /** The replica must acknowledge this entry; null if it needs none. */
+  dueIndex: number | null;
+  /** When the last push began, and since when pushes fail, by the wall clock. */
+  sentMs: number;
+  failingMs: number | null;
+  isSending: boolean;
+}
+
+/**
+ * Pushes entries to the replicas that have subscribed, one call at a time for each: when their keys
+ * or any permissions change, and before they fall far behind. It repeats a push until the replica
+ * has acknowledged it, also by an alarm. Every member keeps track, so that a new leader continues.
+ */
+export class Pusher implements TimedTask {
+  readonly #environment: FeedEnvironment;
+  readonly #source: FeedSource;
+  readonly #onPending: () => void;
+  readonly #subscribers = new Map<string, Subscriber>();
+  /** At this index no subscriber needed a push. Saved with `failingMs` for the next instance. */
+  #record = { settledIndex: 0, failingMs: 0 };
+  #permissions: number;
+  #isScheduled = false;
+
+  /** @param onPending a push has become due, and must outlast this instance */
+  constructor(environment: FeedEnvironment, source: FeedSource, onPending: () => void) {
+    this.#environment = environment;
+    this.#source = source;
+    this.#onPending = onPending;
+    this.#permissions = this.#currentPermissions;
+  }
+
+  /** Call it before the first entry. An earlier instance may have ended before its last push. */
+  start(): void {
+    this.subscriptionsChanged();
+    if (this.#subscribers.size === 0) return;
+    const saved = this.#environment.disk.loadValue('pushes');
+    const reader = saved && new BinaryReader(saved);
+    if (reader) this.#record = { settledIndex: reader.varint(), failingMs: reader.varint() };
+    for (const each of this.#subscribers.values()) each.failingMs = this.#record.failingMs || null;
+    this.#pushToAll();
+  }
+
+  get isPending(): boolean {
+    return this.#source.isPushing && this.#due.length > 0;
+  }
+
+  get hasSubscribers(): boolean {
+    return this.#subscribers.size > 0;
+  }
+
+  /** Call it for each applied entry, in order. */
+  applied({ index, changes, command: { request } }: ApplyResult): void {
+    const mayChange = request.case === 'replicaSubscribe' || request.case === 'downgradeInfoSet';
+    if (mayChange) this.subscriptionsChanged();
+    if (this.#subscribers.size === 0) return;
+    if (this.#permissions !== this.#currentPermissions) this.#pushToAll();
+    for (const subscriber of this.#subscribers.values()) {
+      const { subscription, fromIndex } = subscriber;
+      const isWatched = changes.some(({ version }) => covers(subscription.prefixes, version.key));
+      if (isWatched || index - fromIndex >= replicaLimits.pushEntries) this.#owe(subscriber, index);
+    }
+  }
+
+  subscriptionsChanged(): void {
+    const { node, subscriptions } = this.#source;
+    // After a downgrade the former subscribers get a last push, at which they end their streams.
+    if (!node.machine.supports('replicas')) return this.#pushToAll();
+    if (this.#subscribers.size === 0) this.#permissions = this.#currentPermissions;
+    const known = new Map(this.#subscribers);
+    this.#subscribers.clear();
+    for (const subscription of subscriptions) {
+      const subscriber = known.get(subscription.replica) ?? {
+        fromIndex: node.machine.appliedIndex,
+        ...{ dueIndex: null, sentMs: 0, failingMs: null, isSending: false },
+      };
+      this.#subscribers.set(subscription.replica, Object.assign(subscriber, { subscription }));
+    }
+  }
+
+  /** A snapshot has replaced the state. */
+  restored(): void {
+    this.subscriptionsChanged();
+    this.#pushToAll();
+  }
+
+  /** The parent deletes its data. A push for no cluster makes its subscribers do the same. */
+  dismiss(): void {
+    const batch = { after: 0, entries: null, checksum: null, lastIndex: 0, featureLevel: 0 };
+    const send = async (replica: string, attempts: number): Promise<void> => {
+      if ((await this.#call(replica, { origin: '', batch })) !== null || attempts === 1) return;
+      this.#environment.setTimer(() => void send(replica, attempts - 1), replicaLimits.refusedMs);
+    };
+    for (const replica of this.#subscribers.keys()) void send(replica, DISMISSALS_MAX);
+    this.#subscribers.clear();
+  }
+
+  /** Any entry so far may concern any subscriber. */
+  #pushToAll(): void {
+    this.#permissions = this.#currentPermissions;
+    const { appliedIndex } = this.#source.node.machine;
+    for (const subscriber of this.#subscribers.values()) this.#owe(subscriber, appliedIndex);
+  }
+
+  /** Sends what is due, in an event of its own, so that no client waits for it. */
+  tick(): void {
+    if (this.#isScheduled || !this.isPending) return;
+    this.#isScheduled = true;
+    this.#environment.defer(() => {
+      this.#isScheduled = false;
+      this.#sendDue();
+    });
+  }
+
+  sleep(): number | null {
+    if (this.#subscribers.size === 0) return null;
+    const due = this.#due;
+    const nowMs = this.#environment.wallClockMs();
+    const { appliedIndex } = this.#source.node.machine;
+    if (due.length === 0) this.#save({ settledIndex: appliedIndex, failingMs: 0 });
+    if (!this.isPending) return null;
+    const failingMs = Math.min(...due.map((subscriber) => subscriber.failingMs ?? nowMs));
+    this.#save({ ...this.#record, failingMs: Math.floor(failingMs) });
+    return nowMs + Math.min(...due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)));
+  }
+
+  get #due(): Subscriber[] {
+    return [...this.#subscribers.values()].filter(({ dueIndex }) => dueIndex !== null);
+  }
+
+  /** Changes with every change of users, roles and permissions, and of whether they apply. */
+  get #currentPermissions(): number {
+    const { revision, enabled } = this.#source.node.machine.auth;
+    return 2 * revision + Number(enabled);
+  }
+
+  #owe(subscriber: Subscriber, index: number): void {
+    if (index <= this.#record.settledIndex) return;
+    const isNew = subscriber.dueIndex === null;
+    subscriber.dueIndex = Math.max(subscriber.dueIndex ?? 0, index);
+    if (!isNew) return;
+    this.#onPending();
+    this.tick();
+  }
+
+  #save(record: { settledIndex: number; failingMs: number }): void {
+    const { settledIndex, failingMs } = record;
+    if (settledIndex === this.#record.settledIndex && failingMs === this.#record.failingMs) return;
+    this.#record = record;
+    const row = new BinaryWriter(16).varint(settledIndex).varint(failingMs).finish();
+    this.#environment.disk.saveValue('pushes', row);
+  }
+
+  #sendDue(): void {
+    if (!this.#source.isPushing) return;
+    const environment = this.#environment;
+    const nowMs = environment.wallClockMs();
+    // Most subscribers are at the same entry.
+    const batches = new Map<number, Batch | null>();
+    for (const subscriber of this.#due) {
+      const { fromIndex, sentMs, failingMs, isSending } = subscriber;
+      const repeatMs = sentMs + pauseMs(subscriber, nowMs, replicaLimits.callTimeoutMs);
+      if (isSending || (failingMs !== null && nowMs < repeatMs)) continue;
+      const batch = batches.get(fromIndex) ?? batchAfter(environment, this.#source, fromIndex);
+      batches.set(fromIndex, batch);
+      if (batch !== null) void this.#send(subscriber, batch);
+    }
+  }
+
+  async #send(subscriber: Subscriber, batch: Batch): Promise<void> {
+    const environment = this.#environment;
+    const { subscription } = subscriber;
+    subscriber.isSending = true;
+    subscriber.sentMs = environment.wallClockMs();
+    const origin = JSON.stringify(originOf(environment));
+    const reply = await this.#call(subscription.replica, { origin, batch });
+    subscriber.isSending = false;
+    const isProgress = this.#received(subscriber, subscription, batch, reply);
+    subscriber.failingMs = isProgress ? null : (subscriber.failingMs ?? subscriber.sentMs);
+    if (isProgress) this.#sendDue();
+  }
+
+  async #call(replica: string, push: Push): Promise<PushReply | null> {
+    const call = this.#environment.push?.(replica, push);
+    return call ? within(this.#environment, replicaLimits.callTimeoutMs, call) : null;
+  }
+
+  /** @returns false if the same push would be due again */
+  #received(
+    subscriber: Subscriber,
+    sent: Subscription,
+    { lastIndex }: Batch,
+    reply: PushReply | null,
+  ): boolean {
+    if (reply?.kind === 'ended') {
+      // The replica may have subscribed again since.
+      if (subscriber.subscription.number !== sent.number) return true;
+      this.#subscribers.delete(sent.replica);
+      // If this fails, a later push finds the same.
+      this.#source.subscribe({ ...sent, prefixes: [] }).catch(() => {});
+      return true;
+    }
+    if (reply?.kind !== 'applied') return false;
+    const hasMoved = reply.index !== subscriber.fromIndex;
+    subscriber.fromIndex = reply.index;
+    if (reply.index >= (subscriber.dueIndex ?? 0)) subscriber.dueIndex = null;
+    return hasMoved || reply.index >= lastIndex;
+  }
+}
+
+/** The longer the pushes to a replica fail, the more rarely its parent repeats them. */
+function pauseMs({ failingMs }: Subscriber, nowMs: number, mostMs: number): number {
+  const halfMs = (nowMs - (failingMs ?? nowMs)) / 2;
+  return Math.min(Math.max(halfMs, replicaLimits.repeatMsMin), mostMs);
+}
