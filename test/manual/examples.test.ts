@@ -5,6 +5,8 @@ import { LANGUAGES, Reader } from './reader.ts';
 
 /** Runs the examples of the README and the guide: see docs/internals/development.md. */
 
+/** The languages of blocks that show output or settings. */
+const DATA = ['', 'text', 'json', 'jsonc', 'toml'];
 const workshop = new Workshop();
 let reader: Reader;
 
@@ -22,10 +24,11 @@ describe.each(['README.md', ...pagesIn('docs/guide')])('%s', (page) => {
   beforeAll(() => reader.startPage());
 
   for (const block of blocksOf(read(page))) {
-    if (['', 'text', 'json', 'jsonc', 'toml'].includes(block.language)) continue;
+    const { prints, streams, file, 'not run': reason } = block.directives;
+    if (file === undefined && DATA.includes(block.language)) continue;
     it(`line ${block.line}`, async ({ skip }) => {
-      const { prints, streams, 'not run': reason } = block.directives;
       skip(reason !== undefined, reason);
+      if (file !== undefined) return reader.save(file, block.code);
       expect(LANGUAGES).toContain(block.language);
       expect(await reader.run(block)).toContain(prints ?? streams ?? '');
     });

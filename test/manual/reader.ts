@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 
-import { type BuildOptions, build } from 'esbuild';
+import { build, transform } from 'esbuild';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { Etcd } from '../../src/client/index.ts';
 import { assert, must } from '../../src/lib/assert.ts';
@@ -13,18 +13,20 @@ import { workerBundle } from '../../src/node/worker_bundle.mjs';
 import { buildProgram } from '../../src/package/build_program.mjs';
 import { buildTesting } from '../../src/testing/build.mjs';
 import { quietBindings } from '../deployment.ts';
-import { type Block, root } from './markdown.ts';
+import { type Block, read, root } from './markdown.ts';
 
 export const LANGUAGES = ['sh', 'ts', 'js'];
 const PORTS = ['2379', '22379', '32379'];
 const EXAMPLE_MS = 40_000;
 
-/** The exports of the package that need no build. */
-const alias = {
-  edgetcd: './src/index.ts',
-  'edgetcd/client': './src/client/index.ts',
-  'edgetcd/kv': './src/adapters/kv.ts',
-  'edgetcd/keyv': './src/adapters/keyv.ts',
+/** The other packages that the examples import. */
+const PACKAGES = ['@cloudflare', 'jose', 'keyv', 'miniflare', 'vitest', 'zod'];
+/** The files of the package that are plain bundles, and their sources. */
+const BUNDLES = {
+  index: 'src/index.ts',
+  'client/index': 'src/client/index.ts',
+  'adapters/kv': 'src/adapters/kv.ts',
+  'adapters/keyv': 'src/adapters/keyv.ts',
 };
 
 /** Runs examples as a reader would: in a directory of its own, against a running cluster. */
@@ -39,29 +41,34 @@ export class Reader {
     this.#directory = directory;
   }
 
-  /** Builds the parts of the package that Node runs. */
+  /** Installs the package without its declarations and the console, which are slow to build. */
   async install(): Promise<void> {
-    writeFileSync(this.#path('package.json'), '{ "type": "module" }');
-    const globals = `
-      import { Etcd } from 'edgetcd/client';
-      Object.assign(globalThis, { Etcd, etcd: new Etcd({ endpoints: '${this.#endpoint}' }) });`;
+    const dist = this.#path('node_modules/edgetcd/dist');
+    mkdirSync(dist, { recursive: true });
+    for (const name of PACKAGES) {
+      symlinkSync(join(root, 'node_modules', name), this.#path(`node_modules/${name}`));
+    }
+    this.save('node_modules/edgetcd/package.json', read('package.json'));
+    this.save('package.json', '{ "type": "module" }');
+    this.save(
+      'globals.js',
+      `import { Etcd } from 'edgetcd/client';
+      Object.assign(globalThis, { Etcd, etcd: new Etcd({ endpoints: '${this.#endpoint}' }) });`,
+    );
     await Promise.all([
-      buildProgram(root, this.#path('cli'), {}),
-      buildTesting(this.#path('testing')),
-      build({
-        entryPoints: [join(root, 'src/client/index.ts')],
-        outfile: this.#path('client/index.js'),
-        bundle: true,
-        format: 'esm',
-        target: 'es2022',
-      }),
-      this.#module('globals.js', globals),
+      build({ ...workerBundle, entryPoints: BUNDLES, absWorkingDir: root, outdir: dist }),
+      buildProgram(root, join(dist, 'cli'), {}),
+      buildTesting(join(dist, 'testing')),
     ]);
+  }
+
+  save(name: string, text: string): void {
+    writeFileSync(this.#path(name), text);
   }
 
   /** Forgets the keys and the shell variables of the previous page. */
   async startPage(): Promise<void> {
-    writeFileSync(this.#path('variables.sh'), '');
+    this.save('variables.sh', '');
     await new Etcd({ endpoints: this.#endpoint }).delete().all();
   }
 
@@ -74,7 +81,7 @@ export class Reader {
     );
     if (language === 'sh') return this.#shell(source, directives.streams);
     if (/^export default /m.test(source)) return this.#worker(source);
-    await this.#module('example.js', source);
+    this.save('example.js', (await transform(source, { loader: 'ts', target: 'es2022' })).code);
     const flags = ['--experimental-eventsource', '--import', './globals.js', 'example.js'];
     return this.#execute(process.execPath, flags, directives.streams);
   }
@@ -82,7 +89,13 @@ export class Reader {
   #shell(source: string, until: string | undefined): Promise<string> {
     const script = `
       curl() { command curl --silent --show-error --fail-with-body "$@"; }
-      npx() { [ "$1" = edgetcd ] && "${process.execPath}" cli/edgetcd.js "\${@:2}"; }
+      npx() {
+        case $1 in
+          edgetcd) node node_modules/edgetcd/dist/cli/edgetcd.js "\${@:2}" ;;
+          vitest) node node_modules/vitest/vitest.mjs "\${@:2}" ;;
+          *) echo "$1 is not installed"; return 1 ;;
+        esac
+      }
       source variables.sh
       set -a
       ${source}
@@ -94,10 +107,16 @@ export class Reader {
     const imports = source.includes("'edgetcd/client'")
       ? ''
       : "import { Etcd } from 'edgetcd/client';";
+    const stdin = {
+      contents: imports + source,
+      loader: 'ts',
+      resolveDir: this.#directory,
+    } as const;
+    const { outputFiles } = await build({ ...workerBundle, stdin, write: false });
     const hasMembers = source.includes('EtcdMember');
     const worker = {
       modules: true as const,
-      script: await bundle(imports + source, workerBundle),
+      script: must(outputFiles[0], 'one entry gives one file').text,
       compatibilityDate,
       bindings: quietBindings,
       serviceBindings: { ETCD: { external: { address: new URL(this.#endpoint).host, http: {} } } },
@@ -114,17 +133,13 @@ export class Reader {
     }
   }
 
-  async #module(name: string, source: string): Promise<void> {
-    const options: BuildOptions = { platform: 'node', external: ['./client/*', './testing/*'] };
-    const built = source.replace(/'edgetcd\/(client|testing)'/g, "'./$1/index.js'");
-    const code = await bundle(built, options);
-    writeFileSync(this.#path(name), code);
-  }
-
   /** @param until the output at which to stop a program that does not end */
   async #execute(file: string, args: string[], until: string | undefined): Promise<string> {
     const env = {
-      PATH: process.env['PATH'],
+      PATH: `${dirname(process.execPath)}:${process.env['PATH']}`,
+      NO_COLOR: '1',
+      CLOUDFLARE_CF_FETCH_ENABLED: 'false',
+      WRANGLER_SEND_METRICS: 'false',
       HOME: this.#directory,
       ETCDCTL_API: '3',
       ETCDCTL_ENDPOINTS: this.#endpoint,
@@ -151,18 +166,4 @@ export class Reader {
   #path(name: string): string {
     return join(this.#directory, name);
   }
-}
-
-async function bundle(contents: string, options: BuildOptions): Promise<string> {
-  const { outputFiles } = await build({
-    bundle: true,
-    format: 'esm',
-    target: 'es2022',
-    ...options,
-    stdin: { contents, loader: 'ts', resolveDir: root },
-    absWorkingDir: root,
-    alias,
-    write: false,
-  });
-  return must(outputFiles[0], 'one entry gives one file').text;
 }
