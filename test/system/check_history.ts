@@ -107,7 +107,7 @@ class HistoryChecker {
     for (const call of this.#callsOf(range)) {
       const { request, result, floor } = call;
       if (result instanceof CallError) continue;
-      const revision = revisionOf(result);
+      const revision = Math.max(revisionOf(result), call.isLeased ? floor : 0);
       holds(request.serializable || revision >= floor, 'R1', () => {
         return `${describe(call)} began after ${floor} was seen`;
       });

@@ -22,6 +22,8 @@ export interface Call {
   readonly request: Message;
   /** The highest revision that any client had seen when the call began. */
   readonly floor: number;
+  /** The keys of a leased read are as new as the floor, but its revision need not be. */
+  readonly isLeased?: boolean | undefined;
   readonly beganMs: number;
   readonly endedMs: number;
   readonly result: Message | CallError;
@@ -59,13 +61,14 @@ export class History {
 
   /** Makes a call and records it. @throws CallError */
   async call<M extends DescMethod>(
-    client: { readonly name: string; readonly door: Door },
+    client: { readonly name: string; readonly door: Door; readonly isLeased?: boolean },
     method: M,
     init: MessageInitShape<M['input']>,
     timeoutMs = 10_000,
   ): Promise<MessageShape<M['output']>> {
     const request = create(method.input, init);
-    const begun = { client: client.name, method, floor: this.floor, beganMs: performance.now() };
+    const { name, isLeased } = client;
+    const begun = { client: name, isLeased, method, floor: this.floor, beganMs: performance.now() };
     const result = await client.door.call(method, request, timeoutMs).catch((error) => {
       if (error instanceof CallError) return error;
       throw error;

@@ -6,6 +6,8 @@ export const ALL = 's/';
 /** Keys without a lease. Only these are deleted by ranges. */
 export const DATA = `${ALL}data/`;
 export const LEASED = `${ALL}leased/`;
+/** The prefix with read leases. */
+export const FLAGS = `${ALL}flags/`;
 export const PRESENT = `${ALL}present`;
 export const LOCK = `${ALL}lock`;
 

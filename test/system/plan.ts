@@ -42,6 +42,8 @@ export interface Plan {
   readonly sleeps: boolean;
   /** Rare, because a restored lease of a presence takes 20 seconds to end. */
   readonly hasPresence: boolean;
+  /** Rare too, because each restore then waits for the leases. */
+  readonly hasReadLeases: boolean;
   readonly doors: readonly DoorName[];
   readonly watches: readonly WatchTransportName[];
   readonly hasGrpc: boolean;
@@ -72,6 +74,7 @@ export function planOf(seed: number, prng: Prng): Plan {
     hasTls: shape !== 'deployed' && chance(seededPrng(seed + TLS_STREAM), 0.5),
     sleeps: isNamed || chance(prng, 0.8),
     hasPresence: seed % 5 === 0,
+    hasReadLeases: seed % 3 === 0,
     doors,
     watches,
     hasGrpc: doors.includes('grpc') || watches.includes('grpc'),
@@ -123,6 +126,7 @@ export function describePlan(plan: Plan): string {
     plan.hasAuth && 'authentication',
     plan.hasTls && 'TLS',
     plan.hasPresence && 'presence',
+    plan.hasReadLeases && 'read leases',
     !plan.sleeps && 'never asleep',
     `values up to ${plan.valueBytesMax} B`,
     `quota ${plan.quotaBytes / MiB} MiB`,

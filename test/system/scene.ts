@@ -17,6 +17,7 @@ import { CallError, type Door } from './doors/door.ts';
 import { DOORS, type DoorName } from './doors/doors.ts';
 import { History } from './history.ts';
 import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
+import { useReadLeases } from './leased_reads.ts';
 import { attempt, eventually, insist } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
@@ -121,6 +122,8 @@ export class Scene {
         visit(this.site.target(plan.seed % plan.size), this.history, signal).catch(this.#fail),
       );
     }
+    if (plan.hasReadLeases)
+      loops.push(useReadLeases(this.site, this.history, signal).catch(this.#fail));
     this.#load = { stopping, loops };
   }
 

@@ -16,6 +16,8 @@ export interface Target {
   /** One of the members behind the URL; null: the gateway chooses. Only some doors obey it. */
   readonly member: string | null;
   readonly token: string | null;
+  /** Reads ask for a read lease. Only the doors of HTTP obey it. */
+  readonly isLeased?: boolean;
 }
 
 /** One way into the cluster. Every door takes and returns etcd's own messages. */
@@ -81,10 +83,11 @@ export function clusterUrl({ url, cluster }: Pick<Target, 'url' | 'cluster'>): s
   return cluster === null ? url : `${url}/clusters/${cluster}`;
 }
 
-export function headersOf({ token, member }: Target, requireLeader = false) {
+export function headersOf({ token, member, isLeased }: Target, requireLeader = false) {
   return {
     ...(token !== null && { authorization: `Bearer ${token}` }),
     ...(member !== null && { 'x-etcd-endpoint': member }),
+    ...(isLeased && { 'x-edgetcd-read': 'leased' }),
     ...(requireLeader && { 'grpc-metadata-hasleader': 'true' }),
   };
 }
