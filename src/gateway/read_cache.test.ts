@@ -130,7 +130,7 @@ describe('an entry', () => {
   });
 
   it('ends with its token, also in an outage', async () => {
-    const bench = await filled(ok({}, { tokenLeftMs: 500 }));
+    const bench = await filled(ok({ credentialMs: 500 }));
     bench.nowMs += 499;
     expect(await bench.source(BOUNDED)).toBe('isolate');
     bench.nowMs += 1;

@@ -116,10 +116,10 @@ export class ReadCache {
 
   /** Only a read has a provenance, so the cache never keeps or repeats a write. */
   #keep(key: string, reply: CallReply, sentMs: number): void {
-    const { provenance, tokenLeftMs = Number.POSITIVE_INFINITY } = reply;
+    const { provenance } = reply;
     const bytes = limits.readCacheEntryOverheadBytes + sizeOf(key) + sizeOfReply(reply);
     if (!provenance || bytes > limits.readCacheEntryBytesMax) return this.#entries.delete(key);
-    const { clusterId, revision, readLeaseMs } = provenance;
+    const { clusterId, revision, readLeaseMs, credentialMs = Infinity } = provenance;
     const entry: Entry = {
       reply,
       clusterId,
@@ -127,7 +127,7 @@ export class ReadCache {
       readLeaseMs,
       provenMs: sentMs - provenance.ageMs,
       receivedMs: this.#host.nowMs(),
-      endsMs: sentMs + tokenLeftMs,
+      endsMs: sentMs + credentialMs,
       markedUntilMs: 0,
       failingUntilMs: 0,
     };
