@@ -5,6 +5,7 @@ import type {
   Operation,
   OperationResult,
   PutBuilder,
+  ReadOptions,
 } from '../client/index.ts';
 import { compareBytes, concatBytes, mapKey, utf8 } from '../lib/bytes.ts';
 
@@ -48,14 +49,19 @@ export class Entries {
   }
 
   /** Reads up to 126 entries at one revision. @throws EtcdError */
-  async read(names: readonly string[]): Promise<(Entry | null)[]> {
+  async read(names: readonly string[], options: ReadOptions = {}): Promise<(Entry | null)[]> {
     const etcd = this.#etcd;
     const keys = names.map(utf8);
     // Each nested transaction has a limit of operations for itself.
     const parts = [keys, keys.map(attributeKey)].map((part) =>
       etcd.txn().then(...part.map((key) => etcd.get(key))),
     );
-    const [values = [], attributes = []] = (await this.#commit(...parts)).map((part) =>
+    const { results } = await etcd
+      .txn()
+      .then(...parts)
+      .options(options)
+      .commit();
+    const [values = [], attributes = []] = results.map((part) =>
       part.type === 'txn' ? part.results.map((result) => kvsOf(result)[0]) : [],
     );
     return values.map((kv, i) => (kv ? entryOf(kv, attributes[i]) : null));

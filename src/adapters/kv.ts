@@ -1,6 +1,7 @@
 /** The interface of Workers KV: `import { EtcdKV } from 'edgetcd/kv'`. See docs/guide/client.md. */
 import { decodeCanonical, encodeBase64 } from '../api/base64.ts';
-import type { KeyValue, Namespace } from '../client/index.ts';
+import { STALENESS_MS_MAX } from '../api/freshness.ts';
+import type { KeyValue, Namespace, ReadOptions } from '../client/index.ts';
 import { kvLimits } from '../config/workers_kv.ts';
 import { utf8 } from '../lib/bytes.ts';
 import { Entries, type Entry } from './entries.ts';
@@ -17,7 +18,7 @@ export type { PutOptions, PutValue };
 
 type Type = 'text' | 'json' | 'arrayBuffer' | 'stream';
 
-/** The type of the result. `cacheTtl` has no effect, because no read is cached. */
+/** The type of the result. `cacheTtl` bounds its age in seconds; more than 60 count as 60. */
 type As<T extends Type> = T | { readonly type: T; readonly cacheTtl?: number | undefined };
 type AsText = As<'text'> | { readonly type?: undefined; readonly cacheTtl?: number | undefined };
 
@@ -40,7 +41,7 @@ export type ListResult<Metadata, Key> = {
   cacheStatus: string | null;
 } & ({ list_complete: true } | { list_complete: false; cursor: string });
 
-/** A `KVNamespace` whose reads see every write that has finished. */
+/** A `KVNamespace` whose reads without a `cacheTtl` see every write that has finished. */
 export class EtcdKV<Key extends string = string> {
   readonly #entries: Entries;
 
@@ -57,10 +58,10 @@ export class EtcdKV<Key extends string = string> {
   get(keys: Key[], as?: AsText): Promise<Map<string, string | null>>;
   get<Value = unknown>(keys: Key[], as?: As<'json'>): Promise<Map<string, Value | null>>;
   async get(key: Key | Key[], as?: AsText | As<Type>): Promise<unknown> {
-    const type = typeOf(as);
-    if (Array.isArray(key)) return this.#readMany(key, type, ({ kv }) => valueAs(type, kv));
-    const [entry] = await this.#entries.read([nameOf(key)]);
-    return entry ? valueAs(type, entry.kv) : null;
+    const how = readingOf(as);
+    if (Array.isArray(key)) return this.#readMany(key, how, ({ kv }) => valueAs(how.type, kv));
+    const [entry] = await this.#entries.read([nameOf(key)], how.options);
+    return entry ? valueAs(how.type, entry.kv) : null;
   }
 
   /** As `get`, with the metadata. As in Workers KV, a missing one of several keys is null. */
@@ -83,10 +84,10 @@ export class EtcdKV<Key extends string = string> {
     as?: As<'json'>,
   ): Promise<Map<string, WithMetadata<V, M>>>;
   async getWithMetadata(key: Key | Key[], as?: AsText | As<Type>): Promise<unknown> {
-    const type = typeOf(as);
-    const both = ({ kv, metadata = null }: Entry) => ({ value: valueAs(type, kv), metadata });
-    if (Array.isArray(key)) return this.#readMany(key, type, both);
-    const [entry] = await this.#entries.read([nameOf(key)]);
+    const how = readingOf(as);
+    const both = ({ kv, metadata = null }: Entry) => ({ value: valueAs(how.type, kv), metadata });
+    if (Array.isArray(key)) return this.#readMany(key, how, both);
+    const [entry] = await this.#entries.read([nameOf(key)], how.options);
     return { value: null, metadata: null, ...(entry && both(entry)), cacheStatus: null };
   }
 
@@ -122,22 +123,33 @@ export class EtcdKV<Key extends string = string> {
     return { keys, list_complete: false, cursor: encodeBase64(last), cacheStatus: null };
   }
 
-  async #readMany<T>(keys: readonly Key[], type: Type, resultOf: (entry: Entry) => T) {
+  async #readMany<T>(
+    keys: readonly Key[],
+    { type, options }: Reading,
+    resultOf: (entry: Entry) => T,
+  ) {
     if (type !== 'text' && type !== 'json') {
       throw new TypeError(`the type is ${type}: several keys are read as text or json`);
     }
     checkRange('the number of keys', keys.length, 1, kvLimits.bulkKeysMax);
     const names = keys.map(nameOf);
-    const entries = await this.#entries.read(names);
+    const entries = await this.#entries.read(names, options);
     return new Map(entries.map((entry, i) => [names[i], entry && resultOf(entry)]));
   }
 }
 
+interface Reading {
+  readonly type: Type;
+  readonly options: ReadOptions;
+}
+
 /** @throws RangeError */
-function typeOf(as: AsText | As<Type> | undefined): Type {
+function readingOf(as: AsText | As<Type> | undefined): Reading {
   const { type = 'text', cacheTtl } = typeof as === 'string' ? { type: as } : { ...as };
-  if (cacheTtl !== undefined) checkRange('cacheTtl', cacheTtl, kvLimits.cacheTtlSecondsMin);
-  return type;
+  if (cacheTtl === undefined) return { type, options: {} };
+  checkRange('cacheTtl', cacheTtl, kvLimits.cacheTtlSecondsMin);
+  const maxStalenessMs = Math.min(Math.floor(cacheTtl * 1000), STALENESS_MS_MAX);
+  return { type, options: { maxStalenessMs } };
 }
 
 /** As in Workers KV, only a key that exists reveals a wrong type. @throws TypeError */

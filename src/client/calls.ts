@@ -1,10 +1,19 @@
 import { Code } from '../api/client_errors.ts';
+import type { Freshness } from '../api/freshness.ts';
 import type { ResponseHeader, StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
 import { takesIdempotencyKey } from '../api/idempotency.ts';
 import { mayRepeat } from '../api/outcome.ts';
 import { isRead } from '../api/read_methods.ts';
 import { must } from '../lib/assert.ts';
-import type { CallContext, Channel, Encoded, Init, StreamPath, UnaryPath } from './channel.ts';
+import type {
+  CallContext,
+  Channel,
+  Encoded,
+  Init,
+  Reply,
+  StreamPath,
+  UnaryPath,
+} from './channel.ts';
 import type { Clock } from './clock.ts';
 import { Dependents } from './dependents.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
@@ -16,9 +25,10 @@ import {
   isPassing,
   isTokenInvalid,
 } from './error.ts';
+import { Floor } from './floor.ts';
 import { randomLeaseId } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep } from './limits.ts';
-import type { CallOptions, WriteOptions } from './options.ts';
+import type { CallOptions, FreshnessOptions, WriteOptions } from './options.ts';
 import type { LogIn, Tokens } from './tokens.ts';
 import { type Try, WriteOnce } from './write_once.ts';
 
@@ -41,6 +51,7 @@ const LOGINS_MAX = 4;
 export interface UnaryOptions extends WriteOptions, Partial<Limits> {
   /** The client may repeat the call although its outcome is unknown. */
   readonly idempotent?: boolean;
+  readonly freshness?: Freshness;
 }
 
 export interface Settings {
@@ -50,6 +61,9 @@ export interface Settings {
   readonly idempotency?: boolean;
   /** The clock of the leases. */
   readonly clock: Clock;
+  readonly floor?: Floor;
+  readonly defaults?: FreshnessOptions;
+  readonly isInWorker?: boolean;
   /** Of a named cluster: its path, and the calls to its deployment by HTTP. */
   readonly named?: { readonly path: string; readonly deployment: () => Calls };
 }
@@ -63,6 +77,10 @@ export interface Settings {
 export class Calls {
   /** The clock of the leases. */
   readonly clock: Clock;
+  readonly floor: Floor;
+  /** For the reads of the caller. Those inside a lock, a watch or an update are linearizable. */
+  readonly defaults: FreshnessOptions;
+  readonly isInWorker: boolean;
   readonly #channels: readonly Channel[];
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
@@ -81,6 +99,9 @@ export class Calls {
 
   constructor(channels: readonly Channel[], tokens: Tokens, settings: Settings) {
     this.clock = settings.clock;
+    this.floor = settings.floor ?? new Floor();
+    this.defaults = settings.defaults ?? {};
+    this.isInWorker = settings.isInWorker ?? false;
     this.#channels = channels;
     this.#endpoints = new Endpoints(channels);
     this.#tokens = tokens;
@@ -131,11 +152,12 @@ export class Calls {
     path: P,
     request: Init<UnaryMethods[P]['request']>,
     options: UnaryOptions = {},
-  ): Promise<UnaryMethods[P]['response']> {
+  ): Promise<Reply<P>> {
     const encoded = this.#encode(path, request);
     const limits = this.limits(options);
-    const once: Try<UnaryMethods[P]['response']> = ({ channel }, context) =>
-      channel.unary(path, encoded, context);
+    const { freshness } = options;
+    const once: Try<Reply<P>> = ({ channel }, context) =>
+      channel.unary(path, encoded, freshness ? { ...context, freshness } : context);
     const isKeyed = !options.idempotent && takesIdempotencyKey(path);
     const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
     const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
@@ -178,7 +200,9 @@ export class Calls {
     const { endpoint, hangUp } = this.#startLongRunning(limits);
     const context = this.#context(token, { ...limits, signal: hangUp.signal });
     try {
-      return await endpoint.channel.unary(path, encoded, context);
+      const response = await endpoint.channel.unary(path, encoded, context);
+      this.#note(response.header);
+      return response;
     } catch (error) {
       throw this.#longRunningFailed(error, endpoint, token);
     } finally {
@@ -311,6 +335,7 @@ export class Calls {
       this.#seenRevision = 0;
     }
     if (revision > this.#seenRevision) this.#seenRevision = revision;
+    if (clusterId !== 0n) this.floor.note({ clusterId: `${clusterId}`, revision });
   }
 
   async #token(limits: Limits): Promise<string | null> {

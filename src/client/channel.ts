@@ -1,3 +1,4 @@
+import type { Freshness, Provenance } from '../api/freshness.ts';
 import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
 import type { IdempotencyKey } from '../api/idempotency.ts';
 
@@ -12,6 +13,11 @@ export type Init<T> = T extends Uint8Array
 
 export type UnaryPath = keyof UnaryMethods;
 export type StreamPath = keyof StreamMethods;
+
+/** A response, with what the server has stated about the copy that a bounded read comes from. */
+export type Reply<P extends UnaryPath> = UnaryMethods[P]['response'] & {
+  readonly provenance?: Provenance;
+};
 
 /** An encoded request. */
 export type Encoded = string | Uint8Array;
@@ -28,6 +34,7 @@ export interface CallContext {
   readonly idempotency?: IdempotencyKey;
   /** The server may ignore the idempotency key, because the client will not repeat the write. */
   readonly isKeyOptional?: boolean;
+  readonly freshness?: Freshness;
   /** Of a stream in a session: gets the function that sends a ping. */
   readonly onSocket?: ((ping: () => void) => void) | undefined;
 }
@@ -36,11 +43,7 @@ export interface CallContext {
 export interface Channel {
   /** Encodes a request. The caller may change the request afterwards. */
   encode(path: UnaryPath | StreamPath, request: object): Encoded;
-  unary<P extends UnaryPath>(
-    path: P,
-    request: Encoded,
-    context: CallContext,
-  ): Promise<UnaryMethods[P]['response']>;
+  unary<P extends UnaryPath>(path: P, request: Encoded, context: CallContext): Promise<Reply<P>>;
   /**
    * A stream that one request opens. Leaving the iteration ends it. The deadline does not apply.
    */

@@ -1,4 +1,5 @@
 import { Code } from '../api/client_errors.ts';
+import type { Provenance } from '../api/freshness.ts';
 import { SESSION_FRAME_BYTES_MAX, type SessionPath } from '../api/session/methods.ts';
 import { Action } from '../api/session/request.ts';
 import { microtask } from '../lib/microtask.ts';
@@ -37,7 +38,7 @@ const ENVELOPE_BYTES = 1_024;
 /** Receives the responses to an operation. */
 export interface Answered {
   /** Delivers a response, the last one unless `more`. A stream may end without a response. */
-  answer(response: Uint8Array | null, more: boolean): void;
+  answer(response: Uint8Array | null, more: boolean, provenance?: Provenance): void;
   /** Ends the operation. Nothing follows. */
   fail(error: EtcdError): void;
 }
@@ -76,21 +77,22 @@ export class ClientSession extends SessionConnection {
   call(
     path: SessionPath,
     request: Uint8Array,
-    { token, deadlineMs, idempotency }: CallContext,
+    context: CallContext,
     to: Answered,
     isStream = false,
   ): number {
     if (request.length + ENVELOPE_BYTES > SESSION_FRAME_BYTES_MAX) {
       throw errorOf(Code.invalidArgument, `a request of ${request.length} bytes is too large`);
     }
+    const { token, deadlineMs } = context;
     this.useToken(token);
     const leftMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - nowMs()));
     const operation = {
       isStream,
       deadlineMs,
-      answered: ({ response, more, failure }) => {
+      answered: ({ response, more, failure, provenance }) => {
         if (failure !== null) to.fail(errorOf(failure.code, failure.message));
-        else to.answer(response, more);
+        else to.answer(response, more, provenance);
       },
       lost: (sent, why) => {
         const isRefused = this.welcome === null && REFUSED.test(why);
@@ -98,7 +100,15 @@ export class ClientSession extends SessionConnection {
       },
     } satisfies Operation;
     // The client sends no further requests. Methods with a single request ignore that.
-    return this.begin(methodNumber(path), request, leftMs, operation, Action.finish, idempotency);
+    return this.begin(
+      methodNumber(path),
+      request,
+      leftMs,
+      operation,
+      Action.finish,
+      context.idempotency,
+      context.freshness,
+    );
   }
 }
 

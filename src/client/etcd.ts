@@ -1,4 +1,5 @@
 import { isClusterUrl } from '../api/clusters/url.ts';
+import { formatRevision } from '../api/freshness.ts';
 import type { UnaryMethods } from '../api/gen/messages.ts';
 import { Auth } from './auth.ts';
 import { Calls } from './calls.ts';
@@ -7,11 +8,13 @@ import { platformClock } from './clock.ts';
 import { Cluster } from './cluster.ts';
 import { Clusters, clusterPath } from './clusters.ts';
 import { DefaultChannel } from './default_channel.ts';
+import { Floor } from './floor.ts';
 import { HttpChannel } from './http_channel.ts';
 import { KeySpace } from './key_space.ts';
 import { Maintenance } from './maintenance.ts';
 import { Namespace } from './namespace.ts';
 import type { EtcdOptions, WriteOptions } from './options.ts';
+import { freshnessFor } from './read.ts';
 import { SessionChannel } from './session_channel.ts';
 import { openPlatformSocket, socketOpenerOf } from './socket.ts';
 import { withToJson } from './to_json.ts';
@@ -24,9 +27,12 @@ const TIMEOUT_MS = 10_000;
 
 /** The option by which clients of one deployment share their logins. */
 const TOKENS = Symbol('tokens');
+/** The option by which clients of one named cluster share their floor. */
+const FLOOR = Symbol('floor');
 
 interface SharedOptions extends EtcdOptions {
   readonly [TOKENS]?: Tokens;
+  readonly [FLOOR]?: Floor;
 }
 
 /**
@@ -50,8 +56,14 @@ export class Etcd extends Namespace {
   constructor(options: EtcdOptions) {
     const { auth = null, timeoutMs = TIMEOUT_MS, requireLeader = false } = options;
     const { clock = platformClock, cluster } = options;
-    const { [TOKENS]: tokens = new Tokens(auth) } = options as SharedOptions;
+    const { [TOKENS]: tokens = new Tokens(auth), [FLOOR]: floor = new Floor() } =
+      options as SharedOptions;
+    // Rejects a wrong default here, not at the first read.
+    freshnessFor({}, options);
+    floor.carry(options.minRevision);
     const settings = { timeoutMs, requireLeader, clock, idempotency: options.idempotency ?? true };
+    const isInWorker = options.binding !== undefined || 'WebSocketPair' in globalThis;
+    const own = { ...settings, floor, defaults: options, isInWorker };
     // Most clients never need it.
     let known: Calls | null = null;
     const deployment = (): Calls => {
@@ -63,9 +75,9 @@ export class Etcd extends Namespace {
     };
     const calls =
       cluster === undefined
-        ? new Calls(channelsOf(options), tokens, settings)
+        ? new Calls(channelsOf(options), tokens, own)
         : new Calls(channelsOf(options, clusterPath(cluster)), new Tokens(auth), {
-            ...settings,
+            ...own,
             named: { path: clusterPath(cluster), deployment },
           });
     super(calls, new KeySpace(new Uint8Array(0)));
@@ -73,7 +85,8 @@ export class Etcd extends Namespace {
     this.auth = new Auth(calls);
     const named = (name: string): Etcd => {
       clusterPath(name);
-      const client = new Etcd({ ...options, cluster: name, [TOKENS]: tokens } as SharedOptions);
+      const shared: SharedOptions = { cluster: name, [TOKENS]: tokens, [FLOOR]: floor.of(name) };
+      const client = new Etcd({ ...options, ...shared });
       calls.closeWith(client.#calls);
       return client;
     };
@@ -87,6 +100,15 @@ export class Etcd extends Namespace {
   /** The keys, with the same methods as the client itself. */
   get kv(): Namespace {
     return this;
+  }
+
+  /**
+   * The highest revision that this client has written or seen, with the id of its cluster. Keep it
+   * in a cookie, and pass it to the next client as its option `minRevision`. Null before any call.
+   */
+  get minRevision(): string | null {
+    const { at } = this.#calls.floor;
+    return at ? formatRevision(at) : null;
   }
 
   /** Calls any method of etcd's v3 API with its own messages. @throws EtcdError */

@@ -1,8 +1,17 @@
-import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import { freshnessHeaders, provenanceOf } from '../api/freshness.ts';
+import type { StreamMethods } from '../api/gen/messages.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../api/idempotency.ts';
 import { NOTHING_DONE } from '../api/stream_call.ts';
 import { waits } from '../api/waiting_methods.ts';
-import type { CallContext, Channel, Encoded, Fetcher, StreamPath, UnaryPath } from './channel.ts';
+import type {
+  CallContext,
+  Channel,
+  Encoded,
+  Fetcher,
+  Reply,
+  StreamPath,
+  UnaryPath,
+} from './channel.ts';
 import { clientClosed, connectionLost, EtcdError, errorOf, notEtcd, reasonOf } from './error.ts';
 import { encodeJson, fromJson } from './json.ts';
 import { HangUp, nowMs } from './limits.ts';
@@ -29,15 +38,22 @@ export class HttpChannel implements Channel {
     path: P,
     request: Encoded,
     context: CallContext,
-  ): Promise<UnaryMethods[P]['response']> {
+  ): Promise<Reply<P>> {
     // A server that would ignore the idempotency key takes only POST.
     const method = context.idempotency && !context.isKeyOptional ? 'PUT' : 'POST';
-    const json = await this.#exchange(method, path, request, context);
-    return this.#decoded(path, json) as UnaryMethods[P]['response'];
+    const [json, headers] = await this.#exchange(method, path, request, context);
+    const response = this.#decoded(path, json);
+    const provenance = context.freshness && provenanceOf(headers);
+    return (provenance ? { ...response, provenance } : response) as Reply<P>;
   }
 
-  json(method: string, path: string, body: object | null, context: CallContext): Promise<unknown> {
-    return this.#exchange(method, path, body && JSON.stringify(body), context);
+  async json(
+    method: string,
+    path: string,
+    body: object | null,
+    context: CallContext,
+  ): Promise<unknown> {
+    return (await this.#exchange(method, path, body && JSON.stringify(body), context))[0];
   }
 
   async *stream<P extends StreamPath>(
@@ -74,7 +90,7 @@ export class HttpChannel implements Channel {
     path: string,
     body: Encoded | null,
     context: CallContext,
-  ): Promise<unknown> {
+  ): Promise<readonly [unknown, Headers]> {
     const hangUp = new HangUp(context.deadlineMs, context.signal, this.#closed.signal);
     let isSent = false;
     try {
@@ -82,8 +98,8 @@ export class HttpChannel implements Channel {
       isSent = true;
       const text = await textOf(response, context.deadlineMs === Infinity || waits(path));
       if (!response.ok || isFailure(text)) throw this.#refusal(response, text);
-      if (response.status === 204) return null;
-      return path === '/metrics' ? text : this.#parsed(text);
+      if (response.status === 204) return [null, response.headers];
+      return [path === '/metrics' ? text : this.#parsed(text), response.headers];
     } catch (error) {
       throw this.#lost(error, hangUp.signal, isSent);
     } finally {
@@ -95,10 +111,10 @@ export class HttpChannel implements Channel {
     method: string,
     path: string,
     body: Encoded | null,
-    { token, deadlineMs, requireLeader, idempotency }: CallContext,
+    { token, deadlineMs, requireLeader, idempotency, freshness }: CallContext,
     signal: AbortSignal,
   ): Promise<Response> {
-    const headers: Record<string, string> = {};
+    const headers = freshness ? freshnessHeaders(freshness) : {};
     if (token !== null) headers['authorization'] = token;
     if (deadlineMs !== Infinity) {
       headers['grpc-timeout'] = `${Math.max(1, Math.ceil(deadlineMs - nowMs()))}m`;

@@ -40,7 +40,14 @@ export type { LeaseId } from './lease_id.ts';
 export { Lock, LockBuilder } from './lock.ts';
 export { Maintenance, type ReadLeaseChange } from './maintenance.ts';
 export { Namespace } from './namespace.ts';
-export type { AuthOptions, CallOptions, EtcdOptions, WriteOptions } from './options.ts';
+export type {
+  AuthOptions,
+  CallOptions,
+  EtcdOptions,
+  FreshnessOptions,
+  ReadOptions,
+  WriteOptions,
+} from './options.ts';
 export { Presence, type PresenceOptions } from './presence.ts';
 export { PutBuilder } from './put.ts';
 export type { PutOptions } from './put_now.ts';
@@ -51,6 +58,9 @@ export type {
   OperationResult,
   PutResult,
   RangeResult,
+  ReadOrigin,
+  ReadResult,
+  ReadSource,
   TxnResult,
 } from './result.ts';
 export type { OpenSocket, SocketEvent, SocketLike } from './socket.ts';
@@ -63,6 +73,7 @@ export {
 } from './txn.ts';
 export { EtcdValueError, type Validator, type ValueIssue } from './typed_value.ts';
 export type { Updater } from './update.ts';
+export { View, type ViewOptions } from './view.ts';
 export {
   type JsonWatchEvent,
   type WatchBatch,

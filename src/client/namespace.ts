@@ -1,3 +1,4 @@
+import { must } from '../lib/assert.ts';
 import type { Calls } from './calls.ts';
 import { DeleteBuilder } from './delete.ts';
 import { Election } from './election.ts';
@@ -7,6 +8,7 @@ import type { KeyValue } from './key_value.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
+import { Mirror } from './mirror.ts';
 import type { CallOptions } from './options.ts';
 import { Presence, type PresenceOptions } from './presence.ts';
 import type { PutBuilder } from './put.ts';
@@ -15,7 +17,12 @@ import { MultiRangeBuilder, SingleRangeBuilder } from './range.ts';
 import type { PutResult } from './result.ts';
 import { type CompareColumn, type CompareOperator, Txn } from './txn.ts';
 import { type Updater, update } from './update.ts';
+import type { View, ViewOptions } from './view.ts';
 import { WatchBuilder } from './watch.ts';
+
+/** The console has no views, and its build leaves them out. */
+declare const EDGETCD_VIEWS: boolean | undefined;
+const mirrors = typeof EDGETCD_VIEWS === 'undefined' || EDGETCD_VIEWS ? Mirror : null;
 
 /** How long the leadership survives a leader that has crashed, in seconds. */
 const ELECTION_TTL_SECONDS = 30;
@@ -38,6 +45,18 @@ export class Namespace {
   /** Reads many keys: `await etcd.getAll().prefix('a/').strings()`. */
   getAll(): MultiRangeBuilder {
     return new MultiRangeBuilder(this.#calls, this.#space);
+  }
+
+  /**
+   * Reads all keys of a prefix into an immutable map: `(await etcd.view('flags/')).get('dark')`. In
+   * a Worker it may have 1 MiB, and the isolate keeps it for later requests. @throws EtcdError
+   */
+  async view(prefix: Bytes, options: ViewOptions = {}): Promise<View> {
+    return must(mirrors, 'this build has views').open(
+      this.#calls,
+      this.#space.within(prefix),
+      options,
+    );
   }
 
   /** Writes one key: `await etcd.put('a').value('1')`. Nothing is sent before the await. */

@@ -15,8 +15,35 @@ export interface AuthOptions {
   readonly token?: string | (() => string | Promise<string>);
 }
 
-/** How a client connects to its cluster. */
-export interface EtcdOptions {
+/** Lets a copy near the client answer a read. Without these options a read is linearizable. */
+export interface FreshnessOptions {
+  /**
+   * The result has every write that finished more than this long before the call, and everything
+   * that this client has written or seen. At most 60,000. 0: the read is linearizable.
+   */
+  readonly maxStalenessMs?: number | undefined;
+  /**
+   * The keys and values are the present ones. A copy answers if their prefix has a read lease,
+   * which relies on the rates of clocks.
+   */
+  readonly leased?: boolean | undefined;
+  /**
+   * A text from `etcd.minRevision`, perhaps of another client: reads see at least what that client
+   * had seen. If a call has neither a bound nor a default, this option gives it one of 5 seconds.
+   */
+  readonly minRevision?: string | null | undefined;
+  /**
+   * While the cluster does not respond, the isolate may answer a bounded or leased read with a copy
+   * up to this age, at most an hour. The result then has the source `stale`.
+   */
+  readonly staleIfErrorMs?: number | undefined;
+}
+
+/**
+ * How a client connects to its cluster. Its options of freshness are the defaults of `get`,
+ * `getAll` and `view`; `minRevision` only raises its floor.
+ */
+export interface EtcdOptions extends FreshnessOptions {
   /**
    * The URLs of members or of a deployment, one or several. The client tries them in this order,
    * and prefers the one that responded last. A session prefers the leader, if it is among them.
@@ -70,6 +97,9 @@ export interface CallOptions {
   /** The timeout of the call, including everything that it does inside. 0: no timeout. */
   readonly timeoutMs?: number | undefined;
 }
+
+/** The options of a read. A bound or `leased` replaces the client's defaults for both. */
+export interface ReadOptions extends CallOptions, FreshnessOptions {}
 
 /** The options of a put, a deletion, a transaction and an increment. */
 export interface WriteOptions extends CallOptions {

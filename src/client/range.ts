@@ -3,9 +3,10 @@ import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
 import type { Bytes, KeyRange, KeySpace } from './key_space.ts';
 import type { KeyValue } from './key_value.ts';
-import type { CallOptions } from './options.ts';
+import type { ReadOptions } from './options.ts';
 import { Pending } from './pending.ts';
-import { type RangeResult, rangeResult } from './result.ts';
+import { freshnessFor, LINEARIZABLE, readFresh, UNSTATED } from './read.ts';
+import { type ReadResult, rangeResult } from './result.ts';
 import type { Validator } from './typed_value.ts';
 
 type Request = { -readonly [Name in keyof RangeRequest]?: RangeRequest[Name] };
@@ -20,7 +21,7 @@ abstract class RangeBuilder<T> extends Pending<T> {
   protected readonly request: Request = {};
   protected readonly space: KeySpace;
   readonly #calls: Calls;
-  #options: CallOptions = {};
+  #options: ReadOptions = {};
 
   constructor(calls: Calls, space: KeySpace) {
     super();
@@ -42,8 +43,8 @@ abstract class RangeBuilder<T> extends Pending<T> {
     return this;
   }
 
-  /** Sets a signal and a timeout for this call. */
-  options(options: CallOptions): this {
+  /** Sets a signal, a timeout and the freshness for this call. */
+  options(options: ReadOptions): this {
     this.#options = options;
     return this;
   }
@@ -53,14 +54,19 @@ abstract class RangeBuilder<T> extends Pending<T> {
     return { requestRange: { ...this.request } };
   }
 
-  /** Sends the request. @returns the full result */
-  response(): Promise<RangeResult> {
+  /** Sends the request. @returns the full result, with its revision, age and source */
+  response(): Promise<ReadResult> {
     return this.ask(this.request);
   }
 
-  protected async ask(request: Request): Promise<RangeResult> {
-    const response = await this.#calls.unary('/v3/kv/range', request, this.#options);
-    return rangeResult(response, this.space);
+  protected async ask(request: Request): Promise<ReadResult> {
+    const [calls, options, path] = [this.#calls, this.#options, '/v3/kv/range'] as const;
+    const { serializable, revision } = request;
+    const wanted = freshnessFor(options, serializable || revision ? {} : calls.defaults);
+    const [response, origin] = wanted
+      ? await readFresh(calls, path, { ...request, serializable: false }, wanted, options)
+      : [await calls.unary(path, request, options), serializable ? UNSTATED : LINEARIZABLE];
+    return { ...rangeResult(response, this.space), ...origin };
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Source } from '../api/freshness.ts';
 import type * as api from '../api/gen/messages.ts';
 import type { KeySpace } from './key_space.ts';
 import { KeyValue } from './key_value.ts';
@@ -31,6 +32,23 @@ export interface RangeResult {
   /** The number of keys in the range, regardless of the limit. */
   readonly count: number;
 }
+
+/** The copy that has answered a read. `stale`: the isolate, beyond the bound, in an outage. */
+export type ReadSource = Source;
+
+/** How fresh the result of a read is. */
+export interface ReadOrigin {
+  /**
+   * The result has every write that finished more than this long before the call: 0 if the read was
+   * linearizable. Null if the server has stated no age; a bound holds all the same.
+   */
+  readonly ageMs: number | null;
+  /** Null if the server has not stated it. */
+  readonly source: ReadSource | null;
+}
+
+/** The result of `get` or `getAll`. */
+export interface ReadResult extends RangeResult, ReadOrigin {}
 
 /** The result of a deletion. */
 export interface DeleteResult {

@@ -1,9 +1,10 @@
 import { Code } from '../api/client_errors.ts';
-import type { StreamMethods, UnaryMethods } from '../api/gen/messages.ts';
+import type { Provenance } from '../api/freshness.ts';
+import type { StreamMethods } from '../api/gen/messages.ts';
 import { WireWriter } from '../api/protobuf/wire.ts';
 import { SESSION_PATH } from '../api/session/methods.ts';
 import { decodeBinary, encodeBinary } from './binary.ts';
-import type { CallContext, Channel, Encoded, StreamPath, UnaryPath } from './channel.ts';
+import type { CallContext, Channel, Encoded, Reply, StreamPath, UnaryPath } from './channel.ts';
 import { type Answered, ClientSession, CONNECT_MS_MAX } from './client_session.ts';
 import { clientClosed, connectionLost, EtcdError, isResumable } from './error.ts';
 import { nowMs, onAbort, within } from './limits.ts';
@@ -52,10 +53,11 @@ export class SessionChannel implements Channel {
     path: P,
     request: Encoded,
     context: CallContext,
-  ): Promise<UnaryMethods[P]['response']> {
+  ): Promise<Reply<P>> {
     const connection = this.#liveFor(context) ?? (await this.#connect(context));
-    const response = await answerOf(connection, path, request as Uint8Array, context);
-    return decodeBinary(responseSchema(path), response) as UnaryMethods[P]['response'];
+    const [bytes, provenance] = await answerOf(connection, path, request as Uint8Array, context);
+    const response = decodeBinary(responseSchema(path), bytes);
+    return (provenance ? { ...response, provenance } : response) as Reply<P>;
   }
 
   async *stream<P extends StreamPath>(
@@ -173,15 +175,15 @@ function answerOf(
   path: UnaryPath,
   request: Uint8Array,
   context: CallContext,
-): Promise<Uint8Array> {
+): Promise<readonly [Uint8Array, Provenance | undefined]> {
   const { signal } = context;
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(signal.reason);
     let done = (): void => {};
     const id = connection.call(path, request, context, {
-      answer: (response) => {
+      answer: (response, _more, provenance) => {
         done();
-        if (response !== null) resolve(response);
+        if (response !== null) resolve([response, provenance]);
         else reject(connectionLost(true, 'the server sent no response message'));
       },
       fail: (error) => {

@@ -2,8 +2,9 @@ import type * as api from '../api/gen/messages.ts';
 import type { Calls } from './calls.ts';
 import type { Init } from './channel.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
-import type { WriteOptions } from './options.ts';
-import { type TxnResult, txnResult } from './result.ts';
+import type { ReadOptions, WriteOptions } from './options.ts';
+import { freshnessFor, readFresh } from './read.ts';
+import { type ReadOrigin, type TxnResult, txnResult } from './result.ts';
 
 /** The field of a key that a comparison reads. */
 export type CompareColumn = 'Value' | 'Version' | 'Create' | 'Mod' | 'Lease';
@@ -29,7 +30,7 @@ export class Txn implements Operation {
   readonly #compare: Comparison[] = [];
   readonly #success: Init<api.RequestOp>[] = [];
   readonly #failure: Init<api.RequestOp>[] = [];
-  #options: WriteOptions = {};
+  #options: WriteOptions & ReadOptions = {};
 
   constructor(calls: Calls, space: KeySpace) {
     this.#calls = calls;
@@ -81,8 +82,11 @@ export class Txn implements Operation {
     return this;
   }
 
-  /** Sets a signal and a timeout for this call. */
-  options(options: WriteOptions): this {
+  /**
+   * Sets a signal and a timeout for this call. A transaction that only reads may have a freshness
+   * too. It does not take the client's default.
+   */
+  options(options: WriteOptions & ReadOptions): this {
     this.#options = options;
     return this;
   }
@@ -96,15 +100,24 @@ export class Txn implements Operation {
    * Sends the request. @throws EtcdError; with the outcome `unknown`, the transaction may have been
    * done
    */
-  async commit(): Promise<TxnResult> {
-    const response = await this.#calls.unary('/v3/kv/txn', this.#request, this.#options);
-    return txnResult(response, this.#space);
+  async commit(): Promise<TxnResult & Partial<ReadOrigin>> {
+    const [calls, options, path] = [this.#calls, this.#options, '/v3/kv/txn'] as const;
+    const wanted = freshnessFor(options, { staleIfErrorMs: calls.defaults.staleIfErrorMs });
+    if (!wanted) return txnResult(await calls.unary(path, this.#request, options), this.#space);
+    const success = this.#success.map(notSerializable);
+    const request = { ...this.#request, success, failure: this.#failure.map(notSerializable) };
+    const [response, origin] = await readFresh(calls, path, request, wanted, options);
+    return { ...txnResult(response, this.#space), ...origin };
   }
 
   get #request(): Init<api.TxnRequest> {
     const [compare, success, failure] = [this.#compare, this.#success, this.#failure];
     return { compare: [...compare], success: [...success], failure: [...failure] };
   }
+}
+
+function notSerializable(op: Init<api.RequestOp>): Init<api.RequestOp> {
+  return op.requestRange ? { requestRange: { ...op.requestRange, serializable: false } } : op;
 }
 
 const RESULTS = {

@@ -34,6 +34,7 @@ export async function buildConsole(outDir) {
     jsx: 'automatic',
     jsxImportSource: 'preact',
     minify: true,
+    define: { EDGETCD_VIEWS: 'false' },
     legalComments: 'none',
     metafile: true,
     outdir: pages,
