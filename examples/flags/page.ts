@@ -5,21 +5,8 @@ export const page = `<!doctype html>
 <h1>Feature flags</h1>
 <pre id="flags"></pre>
 <script>
-  let flags = {};
-  const show = () => {
-    document.querySelector('#flags').textContent = JSON.stringify(flags, null, 2);
+  new EventSource('/live').onmessage = ({ data }) => {
+    document.querySelector('#flags').textContent = JSON.stringify(JSON.parse(data), null, 2);
   };
-  const live = new EventSource('/live');
-  live.addEventListener('all', ({ data }) => {
-    flags = JSON.parse(data);
-    show();
-  });
-  live.addEventListener('change', ({ data }) => {
-    for (const [name, value] of Object.entries(JSON.parse(data))) {
-      if (value === null) delete flags[name];
-      else flags[name] = value;
-    }
-    show();
-  });
 </script>
 `;

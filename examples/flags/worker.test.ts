@@ -8,21 +8,30 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-const send = async (method: string, path: string, value?: unknown) => {
-  const body = value === undefined ? null : JSON.stringify(value);
-  return app.request(path, { method, body }, { ETCD: cluster.binding });
-};
+/** A browser that keeps its cookie. */
+function visitor() {
+  let cookie = '';
+  return async (method: string, path: string, value?: unknown) => {
+    const body = value === undefined ? null : JSON.stringify(value);
+    const init = { method, body, headers: { cookie } };
+    const response = await app.request(path, init, { ETCD: cluster.binding });
+    cookie = response.headers.get('set-cookie')?.split(';')[0] ?? cookie;
+    return response;
+  };
+}
 
-/** Reads server-sent events, one after another. */
-async function openLive(headers: Record<string, string> = {}) {
-  const response = await app.request('/live', { headers }, { ETCD: cluster.binding });
+const send = visitor();
+
+/** Reads the data of server-sent events, one after another. */
+async function openLive() {
+  const response = await app.request('/live', {}, { ETCD: cluster.binding });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
-  const next = async (): Promise<Record<string, string>> => {
+  const next = async (): Promise<unknown> => {
     while (!text.includes('\n\n')) text += (await reader?.read())?.value ?? '';
     const [event = '', ...rest] = text.split('\n\n');
     text = rest.join('\n\n');
-    return Object.fromEntries(event.split('\n').map((line) => line.split(/: (.*)/s)));
+    return JSON.parse(event.replace('data: ', ''));
   };
   return { next, stop: () => reader?.cancel() };
 }
@@ -36,15 +45,22 @@ it('writes, reads and deletes flags', async () => {
   expect((await send('GET', '/flags/share')).status).toBe(404);
 });
 
-it('sends every change to open pages, and later those that a page has missed', async () => {
-  const first = await openLive();
-  expect(await first.next()).toMatchObject({ event: 'all', data: '{"dark":true}' });
+it('shows a change to its author at once, and to others within ten seconds', async () => {
+  const other = visitor();
+  await send('PUT', '/flags/dark', 'soon');
+  expect(await (await other('GET', '/flags/dark')).json()).toBe(true);
+  await cluster.clock.advance(10_000);
+  expect(await (await other('GET', '/flags/dark')).json()).toBe('soon');
+  await send('PUT', '/flags/dark', true);
+  expect(await (await send('GET', '/flags/dark')).json()).toBe(true);
+});
+
+it('sends every change to open pages', async () => {
+  const live = await openLive();
+  expect(await live.next()).toEqual({ dark: true });
   await send('PUT', '/flags/dark', false);
-  const change = await first.next();
-  expect(change).toMatchObject({ event: 'change', data: '{"dark":false}' });
-  await first.stop();
+  expect(await live.next()).toEqual({ dark: false });
   await send('DELETE', '/flags/dark');
-  const second = await openLive({ 'last-event-id': change['id'] ?? '' });
-  expect(await second.next()).toMatchObject({ event: 'change', data: '{"dark":null}' });
-  await second.stop();
+  expect(await live.next()).toEqual({});
+  await live.stop();
 });

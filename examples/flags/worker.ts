@@ -1,6 +1,7 @@
-import { Etcd, EtcdWatchCompactedError, type Fetcher } from 'edgetcd/client';
-import { Hono } from 'hono';
-import { type SSEStreamingApi, streamSSE } from 'hono/streaming';
+import { Etcd, type Fetcher } from 'edgetcd/client';
+import { type Context, Hono } from 'hono';
+import { getCookie, setCookie } from 'hono/cookie';
+import { streamSSE } from 'hono/streaming';
 import { page } from './page.ts';
 
 interface Env {
@@ -8,71 +9,71 @@ interface Env {
   readonly ETCD: Fetcher;
 }
 
+interface App {
+  readonly Bindings: Env;
+  readonly Variables: { etcd: Etcd };
+}
+
 const PREFIX = 'flags/';
+const COOKIE = 'revision';
 
-/** A connection belongs to the request that opened it, so each request creates a client. */
-const flagsOf = ({ ETCD }: Env) => new Etcd({ binding: ETCD }).namespace(PREFIX);
+const app = new Hono<App>();
 
-const app = new Hono<{ Bindings: Env }>();
+/**
+ * A connection belongs to the request that opened it, so each request creates a client. The cookie
+ * carries what a visitor has written or seen to the next one.
+ */
+app.use('/flags/*', async (c, next) => {
+  const etcd = clientOf(c);
+  c.set('etcd', etcd);
+  await next();
+  if (etcd.minRevision) setCookie(c, COOKIE, etcd.minRevision, { httpOnly: true });
+});
+
+const clientOf = (c: Context<App>) =>
+  new Etcd({ binding: c.env.ETCD, request: c.req.raw, minRevision: getCookie(c, COOKIE) });
+
+/** The isolate answers most of these reads. Other visitors see a change within ten seconds. */
+const viewOf = (c: Context<App>) => c.var.etcd.view(PREFIX, { maxStalenessMs: 10_000 });
 
 app.get('/', (c) => c.html(page));
 
-app.get('/flags', async (c) => c.json(await flagsOf(c.env).getAll().json()));
+app.get('/flags', async (c) => c.json((await viewOf(c)).json()));
 
 app.get('/flags/:name', async (c) => {
-  const value = await flagsOf(c.env).get(c.req.param('name')).json();
-  return value === null ? c.notFound() : c.json(value);
+  const flag = (await viewOf(c)).get(c.req.param('name'));
+  return flag ? c.json(flag.json()) : c.notFound();
 });
 
 app.put('/flags/:name', async (c) => {
   const value: unknown = await c.req.json();
-  const { revision } = await flagsOf(c.env).put(c.req.param('name')).json(value);
+  const { revision } = await c.var.etcd.put(PREFIX + c.req.param('name')).json(value);
   return c.json({ revision });
 });
 
 app.delete('/flags/:name', async (c) => {
-  const { deleted, revision } = await flagsOf(c.env).delete().key(c.req.param('name'));
+  const { deleted, revision } = await c.var.etcd.delete().key(PREFIX + c.req.param('name'));
   return deleted === 0 ? c.notFound() : c.json({ revision });
 });
 
-/** Sends all flags, and then every change. A page that reconnects misses none. */
+/** Sends all flags, and again after every change, also across a compaction or a restore. */
 app.get('/live', (c) =>
   streamSSE(c, async (stream) => {
-    const abort = new AbortController();
-    stream.onAbort(() => abort.abort());
-    const flags = flagsOf(c.env);
-    let seen = Number(c.req.header('last-event-id') ?? 0);
-    while (!stream.aborted) {
-      if (seen === 0) seen = await sendAll(flags, stream);
-      try {
-        const watch = flags
-          .watch()
-          .startRevision(seen + 1)
-          .signal(abort.signal);
-        for await (const { type, key, kv, revision } of watch) {
-          const data = JSON.stringify({ [key]: type === 'put' ? kv.json() : null });
-          await stream.writeSSE({ event: 'change', data, id: String(revision) });
-        }
-      } catch (error) {
-        if (abort.signal.aborted) return;
-        // The page was disconnected for so long that the changes have been compacted, so it starts
-        // again.
-        if (!(error instanceof EtcdWatchCompactedError)) throw error;
-        seen = 0;
-      }
-    }
+    const left = new Promise<void>((resolve) => stream.onAbort(resolve));
+    const onError = (error: unknown) => {
+      console.error(error);
+      stream.abort();
+    };
+    // A page that reconnects must not go back to older flags.
+    const flags = await clientOf(c).view(PREFIX, { maxStalenessMs: 0, onError });
+    const send = () => {
+      void stream.writeSSE({ data: JSON.stringify(flags.getSnapshot().json()) });
+    };
+    send();
+    const unsubscribe = flags.subscribe(send);
+    await left;
+    unsubscribe();
   }),
 );
-
-/** @returns the revision of the flags; the changes after it are still to be sent */
-async function sendAll(
-  flags: ReturnType<typeof flagsOf>,
-  stream: SSEStreamingApi,
-): Promise<number> {
-  const { kvs, revision } = await flags.getAll().response();
-  const data = JSON.stringify(Object.fromEntries(kvs.map((kv) => [kv.key, kv.json()])));
-  await stream.writeSSE({ event: 'all', data, id: String(revision) });
-  return revision;
-}
 
 export default app;
