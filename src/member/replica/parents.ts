@@ -11,15 +11,17 @@ export interface ParentEnvironment extends Pick<ReaderEnvironment, 'setTimer'> {
 }
 
 /**
- * The objects that may feed a replica: for the first of a location any member, best the leader, and
- * for the others that first one.
+ * The objects that may feed a replica: for the first of a location any member, and for the others
+ * that first one.
  */
 export class Parents {
   readonly #environment: ParentEnvironment;
   /** The members that the replica knows by itself. */
   readonly #known: () => readonly string[];
   #hinted: readonly string[] = [];
-  #preferred: string | null = null;
+  /** The member that responded last, and its leader. */
+  #last: string | null = null;
+  #leader: string | null = null;
 
   constructor(environment: ParentEnvironment, known: () => readonly string[]) {
     this.#environment = environment;
@@ -32,21 +34,27 @@ export class Parents {
     if (place.number > 0) return this.#call(replicaObject({ ...place, number: 0 }), request);
     const tried = new Set<string | null>([null, '']);
     for (let reason = 'the cluster has no member'; ; ) {
-      const member = [this.#preferred, ...this.#hinted, ...this.#known()].find(
-        (name) => !tried.has(name),
-      );
+      const member = this.#candidates(request).find((name) => !tried.has(name));
       if (!member) return { kind: 'unavailable', reason };
       tried.add(member);
       const reply = await this.#call(`${place.cluster}/${member}`, request);
-      if (reply.members) this.#hinted = reply.members;
+      this.#hinted = reply.members ?? this.#hinted;
       if (reply.kind === 'unavailable') {
         reason = reply.reason;
         continue;
       }
-      // The next chunk of a snapshot must come from the same member.
-      this.#preferred = (reply.kind === 'entries' && reply.leader) || member;
+      this.#last = member;
+      this.#leader = reply.leader ?? null;
       return reply;
     }
+  }
+
+  /** The leader has a proof soonest. A follower sends a snapshot, so that writes do not wait. */
+  #candidates(request: FeedRequest): readonly (string | null)[] {
+    const all = [this.#last, ...this.#hinted, ...this.#known()];
+    if (request.kind !== 'chunk') return [this.#leader, ...all];
+    if (request.transferId !== null) return [this.#last];
+    return [...all.filter((name) => name !== this.#leader), this.#leader];
   }
 
   async #call(parent: string, request: FeedRequest): Promise<FeedReply> {
