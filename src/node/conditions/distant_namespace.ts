@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../../api/call.ts';
+import type { FeedRpc } from '../../api/feed.ts';
 import type { MemberNamespace } from '../../gateway/gateway_config.ts';
 import { type Delay, delayBody, delaySocket, pass, relayOf } from './delivery.ts';
 
@@ -26,7 +27,9 @@ export function distantNamespace(namespace: MemberNamespace, route: Route): Memb
   };
 }
 
-function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc {
+function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc & FeedRpc {
+  // The gateway's type of the namespace leaves out what only objects call.
+  const object = member as MemberRpc & FeedRpc;
   const ms = route.roundTripMs(name);
   const there = (): Delay => ({ durable: route.durable(), ms: Math.ceil(ms / 2) });
   const back = (): Delay => ({ durable: null, ms: Math.floor(ms / 2) });
@@ -59,6 +62,8 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
     cluster: far((request) => member.cluster(request)),
     restoreInPlace: far((step) => member.restoreInPlace(step)),
     pool: far((request) => member.pool(request)),
+    feed: far((request) => object.feed(request)),
+    push: far((push) => object.push(push)),
     snapshot: far(() => member.snapshot()),
     // Peers pass a URL and an init instead of a Request.
     fetch: far(async (...args) => distant(await member.fetch(...args))),
