@@ -14,7 +14,11 @@ export class MemberSource implements FeedSource {
   readonly leaseWanted: () => void;
   readonly #environment: ReaderEnvironment;
 
-  constructor(environment: ReaderEnvironment, node: Node, sealKeeper: SealKeeper) {
+  constructor(
+    environment: ReaderEnvironment,
+    node: Node,
+    sealKeeper: Pick<SealKeeper, 'leaseWanted'>,
+  ) {
     this.leaseWanted = () => sealKeeper.leaseWanted();
     this.node = node;
     this.#environment = environment;
