@@ -21,7 +21,7 @@ interface Env extends Pick<GatewayEnv, 'MEMBER' | 'ETCD_LOCATION_HINTS'> {
 export class LocalPlatform {
   readonly conditions: Conditions;
   readonly #prng: Prng;
-  /** By member. */
+  /** By the name of the object; those of ETCD_LOCATION_HINTS by the name of the member. */
   readonly #locations = new Map<string, HostLocation>();
   /** A gateway learns where the leader is, and keeps that for its env: each continent has one. */
   readonly #gatewayEnvs = new Map<Continent, object>();
@@ -58,7 +58,7 @@ export class LocalPlatform {
     const { MEMBER, EDGETCD_CONDITIONS: _, ...rest } = env as E & Env;
     const { roundTripMs: given, overloadProbability } = this.conditions;
     const namespace: MemberNamespace = distantNamespace(MEMBER, {
-      created: (object, hint) => this.#created(memberOf(object), hint),
+      created: (object, hint) => this.#created(object, hint),
       durable: () => gate?.durable ?? null,
       roundTripMs: (object) => roundTripMs(place(), this.#locationOf(object), given),
       isRefused: () => overloadProbability > 0 && this.#prng.next() < overloadProbability,
@@ -68,13 +68,14 @@ export class LocalPlatform {
   }
 
   /** Only the first use of an object decides where it is. */
-  #created(member: string, hint: string): void {
-    if (isLocation(hint) && !this.#locations.has(member)) this.#locations.set(member, hostOf(hint));
+  #created(name: string, hint: string): void {
+    if (isLocation(hint) && !this.#locations.has(name)) this.#locations.set(name, hostOf(hint));
   }
 
   #locationOf(object: string): HostLocation {
     const { client, roundTripMs: given } = this.conditions;
-    return this.#locations.get(memberOf(object)) ?? nearestLocation(client, given);
+    const hinted = this.#locations.get(object) ?? this.#locations.get(memberOf(object));
+    return hinted ?? nearestLocation(client, given);
   }
 }
 
