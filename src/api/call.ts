@@ -131,6 +131,8 @@ export interface CallReply {
   readonly tokenLeftMs?: number | undefined;
   /** The current members, if they differ from the founders of the cluster. */
   readonly members?: readonly MemberHint[];
+  /** How long a read took at the member, if the members are in several locations. */
+  readonly servedMs?: number;
   /** Every member knows the features up to this level. Absent: level 0. See config/features.ts. */
   readonly featureLevel?: number;
   /** Of an internal call that succeeded: its user; empty while authentication is disabled. */
@@ -150,6 +152,8 @@ export interface PlainReply {
   readonly body: string;
   /** Absent while the member serves. */
   readonly state?: MemberState;
+  /** Of a member that is removed, or will be in a moment: the members to ask instead. */
+  readonly members?: readonly MemberHint[];
 }
 
 /**

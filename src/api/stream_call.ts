@@ -1,4 +1,5 @@
 import type { CallContext } from './call.ts';
+import type { MemberHint } from './placement/member_hint.ts';
 import type { PoolHint } from './replica_pool.ts';
 
 /**
@@ -19,6 +20,7 @@ const DELIVERIES: readonly Delivery[] = ['stream', 'events', 'socket', 'wait', '
 const CONTEXT_HEADER = 'x-edgetcd-context';
 const LEADER_HEADER = 'x-edgetcd-leader';
 const RETRY_HEADER = 'x-edgetcd-retry';
+const MEMBERS_HEADER = 'x-edgetcd-members';
 const ABSENT_HEADER = 'x-edgetcd-absent';
 const POOL_HEADER = 'x-edgetcd-pool';
 
@@ -65,11 +67,13 @@ export interface StreamHints {
   readonly leader: string | null;
   readonly retry: boolean;
   readonly isAbsent?: boolean;
+  readonly members?: readonly MemberHint[];
   readonly pool?: PoolHint | undefined;
 }
 
 export function encodeHints({
   leader,
+  members,
   retry,
   isAbsent,
   pool,
@@ -77,6 +81,7 @@ export function encodeHints({
   const headers: Record<string, string> = {};
   if (leader !== null) headers[LEADER_HEADER] = encodeURIComponent(leader);
   if (retry) headers[RETRY_HEADER] = '1';
+  if (members) headers[MEMBERS_HEADER] = JSON.stringify(members);
   if (isAbsent) headers[ABSENT_HEADER] = '1';
   if (pool) headers[POOL_HEADER] = JSON.stringify(pool);
   return headers;
@@ -84,9 +89,11 @@ export function encodeHints({
 
 export function decodeHints(headers: Headers): StreamHints {
   const leader = headers.get(LEADER_HEADER);
+  const members = headers.get(MEMBERS_HEADER);
   const pool = headers.get(POOL_HEADER);
   return {
     ...(pool !== null && { pool: JSON.parse(pool) as PoolHint }),
+    ...(members !== null && { members: JSON.parse(members) as MemberHint[] }),
     leader: leader === null ? null : decodeURIComponent(leader),
     retry: headers.get(RETRY_HEADER) !== null,
     isAbsent: headers.get(ABSENT_HEADER) !== null,

@@ -35,6 +35,8 @@ const FEATURES = {
   readLeases: 4,
   /** Members feed replicas, and keep the table `subscription`: see state/subscriptions.ts. */
   replicas: 4,
+  /** A peer URL may carry the plan of a move: see api/placement/move_plan.ts. */
+  moves: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

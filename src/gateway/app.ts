@@ -292,11 +292,10 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
   if (request.method === 'HEAD' && path !== '/metrics') return unrouted(request, path);
   if (path === '/metrics') await requireMetricsAccess(request, site);
   const query = requestQuery(request);
-  const ask = async (member: MemberRpc) => ({
-    ...(await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site))),
-    leader: null,
-    retry: false,
-  });
+  const ask = async (member: MemberRpc) => {
+    const reply = await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site));
+    return { ...reply, leader: null, retry: reply.members !== undefined };
+  };
   try {
     // Totals of changing members would look like resets of the counters.
     const destination = { ...destinationOf(request, true), isScrape: path === '/metrics' };

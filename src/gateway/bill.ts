@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../api/call.ts';
+import type { MemberHint } from '../api/placement/member_hint.ts';
 import { usageLimits } from '../config/prices.ts';
 import { within } from '../lib/timers.ts';
 import { renderBill } from '../metrics/deployment_bill.ts';
@@ -14,19 +15,18 @@ import type { Cluster } from './cluster_members.ts';
  */
 export async function billOf(cluster: Cluster, endpoint: string | null): Promise<string> {
   const usages = new Map<string, MemberUsage | null>();
-  const ask = (names: readonly string[]) => {
-    for (const name of names) usages.set(name, null);
-    return Promise.all(
-      names.map(async (name) => usages.set(name, await usageOf(cluster.stub(name)))),
-    );
-  };
-  await ask(endpoint === null ? cluster.names : [endpoint]);
-  if (endpoint === null) {
-    // A gateway that has just started knows only the founders.
-    for (const usage of usages.values()) {
-      if (usage?.members) cluster.learn({ leader: null, members: usage.members });
+  const asked = new Set<string>();
+  // A gateway that has just started knows only the founders.
+  for (let names = endpoint === null ? cluster.names : [endpoint]; names.length > 0; ) {
+    const replies = await Promise.all(names.map((name) => usageOf(cluster.object(name))));
+    for (const [i, name] of names.entries()) {
+      const { usage = null, successors } = replies[i] ?? {};
+      const members = successors ?? usage?.members;
+      asked.add(name);
+      if (successors === undefined) usages.set(name, usage);
+      if (members && endpoint === null) cluster.learn({ leader: null, members });
     }
-    await ask(cluster.names.filter((name) => !usages.has(name)));
+    names = endpoint === null ? cluster.names.filter((name) => !asked.has(name)) : [];
   }
   const replicas = endpoint === null ? await cluster.replicas.list([...usages.values()]) : [];
   const bill = renderBill(usages, endpoint === null, replicas);
@@ -34,14 +34,16 @@ export async function billOf(cluster: Cluster, endpoint: string | null): Promise
   return bill + members + renderReplicas(replicas);
 }
 
-/** Returns null if the member is unreachable, or of a release without this request. */
-async function usageOf(member: MemberRpc): Promise<MemberUsage | null> {
+/** Has neither field if the member is unreachable, or of a release without this request. */
+async function usageOf(
+  member: MemberRpc,
+): Promise<{ readonly usage?: MemberUsage; readonly successors?: readonly MemberHint[] }> {
   try {
     const reply = await within(usageLimits.replyMs, member.inspect('/usage', ''));
-    return reply !== 'late' && reply.status === 200
-      ? (JSON.parse(reply.body) as MemberUsage)
-      : null;
+    if (reply === 'late') return {};
+    if (reply.members !== undefined) return { successors: reply.members };
+    return reply.status === 200 ? { usage: JSON.parse(reply.body) as MemberUsage } : {};
   } catch {
-    return null;
+    return {};
   }
 }

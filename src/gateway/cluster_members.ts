@@ -171,11 +171,19 @@ export class Cluster {
     const nowMs = Date.now();
     if (this.#refreshedMs !== null && nowMs - this.#refreshedMs < REFRESH_MS) return false;
     this.#refreshedMs = nowMs;
-    try {
-      const { status, body } = await this.stub(this.#preferred).inspect('/members', '');
-      if (status === 200) this.#follow(JSON.parse(body) as readonly MemberHint[]);
-    } catch {
-      // Without a response the known list stands.
+    const tried: string[] = [];
+    for (let next = this.another(tried); next !== null; next = this.another(tried)) {
+      tried.push(next);
+      try {
+        const { status, body, members } = await this.stub(next).inspect('/members', '');
+        if (status === 200) this.#follow(JSON.parse(body) as readonly MemberHint[]);
+        // Only a removed member points to others.
+        if (members === undefined) break;
+        this.#follow(members);
+      } catch {
+        // Without a response the known list stands.
+        break;
+      }
     }
     return this.has(member);
   }

@@ -37,8 +37,8 @@ async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> 
   if (!site.admission && (token === null || !USER_TOKEN.test(token))) return false;
   const caller = admitted({ ...ANONYMOUS, token }, site);
   const ask = async (member: MemberRpc) => {
-    const { status } = await member.inspect('/root', '', caller);
-    return { status, leader: null, retry: status === 503 };
+    const reply = await member.inspect('/root', '', caller);
+    return { ...reply, leader: null, retry: reply.status === 503 };
   };
   // The member that also serves the metrics, so that no other one has to start.
   const destination = { ...ANYWHERE, read: true, isScrape: true };

@@ -62,9 +62,8 @@ export async function restoreMember(
   const member = request.headers.get('x-etcd-endpoint');
   if (member === null ? request.method === 'POST' : !isHere(site, member)) return noMember();
   if (request.method === 'GET') {
-    const names = member === null ? site.cluster.names : [member];
-    const statuses = names.map((name) => take(site, name, { kind: 'status' }));
-    return Response.json(await Promise.all(statuses));
+    if (member === null) return Response.json(await allStatuses(site));
+    return Response.json([await take(site, member, { kind: 'status' })]);
   }
   if (request.method !== 'POST' || member === null) {
     return textError(405, 'Method Not Allowed', { Allow: 'GET, POST' });
@@ -83,6 +82,21 @@ export async function restoreMember(
  */
 function wipeReplicas({ cluster }: Deployment): Promise<string | null> {
   return cluster.replicas.wipe().then(() => null, messageOf);
+}
+
+/** Those of the known members, and of the members to which removed ones point. */
+async function allStatuses(site: Deployment): Promise<RestoreStatus[]> {
+  const all: RestoreStatus[] = [];
+  const known = new Set(site.cluster.names);
+  while (all.length < known.size) {
+    const names = [...known].slice(all.length);
+    all.push(...(await Promise.all(names.map((name) => take(site, name, { kind: 'status' })))));
+    const pointed = all.flatMap(({ isOut, members }) =>
+      isOut && site.settings.whole ? members : [],
+    );
+    for (const { url } of pointed) if (nameInUrl(url) !== '') known.add(nameInUrl(url));
+  }
+  return all;
 }
 
 /** Serves GET /snapshot: all that the member in X-Etcd-Endpoint has stored, without a quorum. */

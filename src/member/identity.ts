@@ -66,14 +66,16 @@ export function initialMembers({ members, arrived }: ClusterIdentity): MemberInf
   }));
 }
 
+export const OWN_IDENTITY_ROW = 'identity';
+
 /** The identity that the first start has stored; null in a new database. */
 export function loadIdentity(meta: MetaTable): ClusterIdentity | null {
-  const text = meta.text('identity');
+  const text = meta.text(OWN_IDENTITY_ROW);
   return text === null ? null : (JSON.parse(text) as ClusterIdentity);
 }
 
 export function saveIdentity(meta: MetaTable, identity: ClusterIdentity): void {
-  meta.set('identity', JSON.stringify(identity));
+  meta.set(OWN_IDENTITY_ROW, JSON.stringify(identity));
 }
 
 /** The id as an unsigned 64-bit integer, as in the API. */

@@ -30,6 +30,7 @@ export interface Membership {
   readonly all: readonly MemberInfo[];
   /** Whether the id belonged to a member that was removed. */
   isRemoved(id: bigint): boolean;
+  removedIds(): readonly bigint[];
   /** The entry that last changed the configuration; 0 for the initial one. */
   readonly confIndex: number;
 }
@@ -77,6 +78,10 @@ export class MemberTable implements Membership {
 
   isRemoved(id: bigint): boolean {
     return this.table.get(keyOfMember(id))?.removed === true;
+  }
+
+  removedIds(): readonly bigint[] {
+    return [...this.table.scan(ALL_KEYS)].filter(({ removed }) => removed).map(({ id }) => id);
   }
 
   /** Adds an initial member of a new cluster, before its first entry. */

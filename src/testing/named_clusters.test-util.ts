@@ -67,6 +67,13 @@ export class NamedClusterSite {
     return this.objects.filter(({ name }) => name.startsWith(`edgetcd/clusters/${cluster}/`));
   }
 
+  /** Sends a request to a gateway that has learned nothing yet, without the cost of an isolate. */
+  fetchAnew(path: string, init?: RequestInit): Promise<Response> {
+    const { isolate } = this.#gateways[0] ?? this.openGateway();
+    const request = new WorkerRequest(`http://edge.example${path}`, init);
+    return isolate.worker.default.fetch(request, this.#bindings(isolate), undefined);
+  }
+
   openGateway(): Gateway {
     const isolate = new Isolate(this.clock);
     const env = this.#bindings(isolate);

@@ -66,6 +66,8 @@ export interface MemberDescription {
   readonly usedMs: number | null;
   /** The current members, if they differ from the founders. */
   readonly members: readonly MemberHint[] | null;
+  /** The member was removed, so `members` are those that it last found. */
+  readonly isRemoved?: boolean;
   /** The cost of this month so far, at list prices. */
   readonly monthDollars: number;
   /** Where the replicas are that have followed this member. */

@@ -1,9 +1,22 @@
 /**
  * The URL at which peers reach a member. `do://m4` names an object of the same deployment, and
  * `do://m4?location=weur` also says where the platform should create it. Any other URL is another
- * deployment.
+ * deployment. During a move, `&replaces=m1+m2` follows the location: see move_plan.ts.
  */
-const OBJECT_URL = /^do:\/\/([A-Za-z0-9][A-Za-z0-9._-]{0,62})(?:\?location=([a-z-]{2,8}))?$/;
+const NAME = '[A-Za-z0-9][A-Za-z0-9._-]{0,62}';
+const OBJECT_URL = new RegExp(
+  `^do://(${NAME})(?:\\?location=([a-z-]{2,8})(?:&replaces=(${NAME}(?:\\+${NAME})*))?)?$`,
+);
+
+export function objectUrl(
+  name: string,
+  location: string | null,
+  replaced: readonly string[] = [],
+): string {
+  if (location === null) return `do://${name}`;
+  const plan = replaced.length === 0 ? '' : `&replaces=${replaced.join('+')}`;
+  return `do://${name}?location=${location}${plan}`;
+}
 
 /** The name of a member in the same deployment; empty for a member elsewhere. */
 export function nameInUrl(url: string): string {
@@ -13,6 +26,11 @@ export function nameInUrl(url: string): string {
 /** Where the platform should create the object; null leaves the choice to the platform. */
 export function locationInUrl(url: string): string | null {
   return OBJECT_URL.exec(url)?.[2] ?? null;
+}
+
+/** The voters that a move must still replace, if this member has its plan. */
+export function replacedInUrl(url: string): readonly string[] {
+  return OBJECT_URL.exec(url)?.[3]?.split('+') ?? [];
 }
 
 /** Whether etcd's `types.NewURLs` accepts the URL: scheme, host and port, and nothing else. */

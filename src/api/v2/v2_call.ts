@@ -1,3 +1,4 @@
+import type { MemberHint } from '../placement/member_hint.ts';
 import type { KeysRefusal, KeysRequest } from './keys_request.ts';
 import { encodeV2Error, V2Error } from './v2_error.ts';
 
@@ -66,6 +67,7 @@ export interface V2Reply {
   readonly leader: string | null;
   readonly retry: boolean;
   readonly isAbsent?: boolean;
+  readonly members?: readonly MemberHint[];
 }
 
 /** The response of a member that is not running or has failed. @param retry nothing has changed */

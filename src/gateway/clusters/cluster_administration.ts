@@ -228,15 +228,16 @@ export class ClusterAdministration {
         usage ? { monthDollars: dollarsOf(usage.month), projection: usage.projection } : [],
       ),
     ];
+    const current = known.find(({ isRemoved }) => !isRemoved) ?? known[0];
     const usedMs = Math.max(0, ...known.map((each) => each.usedMs ?? 0));
     return {
       name,
       created: new Date(createdMs).toISOString(),
       last_used: usedMs > 0 ? new Date(usedMs).toISOString() : null,
       bytes: Math.max(0, ...known.map(({ bytes }) => bytes)),
-      members: byName(known[0]?.members ?? members),
+      members: byName(current?.members ?? members),
       jurisdiction,
-      limits: limitsToJson(known[0]?.limits ?? {}),
+      limits: limitsToJson(current?.limits ?? {}),
       month_dollars: bills.reduce((sum, { monthDollars }) => sum + monthDollars, 0),
       projection: sumOf(bills.map(({ projection = {} }) => projection)),
       ...(lost.length > 0 && { unreachable: lost.map((member) => member.name) }),

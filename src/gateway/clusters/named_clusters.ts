@@ -57,9 +57,12 @@ export class NamedClusters {
 
   /** Most clusters are where the template puts them: they need no directory. */
   async #locate(name: string, known: KnownCluster): Promise<void> {
-    const { outcome } = await ask(known.cluster.first(), { kind: 'describe' });
-    if (outcome === 'described') known.isLocated = true;
-    else if (outcome === 'absent') await this.#lookUp(name, known);
+    const reply = await ask(known.cluster.first(), { kind: 'describe' });
+    if (reply.outcome === 'absent') await this.#lookUp(name, known);
+    if (reply.outcome !== 'described') return;
+    known.isLocated = true;
+    const { isRemoved, members } = reply.description;
+    if (isRemoved && members) known.cluster.learn({ leader: null, members });
   }
 
   /** Finds the cluster in the directory. @returns its members @throws EtcdError */

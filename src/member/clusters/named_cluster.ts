@@ -64,6 +64,8 @@ export interface ClusterObject {
   readonly call: Call;
   /** That member while it serves. */
   server(): Pick<RunningMember, 'environment' | 'machine'> | null;
+  /** The members to which it points after its removal; otherwise null. */
+  successors(): MemberDescription['members'];
   nowMs(): number;
   sleep(ms: number): Promise<void>;
   /** Ends this instance once the response is sent. */
@@ -137,7 +139,9 @@ export class NamedCluster implements NamedEnvironment {
     if (definition === null) return { outcome: 'absent' };
     const { databaseBytes: bytes } = this.#object.sql;
     const { isIncomplete } = this;
-    const description = { limits: definition.limits, bytes, ...usage.summary, isIncomplete };
+    const successors = this.#object.successors();
+    const own = { limits: definition.limits, bytes, ...usage.summary, isIncomplete };
+    const description = successors ? { ...own, members: successors, isRemoved: true } : own;
     return { outcome: 'described', ownBackupsAfterMs: ownBackupsAfterMs(definition), description };
   }
 
@@ -318,18 +322,23 @@ export class NamedCluster implements NamedEnvironment {
     if (registered === null) throw new Error(ABSENT);
     const others = registered.members.filter(({ name }) => name !== added.name);
     await this.#askDirectory(updateRequest(registered, [...others, added]));
-    await this.#share(definition, [added.name]);
+    await this.#share(definition, [added.name], [added]);
   }
 
   isPermitted(sponsor: Sponsor, token: string | null): Promise<boolean> {
     return isPermitted(this.#object.bindings, this.#role, sponsor, token);
   }
 
-  async #share(definition: ClusterDefinition, members: readonly string[]): Promise<void> {
+  /** @param places where the platform should create the objects that do not exist yet */
+  async #share(
+    definition: ClusterDefinition,
+    members: readonly string[],
+    places = definition.members,
+  ): Promise<void> {
     const others = members.filter((member) => member !== this.#role.member);
     await Promise.all(
       others.map(async (member) => {
-        const reply = await this.#member(member).cluster({ kind: 'join', definition });
+        const reply = await this.#member(member, places).cluster({ kind: 'join', definition });
         if (reply.outcome === 'created' || reply.outcome === 'exists') return;
         const reason = reply.outcome === 'failed' ? reply.reason : `it is ${reply.outcome}`;
         throw new Error(`${member}: ${reason}`);
@@ -422,11 +431,11 @@ export class NamedCluster implements NamedEnvironment {
     this.#definition = definition;
   }
 
-  #member(name: string): Pick<MemberRpc, 'cluster'> {
+  #member(name: string, places: readonly FoundingMember[] = []): Pick<MemberRpc, 'cluster'> {
     const { MEMBER } = this.#object.bindings;
     const { deployment, cluster } = this.#role;
-    const { jurisdiction = null, members = [] } = this.#definition ?? {};
-    const { location = null } = members.find((member) => member.name === name) ?? {};
+    const { jurisdiction = null } = this.#definition ?? {};
+    const { location = null } = places.find((member) => member.name === name) ?? {};
     const hint = location === null ? {} : { locationHint: location };
     const path = `${clusterPath(deployment, cluster)}/${name}`;
     return objectsIn(MEMBER, jurisdiction).getByName(path, hint);

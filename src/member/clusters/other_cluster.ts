@@ -28,10 +28,13 @@ export async function callOther(
   { path, members, jurisdiction }: OtherCluster,
   ...call: Parameters<Call>
 ): Promise<CallReply> {
-  for (const member of members) {
+  // A removed member names those that have replaced it.
+  const known = new Set(members);
+  for (const member of known) {
     const object = objectsIn(MEMBER, jurisdiction).getByName(`${path}/${member}`);
     const reply = await object.call(...call).catch(() => null);
     if (reply !== null && !reply.retry) return reply;
+    for (const { name, isLearner } of reply?.members ?? []) if (!isLearner) known.add(name);
   }
   throw EtcdError.of('noLeader');
 }

@@ -15,6 +15,7 @@ import {
 
 /** The variables that define the members of the cluster, under etcd's own names. */
 export interface ClusterEnv extends BootstrapEnv {
+  readonly ETCD_NAME?: string;
   readonly ETCD_INITIAL_CLUSTER?: string;
   readonly ETCD_INITIAL_CLUSTER_STATE?: string;
   readonly ETCD_INITIAL_CLUSTER_TOKEN?: string;
@@ -48,6 +49,8 @@ export interface ClusterConfig {
   readonly locations: ReadonlyMap<string, Location>;
   /** Where the platform keeps the members of this deployment; null: anywhere. */
   readonly jurisdiction: Jurisdiction | null;
+  /** The deployment has this one member: its gateway knows no others. */
+  readonly isFederated: boolean;
   readonly clusterToken: string;
   /**
    * Null if `members` is complete. Otherwise it has only this member until the others are found.
@@ -102,6 +105,7 @@ export function clusterConfig(name: string, read: EnvReader<keyof ClusterEnv>): 
     identity,
     addresses: origin === null ? [] : members,
     ...placement,
+    isFederated: read.text('ETCD_NAME') !== null,
     // As in etcd, the discovery URL is the token of the cluster that registers under it.
     clusterToken: bootstrap?.kind === 'discovery' ? bootstrap.url : token,
     bootstrap,

@@ -12,6 +12,8 @@ export function neighbours(name: string, cluster: string, hints: string): number
   const urls = new Map(parsePairs(cluster));
   const own = urls.get(name) ?? `do://${name}`;
   if (nameInUrl(own) === '') return 1;
+  // A move names its members after their location, and may have brought all others there.
+  if (!urls.has(name) && isLocation(name.replace(/-\d+$/, ''))) return Math.max(1, urls.size);
   const locations = new Map(parsePairs(hints));
   const placeOf = (member: string, url: string): string => {
     const hint = locationInUrl(url) ?? locations.get(member) ?? '';

@@ -17,7 +17,12 @@ const memberOf = (id: bigint, isLearner: boolean): MemberInfo => ({
 
 /** The role of m4 by its own view: when it joined, and after each of the applied memberships. */
 function lifeOf(came: Partial<ClusterIdentity>, applied: readonly (readonly MemberInfo[])[]) {
-  let membership: Membership = { all: [], confIndex: 0, isRemoved: () => false };
+  let membership: Membership = {
+    all: [],
+    confIndex: 0,
+    isRemoved: () => false,
+    removedIds: () => [],
+  };
   const node = {
     soft: { leader: null },
     get machine() {
@@ -30,7 +35,7 @@ function lifeOf(came: Partial<ClusterIdentity>, applied: readonly (readonly Memb
   const now = () => ({ isLearner: role.isLearner, votes: role.isVoter });
   const life = [now()];
   for (const [index, all] of applied.entries()) {
-    membership = { all, confIndex: index + 1, isRemoved: () => false };
+    membership = { all, confIndex: index + 1, isRemoved: () => false, removedIds: () => [] };
     role.membersChanged();
     life.push(now());
   }

@@ -2,16 +2,17 @@ import { create, toBinary } from '@bufbuild/protobuf';
 import { FIRST_MEMBER } from '../../api/clusters/objects.ts';
 import type { Command } from '../../api/gen/command_pb.ts';
 import { MemberListResponseSchema, type ResponseHeader } from '../../api/gen/rpc_pb.ts';
+import { hostOf, isLocation } from '../../api/placement/location.ts';
 import type { MemberHint } from '../../api/placement/member_hint.ts';
-import { locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
+import { type MoveStep, nextMoveStep } from '../../api/placement/move_plan.ts';
 import { requestTimeoutMs } from '../../config.ts';
+import type { MemberId } from '../../raft/message.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { MemberInfo, Membership } from '../../state/member_table.ts';
-import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
 import type { Node } from '../raft_node/node.ts';
-import type { DirectoryEntry, MemberDirectory } from './member_directory.ts';
+import { type DirectoryEntry, hintsOf, type MemberDirectory } from './member_directory.ts';
 
 /** How many election timeouts a removed leader waits for a successor before it leaves. */
 const SUCCESSOR_ELECTIONS_MAX = 2;
@@ -26,6 +27,11 @@ export class ClusterMembership {
   #isLearner = false;
   #isVoter = false;
   #memberHints: readonly MemberHint[] | null = null;
+  #isSpread = false;
+  #moveStep: MoveStep<DirectoryEntry> | null = null;
+  /** The newcomer of a move that has become a voter, and whether it may serve clients yet. */
+  #promotion: { readonly id: MemberId; isSettled: boolean } | null = null;
+  #makesWay = false;
   #published = false;
   #leaving = false;
   #asking = false;
@@ -59,6 +65,21 @@ export class ClusterMembership {
     return this.#memberHints;
   }
 
+  /** Whether the members are in several locations, between which the gateway must choose. */
+  get isSpread(): boolean {
+    return this.#isSpread;
+  }
+
+  /** Null if no move is under way. */
+  get moveStep(): MoveStep<DirectoryEntry> | null {
+    return this.#moveStep;
+  }
+
+  /** A move is about to remove this member, which could not finish a further call. */
+  get makesWay(): boolean {
+    return this.#makesWay;
+  }
+
   /** Takes over the applied members after a change. */
   membersChanged(): void {
     const { peers, identity } = this.#environment;
@@ -68,9 +89,9 @@ export class ClusterMembership {
     // Clients may call the member before it has applied the entry that added it.
     this.#isLearner = self?.isLearner ?? identity.learner === true;
     this.#isVoter = self ? !self.isLearner : !identity.arrived;
-    const isListed = membership.confIndex === 0 && this.#areFoundersListed;
-    const { locations } = this.#environment.config;
-    this.#memberHints = isListed ? null : hintsOf(this.directory.members, locations);
+    this.#moveStep = nextMoveStep(this.directory.members);
+    this.#followPromotion();
+    this.#updateHints();
     this.#leaderChanged();
     if (self) this.#publish(self);
     else if (membership.isRemoved(idToUint64(identity.memberId))) this.#leave();
@@ -88,6 +109,37 @@ export class ClusterMembership {
     const members = listMembers(this.#node.machine.membership);
     const response = create(MemberListResponseSchema, { header, members });
     return toBinary(MemberListResponseSchema, response);
+  }
+
+  /** Gateways get a new voter after an election timeout, by when it has applied its promotion. */
+  #followPromotion(): void {
+    const id = this.#moveStep?.kind === 'remove' ? this.#moveStep.newcomer.id : undefined;
+    if (id === this.#promotion?.id) return;
+    const promotion = id === undefined ? null : { id, isSettled: false };
+    this.#promotion = promotion;
+    if (promotion === null) return;
+    const settle = () => {
+      promotion.isSettled = true;
+      this.#node.guard(() => this.#updateHints());
+    };
+    this.#environment.setTimer(settle, this.#environment.config.electionTimeoutMs);
+  }
+
+  /** While a newcomer replaces a voter, gateways treat first one, then the other as a learner. */
+  #updateHints(): void {
+    const { config, identity } = this.#environment;
+    const step = this.#moveStep?.kind === 'remove' ? this.#moveStep : null;
+    const leaving = this.#promotion?.isSettled ? step?.voters[0] : undefined;
+    const spared = leaving ?? step?.newcomer;
+    const members = this.directory.members.map((m) =>
+      m === spared ? { ...m, isLearner: true } : m,
+    );
+    const hints = hintsOf(members, config.locations);
+    const isListed = this.directory.confIndex === 0 && step === null && this.#areFoundersListed;
+    this.#memberHints = isListed ? null : hints;
+    this.#makesWay = leaving?.id === identity.memberId;
+    const hosts = hints?.map(({ location: at }) => (at && isLocation(at) ? hostOf(at) : null));
+    this.#isSpread = new Set(hosts).size > 1;
   }
 
   /** Not so after a restore in place, if members had been added or removed before it. */
@@ -168,6 +220,8 @@ export class ClusterMembership {
     this.#asking = true;
     this.#environment.setTimer(() => {
       this.#asking = false;
+      // A member that has stopped must not keep its object awake.
+      if (this.#node.guard(() => true) === null) return;
       const { leader } = this.#node.soft;
       if (!this.#leaving && (leader !== null || this.#isVoter)) return;
       for (const { id } of this.directory.members) {
@@ -181,19 +235,6 @@ export class ClusterMembership {
   #wait(callback: () => void): void {
     this.#environment.setTimer(callback, this.#environment.config.heartbeatIntervalMs);
   }
-}
-
-/** The members of this deployment. The gateway cannot route to members elsewhere. */
-function hintsOf(
-  members: readonly DirectoryEntry[],
-  locations: MemberConfig['locations'],
-): readonly MemberHint[] | null {
-  const hints = members.flatMap(({ url, isLearner }) => {
-    const name = nameInUrl(url);
-    const location = locationInUrl(url) ?? locations.get(name) ?? null;
-    return name === '' ? [] : [{ name, isLearner, location }];
-  });
-  return hints.length === 0 ? null : hints;
 }
 
 /** The members in the form of etcd's API. */

@@ -94,12 +94,17 @@ function isSame(url: string, own: string): boolean {
 }
 
 /** The cluster as a peer knows it. */
-type MemberList = Pick<ClusterIdentity, 'clusterId' | 'members'> & {
+export type MemberList = Pick<ClusterIdentity, 'clusterId' | 'members'> & {
   readonly learners: ReadonlySet<MemberId>;
+  /** The same as a MemberListResponse. */
+  readonly response: Uint8Array;
 };
 
 /** Requests the member list from a peer. Returns the reason if the peer has none. */
-async function requestMembers(link: PeerLink, databaseId: string): Promise<MemberList | string> {
+export async function requestMembers(
+  link: PeerLink,
+  databaseId: string,
+): Promise<MemberList | string> {
   const sender: PeerIdentity = { clusterId: '', memberId: '', databaseId };
   try {
     const reply = decodeReply(
@@ -108,6 +113,7 @@ async function requestMembers(link: PeerLink, databaseId: string): Promise<Membe
     if (reply.call === null || !('response' in reply.call)) return reply.reason;
     const { header, members } = fromBinary(MemberListResponseSchema, reply.call.response);
     return {
+      response: reply.call.response,
       clusterId: idFromUint64(header?.clusterId ?? 0n),
       members: members.flatMap(({ ID, name, peerURLs }) =>
         peerURLs.map((url) => ({ id: idFromUint64(ID), name: name || nameInUrl(url), url })),

@@ -1,7 +1,8 @@
-import { nameInUrl } from '../../api/placement/peer_url.ts';
+import type { MemberHint } from '../../api/placement/member_hint.ts';
+import { locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { MemberInfo, Membership } from '../../state/member_table.ts';
-import type { Peer } from '../config/member_config.ts';
+import type { MemberConfig, Peer } from '../config/member_config.ts';
 import { type ClusterIdentity, idFromUint64, idToUint64 } from '../identity.ts';
 
 /** A member of the cluster, with the fields that its peers need. */
@@ -57,6 +58,10 @@ export class MemberDirectory {
     return this.#membership?.isRemoved(idToUint64(id)) ?? false;
   }
 
+  get removedIds(): readonly MemberId[] {
+    return this.#membership?.removedIds().map(idFromUint64) ?? [];
+  }
+
   /** The entry that last changed the configuration; see {@link Membership}. */
   get confIndex(): number {
     return this.#membership?.confIndex ?? 0;
@@ -81,4 +86,17 @@ export class MemberDirectory {
   #index(): void {
     this.#names = new Map(this.#members.map(({ id, name }) => [id, name]));
   }
+}
+
+/** The members of this deployment. The gateway cannot route to members elsewhere. */
+export function hintsOf(
+  members: readonly DirectoryEntry[],
+  locations: MemberConfig['locations'],
+): readonly MemberHint[] | null {
+  const hints = members.flatMap(({ url, isLearner }) => {
+    const name = nameInUrl(url);
+    const location = locationInUrl(url) ?? locations.get(name) ?? null;
+    return name === '' ? [] : [{ name, isLearner, location }];
+  });
+  return hints.length === 0 ? null : hints;
 }

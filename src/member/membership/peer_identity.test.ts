@@ -44,7 +44,12 @@ function knownPeers(meta: MetaTable, removed: readonly bigint[] = []): PeerIdent
       peerUrls: [`do://m${id}`],
       isLearner: false,
     }));
-  directory.follow({ all, confIndex: 0, isRemoved: (id) => removed.includes(id) });
+  directory.follow({
+    all,
+    confIndex: 0,
+    isRemoved: (id) => removed.includes(id),
+    removedIds: () => removed,
+  });
   return new PeerIdentityRegistry(meta, 'c1', directory);
 }
 

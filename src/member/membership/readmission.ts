@@ -7,12 +7,19 @@ import type { Sql } from '../../storage/sql.ts';
 import type { Durability } from '../../storage/sql_disk.ts';
 import { dropTables } from '../../storage/wipe.ts';
 import type { Peer } from '../config/member_config.ts';
-import { type ClusterIdentity, idFromUint64, idToUint64, loadIdentity } from '../identity.ts';
+import {
+  type ClusterIdentity,
+  idFromUint64,
+  idToUint64,
+  loadIdentity,
+  OWN_IDENTITY_ROW,
+} from '../identity.ts';
 import { recordedDamage } from '../platform/database_damage.ts';
 import { DEFINITION_ROW, recordName } from '../platform/object_name.ts';
 import { newDatabaseId } from '../platform/platform.ts';
-import { recordedUsage, recordUsage } from '../platform/usage_row.ts';
+import { USAGE_ROW } from '../platform/usage_row.ts';
 import { MemberIdSearch } from './find_member_id.ts';
+import { FORWARDING_ROW, Forwarding } from './forwarding.ts';
 import type { JoinEnvironment } from './join_environment.ts';
 import { REMOVED } from './peer_identity.ts';
 
@@ -28,6 +35,9 @@ const SUCCESSOR_ROW = 'successor';
 /** The row of a new database that holds the identity found before the old one was emptied. */
 const IDENTITY_ROW = 'arrival';
 
+/** The row of a removed member that has dropped its tables. */
+const EMPTIED_ROW = 'emptied';
+
 /** The minimum interval between queries to the members. */
 const RETRY_MS = 1_000;
 
@@ -36,9 +46,10 @@ const RETRY_MS = 1_000;
  * part again under its id. An operator can add a new member at the same URL, but cannot empty the
  * database there. So, when a peer contacts it, the member asks the other members for the member
  * list. Once the list has its URL under an id that its own rows do not know, it starts with a new
- * database. Until then it keeps its rows.
+ * database. Until then it keeps its rows, unless it was removed from a deployment.
  */
 export class Readmission {
+  readonly forwarding: Forwarding;
   readonly #env: JoinEnvironment;
   #reason: string | null;
   #search: MemberIdSearch | null = null;
@@ -47,6 +58,7 @@ export class Readmission {
 
   constructor(env: JoinEnvironment) {
     this.#env = env;
+    this.forwarding = new Forwarding(env);
     this.#reason = recordedReason(env.meta);
   }
 
@@ -111,10 +123,17 @@ export class Readmission {
     const recorded = recordedMembers(state);
     this.#search ??= new MemberIdSearch(
       settings.self,
-      [...settings.members, ...peersOf(recorded), ...(identity?.members ?? [])],
+      [
+        ...this.forwarding.peers,
+        ...settings.members,
+        ...peersOf(recorded),
+        ...(identity?.members ?? []),
+      ],
       this.#env,
     );
-    const isNew = (id: MemberId) => id !== identity?.memberId && !recorded.knows(idToUint64(id));
+    const isKnown = (id: MemberId) =>
+      recorded.knows(idToUint64(id)) || this.forwarding.wasRemoved(id);
+    const isNew = (id: MemberId) => id !== identity?.memberId && !isKnown(id);
     const found = await this.#search.find(isNew);
     if (!('memberId' in found)) return;
     log('info', `added again as ${found.memberId}: starting with a new database`);
@@ -153,17 +172,34 @@ export function recordedReason(meta: MetaTable): string | null {
 export function wipeIfReadmitted(sql: Sql, durability: Durability, name: string): void {
   const identity = new MetaTable(sql).text(ADDED_ROW);
   if (identity === null) return;
+  durability.transactionSync(() => wipe(sql, name, []).set(IDENTITY_ROW, identity));
+}
+
+/** Whether the member was removed from a deployment, and still has its log and its state. */
+export function hasDataToDrop(meta: MetaTable): boolean {
+  return meta.text(FORWARDING_ROW) !== null && meta.number(EMPTIED_ROW) === null;
+}
+
+/** The platform would bill the data of a removed member forever. Runs like `wipeIfReadmitted`. */
+export function wipeIfRemoved(sql: Sql, durability: Durability, name: string): void {
+  if (!hasDataToDrop(new MetaTable(sql))) return;
   durability.transactionSync(() => {
-    // The platform bills the object, whichever member it is.
-    const usage = recordedUsage(sql);
-    const definition = new MetaTable(sql).text(DEFINITION_ROW);
-    dropTables(sql);
-    const meta = new MetaTable(sql);
-    recordName(meta, name);
-    if (definition !== null) meta.set(DEFINITION_ROW, definition);
-    if (usage !== null) recordUsage(sql, usage);
-    meta.set(IDENTITY_ROW, identity);
+    const meta = wipe(sql, name, [FORWARDING_ROW, OWN_IDENTITY_ROW]);
+    for (const row of [REMOVED_ROW, EMPTIED_ROW]) meta.set(row, 1);
   });
+}
+
+/** Drops all tables. The platform bills the object whichever member it is, so its usage stays. */
+function wipe(sql: Sql, name: string, keptTexts: readonly string[]): MetaTable {
+  const old = new MetaTable(sql);
+  const rows = [USAGE_ROW, DEFINITION_ROW, ...keptTexts].map(
+    (row) => [row, old.text(row)] as const,
+  );
+  dropTables(sql);
+  const meta = new MetaTable(sql);
+  recordName(meta, name);
+  for (const [row, text] of rows) if (text !== null) meta.set(row, text);
+  return meta;
 }
 
 /** Records the identity of a founder whose state was restored. It joins under it. */

@@ -114,7 +114,7 @@ function countActive(
 }
 
 /** Whether the member is this leader, or has responded within the last election timeout. */
-function isActive(environment: MemberEnvironment, node: Node, id: bigint): boolean {
+export function isActive(environment: MemberEnvironment, node: Node, id: bigint): boolean {
   const { raft } = node.status;
   const peerId = idFromUint64(id);
   if (peerId === raft.id) return true;

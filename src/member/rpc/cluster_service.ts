@@ -1,16 +1,15 @@
 import type { DescMessage, DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../api/call.ts';
 import { FIRST_MEMBER } from '../../api/clusters/objects.ts';
-import { Code, EtcdError } from '../../api/error.ts';
+import { EtcdError } from '../../api/error.ts';
 import { Cluster, type MemberAddRequest, type MemberRemoveRequest } from '../../api/gen/rpc_pb.ts';
-import { isLocation } from '../../api/placement/location.ts';
-import { isPeerUrl, locationInUrl, nameInUrl } from '../../api/placement/peer_url.ts';
+import { isPeerUrl, nameInUrl, replacedInUrl } from '../../api/placement/peer_url.ts';
 import { must } from '../../lib/assert.ts';
-import { messageOf } from '../../lib/error.ts';
 import type { Membership } from '../../state/member_table.ts';
-import type { MemberEnvironment } from '../environment.ts';
-import { addedMemberId, idFromUint64, idToUint64 } from '../identity.ts';
+import { idFromUint64 } from '../identity.ts';
+import { prepareAddition } from '../membership/addition.ts';
 import { listMembers } from '../membership/cluster_membership.ts';
+import { checkMove } from '../membership/move.ts';
 import {
   checkAdd,
   checkPeerUrls,
@@ -68,6 +67,7 @@ export function clusterService(member: RunningMember): Route[] {
       }
       checkUrls(member, peerUrls);
       checkFirstStays(member, memberId, peerUrls);
+      checkMove(member, peerUrls, { id: idFromUint64(memberId) });
       const value = { $typeName: 'edgetcd.MemberUpdate' as const, memberId, peerUrls };
       await member.consensus.propose({ case: 'memberUpdate', value }, context);
       return listed(member);
@@ -82,35 +82,14 @@ async function addMember(
 ) {
   const { environment, node } = member;
   checkPeerUrls(node, peerURLs);
-  checkAdd(environment, node, isLearner);
-  await prepareMembers(environment, peerURLs);
-  const { clusterToken } = environment.config;
-  const id = await addedMemberId(peerURLs, clusterToken, environment.wallClockMs());
-  const memberId = idToUint64(id);
-  const fields = { memberId, peerUrls: [...peerURLs], isLearner };
-  const value = { $typeName: 'edgetcd.MemberAdd' as const, ...fields };
+  checkMove(member, peerURLs, { isLearner });
+  // A move must also be able to replace a voter that has failed.
+  if (!peerURLs.some((url) => replacedInUrl(url).length > 0))
+    checkAdd(environment, node, isLearner);
+  const value = await prepareAddition(environment, peerURLs, isLearner);
   await member.consensus.reconfigure({ case: 'memberAdd', value }, context);
-  const added = members(member).find(({ ID }) => ID === memberId);
+  const added = members(member).find(({ ID }) => ID === value.memberId);
   return { ...listed(member), member: must(added, 'a member that was added is on the list') };
-}
-
-async function prepareMembers(
-  { named }: MemberEnvironment,
-  urls: readonly string[],
-): Promise<void> {
-  for (const url of named === undefined ? [] : urls) {
-    const name = nameInUrl(url);
-    const location = locationInUrl(url);
-    const place = location !== null && isLocation(location) ? location : null;
-    try {
-      await named?.addMember({ name, location: place });
-    } catch (error) {
-      throw new EtcdError(
-        Code.unavailable,
-        `edgetcd: ${name} cannot be added: ${messageOf(error)}`,
-      );
-    }
-  }
 }
 
 /** Removes a member. A leader that removes itself first transfers the leadership. */

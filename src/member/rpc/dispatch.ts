@@ -36,6 +36,8 @@ export interface ServingMember extends StateReader {
 export interface Unavailable {
   readonly kind: string;
   readonly reason: string;
+  /** The members to ask instead. */
+  readonly members?: CallReply['members'] | undefined;
 }
 
 /** Counts calls and streams for the metrics. */
@@ -346,9 +348,10 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
 }
 
 /** The response of a member that cannot serve. The gateway may try another one. */
-export function unavailableReply({ kind, reason }: Unavailable): CallReply {
+export function unavailableReply({ kind, reason, members }: Unavailable): CallReply {
   const error = new EtcdError(Code.unavailable, `etcdserver: ${reason}`);
-  return { ...encodeError(error), leader: null, retry: true, isAbsent: kind === 'absent' };
+  const hints = { leader: null, retry: true, isAbsent: kind === 'absent' };
+  return { ...encodeError(error), ...hints, ...(members && { members }) };
 }
 
 function contentOf(response: Body | Pieces): Pick<CallReply, 'body' | 'content'> {

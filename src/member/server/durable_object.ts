@@ -17,12 +17,15 @@ import {
   type V2Reply,
 } from '../../api/v2/v2_call.ts';
 import { type Activity, ASLEEP } from '../../metrics/activity.ts';
+import { unhealthyReply } from '../../metrics/health.ts';
 import { encodeReply } from '../../transport/frame.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
 import { serveSocket } from '../../transport/peer_socket.ts';
 import { ownVariables } from '../clusters/cluster_variables.ts';
 import { ABSENT, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
+import { recordedSuccessors } from '../membership/forwarding.ts';
+import { REMOVED } from '../membership/peer_identity.ts';
 import { EventLoopYield } from '../platform/event_loop_yield.ts';
 import { recordedName } from '../platform/object_name.ts';
 import { unavailableReply } from '../rpc/dispatch.ts';
@@ -94,6 +97,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       bindings: this.env,
       call: (...call) => this.call(...call),
       server: () => lifecycle.server,
+      successors: () => recordedSuccessors(lifecycle.platform.sql),
       nowMs: () => Date.now(),
       sleep: (ms) => new Promise((resolve) => lifecycle.platform.schedule(resolve, ms)),
       restart: (reason) => {
@@ -116,7 +120,14 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   }
 
   async #change(cluster: NamedCluster, request: ClusterRequest): Promise<ClusterReply> {
-    const names = (this.#lifecycle.directory?.members ?? []).map(({ name }) => name);
+    const { forwarding, directory } = this.#lifecycle;
+    // The first member still decides about the cluster after a move has removed it.
+    const list =
+      forwarding && request.kind === 'changeLimits' ? await forwarding.search() : directory;
+    if (forwarding && request.kind === 'changeLimits' && list === null) {
+      return { outcome: 'failed', reason: 'no member responds' };
+    }
+    const names = (list?.members ?? []).map(({ name }) => name);
     const reply = await cluster.handle(request, names);
     if (reply.outcome === 'created') {
       this.#opening = null;
@@ -144,11 +155,13 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (status.kind !== 'running') return unavailableReply(status);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
     if (path !== '/v3/kv/range') return status.dispatcher.call(path, body, context);
+    const startMs = status.server.membership.isSpread ? Date.now() : null;
     try {
       // The timer of the yield would hold the clock, which a read with a freshness needs.
       const early = context.freshness && status.dispatcher.call(path, body, context);
       await this.#eventLoopYield.begin();
-      return await (early ?? status.dispatcher.call(path, body, context));
+      const reply = await (early ?? status.dispatcher.call(path, body, context));
+      return startMs === null ? reply : { ...reply, servedMs: Date.now() - startMs };
     } finally {
       this.#eventLoopYield.end();
     }
@@ -179,7 +192,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     this.#meter.metrics.edge.calls.inc();
     const status = await this.#lifecycle.settled();
     if (status.kind !== 'running') {
-      return { ...unavailableV2(status.reason), isAbsent: status.kind === 'absent' };
+      const { kind, reason, members } = status;
+      return { ...unavailableV2(reason), isAbsent: kind === 'absent', ...(members && { members }) };
     }
     const { server } = status;
     if (!server.v2) return unavailableV2('this build has no v2 API', false);
@@ -206,6 +220,8 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     }
     const refusal = this.#refusal(caller?.admission);
     if (refusal !== null) return refusal;
+    const successors = isScrape ? recordedSuccessors(this.#lifecycle.platform.sql) : null;
+    if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
     if (path === '/usage') return usageReply(this.#meter, await this.#activity());
     if (!this.#isOpen) {
       if (isScrape) return serveSleeping(this.#meter);
@@ -214,9 +230,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     const status = isScrape ? this.#lifecycle.status : await this.#lifecycle.settled();
     const server = 'server' in status && status.kind !== 'removed' ? status.server : null;
     const reason = 'reason' in status ? status.reason : '';
-    if (path === '/root') return checkRoot(server, caller);
+    const instead = 'reason' in status && status.members && { members: status.members };
+    if (path === '/root') return { ...(await checkRoot(server, caller)), ...instead };
     const reply = await serveStatus(path, query, server, reason, this.#meter);
-    return server === null ? { ...reply, state: stateOf(status) } : reply;
+    return server === null ? { ...reply, state: stateOf(status), ...instead } : reply;
   }
 
   async #activity(): Promise<Activity> {
@@ -294,6 +311,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (await this.#lifecycle.platform.sleepOn(this.#lifecycle.sockets)) return;
     if (!this.#isOpen) await this.#open();
     if (this.#replica) return this.#replica.alarm();
+    if (this.#lifecycle.hasDataToDrop) {
+      this.#opening = null;
+      await this.#open();
+    }
     if (!this.#cluster?.isUnfinished) return this.#lifecycle.alarm();
     await this.#change(this.#cluster, { kind: 'describe' });
   }

@@ -10,6 +10,7 @@ import { V2Service } from '../../v2/server/v2_service.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
+import { Move } from '../membership/move.ts';
 import { Node } from '../raft_node/node.ts';
 import type { NodeOptions } from '../raft_node/node_options.ts';
 import { Readiness } from '../raft_node/readiness.ts';
@@ -61,6 +62,7 @@ export class EtcdServer extends RunningMember {
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
       this.heldLeases,
+      new Move(this),
       this.sealKeeper,
       this.#pusher,
       ...this.maintenance.tasks,

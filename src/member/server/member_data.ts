@@ -2,8 +2,9 @@ import type { RestoreStatus, RestoreStep, SnapshotReply } from '../../api/backup
 import { openSignedTokens } from '../auth/signed_tokens.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { memberConfig } from '../config/member_config.ts';
+import { peerOf, recordedSuccessors } from '../membership/forwarding.ts';
 import type { MemberDirectory } from '../membership/member_directory.ts';
-import { wipeIfReadmitted } from '../membership/readmission.ts';
+import { wipeIfReadmitted, wipeIfRemoved } from '../membership/readmission.ts';
 import { databaseClock } from '../platform/database_clock.ts';
 import { DatabaseMigration, openDatabase } from './database.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from './in_place_restore.ts';
@@ -44,6 +45,7 @@ export class MemberData {
     const settings = memberConfig(name, bindings);
     const signedTokens = await openSignedTokens(settings.auth.tokens);
     wipeIfReadmitted(sql, storage, name);
+    wipeIfRemoved(sql, storage, name);
     const migration = new DatabaseMigration(sql, storage);
     if (migration.isDue) {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
@@ -86,6 +88,9 @@ export class MemberData {
       bucket: bindings.BACKUPS ?? null,
       clock: { databaseClockMs: databaseClock(platform.sql), setTimer: platform.after },
       membership: () => {
+        // A restored cluster counts its entries anew, so any list of a member beats this one.
+        const successors = recordedSuccessors(platform.sql);
+        if (successors !== null) return { members: successors.map(peerOf), confIndex: -1 };
         const { members, confIndex } = this.#owner.directory ?? { ...config, confIndex: -1 };
         return { members: members.map(({ name, url }) => ({ name, url })), confIndex };
       },

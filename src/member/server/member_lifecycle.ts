@@ -3,15 +3,18 @@ import type { FeedReply, FeedRequest } from '../../api/feed.ts';
 import { limits } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { StorageLossError } from '../../raft/storage_loss.ts';
+import { MetaTable } from '../../storage/meta_table.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { ABSENT } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import type { MemberEnvironment, SocketPings } from '../environment.ts';
 import { checkInitialHash } from '../maintenance/initial_corruption_check.ts';
+import type { Forwarding } from '../membership/forwarding.ts';
 import { ClusterJoin, type JoinedMember } from '../membership/join.ts';
 import type { JoinEnvironment } from '../membership/join_environment.ts';
 import type { MemberDirectory } from '../membership/member_directory.ts';
 import { REMOVED } from '../membership/peer_identity.ts';
+import { hasDataToDrop } from '../membership/readmission.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import {
   isDatabaseError,
@@ -30,6 +33,7 @@ import { type Instance, ObjectPlatform, type OpenData } from './object_platform.
 import { handlePeerFrame } from './peer_handler.ts';
 
 const STARTING = 'the member is starting';
+const MAKES_WAY = 'a move is replacing the member';
 
 /**
  * The states of a member in its Durable Object, from the opening of its data over the join and the
@@ -98,15 +102,38 @@ export class MemberLifecycle implements Host, Instance {
    * @param chars the size of the request that waits
    */
   settled(chars = 0): SettledStatus | Promise<SettledStatus> {
-    if (this.#status.kind !== 'catchingUp') return this.#status;
+    if (this.#status.kind !== 'catchingUp') return this.#forClients(this.#status);
     const { server } = this.#status;
     return new Promise((resolve) => {
       server.readiness.hold((reason) => {
         const status = this.#status;
-        if (status.kind !== 'catchingUp') resolve(status);
+        if (status.kind !== 'catchingUp') resolve(this.#forClients(status));
         else resolve({ kind: 'starting', reason: reason ?? STARTING });
       }, chars);
     });
+  }
+
+  /** A member that is removed, or will be in a moment, sends the gateway to the others. */
+  #forClients(status: SettledStatus): SettledStatus {
+    if (status.kind === 'running' && !status.server.membership.makesWay) return status;
+    if (status.kind === 'running' || status.kind === 'removed') {
+      const members = status.server.membership.memberHints ?? undefined;
+      if (status.kind === 'removed') return { ...status, members };
+      return { kind: 'starting', reason: MAKES_WAY, members };
+    }
+    this.forwarding?.used();
+    return { ...status, members: this.forwarding?.members ?? undefined };
+  }
+
+  /** Null unless the member was removed from a deployment. */
+  get forwarding(): Forwarding | null {
+    const forwarding = this.#join?.readmission.forwarding;
+    return forwarding?.members ? forwarding : null;
+  }
+
+  /** The next start of the member drops its data, which no running part uses by now. */
+  get hasDataToDrop(): boolean {
+    return this.forwarding !== null && hasDataToDrop(new MetaTable(this.platform.sql));
   }
 
   async alarm(): Promise<void> {
@@ -114,6 +141,7 @@ export class MemberLifecycle implements Host, Instance {
     // The next instance needs the alarm, and the platform repeats one that fails.
     if (this.#status.kind === 'failed' && this.platform.sql.hasFailed)
       throw new Error(this.#status.reason);
+    if (await this.forwarding?.settle()) return this.#settleLater();
     await this.data.alarm();
     const server = this.server;
     if (server === null) this.#isWakeDue = true;
@@ -129,6 +157,10 @@ export class MemberLifecycle implements Host, Instance {
     return { kind: 'unavailable', reason: status.reason, members };
   }
 
+  #settleLater(): Promise<void> {
+    return this.platform.ctx.storage.setAlarm(Date.now() + limits.forwardingSettleMs);
+  }
+
   /** A client has closed its WebSocket. @param code null if the connection broke */
   socketClosed(socket: WebSocket, code: number | null): void {
     const socketId = socketIdOf(socket);
@@ -142,6 +174,8 @@ export class MemberLifecycle implements Host, Instance {
     if (typeof frame === 'string' || frame.body.kind !== 'messages') this.#checkCurrent();
     const join = this.#join;
     if (this.#status.kind === 'failed') join?.readmission.frameReceived();
+    const forwarded = typeof frame === 'string' ? null : this.forwarding?.reply(frame);
+    if (forwarded) return forwarded;
     return handlePeerFrame(frame, {
       self: join?.self ?? null,
       peers: join?.peers ?? null,
@@ -258,6 +292,9 @@ export class MemberLifecycle implements Host, Instance {
     this.stopServing(reason);
     this.#status = { kind: 'failed', reason, isRemoved: successor === null };
     server.node.stop();
+    if (successor !== null) return;
+    this.#join.readmission.forwarding.begin(server.membership.directory);
+    if (this.forwarding !== null) void this.#settleLater();
   }
 
   fail(reason: string, isRemoved = false): void {

@@ -1,4 +1,5 @@
 import type { MemberState } from '../../api/member_state.ts';
+import type { MemberHint } from '../../api/placement/member_hint.ts';
 import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { EtcdServer } from './etcd_server.ts';
 
@@ -11,15 +12,21 @@ export interface CatchingUp {
   readonly server: EtcdServer;
 }
 
+interface Refusing {
+  readonly reason: string;
+  /** Where the gateway should go instead of a member that is removed, or will be in a moment. */
+  readonly members?: readonly MemberHint[] | undefined;
+}
+
 export type SettledStatus =
-  | { readonly kind: 'starting'; readonly reason: string }
+  | ({ readonly kind: 'starting' } & Refusing)
   | { readonly kind: 'running'; readonly server: EtcdServer; readonly dispatcher: Dispatcher }
   /** The object belongs to no cluster yet, or to none any more. */
-  | { readonly kind: 'absent'; readonly reason: string }
+  | ({ readonly kind: 'absent' } & Refusing)
   /** The member may not take part in the cluster, and only an operator can help. */
-  | { readonly kind: 'failed'; readonly reason: string; readonly isRemoved: boolean }
+  | ({ readonly kind: 'failed'; readonly isRemoved: boolean } & Refusing)
   /** The member was removed, but its peers may still need its vote. */
-  | { readonly kind: 'removed'; readonly reason: string; readonly server: EtcdServer };
+  | ({ readonly kind: 'removed'; readonly server: EtcdServer } & Refusing);
 
 /** What a member that does not serve reports to programs, such as its supervisor. */
 export function stateOf(status: MemberStatus): MemberState {

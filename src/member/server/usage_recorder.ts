@@ -116,8 +116,8 @@ export class UsageRecorder {
   get usage(): MemberUsage {
     if (this.memberHints !== null) this.tick();
     const history = this.#current();
-    const { month, members } = history;
-    return { month: usageOf(month), projection: history.projection(), members };
+    const members = this.memberHints?.() ?? history.members;
+    return { month: usageOf(history.month), projection: history.projection(), members };
   }
 
   /** What the list of clusters shows. */

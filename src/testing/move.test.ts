@@ -1,0 +1,215 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { newcomerUrl } from '../api/placement/move_plan.ts';
+import { nameInUrl } from '../api/placement/peer_url.ts';
+import { must } from '../lib/assert.ts';
+import { NamedClusterSite, reliable } from './named_clusters.test-util.ts';
+
+const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
+const STEP_MS = 400;
+
+// Each removed member logs its removal.
+beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}));
+
+const sites: NamedClusterSite[] = [];
+afterEach(() => {
+  vi.restoreAllMocks();
+  for (const site of sites.splice(0)) site.close();
+});
+
+interface Listed {
+  readonly ID: string;
+  readonly peerURLs: readonly [string];
+  readonly isLearner?: boolean;
+}
+
+/** A cluster whose clients always meet a new gateway, which knows only the founders. */
+class Moving {
+  readonly site: NamedClusterSite;
+  readonly #path: string;
+  #writes = 0;
+
+  constructor(variables: Readonly<Record<string, string>>, path = '') {
+    this.site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open', ...variables }, reliable);
+    this.#path = path;
+    sites.push(this.site);
+  }
+
+  async fetch(path: string, init?: RequestInit): Promise<Response> {
+    return this.site.clock.hurry(this.site.fetchAnew(this.#path + path, init), 60_000);
+  }
+
+  async call<T = { message?: string }>(path: string, body: object = {}): Promise<T> {
+    const response = await this.fetch(`/v3/${path}`, {
+      method: 'POST',
+      body: JSON.stringify(body),
+    });
+    return response.json();
+  }
+
+  async started(): Promise<this> {
+    while ((await this.call('kv/put', { key_utf8: 'first' })).message) await this.wait(STEP_MS);
+    await this.wait(5_000);
+    return this;
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.site.clock.advance(ms);
+  }
+
+  async members(): Promise<readonly Listed[]> {
+    return (await this.call<{ members?: Listed[] }>('cluster/member/list')).members ?? [];
+  }
+
+  async urls(): Promise<string[]> {
+    return (await this.members()).map(({ peerURLs: [url] }) => url).sort();
+  }
+
+  async begin(location: string, count?: number) {
+    const members = (await this.urls()).map((url) => ({ url, isLearner: false }));
+    const replaced = members.map(({ url }) => nameInUrl(url)).slice(0, count);
+    return this.add(newcomerUrl(members, location, replaced));
+  }
+
+  add(url: string, isLearner = true) {
+    return this.call('cluster/member/add', { peerURLs: [url], isLearner });
+  }
+
+  /** Writes until the move has ended. Each write must succeed. */
+  async finishUnderWrites(): Promise<void> {
+    do {
+      expect(await this.call('kv/put', { key_utf8: `k${this.#writes++}` })).toHaveProperty(
+        'header',
+      );
+      await this.wait(STEP_MS);
+    } while ((await this.urls()).join().includes('replaces'));
+    const range = { key_utf8: 'k', prefix: true, count_only: true };
+    expect(await this.call('kv/range', range)).toMatchObject({ count: `${this.#writes}` });
+  }
+
+  object(member: string) {
+    const name = `edgetcd${this.#path}/${member}`;
+    return must(
+      this.site.objects.find((each) => each.name === name),
+      name,
+    );
+  }
+
+  async leader(): Promise<string> {
+    const { leader } = await this.call<{ leader: string }>('maintenance/status');
+    return nameInUrl((await this.members()).find(({ ID }) => ID === leader)?.peerURLs[0] ?? '');
+  }
+}
+
+const at = (location: string, ...numbers: number[]) =>
+  numbers.map((n) => `do://${location}-${n}?location=${location}`);
+
+it('moves twice without a failed write, and each door finds the members', async () => {
+  const cluster = await new Moving(THREE).started();
+  await cluster.call('kv/put', { key_utf8: 'large', value_utf8: 'x'.repeat(200_000) });
+  await cluster.begin('oc');
+  await cluster.finishUnderWrites();
+  expect(await cluster.urls()).toEqual(at('oc', 4, 5, 6));
+  await cluster.begin('enam');
+  await cluster.finishUnderWrites();
+  expect(await cluster.urls()).toEqual(at('enam', 7, 8, 9));
+  expect(cluster.site.hints.get('edgetcd/enam-9')).toBe('enam');
+
+  await cluster.wait(15_000);
+  for (const name of ['m1', 'm2', 'm3', 'oc-4', 'oc-5', 'oc-6']) {
+    expect(cluster.object(name).storedBytes).toBeLessThan(20_000);
+  }
+  // The first founder alone leads to the members.
+  for (const name of ['m2', 'm3', 'oc-4', 'oc-5', 'oc-6']) cluster.object(name).stop();
+  cluster.object('m1').end();
+  const watch = { method: 'POST', body: '{"create_request":{"key_utf8":"a"}}' };
+  const status = { method: 'POST', body: '{}', headers: { 'x-etcd-endpoint': 'enam-8' } };
+  const doors = [
+    ['/health'],
+    ['/v2/keys'],
+    ['/members'],
+    ['/v3/watch', watch],
+    ['/v3/maintenance/status', status],
+  ] as const;
+  for (const [path, init] of doors) {
+    expect([path, (await cluster.fetch(path, init)).status]).toEqual([path, 200]);
+  }
+  const metrics = await (await cluster.fetch('/metrics')).text();
+  expect(metrics.match(/^edgetcd_member_info.*location="enam"/gm)).toHaveLength(3);
+});
+
+it('continues without any request, although leaders and newcomers crash', async () => {
+  const cluster = await new Moving(THREE).started();
+  await cluster.begin('oc');
+  for (let round = 0; round < 8; round++) {
+    await cluster.wait(1_700);
+    const isTotal = round % 3 === 2;
+    const victims = isTotal
+      ? cluster.site.objects
+      : [cluster.object((await cluster.leader()) || 'oc-4')];
+    for (const object of victims) object.end();
+    if (isTotal) await cluster.wait(12_000);
+  }
+  await cluster.wait(60_000);
+  expect(await cluster.urls()).toEqual(at('oc', 4, 5, 6));
+});
+
+it('replaces a failed voter first, which learns of its removal from removed members', async () => {
+  const cluster = await new Moving(THREE).started();
+  const failed = (await cluster.leader()) === 'm3' ? 'm2' : 'm3';
+  cluster.object(failed).stop();
+  await cluster.begin('oc');
+  await cluster.wait(30_000);
+  expect(await cluster.urls()).toEqual(at('oc', 4, 5, 6));
+  cluster.object(failed).start();
+  const init = { method: 'POST', body: '{"key":"AA=="}', headers: { 'x-etcd-endpoint': failed } };
+  await cluster.fetch('/v3/kv/range', init);
+  await cluster.wait(10_000);
+  expect(await (await cluster.fetch('/v3/kv/range', init)).text()).toContain('permanently removed');
+});
+
+it('a majority that has moved also leads', async () => {
+  const cluster = await new Moving(THREE).started();
+  await cluster.begin('oc', 2);
+  await cluster.finishUnderWrites();
+  expect(await cluster.urls()).toEqual(['do://m3', ...at('oc', 4, 5)]);
+  expect(await cluster.leader()).toMatch(/^oc-/);
+});
+
+it('moves the lone member of a named cluster, which can still be changed and deleted', async () => {
+  const cluster = await new Moving({}, '/clusters/shop').started();
+  await cluster.begin('apac');
+  await cluster.finishUnderWrites();
+  await cluster.wait(15_000);
+  expect(cluster.site.hints.get('edgetcd/clusters/shop/apac-2')).toBe('apac');
+  const change = { method: 'PATCH', body: '{"limits":{"watchers":7}}' };
+  expect(await (await cluster.fetch('', change)).json()).toMatchObject({
+    members: [{ name: 'apac-2', location: 'apac' }],
+    limits: { watchers: 7 },
+  });
+  const copy = await cluster.fetch('/copy', { method: 'POST', body: '{"to":"other"}' });
+  expect(copy.status).toBe(201);
+  expect((await cluster.fetch('', { method: 'DELETE' })).status).toBe(204);
+  expect(cluster.site.objectsOf('shop').map(({ storedBytes }) => storedBytes)).toEqual([0, 0]);
+});
+
+it('refuses a plan that cannot work', async () => {
+  const cluster = await new Moving({ EDGETCD_JURISDICTION: 'eu' }).started();
+  const refusal = async (url: string, isLearner = true) =>
+    (await cluster.add(url, isLearner)).message;
+  expect(await refusal('do://a?location=oc&replaces=m1')).toMatch(/outside the jurisdiction eu/);
+  expect(await refusal('do://a?location=afr&replaces=m1')).toMatch(/afr hosts no objects/);
+  expect(await refusal('do://a?location=weur&replaces=m7')).toMatch(/must be distinct voters/);
+  expect(await refusal('do://a?location=weur&replaces=m1+m1')).toMatch(/must be distinct voters/);
+  expect(await refusal('do://m1?location=weur&replaces=m1')).toMatch(/exists/);
+  expect(await refusal('do://a?location=weur&replaces=m1', false)).toMatch(/must be a learner/);
+  const [{ ID } = { ID: '' }] = await cluster.members();
+  const peerURLs = ['do://m1?location=weur&replaces=m1'];
+  expect((await cluster.call('cluster/member/update', { ID, peerURLs })).message).toMatch(
+    /shorten/,
+  );
+  expect(await refusal('do://a?location=weur&replaces=m1')).toBeUndefined();
+  expect(await refusal('do://b?location=eeur&replaces=m1')).toMatch(/weur has not ended/);
+
+  const federated = await new Moving({ ETCD_NAME: 'm1' }).started();
+  expect((await federated.begin('oc')).message).toMatch(/ETCD_NAME/);
+});
