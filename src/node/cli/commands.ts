@@ -73,6 +73,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
       () => import('./client/in_place_command.ts'),
       { selectedBy: ['in-place', 'endpoints', 'endpoint', 'backup', 'cancel'] },
     ],
+    move: ['move the voters to a location', () => import('./client/move_command.ts')],
     'cluster list': ['list named clusters', clusters],
     'cluster describe': ['describe a named cluster', clusters],
     'cluster create': ['create a named cluster', clusters],

@@ -107,7 +107,10 @@ function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
 }
 
 /** @param token the secret of the deployment for its metrics, which counts instead of the login */
-async function metricsOf({ target, timeoutMs }: Task, token: string | null): Promise<string> {
+export async function metricsOf(
+  { target, timeoutMs }: Task,
+  token: string | null,
+): Promise<string> {
   const isLoggedIn = (await target.auth()) !== null && token === null;
   // Without a login the client would repeat a refusal until its timeout.
   if (isLoggedIn || target.access.cluster) return (await target.etcd()).maintenance.metrics();
