@@ -17,6 +17,7 @@ export interface Layout {
   readonly name: string;
   readonly worker: 'cluster_worker.ts' | 'object_worker.ts';
   readonly locations: readonly HostLocation[];
+  readonly timeouts?: typeof oceanTimeouts;
 }
 
 export interface Deployment {
@@ -28,7 +29,7 @@ export interface Deployment {
 const readyWithinMs = 120_000;
 
 /** Members an ocean apart need longer timeouts: see docs/operation/cloudflare.md. */
-const timeouts = { heartbeatMs: 500, electionMs: 5_000 };
+const oceanTimeouts = { heartbeatMs: 500, electionMs: 5_000 };
 
 /** The conditions of the platform, with all times longer by a factor. */
 function slowConditions(factor: number): Conditions {
@@ -51,6 +52,7 @@ export async function startDeployment(
 ): Promise<Deployment> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-regions-'));
   const port = await findFirstPort((first) => [first]);
+  const { timeouts = oceanTimeouts } = layout;
   const names = layout.locations.map((_, i) => `m${i + 1}`);
   const process = await startWorkerd({
     script: await bundleWorker(fileURLToPath(new URL(layout.worker, import.meta.url))),

@@ -70,15 +70,16 @@ export async function measureLayouts(
   return kinds.map((kind) => table(kind, results)).join('\n\n');
 }
 
-/** Clients of all continents at once. @throws if a request fails */
-async function measure(
+/** Clients of several continents at once. @throws if a request fails */
+export async function measure(
   url: string,
   kind: Kind,
   seconds: number,
   signal: AbortSignal,
+  from: readonly string[] = Object.keys(continents),
 ): Promise<Map<string, Latencies>> {
   const tallies = new Map<string, Tally>();
-  const connections = Object.keys(continents).flatMap((continent, seed) => {
+  const connections = from.flatMap((continent, seed) => {
     const tally = { requests: 0, errors: 0, latencies: new Latencies() };
     tallies.set(continent, tally);
     const header = `cf-ipcontinent: ${continent}\r\n`;

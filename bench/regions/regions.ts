@@ -1,5 +1,6 @@
 import type { RegionPart } from '../options.ts';
 import { measureLayouts } from './layouts.ts';
+import { measureMove } from './move.ts';
 
 /** Measures one part for so many seconds a row. @returns its tables, as markdown */
 type Measure = (
@@ -10,6 +11,7 @@ type Measure = (
 
 const measures: Readonly<Record<RegionPart, Measure>> = {
   layouts: measureLayouts,
+  move: measureMove,
 };
 
 /** Measures at the distances of src/api/placement/round_trips.ts. @returns tables, as markdown */
