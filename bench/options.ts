@@ -76,7 +76,7 @@ export interface IsolateOptions {
 }
 
 /** The parts of `--regions`. */
-export const regionParts = ['layouts', 'move'] as const;
+export const regionParts = ['layouts', 'move', 'near', 'cost'] as const;
 export type RegionPart = (typeof regionParts)[number];
 
 /** The parts of `--scale`. */
@@ -152,6 +152,8 @@ npm run bench -- --regions [flags]    measures clients in six continents and mem
   --parts PART[,PART...]  (default: all)
                           layouts: default reads and puts, beside one object
                           move: puts after edgetcd move has brought the voters to each continent
+                          near: bounded and leased reads, in the isolate and at a replica
+                          cost: a month of 1,000 bounded reads a second, beside Workers KV
 
 npm run bench -- --once [--seconds N] compares, in short turns under Miniflare, a counter with a
                                       Durable Object written by hand, and puts with and without an

@@ -15,8 +15,9 @@ import { findFirstPort } from '../system.ts';
 /** Where the objects of a deployment are. The first one leads. */
 export interface Layout {
   readonly name: string;
-  readonly worker: 'cluster_worker.ts' | 'object_worker.ts';
+  readonly worker: 'app_worker.ts' | 'cluster_worker.ts' | 'object_worker.ts';
   readonly locations: readonly HostLocation[];
+  readonly variables?: Readonly<Record<string, string>>;
   readonly timeouts?: typeof oceanTimeouts;
 }
 
@@ -65,6 +66,7 @@ export async function startDeployment(
       ETCD_LOG_LEVEL: 'error',
       EDGETCD_ACCESS_LOG: 'off',
       ALLOW_NONE_AUTHENTICATION: 'yes',
+      ...layout.variables,
     },
     persistPath,
     listeners: [{ host: HOST, port }],
@@ -76,7 +78,7 @@ export async function startDeployment(
   };
   const url = memberUrl(port);
   try {
-    if (layout.worker === 'cluster_worker.ts') await leadByFirst(url, signal);
+    if (layout.worker !== 'object_worker.ts') await leadByFirst(url, signal);
     return { url, stop };
   } catch (error) {
     await stop();

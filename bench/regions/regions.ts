@@ -1,6 +1,8 @@
 import type { RegionPart } from '../options.ts';
 import { measureLayouts } from './layouts.ts';
 import { measureMove } from './move.ts';
+import { measureNear } from './near.ts';
+import { measureReadCost } from './read_cost.ts';
 
 /** Measures one part for so many seconds a row. @returns its tables, as markdown */
 type Measure = (
@@ -12,6 +14,8 @@ type Measure = (
 const measures: Readonly<Record<RegionPart, Measure>> = {
   layouts: measureLayouts,
   move: measureMove,
+  near: measureNear,
+  cost: measureReadCost,
 };
 
 /** Measures at the distances of src/api/placement/round_trips.ts. @returns tables, as markdown */

@@ -127,8 +127,6 @@ export interface CallReply {
   readonly retry: boolean;
   /** Of a successful read with a `freshness`. Earlier releases state none. */
   readonly provenance?: Provenance | undefined;
-  /** With a provenance: how long the caller's token is still valid. Absent: it does not expire. */
-  readonly tokenLeftMs?: number | undefined;
   /** The current members, if they differ from the founders of the cluster. */
   readonly members?: readonly MemberHint[];
   /** How long a read took at the member, if the members are in several locations. */

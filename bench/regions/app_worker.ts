@@ -1,0 +1,68 @@
+import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
+import { createGateway, type Env, type Gateway, EtcdMember as Member } from '../../src/index.ts';
+import { withConditions } from '../../src/node/conditions/with_conditions.ts';
+
+/** Reads for the app to make, each by a client of its own, as each request of an app would. */
+export interface Reads {
+  /** For each read, the name of the isolate that makes it. */
+  readonly isolates: readonly string[];
+  /** A key, or with a slash at its end the prefix of a view. */
+  readonly key: string;
+  /** Each read asks for another key, so that the isolate has no entry for it. */
+  readonly isUnique?: boolean;
+  /** The reads do not wait for each other. */
+  readonly isConcurrent?: boolean;
+  readonly options: Pick<EtcdOptions, 'maxStalenessMs' | 'leased'>;
+}
+
+export interface ReadsDone {
+  readonly ms: readonly number[];
+  readonly sources: readonly (string | null)[];
+  /** From all gateways to objects: before these reads, and after them. */
+  readonly callsBefore: number;
+  readonly calls: number;
+}
+
+/** A gateway instance stands for an isolate: it shares nothing with the others. */
+const gateways = new Map<string, { readonly gateway: Gateway; readonly env: Env }>();
+let calls = 0;
+let unique = 0;
+
+function isolateOf(name: string, env: Env) {
+  const known = gateways.get(name);
+  if (known) return known;
+  const getByName: Env['MEMBER']['getByName'] = (...args) => {
+    calls++;
+    return env.MEMBER.getByName(...args);
+  };
+  const isolate = { gateway: createGateway(), env: { ...env, MEMBER: { getByName } } };
+  gateways.set(name, isolate);
+  return isolate;
+}
+
+async function serve(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
+  if (!request.url.endsWith('/app')) return isolateOf('', env).gateway.fetch(request, env, context);
+  const { isolates, key, isUnique, isConcurrent, options } = (await request.json()) as Reads;
+  const callsBefore = calls;
+  const read = async (name: string) => {
+    const isolate = isolateOf(name, env);
+    const startMs = performance.now();
+    const binding = isolate.gateway.binding(isolate.env, { role: 'root', request, context });
+    const etcd = new Etcd({ binding, ...options });
+    const { source } = await (key.endsWith('/')
+      ? etcd.view(key)
+      : etcd.get(isUnique ? key + unique++ : key).response());
+    return { ms: performance.now() - startMs, source };
+  };
+  const results = isConcurrent ? await Promise.all(isolates.map(read)) : [];
+  if (!isConcurrent) for (const name of isolates) results.push(await read(name));
+  const ms = results.map((result) => result.ms);
+  const sources = results.map(({ source }) => source);
+  return Response.json({ ms, sources, callsBefore, calls } satisfies ReadsDone);
+}
+
+type Wrapped = Parameters<typeof withConditions>[0];
+const wrapped = withConditions({ default: { fetch: serve }, EtcdMember: Member } as Wrapped);
+const { default: worker, EtcdMember } = wrapped;
+
+export { EtcdMember, worker as default };
