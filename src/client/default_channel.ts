@@ -1,8 +1,9 @@
 import type { StreamMethods } from '../api/gen/messages.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
+import type { Clock } from './clock.ts';
 import { HttpChannel } from './http_channel.ts';
 import { fromJson } from './json.ts';
-import { HangUp, nowMs, onAbort, sleep } from './limits.ts';
+import { HangUp, nowMs, onAbort, sleepBy } from './limits.ts';
 import { requestSchema } from './schema.ts';
 import type { SessionChannel } from './session_channel.ts';
 
@@ -28,12 +29,19 @@ type Opener = 'watch' | 'hold';
  */
 export class DefaultChannel extends HttpChannel {
   readonly #newSession: (opener: Opener) => SessionChannel;
+  readonly #clock: Clock;
   readonly #shared: { [Kind in Opener]?: Shared | undefined } = {};
   /** The server responds over HTTP, but the last WebSocket has not opened. */
   #isBlocked = false;
 
-  constructor(url: string, fetcher: Fetcher, newSession: (opener: Opener) => SessionChannel) {
+  constructor(
+    url: string,
+    fetcher: Fetcher,
+    clock: Clock,
+    newSession: (opener: Opener) => SessionChannel,
+  ) {
     super(url, fetcher);
+    this.#clock = clock;
     this.#newSession = newSession;
   }
 
@@ -79,7 +87,8 @@ export class DefaultChannel extends HttpChannel {
     } catch (error) {
       if (error === MOVED) return;
       // A deploy closes all sockets at once, and a replica may have had thousands.
-      if (session.replica?.isLost) await sleep(session.replica.reconnectMs, over.signal);
+      const { replica } = session;
+      if (replica?.isLost) await sleepBy(this.#clock, replica.reconnectMs, over.signal);
       throw error;
     } finally {
       over.abort();

@@ -189,7 +189,7 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   // A replica cannot tell whether the cluster has a leader.
   const ofWatches = prefer === 'reads' && !options.requireLeader ? 'watches' : prefer;
   if (!transport) {
-    return new DefaultChannel(httpUrl, fetcher, (opener) =>
+    return new DefaultChannel(httpUrl, fetcher, options.clock ?? platformClock, (opener) =>
       newSession(opener === 'watch' ? ofWatches : prefer),
     );
   }
