@@ -1,4 +1,5 @@
 import type { ClusterDefinition } from './clusters/definition.ts';
+import type { HostLocation } from './placement/location.ts';
 
 /**
  * The interface between a replica and its parent: any member for the first replica of a location,
@@ -53,7 +54,12 @@ export interface FollowRequest {
   readonly subscription: Subscription | null;
 }
 
-export type FeedRequest =
+export type FeedRequest = FeedQuestion & {
+  /** That of the replica. A member records it, so that the bill finds the replicas. */
+  readonly location?: HostLocation;
+};
+
+type FeedQuestion =
   | FollowRequest
   /** The first request of a replica without data. */
   | { readonly kind: 'origin' }

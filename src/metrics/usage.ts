@@ -106,6 +106,7 @@ interface Saved {
   readonly members: readonly MemberHint[] | null;
   /** Absent in rows of earlier releases. */
   readonly usedMs?: number | null;
+  readonly replicas?: readonly HostLocation[];
   /** Counts of the last hour, by the number of the part since 1970. */
   readonly parts: Readonly<Record<string, Partial<Counts>>>;
 }
@@ -122,6 +123,7 @@ const CLOCK_STEP_MS = 3_600_000;
 export class UsageHistory {
   /** See {@link MemberUsage}: a scrape learns them also from a member that sleeps. */
   members: readonly MemberHint[] | null = null;
+  replicas: readonly HostLocation[] = [];
   /** When a client last used the member; null if that is unknown. */
   usedMs: number | null;
   #sinceMs: number;
@@ -138,6 +140,7 @@ export class UsageHistory {
     this.usedMs = saved?.usedMs ?? null;
     if (saved === null) return;
     this.members = saved.members;
+    this.replicas = saved.replicas ?? [];
     this.#storedBytes = saved.storedBytes;
     Object.assign(this.#month, saved.month);
     for (const [part, counts] of Object.entries(saved.parts)) {
@@ -187,6 +190,7 @@ export class UsageHistory {
       month: this.#month,
       members: this.members,
       usedMs: this.usedMs,
+      ...(this.replicas.length > 0 && { replicas: this.replicas }),
       parts: Object.fromEntries([...this.#parts].map(([part, counts]) => [part, used(counts)])),
     };
     return JSON.stringify(saved);

@@ -77,6 +77,6 @@ export class NearReplicas {
 }
 
 /** Whether the error is the replica's own, so that another one may serve the same request. */
-function isUnable({ retry, status }: ReplicaReply): boolean {
-  return retry || status === 429 || status >= 500;
+function isUnable({ status }: ReplicaReply): boolean {
+  return status === 429 || status >= 500;
 }

@@ -21,7 +21,10 @@ import type {
   MemberDescription,
 } from '../../api/clusters/request.ts';
 import { objectsIn } from '../../api/placement/jurisdiction.ts';
+import { readReplicas, replicaLocations } from '../../api/placement/replicas.ts';
+import { replicaStub, wipeReplicas } from '../../api/replica_pool.ts';
 import { limits } from '../../config.ts';
+import { EnvReader } from '../../lib/env_reader.ts';
 import { messageOf } from '../../lib/error.ts';
 import { currentAuth } from '../../state/auth/initial_auth.ts';
 import { hasReadLeases } from '../../state/seal.ts';
@@ -385,11 +388,23 @@ export class NamedCluster implements NamedEnvironment {
         await this.#unregister(registered);
       }
       await Promise.all(this.#otherMembers.map((other) => this.#deleteMember(other, createdMs)));
+      await this.#wipeReplicas();
     }
     await readLeasesEnded;
     // This deletes the alarm as well.
     await storage.deleteAll();
     this.#definition = null;
+  }
+
+  /** @throws Error */
+  #wipeReplicas(): Promise<void> {
+    const { bindings } = this.#object;
+    const { jurisdiction = null } = this.#definition ?? {};
+    const cluster = clusterPath(this.#role.deployment, this.#role.cluster);
+    const allowed = readReplicas(new EnvReader<keyof MemberBindings>(bindings), true);
+    return wipeReplicas(replicaLocations(allowed, jurisdiction), (location) =>
+      replicaStub(bindings.MEMBER, { cluster, location, number: 0 }, jurisdiction),
+    );
   }
 
   /** No copy may answer from the keys once a new cluster can have the name. */

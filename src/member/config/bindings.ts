@@ -9,7 +9,9 @@ import type { MemberEnv } from './member_config.ts';
 interface MemberObjects extends PeerNamespace {
   getByName(
     ...args: Parameters<PeerNamespace['getByName']>
-  ): ReturnType<PeerNamespace['getByName']> & Pick<MemberRpc, 'call' | 'cluster'> & FeedRpc;
+  ): ReturnType<PeerNamespace['getByName']> &
+    Pick<MemberRpc, 'call' | 'cluster' | 'pool'> &
+    FeedRpc;
 }
 
 /** The bindings of a member's object: its variables, and its connections to other services. */

@@ -3,6 +3,7 @@ import { sharedPlaces } from '../../api/placement/location.ts';
 import { nameInUrl } from '../../api/placement/peer_url.ts';
 import { type ReplicaSettings, readReplicas, replicaOf } from '../../api/placement/replicas.ts';
 import { type MemoryBudget, memoryBudget, namedMemory } from '../../config/memory.ts';
+import { poolLimits } from '../../config/replica_pool.ts';
 import { replicaLimits } from '../../config/replicas.ts';
 import { defaults, limits } from '../../config.ts';
 import { must } from '../../lib/assert.ts';
@@ -114,7 +115,7 @@ export function memberConfig(
   const memory = objectName.includes('/clusters/')
     ? namedMemory
     : replica
-      ? memoryBudget(replicaLimits.neighbours)
+      ? { ...memoryBudget(replicaLimits.neighbours), streamsMax: poolLimits.streams }
       : memoryOf(name, read);
   const maintenance = maintenanceConfig(read);
   const own = {

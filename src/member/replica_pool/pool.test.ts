@@ -21,6 +21,7 @@ class Replica {
       new Pool({
         ...{ number, countMax: site.replicas.length, socketsMax: SOCKETS_MAX },
         wallClockMs: () => site.nowMs,
+        within: (_, call) => call.catch(() => null),
         hasData: () => this.hasData,
         sockets: () => this.sockets,
         usage: () => ({ sockets: this.sockets }) as ReplicaUsage,
@@ -39,7 +40,7 @@ class Replica {
     if (this.isDown) throw new Error('lost');
     const forget = async () =>
       void Object.assign(this, { sockets: 0, hasData: false, size: ALONE });
-    return this.pool.handle(request, () => this.pool.wipeOthers(forget));
+    return this.pool.handle(request, forget);
   }
 
   /** @returns whether it has served the request */

@@ -9,7 +9,6 @@ import {
   type Strain,
 } from '../../api/replica_pool.ts';
 import { poolLimits } from '../../config/replica_pool.ts';
-import { within } from '../../lib/timers.ts';
 import type { ReplicaUsage } from '../../metrics/usage.ts';
 import { CallRate } from './call_rate.ts';
 import { type Capacity, type Census, hintOf, type PoolSize, resize } from './pool_size.ts';
@@ -18,6 +17,8 @@ import { type Capacity, type Census, hintOf, type PoolSize, resize } from './poo
 export interface PoolEnvironment extends Capacity {
   readonly number: number;
   wallClockMs(): number;
+  /** The result of a call; null if it fails, or takes longer. */
+  within<T>(ms: number, call: Promise<T>): Promise<T | null>;
   hasData(): boolean;
   sockets(): number;
   /** What the platform bills for it, and its state. */
@@ -28,7 +29,7 @@ export interface PoolEnvironment extends Capacity {
   replica(number: number): PoolRpc;
 }
 
-const ONLY_FIRST: PoolHint = { count: 1, spare: null };
+const ONLY_FIRST: PoolHint = { count: 1, spare: 0 };
 
 /**
  * One replica's part in the pool of its location. The first replica takes a census of the load, and
@@ -47,7 +48,7 @@ export class Pool {
 
   constructor(env: PoolEnvironment) {
     this.#env = env;
-    this.#hint = { count: Math.min(env.readSize().count, env.countMax), spare: null };
+    this.#hint = { count: Math.min(env.readSize().count, env.countMax), spare: 0 };
   }
 
   get hint(): PoolHint {
@@ -78,7 +79,7 @@ export class Pool {
     }
   }
 
-  /** @param wipe deletes the data of this replica, after {@link wipeOthers} */
+  /** @param wipe deletes the data of this replica */
   async handle(request: PoolRequest, wipe: () => Promise<void>): Promise<PoolReply> {
     switch (request.kind) {
       case 'hint':
@@ -89,7 +90,8 @@ export class Pool {
       case 'report':
         return this.#report();
       case 'wipe':
-        await wipe();
+        // Its own data includes the list of the others.
+        await this.wipeOthers(wipe);
         return null;
     }
   }
@@ -101,16 +103,16 @@ export class Pool {
   }
 
   /**
-   * Wipes the replicas that this one feeds, and then calls back. Its own data includes the list of
-   * them. @throws Error if one of them does not confirm it
+   * Wipes the replicas that this one feeds. None may load again until `afterwards` has ended.
+   * @throws Error if one of them does not confirm it
    */
-  async wipeOthers(wipeOwn: () => Promise<void>): Promise<void> {
+  async wipeOthers(afterwards?: () => Promise<void>): Promise<void> {
     this.#wipes++;
     this.#hint = ONLY_FIRST;
     try {
       const wipes = this.#others.map((n) => askPool(this.#env.replica(n), { kind: 'wipe' }));
       await Promise.all(wipes);
-      await wipeOwn();
+      await afterwards?.();
     } finally {
       this.#wipes--;
       this.#hintMs = Number.NEGATIVE_INFINITY;
@@ -185,9 +187,7 @@ export class Pool {
   }
 
   /** @returns null if the replica does not respond */
-  async #ask<R extends PoolRequest>(number: number, request: R, ms: number = poolLimits.replyMs) {
-    const asked = askPool(this.#env.replica(number), request).catch(() => null);
-    const reply = await within(ms, asked);
-    return reply === 'late' ? null : reply;
+  #ask<R extends PoolRequest>(number: number, request: R, ms: number = poolLimits.replyMs) {
+    return this.#env.within(ms, askPool(this.#env.replica(number), request));
   }
 }

@@ -16,6 +16,7 @@ import {
   type V2Call,
   type V2Reply,
 } from '../../api/v2/v2_call.ts';
+import { must } from '../../lib/assert.ts';
 import { type Activity, ASLEEP } from '../../metrics/activity.ts';
 import { unhealthyReply } from '../../metrics/health.ts';
 import { encodeReply } from '../../transport/frame.ts';
@@ -35,19 +36,19 @@ import { MemberLifecycle } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
 import { tryDecodeFrame } from './peer_handler.ts';
-import { ReplicaLifecycle } from './replica_lifecycle.ts';
+import { PooledReplica } from './pooled_replica.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
 
 /**
  * A member of the cluster as a Durable Object. It serves RPC from the gateway, streams and frames
  * of peers by fetch, and WebSocket events; {@link MemberLifecycle} starts and stops the member.
- * An object with the name of a replica runs a {@link ReplicaLifecycle} instead.
+ * An object with the name of a replica runs a {@link PooledReplica} instead.
  */
 export class EtcdMember extends DurableObject<MemberBindings> implements MemberRpc, FeedRpc {
   readonly #lifecycle: MemberLifecycle;
   readonly #meter: MetricsRecorder;
   #cluster: NamedCluster | null = null;
-  #replica: ReplicaLifecycle | null = null;
+  #replica: PooledReplica | null = null;
   #opening: Promise<void> | null = null;
   #isOpen = false;
   readonly #eventLoopYield = new EventLoopYield((callback) => {
@@ -68,13 +69,18 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
    */
   #open(): Promise<void> {
     this.#opening ??= this.ctx.blockConcurrencyWhile(async () => {
-      const place = replicaOf(this.#name);
-      const { platform, streams } = this.#lifecycle;
-      this.#replica = place && new ReplicaLifecycle(place, platform, streams, this.env);
-      await (this.#replica?.open() ?? this.#openMember());
+      await (this.#findReplica()?.lifecycle.open() ?? this.#openMember());
       this.#isOpen = true;
     });
     return this.#opening;
+  }
+
+  /** The object's replica, also before it has started; null if it is a member. */
+  #findReplica(): PooledReplica | null {
+    const place = replicaOf(this.#name);
+    const { platform, streams } = this.#lifecycle;
+    this.#replica ??= place && new PooledReplica(place, platform, streams, this.env);
+    return this.#replica;
   }
 
   #openMember(): Promise<void> {
@@ -170,15 +176,18 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   /** Serves a replica. */
   async feed(request: FeedRequest): Promise<FeedReply> {
     if (!this.#isOpen) await this.#open();
-    this.#meter.metrics.edge.calls.inc();
-    return (this.#replica ?? this.#lifecycle).feed(request);
+    this.#meter.metrics.edge.peerRequests.inc();
+    if (this.#replica) return this.#replica.lifecycle.feed(request);
+    const reply = await this.#lifecycle.feed(request);
+    if (reply.kind === 'entries' && request.location) this.#meter.usage.fed(request.location);
+    return reply;
   }
 
   /** Delivers entries of its parent to a replica. */
   async push(push: Push): Promise<PushReply> {
     if (!this.#isOpen) await this.#open();
-    this.#meter.metrics.edge.calls.inc();
-    return this.#replica?.push(push) ?? { kind: 'ended' };
+    this.#meter.metrics.edge.peerRequests.inc();
+    return this.#replica?.lifecycle.push(push) ?? { kind: 'ended' };
   }
 
   /** Serves a request of the v2 API that does not wait for events. It never throws, like `call`. */
@@ -270,9 +279,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return this.#lifecycle.streams.fetch(request, call);
   }
 
-  /** Only replicas belong to a pool. */
+  /** Serves the first replica of a location, the others there, or the gateway. It starts none. */
   async pool(request: PoolRequest): Promise<PoolReply> {
-    throw new Error(`${this.#name} is no replica, and has no reply to ${request.kind}`);
+    this.#meter.metrics.edge.usageRequests.inc();
+    return must(this.#findReplica(), 'only a replica belongs to a pool').pool(request);
   }
 
   /** A snapshot of all that the member has stored, which the gateway has authorized. */

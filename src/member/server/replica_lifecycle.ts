@@ -2,6 +2,7 @@ import type { CallContext, CallReply } from '../../api/call.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { httpStatusOf } from '../../api/error_body.ts';
 import type { FeedOutcome, FeedRequest, Origin, Push, PushReply } from '../../api/feed.ts';
+import type { Jurisdiction } from '../../api/placement/jurisdiction.ts';
 import type { ReplicaPlace } from '../../api/placement/replicas.ts';
 import type { StreamCall } from '../../api/stream_call.ts';
 import { replicaLimits } from '../../config/replicas.ts';
@@ -24,6 +25,14 @@ const ORIGIN_ROW = 'origin';
 
 const LOADING = 'the replica loads the data';
 
+/** Decides how long the data of a replica stays. */
+export interface Keeper {
+  /** The alarm must ring by this time. */
+  expiresMs(): number;
+  /** The rows are about to be deleted. */
+  wiping(): void;
+}
+
 interface Running {
   readonly server: ReplicaServer;
   readonly dispatcher: Dispatcher;
@@ -40,6 +49,7 @@ export class ReplicaLifecycle implements Host {
   readonly #platform: ObjectPlatform;
   readonly #replicaPlatform: ReplicaPlatform;
   readonly #streams: StreamEndpoint;
+  readonly #keeper: Keeper;
   #running: Running | null = null;
   /** Why the last attempt to load has failed, and when. */
   #failure = { reason: LOADING, atMs: Number.NEGATIVE_INFINITY };
@@ -53,12 +63,14 @@ export class ReplicaLifecycle implements Host {
     platform: ObjectPlatform,
     streams: StreamEndpoint,
     bindings: MemberBindings,
+    keeper: Keeper,
   ) {
     this.place = place;
     this.meter = platform.meter;
     this.#platform = platform;
     this.#replicaPlatform = new ReplicaPlatform(place, platform, bindings);
     this.#streams = streams;
+    this.#keeper = keeper;
   }
 
   get active(): ActiveTime {
@@ -72,6 +84,13 @@ export class ReplicaLifecycle implements Host {
 
   get unavailable(): Unavailable | null {
     return this.server?.node.isLoading === false ? null : this.#refusal;
+  }
+
+  /** That of the cluster, which the replica need not have loaded. @throws Error */
+  jurisdiction(): Promise<Jurisdiction | null> {
+    const { sql } = this.#platform;
+    const text = hasDatabase(sql) ? new MetaTable(sql).text(ORIGIN_ROW) : null;
+    return this.#replicaPlatform.jurisdiction(text === null ? null : (JSON.parse(text) as Origin));
   }
 
   /** Continues from the rows and the sockets of an earlier instance. It never throws. */
@@ -132,6 +151,7 @@ export class ReplicaLifecycle implements Host {
   /** Ends all streams, and deletes the rows and the alarm. A later request loads them again. */
   wipe(reason: string): Promise<void> {
     const server = this.server;
+    this.#keeper.wiping();
     this.#running = null;
     this.#wipes++;
     this.#failure = { reason, atMs: this.#platform.nowMs() };
@@ -194,12 +214,21 @@ export class ReplicaLifecycle implements Host {
     if (wipes !== this.#wipes) return;
     const isCurrent = () => wipes === this.#wipes;
     const environment = this.#replicaPlatform.environment(origin, settings, {
+      setWakeup: (atMs) => {
+        if (!isCurrent()) return;
+        const { setWakeup } = this.#platform.clocksAndTimers;
+        setWakeup(Math.min(atMs ?? Number.POSITIVE_INFINITY, this.#keeper.expiresMs()));
+      },
       hasSockets: () => this.#streams.socketCount > 0,
       discard: (reason) => void (isCurrent() && this.wipe(reason)),
       fatal: (error) => void (isCurrent() && this.#failed(error)),
     });
     const meta = new MetaTable(this.#platform.sql);
-    if (meta.text(ORIGIN_ROW) === null) meta.set(ORIGIN_ROW, JSON.stringify(origin));
+    if (meta.text(ORIGIN_ROW) === null) {
+      meta.set(ORIGIN_ROW, JSON.stringify(origin));
+      // The rows expire even if this instance ends before it has loaded all of them.
+      environment.setWakeup(null);
+    }
     this.meter.usage.load();
     const server = new ReplicaServer(environment);
     if (!isCurrent()) return;

@@ -5,7 +5,7 @@ import { type Jurisdiction, objectsIn } from '../../api/placement/jurisdiction.t
 import type { Location } from '../../api/placement/location.ts';
 import { isAllowed, type ReplicaPlace, replicaObject } from '../../api/placement/replicas.ts';
 import { openSignedTokens } from '../auth/signed_tokens.ts';
-import { clusterVariables } from '../clusters/cluster_variables.ts';
+import { clusterVariables, jurisdictionOf } from '../clusters/cluster_variables.ts';
 import { ABSENT } from '../clusters/named_cluster.ts';
 import { askDirectory, isPermitted } from '../clusters/other_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
@@ -50,6 +50,12 @@ export class ReplicaPlatform {
     throw new Error('reason' in reply ? reply.reason : ABSENT);
   }
 
+  /** @param origin null if the replica has no data @throws Error if there is no such cluster */
+  async jurisdiction(origin: Origin | null): Promise<Jurisdiction | null> {
+    if (this.#role.kind !== 'named') return jurisdictionOf(this.#bindings);
+    return (origin?.definition ?? (await this.#findSite())).jurisdiction;
+  }
+
   /** @throws Error if the settings are wrong, or allow no such replica */
   async settings({ definition }: Origin): Promise<Settings> {
     const variables = definition ? clusterVariables(this.#bindings, definition) : this.#bindings;
@@ -62,7 +68,7 @@ export class ReplicaPlatform {
   environment(
     { clusterId }: Origin,
     { config, signedTokens }: Settings,
-    object: Pick<ReplicaEnvironment, 'hasSockets' | 'discard' | 'fatal'>,
+    object: Pick<ReplicaEnvironment, 'setWakeup' | 'hasSockets' | 'discard' | 'fatal'>,
   ): ReplicaEnvironment {
     const platform = this.#platform;
     const place = this.#place;
@@ -126,7 +132,8 @@ export class ReplicaPlatform {
     return async (parent: string, request: FeedRequest) => {
       const locationHint = number > 0 ? location : locations.get(parent.slice(cluster.length + 1));
       const objects = objectsIn(this.#bindings.MEMBER, jurisdiction);
-      return objects.getByName(parent, locationHint ? { locationHint } : {}).feed(request);
+      const stub = objects.getByName(parent, locationHint ? { locationHint } : {});
+      return stub.feed({ ...request, location });
     };
   }
 }

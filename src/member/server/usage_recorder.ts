@@ -1,5 +1,6 @@
 import type { BackupBucket } from '../../api/backup/backup.ts';
 import type { MemberDescription } from '../../api/clusters/request.ts';
+import type { HostLocation } from '../../api/placement/location.ts';
 import { billing, prices, usageLimits } from '../../config/prices.ts';
 import type { MemberMetrics } from '../../metrics/member_metrics.ts';
 import {
@@ -64,6 +65,14 @@ export class UsageRecorder {
     this.#logBytes += message.length + billing.logLineBytes;
   }
 
+  /** The member has fed a replica in this location. */
+  fed(location: HostLocation): void {
+    const history = this.#history;
+    if (history === null || history.replicas.includes(location)) return;
+    history.replicas = [...history.replicas, location];
+    this.#saveIfWorth(0);
+  }
+
   /** The same bucket, whose billed requests count for this member. */
   metered(bucket: BackupBucket | undefined): BackupBucket | null {
     if (bucket === undefined) return null;
@@ -117,15 +126,26 @@ export class UsageRecorder {
     if (this.memberHints !== null) this.tick();
     const history = this.#current();
     const members = this.memberHints?.() ?? history.members;
-    return { month: usageOf(history.month), projection: history.projection(), members };
+    return {
+      month: usageOf(history.month),
+      projection: history.projection(),
+      members,
+      ...this.#replicas,
+    };
   }
 
   /** What the list of clusters shows. */
-  get summary(): Pick<MemberDescription, 'usedMs' | 'monthDollars' | 'projection' | 'members'> {
+  get summary(): Omit<MemberDescription, 'limits' | 'bytes'> {
     const history = this.#current();
     const members = this.memberHints?.() ?? history.members;
     const monthDollars = totalCost(history.month);
-    return { usedMs: history.usedMs, monthDollars, projection: history.projection(), members };
+    const projection = history.projection();
+    return { usedMs: history.usedMs, monthDollars, projection, members, ...this.#replicas };
+  }
+
+  get #replicas(): Pick<MemberUsage, 'replicas'> {
+    const { replicas = [] } = this.#history ?? {};
+    return replicas.length > 0 ? { replicas } : {};
   }
 
   /** The saved usage, with the storage until now, which needs no row. */

@@ -11,12 +11,13 @@ const RETRY_MS = 1_000;
  * Formats a watch as server-sent events. The id of an event is a revision up to which everything
  * has been sent. A page that reconnects with it in Last-Event-ID therefore misses no event and
  * receives none twice.
+ * @param delayMs how much longer than usual the page waits before that
  */
-export function serverSentEvents(request: string): Format {
+export function serverSentEvents(request: string, delayMs = 0): Format {
   const startRevision = startOf(request);
   return {
     contentType: 'text/event-stream',
-    preamble: `retry: ${RETRY_MS}\n\n`,
+    preamble: `retry: ${RETRY_MS + delayMs}\n\n`,
     frame: (json, message) => eventOf(json, message as WatchResponse, startRevision),
     error: (error: EtcdError) => `event: error\ndata: ${encodeStreamError(error).body}\n\n`,
     blank: ':\n\n',

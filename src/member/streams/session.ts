@@ -25,6 +25,7 @@ import { microtask } from '../../lib/microtask.ts';
 import { type OnResponse, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
 import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
+import { reconnectDelayMs } from './reconnect.ts';
 import type { ServerStream } from './server_stream.ts';
 import type { Bufferer, SessionRegistry } from './session_registry.ts';
 import { type SessionPort, SessionSink } from './session_sink.ts';
@@ -198,12 +199,13 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     }
   }
 
-  #greet(hello: Hello, { dispatcher }: SocketService): void {
+  #greet(hello: Hello, { dispatcher: { member }, sessions }: SocketService): void {
     const { version, token, requireLeader, takesPieces = false } = hello;
     this.#greeted = true;
     this.#takesPieces = takesPieces;
     this.#context = { ...this.#opener, token: token ?? this.#opener.token, requireLeader };
-    this.#writer.welcome({ version, ...dispatcher.member.sessionIdentity });
+    const replicaReconnectMs = reconnectDelayMs(member, sessions.count);
+    this.#writer.welcome({ version, ...member.sessionIdentity, replicaReconnectMs });
     this.#flushSoon();
   }
 

@@ -11,6 +11,7 @@ import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/disp
 import { ClientSockets, type Hibernation } from './client_sockets.ts';
 import { type Format, HttpSink, jsonLines } from './http_sink.ts';
 import { MessageCutter } from './message_cutter.ts';
+import { reconnectDelayMs } from './reconnect.ts';
 import { serverSentEvents } from './server_sent_events.ts';
 import type { ServerStream } from './server_stream.ts';
 import { SessionRegistry } from './session_registry.ts';
@@ -126,7 +127,8 @@ export class StreamEndpoint {
     const body = textOf(new Uint8Array(await request.arrayBuffer()));
     if (call.delivery === 'keys') return this.#waitForKeys(running, call, body, request.signal);
     if (call.delivery === 'wait') return this.#wait(running, call, body, request);
-    const format = call.delivery === 'events' ? serverSentEvents(body) : jsonLines;
+    const delayMs = reconnectDelayMs(running.dispatcher.member, running.streams.count);
+    const format = call.delivery === 'events' ? serverSentEvents(body, delayMs) : jsonLines;
     const { stream, response } = this.#open(running, call, request.signal, format);
     stream?.receive(body);
     stream?.halfClosed();

@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../../api/call.ts';
+import type { FeedRpc } from '../../api/feed.ts';
 import { messageOf } from '../../lib/error.ts';
 import type { ClusterClock } from '../clock.ts';
 import { Database } from '../sql/database.ts';
@@ -66,8 +67,8 @@ export class MemberObject {
   }
 
   /** The object as others see it. @param caller gets no responses after its end */
-  stub(caller: Isolate): MemberRpc {
-    const call = <T>(work: (object: MemberRpc) => Promise<T>) =>
+  stub(caller: Isolate): MemberRpc & FeedRpc {
+    const call = <T>(work: (object: MemberRpc & FeedRpc) => Promise<T>) =>
       this.#event(caller, async ({ object }) => structuredClone(await work(object)));
     return {
       call: (path, body, context) =>
@@ -84,6 +85,8 @@ export class MemberObject {
       raft: (body) => call((object) => object.raft(body.slice(0))),
       cluster: (request) => call((object) => object.cluster(structuredClone(request))),
       restoreInPlace: (step) => call((object) => object.restoreInPlace(structuredClone(step))),
+      feed: (request) => call((object) => object.feed(structuredClone(request))),
+      push: (push) => call((object) => object.push(structuredClone(push))),
       pool: (request) => call((object) => object.pool(structuredClone(request))),
       snapshot: () => this.#event(caller, ({ object }) => object.snapshot()),
       fetch: (input: string | Request, init?: RequestInit) => {

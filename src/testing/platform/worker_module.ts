@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../../api/call.ts';
+import type { FeedRpc } from '../../api/feed.ts';
 
 /** What the product's entry exports, as far as a cluster of a test uses it. */
 export interface WorkerModule {
@@ -7,7 +8,7 @@ export interface WorkerModule {
 }
 
 /** The methods of a member's object that the platform calls. */
-export interface ObjectHandlers extends MemberRpc {
+export interface ObjectHandlers extends MemberRpc, FeedRpc {
   webSocketMessage(socket: object, message: string | ArrayBuffer): void;
   webSocketClose(socket: object, code: number): void;
   alarm(): Promise<void>;

@@ -1,0 +1,172 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readCost } from '../browse/cost.ts';
+import { Etcd } from '../client/index.ts';
+import { poolLimits } from '../config/replica_pool.ts';
+import { NamedClusterSite } from './named_clusters.test-util.ts';
+import type { SocketEnd } from './platform/web_socket.ts';
+import { eventsOf, WAIT } from './rooms.test-util.ts';
+
+const ROOM = '/clusters/room';
+
+/** A deployment that allows replicas in two locations. Its clients use the first. */
+class Site extends NamedClusterSite {
+  readonly gateway = this.openGateway();
+  readonly sockets: SocketEnd[] = [];
+  /** What the clients have waited for. */
+  readonly pauses: number[] = [];
+  readonly etcd = this.connect();
+  /** The calls so far, such as `replicas/oc/0 push`. */
+  readonly calls: string[];
+
+  constructor() {
+    const calls: string[] = [];
+    super({ EDGETCD_CLUSTERS: 'open', EDGETCD_REPLICAS: 'oc,enam' }, ({ to, method }, deliver) => {
+      calls.push(`${to.name.replace(`edgetcd${ROOM}/`, '')} ${method}`);
+      return deliver();
+    });
+    this.calls = calls;
+    onTestFinished(() => this.close());
+  }
+
+  connect(): Etcd {
+    const fetch = (url: string, init?: RequestInit) =>
+      this.fetch(url.slice('http://etcd'.length), init);
+    const after = (ms: number, callback: () => void) => {
+      this.pauses.push(ms);
+      return this.clock.after(ms, callback);
+    };
+    const clock = { nowMs: () => this.clock.nowMs(), after };
+    const etcd = new Etcd({ clock, binding: { fetch }, cluster: 'room' });
+    onTestFinished(() => etcd.close());
+    return etcd;
+  }
+
+  async fetch(path: string, init?: RequestInit): Promise<Response> {
+    const response = await this.gateway.fetch(path, init);
+    const { webSocket } = response as { webSocket?: unknown };
+    if (webSocket) this.sockets.push(webSocket as SocketEnd);
+    return response;
+  }
+
+  /** Fills the first replica with sockets that watch nothing. */
+  async crowd(): Promise<void> {
+    for (let i = 0; i < poolLimits.namedSockets; i++) {
+      await this.fetch(`${ROOM}/v3/watch`, { headers: { upgrade: 'websocket' } });
+      this.sockets.at(-1)?.accept();
+    }
+  }
+
+  async cost() {
+    return readCost(await this.etcd.maintenance.metrics());
+  }
+
+  /** The replicas that have rows. */
+  get stored(): string[] {
+    return this.objectsOf('room')
+      .filter(({ name, storedBytes }) => name.includes('/replicas/') && storedBytes > 0)
+      .map(({ name }) => name.replace(/.*replicas\//, ''));
+  }
+}
+
+async function founded(): Promise<Site> {
+  const site = new Site();
+  await site.etcd.put('a', '1');
+  // The cluster announces its features once it runs.
+  await site.clock.advance(2_000);
+  return site;
+}
+
+const until = (events: readonly string[], expected: readonly string[]) =>
+  vi.waitFor(() => expect(events).toEqual(expected), WAIT);
+
+describe('a second replica', () => {
+  it('takes the sockets beyond the first, and outlives it only as long as they do', async () => {
+    const site = await founded();
+    await site.crowd();
+    const page = site.connect();
+    const events = await eventsOf(page, 'news/');
+    expect((await site.cost()).replicas).toMatchObject([
+      { name: 'replicas/oc/0', sockets: poolLimits.namedSockets },
+      { name: 'replicas/oc/1', sockets: 1 },
+    ]);
+    for (const socket of site.sockets.slice(0, -1)) socket.close(1000, '');
+    await site.clock.advance(2 * poolLimits.unusedMs);
+    expect(site.stored).toEqual(['oc/0', 'oc/1']);
+    await site.etcd.put('news/1', '');
+    await until(events, ['put news/1']);
+    page.close();
+    await site.clock.advance(3 * poolLimits.unusedMs);
+    expect([site.stored, (await site.cost()).replicas]).toEqual([[], []]);
+  });
+
+  it('is deleted with its cluster', async () => {
+    const site = await founded();
+    await site.crowd();
+    const events = await eventsOf(site.connect(), '');
+    expect(site.stored).toEqual(['oc/0', 'oc/1']);
+    expect((await site.fetch(ROOM, { method: 'DELETE' })).ok).toBe(true);
+    expect(site.stored).toEqual([]);
+    await vi.waitFor(() => expect(events.join()).toContain('was deleted'), WAIT);
+    expect(site.sockets.filter(({ readyState }) => readyState === 1)).toEqual([]);
+    expect(site.stored).toEqual([]);
+  });
+});
+
+it('a replica stays while clients read now and then', async () => {
+  const site = await founded();
+  const read = async () => {
+    const headers = { 'x-edgetcd-max-staleness': '1000' };
+    const response = await site.fetch(`${ROOM}/v3/keys/a`, { headers });
+    await site.clock.advance(0.75 * poolLimits.unusedMs);
+    for (const object of site.objectsOf('room')) object.end();
+    return response.headers.get('x-edgetcd-source');
+  };
+  expect([await read(), await read(), await read()]).toEqual(['member', 'replica', 'replica']);
+  await site.clock.advance(poolLimits.unusedMs);
+  expect(site.stored).toEqual([]);
+});
+
+it('the bill includes a replica, but neither wakes nor creates one', async () => {
+  const site = await founded();
+  expect((await site.cost()).replicas).toEqual([]);
+  expect(site.calls.filter((call) => call.startsWith('replicas'))).toEqual([]);
+  const watcher = await site.etcd.watch().key('a').create();
+  expect((await site.cost()).replicas).toMatchObject([{ revision: 2, ageMs: expect.any(Number) }]);
+  watcher.cancel();
+  await site.clock.advance(60_000);
+  for (const object of site.objectsOf('room')) object.end();
+  site.calls.length = 0;
+  const { monthSoFar, members, replicas } = await site.cost();
+  expect(replicas).toMatchObject([{ isAwake: false, ageMs: null, revision: null }]);
+  expect(site.calls).toEqual(['m1 inspect', 'm1 inspect', 'replicas/oc/0 pool']);
+  const [ofMember = 0, ofReplica = 0] = [members, replicas].map(([one]) => one?.monthSoFar ?? 0);
+  expect(ofReplica).toBeGreaterThan(0);
+  expect((monthSoFar ?? 0) / (ofMember + ofReplica)).toBeCloseTo(1);
+  const view = (await (await site.fetch(ROOM)).json()) as { month_dollars: number };
+  expect(view.month_dollars / (ofMember + ofReplica)).toBeCloseTo(1, 1);
+});
+
+it('a page that watches at a replica holds its presence at a member', async () => {
+  const site = await founded();
+  const events = await eventsOf(site.etcd, 'here/');
+  const presence = await site.etcd.presence('here/ann');
+  expect(site.calls.filter((call) => call.endsWith('fetch'))).toEqual([
+    'replicas/oc/0 fetch',
+    'm1 fetch',
+  ]);
+  await presence.leave();
+  await until(events, ['put here/ann', 'delete here/ann']);
+});
+
+it('the clients of a replica return at different times, and miss nothing', async () => {
+  const site = await founded();
+  const spreadMs = 40 * poolLimits.reconnectMsEach;
+  const pages = await Promise.all(Array.from({ length: 40 }, () => eventsOf(site.connect(), 'b')));
+  for (const object of site.objectsOf('room')) object.end();
+  await site.etcd.put('b', '');
+  await site.clock.advance(spreadMs);
+  for (const events of pages) await until(events, ['put b']);
+  expect(site.pauses.length).toBeGreaterThanOrEqual(pages.length);
+  expect(Math.max(...site.pauses)).toBeLessThanOrEqual(spreadMs);
+  expect(Math.max(...site.pauses) - Math.min(...site.pauses)).toBeGreaterThan(spreadMs / 10);
+});
