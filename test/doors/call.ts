@@ -8,6 +8,8 @@ export interface Traits {
   readonly grows?: true;
   /** It returns the values of the keys that it is about. */
   readonly reads?: true;
+  /** It has a freshness, so a copy may answer it. */
+  readonly isNear?: true;
   /** A learner serves it. */
   readonly onLearner?: true;
   /** No member takes part, or only to report on itself: the limits of a cluster do not apply. */

@@ -8,11 +8,14 @@ import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';
 import { prefixRange } from '../system/keys.ts';
 import { PATIENCE_MS } from '../system/patience.ts';
 import { type Call, USUAL, type Visitor } from './call.ts';
-import { DOORS } from './doors.ts';
+import { DOORS, nearReads } from './doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
 import { OPERATOR_TOKEN, Site } from './site.ts';
 
 /** Sends every rule through every door: docs/internals/development.md. */
+
+/** A user who has lost a right may use it for the bound of its reads. */
+const BOUND_MS = 1_000;
 
 const sites: Site[] = [];
 const ending = new AbortController();
@@ -53,16 +56,28 @@ for (const [rules, concurrent] of [
 /** @returns what the doors of the site do wrong */
 async function check(site: Site, situation: Situation, isLimit: boolean): Promise<string[]> {
   const { visitor, revoke } = situation;
+  const kinds = Object.entries({
+    bounded: { maxStalenessMs: BOUND_MS },
+    'with a floor': { maxStalenessMs: BOUND_MS, minRevision: await site.floorOf(visitor) },
+    leased: { isLeased: true },
+  });
   const doors = Object.entries(DOORS)
     .filter(([name, { shape }]) => shape === site.name && (name !== 'gRPC' || visitor.grpc))
-    .map(([name, { open, needsOperator }]) => {
-      const token = isLimit && needsOperator?.(visitor) ? OPERATOR_TOKEN : visitor.token;
-      return { name, ...open({ ...visitor, token }) };
+    .flatMap(([name, door], i) => {
+      const token = isLimit && door.needsOperator?.(visitor) ? OPERATOR_TOKEN : visitor.token;
+      // Megabytes take long, so the doors share the kinds of such reads.
+      const own = kinds.filter((_, kind) => !situation.input || kind === i % kinds.length);
+      const near = (door.isNear ? own : []).map(([kind, freshness]) => ({
+        name: `${name}, ${kind}`,
+        ...nearReads(door, visitor, { ...freshness, ...situation.freshness }),
+      }));
+      return [...near, { name, ...door.open({ ...visitor, token }) }];
     });
   const faults: string[] = [];
   if (revoke !== undefined) {
     for (const { calls } of doors) await calls[0]?.send(USUAL);
     faults.push(...(await checkRevocation(site, situation)));
+    await sleep(BOUND_MS);
   }
   if (situation.history) faults.push(...(await checkHistory(site, situation)));
   for (const { name, calls, close } of doors) {
@@ -79,9 +94,13 @@ async function check(site: Site, situation: Situation, isLimit: boolean): Promis
 const BROKEN = /^(13|14|internal|unavailable|HTTP 5\d\d|threw|closed) /;
 
 async function faultOf(call: Call, { refuses, refusal, input, isBurst }: Situation) {
+  // A response from the isolate's cache is no request to the cluster.
+  const uncached = () => isBurst && call.isNear && { prefix: `app/${crypto.randomUUID()}/` };
   const send = () =>
     Promise.race([
-      call.send({ ...USUAL, ...input }).catch((error) => `threw ${error}: ${error.cause}`),
+      call
+        .send({ ...USUAL, ...input, ...uncached() })
+        .catch((error) => `threw ${error}: ${error.cause}`),
       sleep(PATIENCE_MS, 'threw nothing, and has not ended', { ref: false }),
     ]);
   const isRefusal = (outcome: string) => refusal.test(outcome);

@@ -1,3 +1,4 @@
+import { type Freshness, takesFreshness } from '../../src/api/freshness.ts';
 import type { OpenDoor, Visitor } from './call.ts';
 import {
   connectProtocol,
@@ -15,21 +16,30 @@ export interface Door {
   /** The deployed shape has Hono at its port, and a bridge for gRPC. `npm start` has the front. */
   readonly shape: ShapeName;
   readonly open: (visitor: Visitor) => OpenDoor;
+  /** Its reads take a freshness. */
+  readonly isNear?: true;
   /** Whether only the operator gets as far as the limits of the visitor's cluster. */
   readonly needsOperator?: (visitor: Visitor) => boolean;
 }
 
 export const DOORS: Record<string, Door> = {
-  'Hono JSON': { shape: 'deployed', open: json },
-  session: { shape: 'deployed', open: session },
-  Connect: { shape: 'deployed', open: connectProtocol },
-  'gRPC-Web': { shape: 'deployed', open: grpcWeb },
+  'Hono JSON': { shape: 'deployed', open: json, isNear: true },
+  session: { shape: 'deployed', open: session, isNear: true },
+  Connect: { shape: 'deployed', open: connectProtocol, isNear: true },
+  'gRPC-Web': { shape: 'deployed', open: grpcWeb, isNear: true },
   WebSocket: { shape: 'deployed', open: webSocket },
   'server-sent events': { shape: 'deployed', open: events },
-  'keys at URLs': { shape: 'deployed', open: keysAtUrls },
+  'keys at URLs': { shape: 'deployed', open: keysAtUrls, isNear: true },
   v2: { shape: 'deployed', open: v2, needsOperator: ({ cluster }) => cluster !== null },
   'operator routes': { shape: 'deployed', open: operatorRoutes, needsOperator: () => true },
-  'Node fast path': { shape: 'start', open: json },
-  'keys at URLs, by the front': { shape: 'start', open: keysAtUrls },
-  gRPC: { shape: 'start', open: grpc },
+  'Node fast path': { shape: 'start', open: json, isNear: true },
+  'keys at URLs, by the front': { shape: 'start', open: keysAtUrls, isNear: true },
+  gRPC: { shape: 'start', open: grpc, isNear: true },
 };
+
+/** The reads of a door, with a freshness. */
+export function nearReads({ open }: Door, visitor: Visitor, freshness: Freshness): OpenDoor {
+  const { calls, close } = open({ ...visitor, freshness });
+  const reads = calls.filter(({ name }) => takesFreshness(name) || name.startsWith('GET /v3/keys'));
+  return { calls: reads.map((call) => ({ ...call, isNear: true })), close };
+}

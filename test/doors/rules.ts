@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Freshness } from '../../src/api/freshness.ts';
 import { limits } from '../../src/config.ts';
 import type { Call, Input, Visitor } from './call.ts';
 import { type Site, sign } from './site.ts';
@@ -11,6 +12,8 @@ export interface Situation {
   /** As in etcd, a watch outlasts the token by which it was opened. */
   readonly watchesGoOn?: true;
   readonly input?: Partial<Input>;
+  /** Replaces parts of what the near reads ask for. */
+  readonly freshness?: Freshness;
   /** A watch must deliver this many events of the keys, although no read could return them. */
   readonly history?: number;
   /** The rule refuses one of several calls that are sent together. */
@@ -38,6 +41,7 @@ const LARGE_VALUES = 26;
 const everything = () => true;
 const needsCaller = ({ needs }: Call) => needs !== 'nothing';
 const needsPermission = ({ needs }: Call) => needs !== 'nothing' && needs !== 'user';
+const isNear = (call: Call) => call.isNear === true;
 const byMember = (call: Call) => !call.isAboutDeployment;
 
 /** Members and gateways rely on a permission in the deployment's own cluster for this long. */
@@ -148,6 +152,20 @@ export const CALLER_RULES: Record<string, Record<string, Arrange>> = {
       visitor: { ...(await site.addCluster()), token: (await site.addUser()).token },
       refuses: everything,
       refusal: NOT_ADMITTED,
+    }),
+  },
+  'bad freshness': {
+    'an excessive bound': async (site) => ({
+      visitor: await site.addUser(),
+      freshness: { maxStalenessMs: 60_001 },
+      refuses: isNear,
+      refusal: /^(3|invalid_argument|HTTP 400) .*from 0 to 60000/,
+    }),
+    'a floor of another cluster': async (site) => ({
+      visitor: await site.addUser(),
+      freshness: { minRevision: { clusterId: '1', revision: 1 } },
+      refuses: isNear,
+      refusal: /from another cluster/,
     }),
   },
   'token of a deleted cluster': {

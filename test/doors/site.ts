@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { create } from '@bufbuild/protobuf';
 import { SignJWT } from 'jose';
+import type { ClusterRevision } from '../../src/api/freshness.ts';
 import { Maintenance, type StatusResponse } from '../../src/api/gen/rpc_pb.ts';
 import { must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
@@ -132,6 +133,13 @@ export class Site {
     const onLine = (line: string) => void this.output.push(line);
     this.#learner = new Program({ name: 'm2', args, env, cwd: checkout, onLine });
     return caughtUp({ ...visitor, url: localUrl(port), grpc: `127.0.0.1:${port}` });
+  }
+
+  /** The first revision of the visitor's cluster. */
+  async floorOf(visitor: Visitor): Promise<ClusterRevision> {
+    const read = () => this.v3(visitor, 'kv/range', { key_utf8: 'app/key' });
+    const { header } = (await insist('a read of root', read)) as { header?: object };
+    return { clusterId: (header as { cluster_id: string }).cluster_id, revision: 1 };
   }
 
   /** Calls a method as root in the cluster of the visitor. */

@@ -124,7 +124,7 @@ function groupedByRevision(events: readonly Event[]): Map<number, Event[]> {
 }
 
 /** Replaces each value in the message by its hash, so that a run keeps no megabytes. */
-function fingerprinted<T extends object>(message: T): T {
+export function fingerprinted<T extends object>(message: T): T {
   for (const [name, field] of Object.entries(message)) {
     if (!(field instanceof Uint8Array)) {
       if (typeof field === 'object' && field !== null) fingerprinted(field);

@@ -21,7 +21,7 @@ export async function useReadLeases(site: Site, history: History, signal: AbortS
   const prng = seededPrng(site.plan.seed + STREAM);
   const clientOf = (isLeased: boolean) => {
     const target = site.target(pick(prng, site.members), 'user', chance(prng, 0.5));
-    const door = jsonDoor({ ...target, isLeased });
+    const door = jsonDoor({ ...target, freshness: { isLeased } });
     return { name: `the user of flags at ${target.member ?? target.url}`, door, isLeased };
   };
   const loop = async (pauseMs: readonly [number, number], step: () => Promise<unknown>) => {

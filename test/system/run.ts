@@ -9,7 +9,6 @@ import { Bounds } from './bounds.ts';
 import { count } from './counting.ts';
 import { CallError } from './doors/door.ts';
 import { EVENT_SCRIPTS } from './events.ts';
-import type { History } from './history.ts';
 import { describePlan, type EventName, MiB, type Plan } from './plan.ts';
 import { Replay } from './replay.ts';
 import { Scene, type Surroundings } from './scene.ts';
@@ -74,8 +73,7 @@ export async function run(options: RunOptions): Promise<Report> {
   clearInterval(sampling);
   clearTimeout(limit);
   await Promise.all([site.shape.close(), ...scenes.map((scene) => scene.close())]);
-  const histories = scenes.map(({ history }) => history);
-  const summary = increments === null ? summaryOf(histories, bounds) : `${increments} increments`;
+  const summary = increments === null ? summaryOf(scenes, bounds) : `${increments} increments`;
   if (failure !== null) return { failure: `${failure}\n  the log is ${logFile}`, summary };
   rmSync(directory, { recursive: true, force: true });
   return { failure, summary };
@@ -109,6 +107,8 @@ async function play(surroundings: Surroundings, directory: string, scenes: Scene
     const revision = await restore(site, backup);
     scene = new Scene(surroundings, scene.replay.restored(backup.revision, revision));
     scenes.push(scene);
+    // Caches may still have the state from before the restore.
+    for (let count = 0; count < 10; count++) await scene.nearReads.read();
     for (const member of site.members) await scene.readAll(member, revision);
   }
   await scene.finish();
@@ -128,7 +128,11 @@ function splitAtRestores(events: readonly EventName[]): Exclude<EventName, 'rest
   return parts;
 }
 
-function summaryOf(histories: readonly History[], { peaks }: Bounds): string {
+function summaryOf(scenes: readonly Scene[], { peaks }: Bounds): string {
+  const histories = scenes.map(({ history }) => history);
+  const near = scenes.flatMap(({ nearReads }) => nearReads.reads);
+  const copies = near.filter(({ provenance }) => provenance?.ageMs !== 0);
+  const sources = [...new Set(copies.map(({ provenance }) => provenance?.source))].sort().join(' ');
   const results = histories.flatMap(({ calls }) => calls.map(({ result }) => result));
   const errors = results.filter((result) => result instanceof CallError);
   const notDone = errors.filter(({ isNotDone }) => isNotDone).length;
@@ -136,6 +140,7 @@ function summaryOf(histories: readonly History[], { peaks }: Bounds): string {
   const [files, memory] = [peaks.fileBytes, peaks.processBytes].map((n) => Math.round(n / MiB));
   return (
     `${results.length} calls (${notDone} not done, ${errors.length - notDone} unknown), ` +
+    `${near.length} near reads (${copies.length} without a read index: ${sources}), ` +
     `${revisions} revisions, at most ${files} MiB of files and ${memory} MiB of memory`
   );
 }

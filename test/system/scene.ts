@@ -17,7 +17,14 @@ import { CallError, type Door } from './doors/door.ts';
 import { DOORS, type DoorName } from './doors/doors.ts';
 import { History } from './history.ts';
 import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
+
+
 import { useReadLeases } from './leased_reads.ts';
+
+
+import { NearReads } from './near_reads.ts';
+
+
 import { attempt, eventually, insist } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
@@ -41,6 +48,7 @@ export class Scene {
   readonly replay: Replay;
   readonly history: History;
   readonly workload: Workload;
+  readonly nearReads: NearReads;
   /** The watchers of all keys. */
   readonly watchers: readonly Watcher[];
   readonly #fail: (error: unknown) => void;
@@ -57,6 +65,7 @@ export class Scene {
     this.history = new History(replay.revision, replay.leasedKeys);
     this.history.compactRevision = replay.revision > 1 ? replay.revision : -1;
     this.workload = new Workload(this.history, prng, site.plan.valueBytesMax);
+    this.nearReads = new NearReads(site, this.history);
     this.watchers = site.plan.watches.map((transport, i) => {
       const flags = { prevKv: chance(prng, 0.6), fragment: chance(prng, 0.4) };
       const target = site.target(i % site.plan.size);
@@ -116,6 +125,7 @@ export class Scene {
       loop(300, useLease),
       loop(300, useLease),
       loop(2_000, () => this.makeRoom(pick(this.prng, this.site.members))),
+      this.nearReads.run(signal).catch(this.#fail),
     ];
     if (plan.hasPresence) {
       loops.push(
@@ -230,6 +240,7 @@ export class Scene {
     await this.settlesAlone();
     await this.close();
     checkHistory(this.history, this.replay);
+    this.nearReads.check(this.replay);
   }
 
   async close(): Promise<void> {

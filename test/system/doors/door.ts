@@ -1,5 +1,6 @@
 import type { DescMethod, Message } from '@bufbuild/protobuf';
 import { Code } from '../../../src/api/client_errors.ts';
+import { type Freshness, freshnessHeaders, type Provenance } from '../../../src/api/freshness.ts';
 import type { WatchCreateRequest, WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { METHODS } from '../../../src/api/methods.ts';
 import type { SessionPath } from '../../../src/api/session/methods.ts';
@@ -16,8 +17,10 @@ export interface Target {
   /** One of the members behind the URL; null: the gateway chooses. Only some doors obey it. */
   readonly member: string | null;
   readonly token: string | null;
-  /** Reads ask for a read lease. Only the doors of HTTP obey it. */
-  readonly isLeased?: boolean;
+  /** What every call asks for, by JSON, a session or gRPC. */
+  readonly freshness?: Freshness;
+  /** Gets what the response to such a call states. */
+  readonly onProvenance?: (provenance: Provenance | undefined) => void;
 }
 
 /** One way into the cluster. Every door takes and returns etcd's own messages. */
@@ -83,11 +86,11 @@ export function clusterUrl({ url, cluster }: Pick<Target, 'url' | 'cluster'>): s
   return cluster === null ? url : `${url}/clusters/${cluster}`;
 }
 
-export function headersOf({ token, member, isLeased }: Target, requireLeader = false) {
+export function headersOf({ token, member, freshness = {} }: Target, requireLeader = false) {
   return {
     ...(token !== null && { authorization: `Bearer ${token}` }),
     ...(member !== null && { 'x-etcd-endpoint': member }),
-    ...(isLeased && { 'x-edgetcd-read': 'leased' }),
-    ...(requireLeader && { 'grpc-metadata-hasleader': 'true' }),
+    ...freshnessHeaders(freshness),
+    ...(requireLeader && 'grpc-metadata-hasleader': 'true' ),
   };
 }

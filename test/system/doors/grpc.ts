@@ -1,5 +1,6 @@
 import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bufbuild/protobuf';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
+import { freshnessHeaders, provenanceOf } from '../../../src/api/freshness.ts';
 import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { must } from '../../../src/lib/assert.ts';
 import { tlsOptionsFor } from '../tls.ts';
@@ -12,7 +13,7 @@ export function grpcDoor(target: Target): Door {
       new Promise((resolve, reject) => {
         const options = { deadline: Date.now() + timeoutMs };
         const metadata = metadataOf(target, false);
-        client.makeUnaryRequest(
+        const call = client.makeUnaryRequest(
           ...codecOf(method),
           request,
           metadata,
@@ -22,6 +23,9 @@ export function grpcDoor(target: Target): Door {
               ? resolve(must(response, 'a call without an error has a response'))
               : reject(new CallError(error.code, error.details)),
         );
+        call.on('metadata', (stated) => {
+          target.onProvenance?.(provenanceOf({ get: (name) => stated.get(name)[0]?.toString() }));
+        });
       }),
     close: () => client.close(),
   };
@@ -66,10 +70,15 @@ function codecOf({ parent, name, input, output }: DescMethod) {
   ] as const;
 }
 
-export function metadataOf({ token, cluster }: Target, requireLeader: boolean): Metadata {
+export function metadataOf(
+  { token, cluster, freshness = {} }: Target,
+  requireLeader: boolean,
+): Metadata {
   const metadata = new Metadata();
   if (token !== null) metadata.set('token', token);
   if (cluster !== null) metadata.set('edgetcd-cluster', cluster);
   if (requireLeader) metadata.set('hasleader', 'true');
+  for (const [name, value] of Object.entries(freshnessHeaders(freshness)))
+    metadata.set(name, value);
   return metadata;
 }

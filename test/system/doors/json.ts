@@ -8,6 +8,7 @@ import {
   toJson,
 } from '@bufbuild/protobuf';
 import WebSocket from 'ws';
+import { provenanceOf } from '../../../src/api/freshness.ts';
 import { WatchCreateRequestSchema, WatchResponseSchema } from '../../../src/api/gen/rpc_pb.ts';
 import { tlsOptionsFor } from '../tls.ts';
 import {
@@ -31,6 +32,7 @@ export function jsonDoor(target: Target): Door {
       const [response, json] = await fetch(clusterUrl(target) + pathOf(method), init)
         .then(async (response) => [response, (await response.json()) as Reply] as const)
         .catch((error) => Promise.reject(CallError.lost(error)));
+      target.onProvenance?.(provenanceOf(response.headers));
       return decode(method.output, json, response.headers.has('x-edgetcd-retry'));
     },
     close() {},

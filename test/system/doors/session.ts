@@ -1,11 +1,13 @@
 import { EventEmitter, on, once } from 'node:events';
 import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bufbuild/protobuf';
 import type WebSocket from 'ws';
+import { formatRevision, parseRevision, type Source } from '../../../src/api/freshness.ts';
 import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import {
   Action,
   type Answer,
   ClientFrameSchema,
+  FreshnessSchema,
   ServerFrameSchema,
 } from '../../../src/api/gen/session_pb.ts';
 import { methodNumber } from '../../../src/api/session/methods.ts';
@@ -14,6 +16,7 @@ import { openSocket } from './json.ts';
 
 /** A session, written from docs/reference/protocols.md and proto/session.proto alone. */
 class Session {
+  readonly #target: Target;
   readonly #socket: WebSocket;
   /** Emits each answer under its id, and `close`. */
   readonly #answers = new EventEmitter().setMaxListeners(0);
@@ -22,6 +25,7 @@ class Session {
   #lastId = 0n;
 
   constructor(target: Target, requireLeader: boolean) {
+    this.#target = target;
     this.#socket = openSocket(target, '/v3/session', false);
     this.#socket.on('message', (data: Buffer) => this.#receive(data));
     this.#socket.on('close', () => this.#answers.emit('close'));
@@ -39,15 +43,23 @@ class Session {
   async *run(method: DescMethod, request: Message, action: Action, signal: AbortSignal) {
     const id = ++this.#lastId;
     const answers = on(this.#answers, String(id), { signal, close: ['close'] });
+    const { freshness, onProvenance } = this.#target;
+    const minRevision = freshness?.minRevision && formatRevision(freshness.minRevision);
     const operation = {
+      freshness: freshness && create(FreshnessSchema, { ...freshness, minRevision } as object),
       id,
       method: methodNumber(pathOf(method)),
       request: toBinary(method.input, request),
       action,
     };
     void this.#opened.then(() => this.#send({ operations: [operation] }));
-    for await (const [{ response, failure, more }] of answers as AsyncIterable<[Answer]>) {
+    for await (const [{ response, failure, more, provenance }] of answers as AsyncIterable<
+      [Answer]
+    >) {
       if (failure !== undefined) throw new CallError(failure.code, failure.message);
+      const at = parseRevision(provenance?.revision ?? '');
+      if (provenance && at)
+        onProvenance?.({ ...provenance, ...at, source: provenance.source as Source });
       if (response !== undefined) yield fromBinary(method.output, response);
       if (!more) return;
     }
