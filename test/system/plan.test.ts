@@ -12,6 +12,7 @@ it.each<[keyof Plan, readonly unknown[]]>([
   ['isNamed', [false, true]],
   ['hasAuth', [false, true]],
   ['hasTls', [false, true]],
+  ['hasReplicas', [false, true]],
   ['hasPresence', [false, true]],
   ['doors', Object.keys(DOORS)],
   ['watches', Object.keys(WATCH_TRANSPORTS)],

@@ -27,6 +27,7 @@ export type EventName = (typeof EVENTS)[number];
 export const FIXED_SEEDS = [457, 301, 324, 256, 285, 658];
 
 const TLS_STREAM = 1;
+const REPLICA_STREAM = 2;
 
 export const MiB = 1024 * 1024;
 
@@ -39,6 +40,8 @@ export interface Plan {
   readonly hasAuth: boolean;
   /** Clients and peers need certificates, which are renewed before each event. */
   readonly hasTls: boolean;
+  /** Replicas serve the near reads. They need all members in one deployment. */
+  readonly hasReplicas: boolean;
   readonly sleeps: boolean;
   /** Rare, because a restored lease of a presence takes 20 seconds to end. */
   readonly hasPresence: boolean;
@@ -72,6 +75,7 @@ export function planOf(seed: number, prng: Prng): Plan {
     hasAuth: chance(prng, 0.5),
     // A stream of its own, so that the other dimensions of a seed do not depend on it.
     hasTls: shape !== 'deployed' && chance(seededPrng(seed + TLS_STREAM), 0.5),
+    hasReplicas: shape === 'deployed' && chance(seededPrng(seed + REPLICA_STREAM), 0.7),
     sleeps: isNamed || chance(prng, 0.8),
     hasPresence: seed % 5 === 0,
     hasReadLeases: seed % 3 === 0,
@@ -125,6 +129,7 @@ export function describePlan(plan: Plan): string {
     plan.isNamed && 'named',
     plan.hasAuth && 'authentication',
     plan.hasTls && 'TLS',
+    plan.hasReplicas && 'replicas',
     plan.hasPresence && 'presence',
     plan.hasReadLeases && 'read leases',
     !plan.sleeps && 'never asleep',

@@ -17,14 +17,8 @@ import { CallError, type Door } from './doors/door.ts';
 import { DOORS, type DoorName } from './doors/doors.ts';
 import { History } from './history.ts';
 import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
-
-
 import { useReadLeases } from './leased_reads.ts';
-
-
 import { NearReads } from './near_reads.ts';
-
-
 import { attempt, eventually, insist } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';

@@ -180,6 +180,7 @@ function variablesOf(plan: Plan): Record<string, string> {
     ...(isNamed && { ETCD_AUTO_COMPACTION_RETENTION: '0' }),
     ...(!isNamed && { ETCD_QUOTA_BACKEND_BYTES: String(plan.quotaBytes) }),
     ...(plan.backup === 'bucket' && { EDGETCD_BACKUP_INTERVAL: '15s' }),
+    ...(plan.hasReplicas && { EDGETCD_REPLICAS: 'oc' }),
     EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN,
     EDGETCD_QUIESCE_AFTER: String(plan.sleeps ? QUIESCE_MS : 0),
     ETCD_AUTH_TOKEN_TTL: '3600',

@@ -76,6 +76,35 @@ describe.each<readonly [Release, Release]>([
     expect(await get(url, 'text')).toBeNull();
   });
 
+  it.each([
+    ['bounded', { 'x-edgetcd-max-staleness': '0' }],
+    ['leased', { 'x-edgetcd-read': 'leased' }],
+    ['with a floor', {}],
+  ])('serves a read %s no older than it says', async (kind, asked) => {
+    const isStated = gateway === 'current';
+    for (const [i, member] of ['m1', 'm2', 'm3', 'm1', 'm2', 'm3'].entries()) {
+      const { header } = await call(url, '/v3/kv/put', { key_utf8: kind, value_utf8: `${i}` });
+      const { cluster_id: id, revision } = header as Record<string, string>;
+      const floor = kind === 'with a floor' && { 'x-edgetcd-min-revision': `${id}.${revision}` };
+      const response = await fetch(`${url}/v3/kv/range`, {
+        method: 'POST',
+        headers: { ...asked, ...floor, 'x-etcd-endpoint': member },
+        // An earlier gateway drops the headers, so a client of it must not send `serializable`.
+        body: JSON.stringify({ key_utf8: kind, serializable: isStated }),
+      });
+      expect(await response.json()).toMatchObject({ kvs: [{ value: btoa(`${i}`) }] });
+      const stated = ['revision', 'age'].map((name) => response.headers.get(`x-edgetcd-${name}`));
+      expect(stated).toEqual(isStated ? [`${id}.${revision}`, '0'] : [null, null]);
+    }
+  });
+
+  it.runIf(gateway === 'current')('refuses a floor of another cluster', async () => {
+    const headers = { 'x-edgetcd-min-revision': '1.1' };
+    expect(await (await fetch(`${url}/v3/keys/a`, { headers })).text()).toContain(
+      'another cluster',
+    );
+  });
+
   it('applies a write once, although its repeat would reach the other gateway', async () => {
     const other = (await miniflare.unsafeGetDirectURL('members')).origin;
     let isLost = false;

@@ -95,6 +95,9 @@ describe('a key at its URL', () => {
     ['PUT', 'bad', 400, 'whole value', { 'content-range': 'bytes 0-0/2' }],
     ['PUT', 'bad', 415, 'Content-Encoding', { 'content-encoding': 'gzip' }],
     ['GET', 'bad?prefix&limit=1001', 400, 'from 1 to 1000'],
+    ['GET', 'bad?max_staleness=60001', 400, 'from 0 to 60000'],
+    ['GET', 'bad?min_revision=7', 400, 'both in decimal'],
+    ['GET', 'bad?read=leased', 400, 'both given', { 'x-edgetcd-read': 'leased' }],
     ['DELETE', '?prefix', 400, 'needs a key'],
     ['DELETE', 'bad?prefix', 400, 'both given', { 'if-match': '*' }],
   ])('%s %s is a %i: %s', async (method, url, status, words, headers) => {
@@ -191,7 +194,45 @@ describe('a repeat with an idempotency key', () => {
   });
 });
 
+describe('a read with a freshness', () => {
+  it('takes the floor of a write, and states its provenance also in a 304', async () => {
+    const written = await put('fresh', 'one');
+    const floor = written.headers.get('x-edgetcd-revision');
+    expect(floor).toMatch(new RegExp(`^\\d+\\.${written.headers.get('x-etcd-revision')}$`));
+    const known = { 'if-none-match': written.headers.get('etag') ?? '' };
+    const { status, headers } = await get(`fresh?min_revision=${floor}`, known);
+    expect({ status, ...Object.fromEntries(headers) }).toMatchObject({
+      status: 304,
+      'cache-control': 'private, no-cache, no-transform',
+      'x-edgetcd-revision': floor,
+      'x-edgetcd-age': expect.stringMatching(/^\d+$/),
+      'x-edgetcd-source': 'member',
+      'x-edgetcd-read-lease': '0',
+    });
+  });
+
+  it('is no part of a conditional write', async () => {
+    const bounded = { 'x-edgetcd-max-staleness': '60000' };
+    for (const value of ['one', 'two']) {
+      const tag = await tagOf(put('guarded', value));
+      expect(await statusOf(put('guarded', 'new', { ...bounded, 'if-match': tag }))).toBe(204);
+    }
+  });
+});
+
 describe('a prefix', () => {
+  it('has a tag that only its own keys change, also in a full page', async () => {
+    for (const name of ['d', 'c', 'b', 'a']) await put(`tagged/${name}`, '');
+    const status = (url: string, tag: string) => statusOf(get(url, { 'if-none-match': tag }));
+    const tag = await tagOf(get('tagged/?prefix'));
+    await put('untagged', '');
+    expect(await status('tagged/?prefix', tag)).toBe(304);
+    const pageTag = await tagOf(get('tagged/?prefix&limit=3'));
+    await send('DELETE', 'tagged/b');
+    expect(await status('tagged/?prefix', tag)).toBe(200);
+    expect(await status('tagged/?prefix&limit=3', pageTag)).toBe(200);
+  });
+
   it('is listed in pages of one revision, and deleted', async () => {
     for (const key of ['p.', 'p/a&b+', 'p/%ff', 'p/%ff%00', 'p0']) await put(key, 'old');
     const pages = [await pageAt('p/?prefix&limit=1')];

@@ -91,6 +91,6 @@ export function headersOf({ token, member, freshness = {} }: Target, requireLead
     ...(token !== null && { authorization: `Bearer ${token}` }),
     ...(member !== null && { 'x-etcd-endpoint': member }),
     ...freshnessHeaders(freshness),
-    ...(requireLeader && 'grpc-metadata-hasleader': 'true' ),
+    ...(requireLeader && { 'grpc-metadata-hasleader': 'true' }),
   };
 }

@@ -1,5 +1,8 @@
+import { type Freshness, parseRevision, STALENESS_MS_MAX } from '../../../api/freshness.ts';
+import type { UnaryOptions } from '../../../client/calls.ts';
 import type { messages } from '../../../client/index.ts';
 import { utf8 } from '../../../lib/bytes.ts';
+import { parseDuration } from '../../../lib/duration.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import { FORMATS as ALL_FORMATS } from '../global_flags.ts';
@@ -20,6 +23,9 @@ export const commands: Commands = {
     formats: FORMATS,
     flags: [
       ...GET_FLAGS,
+      { flag: 'max-staleness', value: '<time>', meaning: 'A copy may answer up to this age: 5s' },
+      { flag: 'min-revision', value: '<id.revision>', meaning: 'A copy may answer if it has this' },
+      { flag: 'leased', meaning: 'A copy may answer under a read lease' },
       { flag: 'exists', short: 'e', meaning: `Exit with ${Exit.notFound} if there is no such key` },
     ],
     examples: ['get config/color', 'get --prefix config/ --keys-only'],
@@ -90,12 +96,37 @@ async function get(task: Task): Promise<number> {
   if (isValueOnly && format !== 'simple') {
     throw badArguments('print-value-only is only for `--write-out=simple`');
   }
+  const request = getRequest(task);
+  const freshness = freshnessOf(task);
+  if (freshness && request.serializable) {
+    throw badArguments('--consistency=s allows any age: leave it out of a bounded or leased read');
+  }
+  const options: UnaryOptions = freshness ? { freshness } : {};
   const etcd = await task.etcd();
-  const response = await etcd.call('/v3/kv/range', getRequest(task));
+  const response = await etcd.call('/v3/kv/range', request, options);
   if (isMessage(task)) printMessage(task, 'RangeResponse', response);
   else if (line.isOn('count-only') && format === 'simple') out.line(String(response.count));
   else printRange(task, response, isValueOnly);
   return line.isOn('exists') && response.count === 0 ? Exit.notFound : 0;
+}
+
+/** Null for a default read. @throws Failure */
+function freshnessOf({ line }: Task): Freshness | null {
+  const bound = line.optional('max-staleness', String);
+  const floor = line.optional('min-revision', String);
+  const isLeased = line.isOn('leased');
+  if (bound === null && floor === null && !isLeased) return null;
+  const minRevision = floor === null ? undefined : parseRevision(floor);
+  if (minRevision === null) {
+    throw badArguments(`--min-revision is <cluster id>.<revision> in decimal, not "${floor}"`);
+  }
+  if (bound === null) return { minRevision, isLeased };
+  // A bare number counts as in the header.
+  const ms = /^\d+$/.test(bound) ? Number(bound) : parseDuration(bound);
+  if (ms === null || ms < 0 || ms > STALENESS_MS_MAX) {
+    throw badArguments(`--max-staleness is a time from 0 to 60s, such as 500ms, not "${bound}"`);
+  }
+  return { maxStalenessMs: Math.floor(ms), minRevision, isLeased };
 }
 
 async function put(task: Task): Promise<void> {
