@@ -1,4 +1,4 @@
-import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
+import { Etcd, type EtcdOptions, type View } from '../../src/client/index.ts';
 import { createGateway, type Env, type Gateway, EtcdMember as Member } from '../../src/index.ts';
 import { withConditions } from '../../src/node/conditions/with_conditions.ts';
 
@@ -10,6 +10,8 @@ export interface Reads {
   readonly key: string;
   /** Each read asks for another key, so that the isolate has no entry for it. */
   readonly isUnique?: boolean;
+  /** The app passes the isolate's last view as `previous`. */
+  readonly keepsView?: boolean;
   /** The reads do not wait for each other. */
   readonly isConcurrent?: boolean;
   readonly options: Pick<EtcdOptions, 'maxStalenessMs' | 'leased'>;
@@ -23,12 +25,18 @@ export interface ReadsDone {
   readonly calls: number;
 }
 
+interface Isolate {
+  readonly gateway: Gateway;
+  readonly env: Env;
+  view?: View;
+}
+
 /** A gateway instance stands for an isolate: it shares nothing with the others. */
-const gateways = new Map<string, { readonly gateway: Gateway; readonly env: Env }>();
+const gateways = new Map<string, Isolate>();
 let calls = 0;
 let unique = 0;
 
-function isolateOf(name: string, env: Env) {
+function isolateOf(name: string, env: Env): Isolate {
   const known = gateways.get(name);
   if (known) return known;
   const getByName: Env['MEMBER']['getByName'] = (...args) => {
@@ -42,16 +50,17 @@ function isolateOf(name: string, env: Env) {
 
 async function serve(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
   if (!request.url.endsWith('/app')) return isolateOf('', env).gateway.fetch(request, env, context);
-  const { isolates, key, isUnique, isConcurrent, options } = (await request.json()) as Reads;
+  const { isolates, key, isUnique, isConcurrent, keepsView, options } =
+    (await request.json()) as Reads;
   const callsBefore = calls;
   const read = async (name: string) => {
     const isolate = isolateOf(name, env);
     const startMs = performance.now();
     const binding = isolate.gateway.binding(isolate.env, { role: 'root', request, context });
     const etcd = new Etcd({ binding, ...options });
-    const { source } = await (key.endsWith('/')
-      ? etcd.view(key)
-      : etcd.get(isUnique ? key + unique++ : key).response());
+    const view = key.endsWith('/') ? await etcd.view(key, { previous: isolate.view }) : null;
+    if (view && keepsView) isolate.view = view;
+    const { source } = view ?? (await etcd.get(isUnique ? key + unique++ : key).response());
     return { ms: performance.now() - startMs, source };
   };
   const results = isConcurrent ? await Promise.all(isolates.map(read)) : [];

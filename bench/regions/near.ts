@@ -6,8 +6,9 @@ import { continents } from './layouts.ts';
 
 type ReadOptions = Reads['options'];
 
+const BOUNDED = { maxStalenessMs: 10_000 };
 const kinds: Readonly<Record<string, ReadOptions>> = {
-  bounded: { maxStalenessMs: 10_000 },
+  bounded: BOUNDED,
   leased: { leased: true },
 };
 
@@ -38,10 +39,11 @@ export async function measureNear(
     for (const [continent, name] of Object.entries(continents)) {
       progress(`near reads: ${name}`);
       const cells = [];
-      for (const options of Object.values(kinds)) {
+      for (const [i, options] of Object.values(kinds).entries()) {
+        const isolates = Array.from({ length: isolatesPerContinent }, (_, n) => continent + n);
         cells.push(
           await atReplica(app, continent, options),
-          await inIsolate(app, continent, options),
+          await inIsolate(app, continent, { isolates, key: FLAGS + i, options }),
         );
       }
       rows.push([name, object.get(continent) ?? '', ...cells]);
@@ -52,11 +54,16 @@ export async function measureNear(
     ]);
     const views = [];
     for (const size of viewSizes) {
-      views.push([`${size}`, await inIsolate(app, 'OC', { maxStalenessMs: 60_000 }, size)]);
+      const reads = { isolates: [`view${size}`], key: `view${size}/`, options: BOUNDED };
+      const decoded = await inIsolate(app, 'OC', reads);
+      views.push([`${size}`, decoded, await inIsolate(app, 'OC', { ...reads, keepsView: true })]);
     }
     return [
       markdown(['get in ms', 'one object', ...columns], rows),
-      markdown(['keys of 100 bytes in a view', 'ms in the isolate (calls)'], views),
+      markdown(
+        ['keys of 100 bytes in a view', 'ms in the isolate (calls)', 'with previous'],
+        views,
+      ),
     ].join('\n\n');
   } finally {
     await app.stop();
@@ -94,13 +101,12 @@ async function atReplica(app: App, continent: string, options: ReadOptions): Pro
 }
 
 /** The mean, because the clock of a Worker counts whole milliseconds. */
-async function inIsolate(app: App, continent: string, options: ReadOptions, size?: number) {
-  const all = Array.from({ length: size ? 1 : isolatesPerContinent }, (_, i) => `${continent}${i}`);
-  // The other kind has left its entries for the same key.
-  const key = size ? `view${size}/` : `${FLAGS}${options.leased ? 1 : 0}`;
-  await until(app, continent, { isolates: all, key, options, isConcurrent: true }, 'isolate');
-  const isolates = all.flatMap((name) => Array<string>(hitsPerIsolate).fill(name));
-  const { ms, sources, callsBefore, calls } = await app.read(continent, { isolates, key, options });
+async function inIsolate(app: App, continent: string, reads: Reads): Promise<string> {
+  // The first view that an isolate keeps makes the next request another one.
+  for (let i = 0; i < 2; i++)
+    await until(app, continent, { ...reads, isConcurrent: true }, 'isolate');
+  const isolates = reads.isolates.flatMap((name) => Array<string>(hitsPerIsolate).fill(name));
+  const { ms, sources, callsBefore, calls } = await app.read(continent, { ...reads, isolates });
   const meanMs = ms.reduce((sum, each) => sum + each, 0) / ms.length;
   return `${meanMs.toFixed(2)} (${calls - callsBefore})${others(sources, 'isolate')}`;
 }

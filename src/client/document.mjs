@@ -51,6 +51,7 @@ function signatureOf(node) {
 
 function isPublic(node) {
   if (node.name && ts.isPrivateIdentifier(node.name)) return false;
+  if (ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal')) return false;
   const hidden = ts.ModifierFlags.Private | ts.ModifierFlags.Protected;
   if ((ts.getCombinedModifierFlags(node) & hidden) !== 0) return false;
   return !ts.isSemicolonClassElement(node);

@@ -1,4 +1,4 @@
-import { boundMs, FLOOR_STALENESS_MS, type Freshness } from '../api/freshness.ts';
+import { boundMs, FLOOR_STALENESS_MS, type Freshness, mayAnswer } from '../api/freshness.ts';
 import type { RangeRequest } from '../api/gen/messages.ts';
 import { mapKey } from '../lib/bytes.ts';
 import { Calls } from './calls.ts';
@@ -16,7 +16,7 @@ import { sleep } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { freshnessFor, readFresh } from './read.ts';
 import type { ReadSource } from './result.ts';
-import { View, type ViewFeed, type ViewOptions } from './view.ts';
+import { KEYS, type Keys, View, type ViewFeed, type ViewOptions } from './view.ts';
 import { type WatchBatch, WatchBuilder } from './watch.ts';
 
 /** In a Worker a view must fit one entry of the isolate's cache: config/read_cache.ts. */
@@ -27,37 +27,40 @@ const KEY_OVERHEAD_BYTES = 100;
 /** A read of its own, after which the keys are the present ones. */
 const PRESENT: Freshness = { maxStalenessMs: 0 };
 
-/** The latest view, and what is known about it. */
-interface Latest {
-  readonly view: View;
-  readonly kvs: ReadonlyMap<string, KeyValue>;
-  readonly clusterId: bigint;
+/** What a read has proven about some keys. */
+interface Proof {
   /** The keys have not changed up to this revision. */
   revision: number;
   /** The keys have every write that finished before this time. */
   provenMs: number;
 }
 
-type Found = Pick<Latest, 'clusterId' | 'revision' | 'provenMs'> & {
+interface Found extends Proof {
   readonly source: ReadSource | null;
-};
+}
 
 /** Keeps the latest view of a prefix: by reads, and by a watch while it has listeners. */
 export class Mirror implements ViewFeed {
   readonly #calls: Calls;
   readonly #space: KeySpace;
+  readonly #prefix: string;
   readonly #wanted: Freshness;
   readonly #onError: (error: unknown) => void;
   readonly #listeners = new Set<{ readonly listener: () => void }>();
-  /** `open` sets it before any caller gets a view. */
-  #latest!: Latest;
+  /** The latest view and its proof. `open` sets both before any caller gets a view. */
+  #view!: View;
+  #proof!: Proof;
   #following: AbortController | null = null;
 
   /** @param space the keys of the view @throws EtcdError */
   static async open(calls: Calls, space: KeySpace, options: ViewOptions): Promise<View> {
     const mirror = new Mirror(calls, space, options);
-    await mirror.#load(mirror.#wanted, options);
-    return mirror.getSnapshot();
+    const limited = { ...options, ...calls.limits(options) };
+    const keys = options.previous?.[KEYS];
+    const found = keys?.prefix === mirror.#prefix && (await mirror.#confirm(keys, limited));
+    if (found) mirror.#publish(keys, found);
+    else await mirror.#load(mirror.#wanted, limited);
+    return mirror.#view;
   }
 
   constructor(calls: Calls, space: KeySpace, options: ViewOptions) {
@@ -66,11 +69,12 @@ export class Mirror implements ViewFeed {
     const bounded = isChosen ? defaults : { ...defaults, maxStalenessMs: FLOOR_STALENESS_MS };
     this.#calls = calls;
     this.#space = space;
+    this.#prefix = mapKey(space.full(''));
     this.#wanted = freshnessFor(options, bounded) ?? PRESENT;
     this.#onError = options.onError ?? ((error) => console.error(error));
   }
 
-  readonly getSnapshot = (): View => this.#latest.view;
+  readonly getSnapshot = (): View => this.#view;
 
   readonly subscribe = (listener: () => void): (() => void) => {
     const subscription = { listener };
@@ -84,54 +88,44 @@ export class Mirror implements ViewFeed {
   };
 
   readonly refresh = async (options: CallOptions = {}): Promise<View> => {
-    const { view, clusterId, revision } = this.#latest;
+    const [view, proof] = [this.#view, this.#proof];
     const { at, doubt } = this.#calls.floor;
-    const isAtFloor = !doubt && at?.clusterId === `${clusterId}` && at.revision <= revision;
-    // Without a read lease of its own, a leased view always asks.
-    if (isAtFloor && view.ageMs < boundMs(this.#wanted, 0)) return view;
+    const copy = { clusterId: `${view[KEYS].clusterId}`, revision: proof.revision };
+    // A view has no read lease of its own, so a leased one always asks.
+    const held = { ...copy, ageMs: view.ageMs, readLeaseMs: 0 };
+    if (!doubt && mayAnswer({ ...this.#wanted, minRevision: at }, held)) return view;
     const limits = this.#calls.limits(options);
-    if (!(await this.#confirm(limits))) await this.#load(this.#wanted, limits);
-    return this.getSnapshot();
+    const found = await this.#confirm(view[KEYS], limits);
+    if (found === null || view !== this.#view) await this.#load(this.#wanted, limits);
+    else renew(proof, found);
+    return this.#view;
   };
 
   async #read(more: Init<RangeRequest>, wanted: Freshness, options: ViewOptions) {
-    const request = { ...this.#space.all, ...more };
-    const sentMs = this.#calls.clock.nowMs();
-    const [response, origin] = await readFresh(
-      this.#calls,
-      '/v3/kv/range',
-      request,
-      wanted,
-      options,
-    );
+    const [calls, request] = [this.#calls, { ...this.#space.all, ...more }];
+    const sentMs = calls.clock.nowMs();
+    const [response, origin] = await readFresh(calls, '/v3/kv/range', request, wanted, options);
     const { clusterId = 0n, revision = 0 } = response.header ?? {};
     // A server that states no age has kept the bound.
     const provenMs = sentMs - (origin.ageMs ?? boundMs(wanted, 0));
-    return { response, found: { clusterId, revision, provenMs, source: origin.source } };
+    return { response, clusterId, found: { revision, provenMs, source: origin.source } };
   }
 
-  /** Renews the age without reading the values. @returns false if a key has changed */
-  async #confirm(options: CallOptions): Promise<boolean> {
-    const latest = this.#latest;
-    const request = { minModRevision: latest.revision + 1, keysOnly: true, limit: 1 };
-    const { response, found } = await this.#read(request, this.#wanted, options);
-    const isLater = found.clusterId === latest.clusterId && found.revision >= latest.revision;
+  /** Checks the keys without reading the values. @returns null if they have changed */
+  async #confirm(keys: Keys, options: ViewOptions): Promise<Found | null> {
+    const request = { minModRevision: keys.revision + 1, keysOnly: true, limit: 1 };
+    const { response, clusterId, found } = await this.#read(request, this.#wanted, options);
+    const isLater = clusterId === keys.clusterId && found.revision >= keys.revision;
     // Without a new or a changed key, only a deletion can change the count.
-    if (!isLater || response.kvs.length > 0 || response.count !== latest.kvs.size) return false;
-    latest.revision = found.revision;
-    for (const each of [latest, this.#latest]) {
-      each.provenMs = Math.max(each.provenMs, found.provenMs);
-    }
-    return true;
+    return isLater && response.kvs.length === 0 && response.count === keys.kvs.size ? found : null;
   }
 
   /** Reads all keys. @throws EtcdError */
   async #load(wanted: Freshness, options: ViewOptions): Promise<void> {
     const bytesMax = this.#calls.isInWorker ? WORKER_VIEW_BYTES_MAX : Infinity;
     const limit = bytesMax === Infinity ? 0 : Math.ceil(bytesMax / KEY_OVERHEAD_BYTES);
-    const before: Latest | undefined = this.#latest;
-    const beforeRevision = before?.revision;
-    const { response, found } = await this.#read({ limit }, wanted, options);
+    const before: View | undefined = this.#view;
+    const { response, clusterId, found } = await this.#read({ limit }, wanted, options);
     let bytes = 0;
     const kvs = new Map<string, KeyValue>();
     for (const each of response.kvs) {
@@ -140,22 +134,19 @@ export class Mirror implements ViewFeed {
       bytes += each.key.length + each.value.length + KEY_OVERHEAD_BYTES;
     }
     if (bytes > bytesMax) throw tooLarge(this.#space);
-    const latest = this.#latest;
-    // Otherwise a lower revision is that of a cluster that has lost its data.
-    const hasMoved = latest !== before || latest?.revision !== beforeRevision;
-    if (hasMoved && found.clusterId === latest.clusterId && found.revision <= latest.revision) {
-      latest.provenMs = Math.max(latest.provenMs, found.provenMs);
-    } else {
-      this.#publish(kvs, found);
-    }
+    const { revision } = found;
+    // Without a newer view, a lower revision is that of a cluster that has lost its data.
+    const newer = this.#view === before ? null : this.#view[KEYS];
+    if (newer?.clusterId === clusterId && newer.revision >= revision) renew(this.#proof, found);
+    else this.#publish({ prefix: this.#prefix, clusterId, revision, kvs }, found);
   }
 
-  #publish(kvs: ReadonlyMap<string, KeyValue>, { source, ...found }: Found): void {
+  #publish(keys: Keys, { revision, provenMs, source }: Found): void {
     const { clock } = this.#calls;
-    const ageMs = () => Math.ceil(clock.nowMs() - latest.provenMs);
-    const view = new View({ kvs, revision: found.revision, source, ageMs }, this);
-    const latest: Latest = { ...found, kvs, view };
-    this.#latest = latest;
+    const proof = { revision, provenMs };
+    const ageMs = () => Math.ceil(clock.nowMs() - proof.provenMs);
+    this.#proof = proof;
+    this.#view = new View({ keys, revision, source, ageMs }, this);
     for (const { listener } of [...this.#listeners]) {
       try {
         listener();
@@ -189,35 +180,36 @@ export class Mirror implements ViewFeed {
 
   /** Returns if the revisions of the view and those of the watch belong to different clusters. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const { clusterId, revision } = this.#latest;
+    const [{ clusterId }, { revision }] = [this.#view[KEYS], this.#proof];
     // A watch takes its start revision for one of the cluster that has responded last.
     if (clusterId !== this.#calls.clusterId) return;
     const builder = new WatchBuilder(this.#calls, this.#space).startRevision(revision + 1);
     const watcher = await builder.signal(signal).create({ timeoutMs: 0 });
     for await (const batch of watcher.batches()) {
-      if (signal.aborted || this.#latest.clusterId !== clusterId) return;
+      if (signal.aborted || this.#view[KEYS].clusterId !== clusterId) return;
       this.#apply(batch);
     }
   }
 
   #apply({ events, revision }: WatchBatch): void {
-    const latest = this.#latest;
+    const [keys, proof] = [this.#view[KEYS], this.#proof];
     // A refresh may be ahead of the watch.
-    const changes = events.filter((event) => event.revision > latest.revision);
-    if (changes.length === 0) {
-      latest.revision = Math.max(latest.revision, revision);
-      return;
-    }
-    let kvs = new Map(latest.kvs);
+    const changes = events.filter((event) => event.revision > proof.revision);
+    if (changes.length === 0) return renew(proof, { ...proof, revision });
+    let kvs = new Map(keys.kvs);
     for (const { type, kv } of changes) {
       if (type === 'put') kvs.set(mapKey(kv.keyBytes), kv);
       else kvs.delete(mapKey(kv.keyBytes));
     }
     const hasNewKey = changes.some(({ kv }) => kv.version === 1);
     if (hasNewKey) kvs = new Map([...kvs].sort(([a], [b]) => (a < b ? -1 : 1)));
-    const { clusterId, provenMs } = latest;
-    this.#publish(kvs, { clusterId, revision, provenMs, source: null });
+    this.#publish({ ...keys, revision, kvs }, { ...proof, revision, source: null });
   }
+}
+
+function renew(proof: Proof, by: Proof): void {
+  proof.revision = Math.max(proof.revision, by.revision);
+  proof.provenMs = Math.max(proof.provenMs, by.provenMs);
 }
 
 /** Whether a new read of all keys, perhaps after a pause, lets the mirror go on. */

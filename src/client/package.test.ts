@@ -21,10 +21,10 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 42 kB compressed', () => {
+  it('is about 43 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(42_600);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(31_300);
+    expect(gzipSync(code).length).toBeLessThan(42_900);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(31_500);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -7,6 +7,11 @@ import type { ReadSource } from './result.ts';
 /** The options of a view. Without a bound here or in the client, the bound is 5 seconds. */
 export interface ViewOptions extends ReadOptions {
   /**
+   * A view of the same prefix, perhaps from an earlier request. If no key has changed since, the
+   * client neither reads nor decodes the values again.
+   */
+  readonly previous?: View | undefined;
+  /**
    * Gets the error that ends the subscription, such as a lost permission, and those that listeners
    * throw. By default they go to the console.
    */
@@ -20,10 +25,22 @@ export interface ViewFeed {
   refresh(options?: CallOptions): Promise<View>;
 }
 
-/** The keys of a prefix at one revision. */
-export interface ViewState {
+/** The keys of a prefix, which several views may share. */
+export interface Keys {
+  /** The `mapKey` of the prefix. */
+  readonly prefix: string;
+  readonly clusterId: bigint;
+  /** At which they were read, or last changed. */
+  readonly revision: number;
   /** By the `mapKey` of their names, in that order. */
   readonly kvs: ReadonlyMap<string, KeyValue>;
+}
+
+/** By this key a mirror gets the keys of a view. */
+export const KEYS = Symbol('keys');
+
+export interface ViewState {
+  readonly keys: Keys;
   readonly revision: number;
   readonly source: ReadSource | null;
   ageMs(): number;
@@ -67,14 +84,19 @@ export class View implements Iterable<[string, KeyValue]> {
     return this.#state.ageMs();
   }
 
+  /** @internal */
+  get [KEYS](): Keys {
+    return this.#state.keys;
+  }
+
   /** The number of keys. */
   get size(): number {
-    return this.#state.kvs.size;
+    return this.#state.keys.kvs.size;
   }
 
   /** The key with its value and revisions: `view.get('dark')?.json()`. */
   get(key: Bytes): KeyValue | undefined {
-    return this.#state.kvs.get(mapKey(bytesOf(key)));
+    return this.#state.keys.kvs.get(mapKey(bytesOf(key)));
   }
 
   /** Whether the key exists. */
@@ -94,6 +116,6 @@ export class View implements Iterable<[string, KeyValue]> {
 
   /** The names with their keys, in the order of their bytes. */
   *[Symbol.iterator](): Generator<[string, KeyValue], void, void> {
-    for (const kv of this.#state.kvs.values()) yield [kv.key, kv];
+    for (const kv of this.#state.keys.kvs.values()) yield [kv.key, kv];
   }
 }

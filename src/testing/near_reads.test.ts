@@ -182,6 +182,20 @@ describe('a view', () => {
     expect((await view.refresh()).strings()).toEqual({ b: '2' });
   });
 
+  it('shares the keys of a previous one only if they are still those of its prefix', async () => {
+    await writer.put('p/a', '1');
+    const view = (prefix: string, previous?: View) =>
+      client({ minRevision: writer.minRevision }).view(prefix, { previous });
+    const first = await view('p/');
+    const { revision } = await writer.put('q/a', '2');
+    const second = await view('p/', await view('p/', first));
+    expect([second.revision, second.source]).toEqual([revision, 'isolate']);
+    expect(second.get('a')).toBe(first.get('a'));
+    expect((await view('p/', await view('q/'))).strings()).toEqual({ a: '1' });
+    await writer.put('p/a', '3');
+    expect((await view('p/', second)).strings()).toEqual({ a: '3' });
+  });
+
   it('fits the cache with 1 MiB, and is refused beyond', async () => {
     await writer.put('large/a', new Uint8Array(2 ** 20 - 107));
     const view = () => client({ minRevision: writer.minRevision }).view('large/');
