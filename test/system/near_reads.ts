@@ -17,7 +17,7 @@ import { CallError, type Target } from './doors/door.ts';
 import { grpcDoor } from './doors/grpc.ts';
 import { jsonDoor } from './doors/json.ts';
 import { sessionDoor } from './doors/session.ts';
-import { fingerprinted, type History, revisionOf } from './history.ts';
+import { type Call, fingerprinted, type History, revisionOf } from './history.ts';
 import { DATA, prefixRange } from './keys.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
@@ -73,7 +73,12 @@ export class NearReads {
       : { ...prefixRange(DATA), keysOnly: true };
     const read = await this.#send('user', create(KV.method.range.input, keys), freshness);
     if (!(read instanceof CallError)) this.reads.push(read);
-    else holds(FAULTS.includes(read.code), 'Y2', () => `a near read fails: ${read.message}`);
+    else
+      holds(
+        FAULTS.includes(read.code),
+        'Y2',
+        () => `${JSON.stringify(freshness)}: ${read.message}`,
+      );
   }
 
   /** @throws Violation */
@@ -92,12 +97,9 @@ export class NearReads {
 
   #freshness(): Freshness {
     const maxStalenessMs = pick(this.#prng, [0, 100, 1_000, 60_000]);
-    const last = this.#history.calls.findLast(({ result }) => 'header' in result);
-    const header = (last?.result as { header?: ResponseHeader } | undefined)?.header;
-    const minRevision = header && {
-      clusterId: `${header.clusterId}`,
-      revision: this.#history.floor,
-    };
+    // Some doors return no cluster id.
+    const id = this.#history.calls.map(clusterIdOf).findLast(Boolean);
+    const minRevision = id ? { clusterId: `${id}`, revision: this.#history.floor } : undefined;
     return pick(this.#prng, [
       { maxStalenessMs },
       { maxStalenessMs },
@@ -133,6 +135,10 @@ export class NearReads {
       door.close();
     }
   }
+}
+
+function clusterIdOf({ result }: Call): bigint | undefined {
+  return (result as { header?: ResponseHeader }).header?.clusterId;
 }
 
 /** The revision at which a scene began, and when the restore before it had ended. */
