@@ -79,7 +79,7 @@ class HistoryChecker {
     ]);
     for (const call of this.#history.calls) {
       const { method, result } = call;
-      if (!(result instanceof CallError)) continue;
+      if (!(result instanceof CallError) || result.isMemberGone) continue;
       const codes = [...anywhere, Code.resourceExhausted, ...(expected.get(method) ?? [])];
       holds(codes.includes(result.code), 'Y2', () => `${describe(call)} was valid`);
     }

@@ -137,6 +137,10 @@ export class NearReads {
   }
 }
 
+function isFault(error: CallError): boolean {
+  return FAULTS.includes(error.code) || error.isMemberGone;
+}
+
 function clusterIdOf({ result }: Call): bigint | undefined {
   return (result as { header?: ResponseHeader }).header?.clusterId;
 }

@@ -55,6 +55,11 @@ export class CallError extends Error {
     this.isNotDone = isNotDone;
   }
 
+  /** The client has named a member that is being replaced. */
+  get isMemberGone(): boolean {
+    return this.message === 'etcdserver: member not found';
+  }
+
   /** The connection failed, or the client gave up. */
   static lost(cause: unknown): CallError {
     return new CallError(Code.unavailable, `no answer: ${cause}`, false);
