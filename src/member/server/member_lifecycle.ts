@@ -153,7 +153,7 @@ export class MemberLifecycle implements Host, Instance {
     const status = await this.settled();
     if (status.kind === 'running') return status.server.feed(request);
     if (status.kind === 'absent') return { kind: 'refused', reason: status.reason };
-    const members = this.directory?.members.map(({ name }) => name) ?? [];
+    const members = status.members?.map(({ name }) => name) ?? [];
     return { kind: 'unavailable', reason: status.reason, members };
   }
 
