@@ -156,7 +156,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   async call(path: string, body: string, context: CallContext): Promise<CallReply> {
     if (!this.#isOpen) await this.#open();
     this.#meter.metrics.edge.calls.inc();
-    if (this.#replica) return this.#replica.call(path, body, context);
+    if (this.#replica) return this.#yielding(this.#replica.call(path, body, context));
     const status = await this.#lifecycle.settled(body.length);
     if (status.kind !== 'running') return unavailableReply(status);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
@@ -168,6 +168,16 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
       await this.#eventLoopYield.begin();
       const reply = await (early ?? status.dispatcher.call(path, body, context));
       return startMs === null ? reply : { ...reply, servedMs: Date.now() - startMs };
+    } finally {
+      this.#eventLoopYield.end();
+    }
+  }
+
+  /** A replica under load must still receive the responses of its parent. */
+  async #yielding(reply: Promise<CallReply>): Promise<CallReply> {
+    try {
+      await this.#eventLoopYield.begin();
+      return await reply;
     } finally {
       this.#eventLoopYield.end();
     }
