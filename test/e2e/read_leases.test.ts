@@ -25,9 +25,10 @@ beforeAll(async () => {
     ...deployment.bindings,
     EDGETCD_CLUSTERS: 'on',
     EDGETCD_OPERATOR_TOKEN: TOKEN,
+    EDGETCD_REPLICAS: 'oc',
     ALLOW_NONE_AUTHENTICATION: 'yes',
   };
-  const options = { ...deployment, bindings, port: 0, cf: false };
+  const options = { ...deployment, bindings, port: 0, cf: { continent: 'OC' } };
   miniflare = new Miniflare(convertV4MiniflareOptions(options));
   origin = (await miniflare.ready).origin;
 });
@@ -44,7 +45,7 @@ async function create(name: string, members: number) {
     });
   const run = (...args: string[]) =>
     runEdgetcd(url, [...args, '--token', TOKEN, '--command-timeout=60s']);
-  /** @param member null: the gateway chooses, or answers itself */
+  /** @param member null: the isolate or a replica may answer */
   const read = async (member: string | null = null) => {
     const headers = { [READ]: 'leased', ...(member && { 'x-etcd-endpoint': member }) };
     const response = await send('POST', '/v3/kv/range', { key: encode('flags/n') }, headers);
@@ -79,7 +80,8 @@ describe.concurrent('read leases in a deployment', () => {
         await seal(member);
         const before = servedAlone;
         await eventually('a copy answers alone', 30_000, async () => servedAlone > before);
-        await Promise.all([etcd.increment('flags/n'), etcd.increment('flags/n')]);
+        const large = etcd.put('flags/large', member.repeat(200_000));
+        await Promise.all([etcd.increment('flags/n'), large, etcd.increment('flags/n')]);
         acknowledged += 2;
       }
       await seal();
@@ -89,6 +91,7 @@ describe.concurrent('read leases in a deployment', () => {
     });
     await Promise.all([written, ...['m1', 'm2', 'm3', null].map(reader)]);
     expect(await etcd.get('flags/n').number()).toBe(6);
+    expect(await etcd.get('flags/large').string()).toBe('m1'.repeat(200_000));
     await expect(etcd.lock('flags/lock').acquire()).rejects.toThrow(/cannot have a lease/);
     await etcd.close();
   });
