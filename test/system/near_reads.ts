@@ -73,12 +73,7 @@ export class NearReads {
       : { ...prefixRange(DATA), keysOnly: true };
     const read = await this.#send('user', create(KV.method.range.input, keys), freshness);
     if (!(read instanceof CallError)) this.reads.push(read);
-    else
-      holds(
-        FAULTS.includes(read.code),
-        'Y2',
-        () => `${JSON.stringify(freshness)}: ${read.message}`,
-      );
+    else holds(isFault(read), 'Y2', () => `${JSON.stringify(freshness)}: ${read.message}`);
   }
 
   /** @throws Violation */
