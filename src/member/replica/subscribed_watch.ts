@@ -1,23 +1,34 @@
 import type { Message } from '@bufbuild/protobuf';
+import type { CallContext } from '../../api/call.ts';
 import { EtcdError } from '../../api/error.ts';
-import type { WatchRequest } from '../../api/gen/rpc_pb.ts';
+import type { WatchCreateRequest, WatchRequest } from '../../api/gen/rpc_pb.ts';
+import { ZERO_BYTE } from '../../api/key_prefix.ts';
 import { replicaLimits } from '../../config/replicas.ts';
 import { limits } from '../../config.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
+import type { StateReader } from '../rpc/state_reader.ts';
 import { prefixOfRange } from './prefixes.ts';
 import type { ReplicaNode } from './replica_node.ts';
 
+type Replica = Pick<StateReader, 'caller'> & { readonly node: ReplicaNode };
+
+/** A request, or the end of the requests, that the session has not received yet. */
+interface Waiter {
+  readonly act: () => void;
+  isReady: boolean;
+  /** A watch for whose keys the replica has not subscribed. */
+  uncovered: WatchCreateRequest | null;
+}
+
 /** The Watch service of a replica: that of a member, behind a subscription and a proof. */
-export function subscribedWatch(
-  { method, open, resume }: StreamRoute,
-  node: ReplicaNode,
-): StreamRoute {
+export function subscribedWatch(route: StreamRoute, replica: Replica): StreamRoute {
+  const { method, open, resume } = route;
   return {
     method,
-    open: (sink, context) => new SubscribedSession(open(sink, context), sink, node),
+    open: (sink, context) => new SubscribedSession(open(sink, context), sink, replica, context),
     ...(resume && {
       resume: (saved, sink, context) =>
-        new SubscribedSession(resume(saved, sink, context), sink, node),
+        new SubscribedSession(resume(saved, sink, context), sink, replica, context),
     }),
   };
 }
@@ -30,33 +41,36 @@ export function subscribedWatch(
 class SubscribedSession implements StreamSession {
   readonly #session: StreamSession;
   readonly #sink: ResponseSink<never>;
-  readonly #node: ReplicaNode;
-  #waiting: { isReady: boolean; readonly act: () => void }[] = [];
+  readonly #replica: Replica;
+  readonly #context: CallContext;
+  #waiting: Waiter[] = [];
 
-  constructor(session: StreamSession<never>, sink: ResponseSink<never>, node: ReplicaNode) {
+  constructor(
+    session: StreamSession<never>,
+    sink: ResponseSink<never>,
+    replica: Replica,
+    context: CallContext,
+  ) {
     this.#session = session as StreamSession;
     this.#sink = sink;
-    this.#node = node;
+    this.#replica = replica;
+    this.#context = context;
   }
 
   receive(request: Message): void {
     if (this.#waiting.length >= limits.streamRequestsMax) throw EtcdError.of('tooManyRequests');
     const { case: kind, value } = (request as WatchRequest).requestUnion;
-    if (kind === 'createRequest')
-      this.#node.subscription.widen(prefixOfRange(value.key, value.rangeEnd));
-    const isReady = kind !== 'createRequest' && kind !== 'progressRequest';
-    const waiter = { isReady, act: () => this.#session.receive(request) };
+    const uncovered = kind === 'createRequest' ? value : null;
+    const isReady = uncovered === null && kind !== 'progressRequest';
+    const waiter = { act: () => this.#session.receive(request), isReady, uncovered };
     this.#waiting.push(waiter);
     if (isReady) return this.#release();
-    this.#node.barrier(replicaLimits.callTimeoutMs, (error) => {
-      if (error) return this.#sink.end(error);
-      waiter.isReady = true;
-      this.#release();
-    });
+    this.#subscribe(waiter);
+    this.#prove(waiter);
   }
 
   halfClosed(): void {
-    this.#waiting.push({ isReady: true, act: () => this.#session.halfClosed() });
+    this.#waiting.push({ act: () => this.#session.halfClosed(), isReady: true, uncovered: null });
     this.#release();
   }
 
@@ -69,12 +83,48 @@ class SubscribedSession implements StreamSession {
     return this.#waiting.length > 0 ? null : this.#session.save?.();
   }
 
+  /**
+   * A subscription costs a write and pushes, so a client that may not read the keys causes none.
+   * @returns whether the watch needs one that it did not have
+   */
+  #subscribe(waiter: Waiter): boolean {
+    if (waiter.uncovered === null) return false;
+    const { rangeEnd } = waiter.uncovered;
+    // As for the watch itself, an empty key means the smallest key.
+    const key = waiter.uncovered.key.length === 0 ? ZERO_BYTE : waiter.uncovered.key;
+    const { node } = this.#replica;
+    try {
+      node.machine.authorizer.checkRead(this.#replica.caller(this.#context), key, rangeEnd);
+    } catch (error) {
+      if (error instanceof EtcdError) return false;
+      throw error;
+    }
+    node.subscription.widen(prefixOfRange(key, rangeEnd));
+    waiter.uncovered = null;
+    return true;
+  }
+
+  #prove(waiter: Waiter): void {
+    waiter.isReady = false;
+    this.#replica.node.barrier(replicaLimits.callTimeoutMs, (error) => {
+      if (error) return this.#sink.end(error);
+      waiter.isReady = true;
+      this.#replica.node.guard(() => this.#release());
+    });
+  }
+
   #release(): void {
     try {
-      while (this.#waiting[0]?.isReady) this.#waiting.shift()?.act();
+      for (let first = this.#waiting[0]; first?.isReady; first = this.#waiting[0]) {
+        // The proof may have brought the permission.
+        if (this.#subscribe(first)) return this.#prove(first);
+        this.#waiting.shift();
+        first.act();
+      }
       this.#sink.changed();
     } catch (error) {
-      this.#sink.end(error instanceof EtcdError ? error : EtcdError.of('internal'));
+      if (!(error instanceof EtcdError)) throw error;
+      this.#sink.end(error);
     }
   }
 }

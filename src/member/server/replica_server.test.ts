@@ -153,6 +153,21 @@ describe('the watches of replicas', () => {
     expect(seen.at(-1)).toBe(`progress ${parent.node.machine.revision}`);
   });
 
+  it('subscribe only for a client that may read, by the newest permissions', async () => {
+    const { parent, replica } = await loaded();
+    for (const request of [auth.addUser('root'), auth.grantRole('root', 'root'), auth.enable()]) {
+      parent.apply(request);
+    }
+    await replica.read('a');
+    expect((await replica.watch(requests.create('a'))).seen).toEqual(['canceled']);
+    expect(parent.node.machine.subscriptions.open).toEqual([]);
+    parent.apply(auth.disable());
+    const { seen } = await replica.watch(requests.create('a'));
+    parent.put('a', 'permitted');
+    await parent.pass();
+    expect(seen).toEqual(['created', 'permitted']);
+  });
+
   it('cost the leader one call for an event, and none for other keys', async () => {
     const { parent } = await loaded();
     const watchers = [];

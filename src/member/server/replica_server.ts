@@ -53,7 +53,7 @@ export class ReplicaServer extends StateReader implements ServingMember {
     const { node } = this;
     this.authentication = { access: new Authenticator(environment, node) };
     this.routes = byName(kvReads(this, refuseWrite).map((route) => this.#expecting(route)));
-    this.streamRoutes = byName([subscribedWatch(watchService(this), node)]);
+    this.streamRoutes = byName([subscribedWatch(watchService(this), this)]);
     const source = new ReplicaSource(environment, node, () => this.#pusher.subscriptionsChanged());
     this.#feed = new Feed(environment, source);
     this.#pusher = new Pusher(environment, source, () => {
