@@ -378,10 +378,12 @@ const EMPTY_KV: api.KeyValue = {
 /** Parses a cancel reason in the format of gRPC errors: "rpc error: code = X desc = message". */
 function canceledError(reason: string): EtcdError {
   const words = /^rpc error: code = \w+ desc = (.*)$/s.exec(reason)?.[1] ?? reason;
+  // A new token would not help.
+  if (words.includes('permission denied')) return new EtcdWatchCanceledError(7, words);
   const known = errorOf(16, words);
   if (isTokenInvalid(known)) return known;
-  const isPermission = words.includes('permission denied') || words.includes('user name is empty');
-  if (isPermission || words === '') return new EtcdWatchCanceledError(7, words || 'canceled');
+  if (words.includes('user name is empty') || words === '')
+    return new EtcdWatchCanceledError(7, words || 'canceled');
   // The server cancels watches that it cannot serve at the moment: those of slow readers, or of a
   // member that stops.
   return connectionLost(true, words);
