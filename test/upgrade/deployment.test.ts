@@ -33,7 +33,11 @@ describe.each<readonly [Release, Release]>([
     const worker = {
       modules: true as const,
       compatibilityDate,
-      bindings: { ...quietBindings, ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' },
+      bindings: {
+        ...quietBindings,
+        ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+        EDGETCD_REPLICAS: 'oc',
+      },
     };
     const MEMBER = { className: 'EtcdMember', useSQLite: true };
     miniflare = new Miniflare(
@@ -118,6 +122,18 @@ describe.each<readonly [Release, Release]>([
     await expect(etcd.put('once', '1')).rejects.toMatchObject({ outcome: 'unknown' });
     const { kvs } = await etcd.call('/v3/kv/range', { key: new TextEncoder().encode('once') });
     expect(kvs).toMatchObject([{ version: 1 }]);
+  });
+
+  it('leaves watches and bounded reads to the members, although replicas are allowed', async () => {
+    using etcd = new Etcd({ endpoints: [url], webSocket: openWebSocket });
+    const events = (await etcd.watch().key('near').create())[Symbol.asyncIterator]();
+    await etcd.put('near', '1');
+    expect((await events.next()).value?.kv.string()).toBe('1');
+    const headers = { 'x-edgetcd-max-staleness': '1000' };
+    const body = JSON.stringify({ key: btoa('near') });
+    const read = await fetch(`${url}/v3/kv/range`, { method: 'POST', headers, body });
+    expect(await read.json()).toMatchObject({ kvs: [{ value: btoa('1') }] });
+    expect(read.headers.get('x-edgetcd-source')).not.toBe('replica');
   });
 
   it('serves the v2 API, also a request that waits', async () => {
