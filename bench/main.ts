@@ -49,7 +49,13 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
   }
   if (options.idle || options.regions) {
     const tables = options.regions
-      ? await measureRegions(options.regions, options.seconds, signal, progress)
+      ? await measureRegions(
+          options.regions,
+          options.seconds,
+          signal,
+          progress,
+          options.regionWatchers,
+        )
       : await measureIdle(options.minutes ?? 10, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${tables}`);
   }

@@ -41,6 +41,8 @@ export interface Options {
   readonly idle: boolean;
   /** Measures these parts at distances instead of the usual comparison, if not null. */
   readonly regions: readonly RegionPart[] | null;
+  /** For the part `watchers` of `--regions`. */
+  readonly regionWatchers: number;
   /** Measures counters and idempotency keys instead of the usual comparison. */
   readonly once: boolean;
   /** Uses the built-in generator even where wrk is installed. */
@@ -76,7 +78,7 @@ export interface IsolateOptions {
 }
 
 /** The parts of `--regions`. */
-export const regionParts = ['layouts', 'move', 'near', 'cost'] as const;
+export const regionParts = ['layouts', 'move', 'near', 'cost', 'watchers'] as const;
 export type RegionPart = (typeof regionParts)[number];
 
 /** The parts of `--scale`. */
@@ -154,6 +156,8 @@ npm run bench -- --regions [flags]    measures clients in six continents and mem
                           move: puts after edgetcd move has brought the voters to each continent
                           near: bounded and leased reads, in the isolate and at a replica
                           cost: a month of 1,000 bounded reads a second, beside Workers KV
+                          watchers: the calls for an event with few and many watchers at replicas
+  --watchers N            the many (default: 20000)
 
 npm run bench -- --once [--seconds N] compares, in short turns under Miniflare, a counter with a
                                       Durable Object written by hand, and puts with and without an
@@ -276,6 +280,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     minutes: values.minutes === undefined ? null : intIn(values.minutes, 1, 1_440, '--minutes'),
     idle: values.idle,
     regions: values.regions ? partsOf(values.parts, regionParts) : null,
+    regionWatchers: intIn((values.regions && values.watchers) || '20000', 4, 500_000, '--watchers'),
     once: values.once,
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,

@@ -15,7 +15,11 @@ import { findFirstPort } from '../system.ts';
 /** Where the objects of a deployment are. The first one leads. */
 export interface Layout {
   readonly name: string;
-  readonly worker: 'app_worker.ts' | 'cluster_worker.ts' | 'object_worker.ts';
+  readonly worker:
+    | 'app_worker.ts'
+    | 'cluster_worker.ts'
+    | 'object_worker.ts'
+    | 'watchers_worker.ts';
   readonly locations: readonly HostLocation[];
   readonly variables?: Readonly<Record<string, string>>;
   readonly timeouts?: typeof oceanTimeouts;

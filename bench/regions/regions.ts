@@ -3,12 +3,14 @@ import { measureLayouts } from './layouts.ts';
 import { measureMove } from './move.ts';
 import { measureNear } from './near.ts';
 import { measureReadCost } from './read_cost.ts';
+import { measureWatchers } from './watchers.ts';
 
 /** Measures one part for so many seconds a row. @returns its tables, as markdown */
 type Measure = (
   seconds: number,
   signal: AbortSignal,
   progress: (text: string) => void,
+  watchers: number,
 ) => Promise<string>;
 
 const measures: Readonly<Record<RegionPart, Measure>> = {
@@ -16,6 +18,7 @@ const measures: Readonly<Record<RegionPart, Measure>> = {
   move: measureMove,
   near: measureNear,
   cost: measureReadCost,
+  watchers: measureWatchers,
 };
 
 /** Measures at the distances of src/api/placement/round_trips.ts. @returns tables, as markdown */
