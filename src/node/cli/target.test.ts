@@ -19,7 +19,7 @@ function withProfile(profile: Profile): Environment {
 const refusing = () => recordingServer({ code: 3, message: 'no' }, 400);
 
 describe.each([
-  ['put a 1', 'POST /clusters/room/v3/kv/put', true],
+  ['put a 1', 'PUT /clusters/room/v3/kv/put', true],
   ['cluster describe a', 'GET /clusters/a', false],
   ['cluster create a', 'PUT /clusters/a', true],
   ['cluster copy a b', 'POST /clusters/a/copy', true],
