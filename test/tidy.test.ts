@@ -46,7 +46,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'node/cli': {
     // The commands read their configuration with the code of the members and the gateway.
     values: ['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
-    packages: [node],
+    packages: [node, 'ws'],
   },
   'node/conditions': { values: ['api'], types: ['gateway', 'worker'] },
   'node/init': { values: ['node/common'], packages: [node, 'jsonc-parser', 'smol-toml'] },

@@ -1,5 +1,6 @@
 import type { RestoreStatus, RestoreStep, SnapshotReply } from './backup/restore_step.ts';
 import type { Caller } from './caller.ts';
+import type { Clocks } from './clocks.ts';
 import type { ClusterReply, ClusterRequest } from './clusters/request.ts';
 import type { EtcdError } from './error.ts';
 import type { Freshness, Provenance } from './freshness.ts';
@@ -152,6 +153,7 @@ export interface PlainReply {
   readonly state?: MemberState;
   /** Of a member that is removed, or will be in a moment: the members to ask instead. */
   readonly members?: readonly MemberHint[];
+  readonly clocks?: Clocks;
 }
 
 /**

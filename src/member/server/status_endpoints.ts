@@ -1,6 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { ANONYMOUS, type CallContext, type PlainReply } from '../../api/call.ts';
 import { INTERNAL } from '../../api/caller.ts';
+import { CLOCKS_QUERY } from '../../api/clocks.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
 import { AlarmType, RangeRequestSchema } from '../../api/gen/rpc_pb.ts';
@@ -33,7 +34,11 @@ export async function serveStatus(
   if (path === '/version') {
     const etcdcluster = server?.machine.version.version ?? 'not_decided';
     const body = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster });
-    return { status: 200, contentType: 'application/json', body };
+    const reply = { status: 200, contentType: 'application/json', body };
+    if (query !== CLOCKS_QUERY || server === null) return reply;
+    const { environment } = server;
+    const clocks = { object: environment.trustedNowMs(), database: environment.databaseClockMs() };
+    return { ...reply, clocks };
   }
   if (path === '/metrics') {
     return { status: 200, contentType: METRICS_CONTENT_TYPE, body: meter.render(server) };

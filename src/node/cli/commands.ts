@@ -148,7 +148,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     login: ['save a profile, or switch to one', logins],
     logout: ['delete a profile', logins],
     profiles: ['list profiles', logins],
-    doctor: ['check a cluster', () => import('./client/doctor_command.ts')],
+    doctor: ['check a cluster', () => import('./doctor/doctor_command.ts')],
     console: ['open a cluster in a browser', () => import('./client/console_command.ts')],
     cost: ['show what a deployment costs', () => import('./client/cost_command.ts')],
     completion: ['help your shell', () => import('./client/completion_command.ts')],

@@ -1,6 +1,6 @@
 import { nameProblem } from '../../api/clusters/definition.ts';
 import { clusterUrl } from '../../api/clusters/url.ts';
-import { type AuthOptions, Etcd } from '../../client/index.ts';
+import { type AuthOptions, Etcd, type EtcdOptions } from '../../client/index.ts';
 import { CommandError, type CommandLine, type Environment } from '../../lib/command.ts';
 import { endpointOf } from '../common/endpoint_flags.ts';
 import { textValue } from '../common/flag_values.ts';
@@ -129,7 +129,7 @@ export class Target {
   }
 
   /** A client of some endpoints. */
-  async clientOf(endpoints: readonly string[]): Promise<Etcd> {
+  async clientOf(endpoints: readonly string[], options: Partial<EtcdOptions> = {}): Promise<Etcd> {
     const urls = endpoints.map((endpoint) => this.#urlOf(endpoint));
     const { cluster } = this.access;
     const auth = await this.auth();
@@ -139,6 +139,7 @@ export class Target {
       fetch: this.fetch,
       ...(cluster !== undefined && { cluster }),
       ...(auth !== null && { auth }),
+      ...options,
     });
   }
 

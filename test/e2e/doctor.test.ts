@@ -1,0 +1,46 @@
+import { fileURLToPath } from 'node:url';
+import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { it } from 'vitest';
+import { Etcd } from '../../src/client/index.ts';
+import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
+import { bundledDeployment } from '../deployment.ts';
+import { runEdgetcd } from './edgetcd.ts';
+
+const script = await bundleWorker(fileURLToPath(new URL('doctor_worker.ts', import.meta.url)));
+const deployment = { ...(await bundledDeployment('edgetcd')), script };
+
+async function withDeployment(use: (url: string, etcd: Etcd) => Promise<void>): Promise<void> {
+  const options = { workers: [deployment], port: 0, cf: false };
+  const miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  try {
+    const { origin } = await miniflare.ready;
+    using etcd = new Etcd({ endpoints: [origin], timeoutMs: 30_000 });
+    await etcd.put('mine', '1');
+    await use(origin, etcd);
+  } finally {
+    await miniflare.dispose();
+  }
+}
+
+const thorough = (url: string) => runEdgetcd(url, ['doctor', '--thorough']);
+
+it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect }) =>
+  withDeployment(async (url, etcd) => {
+    const { output, code } = await thorough(url);
+    expect([code, output]).toEqual([0, expect.not.stringContaining('FAIL')]);
+    for (const part of ['put: ', 'WebSocket: ', 'one holder', 'clocks: ', 'expired', 'members sleep']) {
+      expect(output).toContain(part);
+    }
+    expect(await etcd.getAll().keys()).toEqual(['mine']);
+    expect((await etcd.call('/v3/lease/leases', {})).leases).toEqual([]);
+  }),
+);
+
+it.concurrent('the thorough check names a missing quorum', ({ expect }) =>
+  withDeployment(async (url) => {
+    await fetch(`${url}/cut-off`);
+    const { output, code } = await thorough(url);
+    expect([code, output]).toEqual([1, expect.stringMatching(/^FAIL .* quorum/m)]);
+    console.log(output);
+  }),
+);
