@@ -88,7 +88,7 @@ describe('a write with an idempotency key', () => {
   function delaying(refusesRepeats = false) {
     const late: (() => Promise<Response>)[] = [];
     const fetch = async (url: string, init: RequestInit = {}) => {
-      if (refusesRepeats && init.method === 'PUT') {
+      if (refusesRepeats && new Headers(init.headers).has('idempotency-since')) {
         return Response.json({ code: 2, message: 'forgotten' }, { status: 500 });
       }
       if (late.length > 0 || !url.endsWith('/put')) return cluster.binding.fetch(url, init);
