@@ -38,7 +38,7 @@ it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect 
 
 it.concurrent('the thorough check names a missing quorum', ({ expect }) =>
   withDeployment(async (url) => {
-    await fetch(`${url}/cut-off`);
+    await fetch(`${url}/lose-two`);
     const { output, code } = await thorough(url);
     expect([code, output]).toEqual([1, expect.stringMatching(/^FAIL .* quorum/m)]);
     console.log(output);

@@ -3,7 +3,7 @@ import { type Cost, describeReason, readCost } from '../../../browse/cost.ts';
 import { sleepLimits } from '../../../config/sleep.ts';
 import { Failure } from '../failure.ts';
 import { msText } from './report.ts';
-import { eventsOf, expect, opensSocket, type Trial, timed } from './store_checks.ts';
+import { EVENT_MS, eventsOf, expect, opensSocket, type Trial, timed } from './store_checks.ts';
 
 /** A cluster falls asleep after five seconds, and the platform evicts its objects ten later. */
 const IDLE_MS = 18_000;
@@ -14,7 +14,7 @@ const LATE_MS = 3_000;
 export async function checkExpiry(trial: Trial): Promise<void> {
   const { report, keys, session, socket, signal, leases } = trial;
   const watched = (await opensSocket(session)) ? socket : keys;
-  await using watcher = await watched.watch().key('leased').only('delete').signal(signal).create();
+  await using watcher = await watched.watch().key('leased').only('delete').signal(signal).create({ timeoutMs: EVENT_MS });
   const lease = keys.lease(IDLE_MS / 1_000, { keepalive: false });
   leases.push(lease);
   const startMs = performance.now();

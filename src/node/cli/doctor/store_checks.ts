@@ -24,7 +24,7 @@ const SAMPLES = 20;
 const LARGE_BYTES = 1_000_000;
 const LARGE_MS = 30_000;
 /** An event that takes longer is stuck, for example in a proxy that buffers responses. */
-const EVENT_MS = 10_000;
+export const EVENT_MS = 10_000;
 
 export async function checkWrites({ report, keys, signal }: Trial): Promise<void> {
   const [puts, gets]: [number[], number[]] = [[], []];
@@ -68,7 +68,7 @@ export async function opensSocket(session: Etcd, report?: Report): Promise<boole
 }
 
 async function watchTimes({ keys, signal }: Trial, watched: Namespace): Promise<string> {
-  await using watcher = await watched.watch().key('watched').signal(signal).create();
+  await using watcher = await watched.watch().key('watched').signal(signal).create({ timeoutMs: EVENT_MS });
   const next = eventsOf(watcher);
   const times: number[] = [];
   for (let i = 0; i < SAMPLES; i++) {
@@ -82,7 +82,7 @@ async function watchTimes({ keys, signal }: Trial, watched: Namespace): Promise<
 }
 
 export async function checkLocks({ report, keys, signal, leases }: Trial): Promise<void> {
-  const first = await keys.lock('lock').acquire({ signal });
+  const first = await keys.lock('lock').acquire({ signal, timeoutMs: EVENT_MS });
   leases.push(first.lease);
   const taken = await keys
     .lock('lock')
