@@ -28,19 +28,23 @@ it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect 
   withDeployment(async (url, etcd) => {
     const { output, code } = await thorough(url);
     expect([code, output]).toEqual([0, expect.not.stringContaining('FAIL')]);
-    for (const part of ['put: ', 'WebSocket: ', 'one holder', 'clocks: ', 'expired', 'members sleep']) {
+    for (const part of [
+      'put: ',
+      'WebSocket: ',
+      'one holder',
+      'clocks: ',
+      'expired',
+      'members sleep',
+    ]) {
       expect(output).toContain(part);
     }
     expect(await etcd.getAll().keys()).toEqual(['mine']);
     expect((await etcd.call('/v3/lease/leases', {})).leases).toEqual([]);
-  }),
-);
+  }));
 
 it.concurrent('the thorough check names a missing quorum', ({ expect }) =>
   withDeployment(async (url) => {
     await fetch(`${url}/lose-two`);
     const { output, code } = await thorough(url);
     expect([code, output]).toEqual([1, expect.stringMatching(/^FAIL .* quorum/m)]);
-    console.log(output);
-  }),
-);
+  }));

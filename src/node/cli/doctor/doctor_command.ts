@@ -41,7 +41,7 @@ async function doctor(task: Task): Promise<number> {
   if (found.length === 0) return Exit.error;
   const hasLeader = checkMembers(found, report);
   // Each further request would wait for a leader until its timeout.
-  if (!hasLeader) return Exit.error;
+  if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
   if (found.length > 1) await compareData(task, report);
   if (isThorough) {
@@ -99,6 +99,20 @@ function checkMembers(found: readonly messages.StatusResponse[], report: Report)
     for (const error of errors) report.line('FAIL', `${id}: ${error}`);
   }
   return found.some((status) => status.leader !== 0n);
+}
+
+/** A member names its last leader for a while, and for good while it sleeps. */
+async function checkQuorum(task: Task, report: Report): Promise<boolean> {
+  const etcd = await task.etcd();
+  const serves = (serializable: boolean) =>
+    etcd.call('/v3/kv/range', { key: Uint8Array.of(0), serializable }).then(
+      () => true,
+      (error) => asFailure(error)?.exit === Exit.denied,
+    );
+  if ((await serves(false)) || !(await serves(true))) return true;
+  const way = 'start a majority of the members, or see docs/operation/backup.md';
+  report.line('FAIL', `a member responds, but no quorum confirms its reads: ${way}`);
+  return false;
 }
 
 async function checkCluster(task: Task, report: Report): Promise<void> {

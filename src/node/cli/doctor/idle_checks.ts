@@ -14,7 +14,12 @@ const LATE_MS = 3_000;
 export async function checkExpiry(trial: Trial): Promise<void> {
   const { report, keys, session, socket, signal, leases } = trial;
   const watched = (await opensSocket(session)) ? socket : keys;
-  await using watcher = await watched.watch().key('leased').only('delete').signal(signal).create({ timeoutMs: EVENT_MS });
+  await using watcher = await watched
+    .watch()
+    .key('leased')
+    .only('delete')
+    .signal(signal)
+    .create({ timeoutMs: EVENT_MS });
   const lease = keys.lease(IDLE_MS / 1_000, { keepalive: false });
   leases.push(lease);
   const startMs = performance.now();

@@ -68,7 +68,11 @@ export async function opensSocket(session: Etcd, report?: Report): Promise<boole
 }
 
 async function watchTimes({ keys, signal }: Trial, watched: Namespace): Promise<string> {
-  await using watcher = await watched.watch().key('watched').signal(signal).create({ timeoutMs: EVENT_MS });
+  await using watcher = await watched
+    .watch()
+    .key('watched')
+    .signal(signal)
+    .create({ timeoutMs: EVENT_MS });
   const next = eventsOf(watcher);
   const times: number[] = [];
   for (let i = 0; i < SAMPLES; i++) {

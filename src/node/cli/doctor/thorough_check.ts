@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { WebSocket } from 'ws';
-import { type Etcd, EtcdError, type EtcdOptions, type SocketLike } from '../../../client/index.ts';
+import { EtcdError, type EtcdOptions, type SocketLike } from '../../../client/index.ts';
 import { readLeaseLimits } from '../../../config/read_lease.ts';
 import { firstSignal } from '../client/child.ts';
 import { counted } from '../client/go_text.ts';
@@ -38,9 +38,7 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
   };
   const [keys, socket] = [clients.etcd.namespace(own), clients.session.namespace(own)];
   const trial: Trial = { report, keys, socket, signal: stopped.signal, leases: [], ...clients };
-  // Without a quorum a write would have an unknown outcome, and its key might stay.
-  const begin = () => keys.get('first').then(() => keys.put('first', ''));
-  if (!(await passes(task, report, 'the first get and put', begin))) return close();
+  if (!(await passes(report, 'the first put', () => keys.put('first', '')))) return close();
   void firstSignal().then(() => stopped.abort(new Failure('interrupted')));
   const checks: Record<string, () => Promise<void>> = {
     writes: () => checkWrites(trial),
@@ -51,10 +49,10 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
     sleep: () => checkSleep(trial),
   };
   for (const [name, check] of Object.entries(checks)) {
-    if (!stopped.signal.aborted) await passes(task, report, name, check);
+    if (!stopped.signal.aborted) await passes(report, name, check);
   }
   if (stopped.signal.aborted) report.line('FAIL', 'the check was interrupted');
-  await passes(task, report, `removing the keys under ${own}`, () => cleanUp(trial, own));
+  await passes(report, `removing the keys under ${own}`, () => cleanUp(trial, own));
   close();
 }
 
@@ -81,7 +79,6 @@ async function cleanUp({ report, keys, leases }: Trial, prefix: string): Promise
 
 /** Runs a check, and reports the cause if it fails. */
 async function passes(
-  task: Task,
   report: Report,
   name: string,
   check: () => PromiseLike<unknown>,
@@ -95,23 +92,7 @@ async function passes(
     const isDenied = failure.exit === Exit.denied;
     const advice = isDenied ? ': name keys that you may read and write by --prefix' : '';
     const reason = error instanceof EtcdError && !isDenied ? reasonOf(error) : failure.message;
-    const cause = error instanceof EtcdError && !isDenied ? await missingQuorum(task) : '';
-    report.line('FAIL', `${name}: ${reason}${cause}${advice}`);
+    report.line('FAIL', `${name}: ${reason}${advice}`);
     return false;
   }
 }
-
-/** Says so if the cluster serves a read of one member's state, but none that needs a majority. */
-async function missingQuorum(task: Task): Promise<string> {
-  const etcd: Etcd = await task.etcd();
-  const serves = (serializable: boolean) =>
-    etcd.call('/v3/kv/range', { key: Uint8Array.of(0), serializable }).then(
-      () => true,
-      (error) => asFailure(error)?.exit === Exit.denied,
-    );
-  const [alone, together] = await Promise.all([serves(true), serves(false)]);
-  return alone && !together ? `; ${NO_QUORUM}` : '';
-}
-
-const NO_QUORUM =
-  'a member responds, but has no quorum: start a majority of the members, or see docs/operation/backup.md';
