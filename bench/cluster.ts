@@ -61,10 +61,12 @@ export async function startCluster(
   };
   try {
     await ready(child, signal);
-    const members = planPorts(port, size).map((each, i): BenchMember => {
+    const ports = planPorts(port, size);
+    const members = ports.map((each, i): BenchMember => {
       const name = `m${i + 1}`;
       const url = urlOf({ host: HOST, port: each, isTls: Boolean(options.tls) });
-      return { name, url, pid: must(processOf(name), 'a member has a process') };
+      const ownUrl = `http://${HOST}:${planPeerPorts(ports)[i]}`;
+      return { name, url, ownUrl, pid: must(processOf(name), 'a member has a process') };
     });
     const front = { name: 'front', pid: must(child.pid, 'it was started') };
     const ordered = await leaderFirst(members, signal);

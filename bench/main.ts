@@ -1,18 +1,17 @@
 import { writeFileSync } from 'node:fs';
-import { must } from '../src/lib/assert.ts';
 import { messageOf, StartError } from '../src/node/common/start_error.ts';
 import { measureBounds } from './bounds/bounds.ts';
 import { builtinGenerator } from './builtin.ts';
 import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
+import { measureDeployed, summariesOf } from './deployed/deployed.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
-import { fill } from './fill.ts';
 import { measureGrpc } from './grpc/grpc_series.ts';
 import { measureIdle } from './idle.ts';
 import { measureIsolate } from './isolate/isolate.ts';
 import { machineFacts } from './machine.ts';
-import { type Bench, measureAll } from './measure.ts';
+import { type Bench, fillKeys } from './measure.ts';
 import { measureObjects } from './objects/objects.ts';
 import { objectsGenerator } from './objects/objects_client.ts';
 import { renderObjects } from './objects/objects_table.ts';
@@ -22,15 +21,12 @@ import { measureRegions } from './regions/regions.ts';
 import { renderFindings } from './scale/finding.ts';
 import { measureScale } from './scale/scale.ts';
 import { measureSessions } from './session/session_series.ts';
-import { summarize } from './summary.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
 import { type Report, renderFacts, renderReport } from './table.ts';
 import { prepareTls } from './tls.ts';
 import { findWrk } from './wrk.ts';
 
-/** Warms up the compilers and caches. Its results are discarded. */
-const warmUp = { seconds: 2, connections: 16 };
 /** npm forwards a terminal's Ctrl-C, so one Ctrl-C arrives twice within this time. */
 const sameCtrlCMs = 300;
 
@@ -88,16 +84,17 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
       if (options.json !== null) writeJson(options.json, { facts, options, ...report });
       return;
     }
-    for (const system of systems) await prepare(bench, system);
-    const series = await measureAll(bench);
-    const results = series.map((item) => summarize(item, options.seconds));
+    for (const system of systems) await fillKeys(bench, system);
+    const deployed = await measureDeployed(bench);
+    const results = options.parts.includes('front') ? await summariesOf(bench) : [];
     const sessions = options.sessions ? await measureSessions(bench, results) : [];
     const grpc = options.grpc ? await measureGrpc(bench) : [];
     const bounds = options.bounds ? await measureBounds(bench) : [];
-    const report: Report = { facts, results, sessions, grpc, bounds };
+    const report: Report = { facts, deployed, results, sessions, grpc, bounds };
     console.log(`\n${renderReport(report)}`);
     if (options.json !== null) writeJson(options.json, { options, ...report });
-    if (options.chart !== null) write(options.chart, renderChart(results));
+    if (options.chart !== null)
+      write(options.chart, renderChart(results.length > 0 ? results : deployed.plain));
   } finally {
     await Promise.all(systems.map((system) => system.stop()));
   }
@@ -123,16 +120,6 @@ async function startSystems(
   systems.push(
     await (against === null ? startEtcd(signal, tls) : startOther(against, signal, tls)),
   );
-}
-
-async function prepare({ options, generator, signal }: Bench, system: System): Promise<void> {
-  progress(`${system.name}: ${options.keys} keys and warm-up`);
-  const endpoints = system.members.map(({ url }) => url);
-  await fill(must(endpoints[0], 'a system has a member'), options, signal);
-  const seconds = Math.min(warmUp.seconds, options.seconds);
-  for (const kind of options.kinds) {
-    await generator.run({ ...options, ...warmUp, seconds, endpoints, kind }, signal);
-  }
 }
 
 function writeJson(path: string, value: unknown): void {

@@ -1,4 +1,6 @@
+import { must } from '../src/lib/assert.ts';
 import { cpuGrowth, readCpuSeconds } from './cpu.ts';
+import { fill } from './fill.ts';
 import { Latencies } from './latencies.ts';
 import type { LoadGenerator, LoadResult, LoadSpec } from './load.ts';
 import type { Kind, Options } from './options.ts';
@@ -27,6 +29,23 @@ export interface Bench {
   readonly options: Options;
   readonly signal: AbortSignal;
   readonly progress: (text: string) => void;
+}
+
+export async function fillKeys(
+  { options, signal, progress }: Bench,
+  system: System,
+): Promise<void> {
+  progress(`${system.name}: ${options.keys} keys`);
+  await fill(must(system.members[0], 'a system has a member').url, options, signal);
+}
+
+/** Warms up the compilers and caches. The results are discarded. */
+export async function warmUp({ options, generator, signal }: Bench, system: System): Promise<void> {
+  const endpoints = system.members.map(({ url }) => url);
+  const short = { seconds: Math.min(2, options.seconds), connections: 16 };
+  for (const kind of options.kinds) {
+    await generator.run({ ...options, ...short, endpoints, kind }, signal);
+  }
 }
 
 /** Runs all selected measurements. @throws when the signal aborts */

@@ -25,6 +25,8 @@ export interface Options {
   readonly keys: number;
   readonly valueBytes: number;
   readonly json: string | null;
+  /** The tables of the usual comparison. */
+  readonly parts: readonly UsualPart[];
   /** Also measures sessions. */
   readonly sessions: boolean;
   /** Also measures puts over gRPC. */
@@ -77,6 +79,10 @@ export interface IsolateOptions {
   readonly snapshotMb: number;
 }
 
+/** The parts of the usual comparison. */
+const usualParts = ['deployed', 'client', 'object', 'front'] as const;
+type UsualPart = (typeof usualParts)[number];
+
 /** The parts of `--regions`. */
 export const regionParts = ['layouts', 'move', 'near', 'cost', 'watchers'] as const;
 export type RegionPart = (typeof regionParts)[number];
@@ -109,6 +115,11 @@ Measures a three-member cluster over etcd's JSON gateway, in turn with a three-m
 installed (A B A B ...), and prints rates, their ratio, latencies, and rows written per put. Then
 measures sessions, and compares them with the best result of etcd's gateway.
 
+  --parts PART[,PART...]  (default: all; with --target or --tls only front)
+                          deployed: Worker, Hono and object, at the members' own ports
+                          client: the same with a token, through edgetcd/client
+                          object: one member under Miniflare, beside a hand-written Durable Object
+                          front: the client ports of npm start, with sessions and gRPC
   --target URL[,URL...]   measure a running cluster (default: start one and remove it afterwards)
   --vs-etcd | --no-etcd   require the comparison with etcd, or skip it (default: if it is on the PATH)
   --against DIRECTORY     compare with another checkout of edgetcd instead, such as the last release
@@ -260,7 +271,12 @@ export function readOptions(argv: readonly string[]): Options | null {
     throw new UsageError('--tls is only for the usual comparison, without --target and --bounds');
   }
   const connections = values.connections ?? (objects ? objectConnections : usualConnections);
+  // The members' own ports take no clients with TLS, and those of a target are unknown.
+  const possible = values.tls || target ? (['front'] as const) : usualParts;
+  const parts = partsOf<UsualPart>(regions || scale ? undefined : values.parts, possible);
+  const isFront = parts.includes('front');
   return {
+    parts,
     target: values.target === undefined ? null : list(values.target).map(endpoint),
     rival: values['vs-etcd'] ? 'always' : values['no-etcd'] ? 'never' : 'if-found',
     against: values.against ?? null,
@@ -272,8 +288,8 @@ export function readOptions(argv: readonly string[]): Options | null {
     keys: intIn(values.keys, 1, 10_000_000, '--keys'),
     valueBytes: intIn(values['value-bytes'] ?? usualValueBytes, 0, 1_000_000, '--value-bytes'),
     json: values.json ?? null,
-    sessions: !values['no-sessions'],
-    grpc: !values['no-grpc'] && (objects || list(values.kinds).includes('put')),
+    sessions: isFront && !values['no-sessions'],
+    grpc: isFront && !values['no-grpc'] && (objects || list(values.kinds).includes('put')),
     bounds: values.bounds,
     tls: values.tls,
     chart: values.chart ?? null,

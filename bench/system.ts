@@ -10,6 +10,8 @@ const probeTimeoutMs = 2_000;
 export interface BenchMember {
   readonly name: string;
   readonly url: string;
+  /** The port of its Worker, which bypasses the Node front. */
+  readonly ownUrl?: string;
   /** Its process, if the benchmark started it. */
   readonly pid: number | null;
 }

@@ -1,4 +1,5 @@
 import type { BoundSummary } from './bounds/bounds.ts';
+import type { DeployedResults } from './deployed/deployed.ts';
 import type { GrpcSummary } from './grpc/grpc_series.ts';
 import type { MachineFacts } from './machine.ts';
 import type { SessionSummary } from './session/session_series.ts';
@@ -8,6 +9,7 @@ export type Row = readonly string[];
 
 export interface Report {
   readonly facts: MachineFacts;
+  readonly deployed: DeployedResults;
   readonly results: readonly SeriesSummary[];
   readonly sessions: readonly SessionSummary[];
   readonly grpc: readonly GrpcSummary[];
@@ -15,11 +17,20 @@ export interface Report {
 }
 
 /** All results, as text. */
-export function renderReport({ facts, results: list, sessions, grpc, bounds }: Report): string {
-  const puts = list.filter(({ kind }) => kind === 'put');
+export function renderReport(report: Report): string {
+  const { facts, deployed, results, sessions, grpc, bounds } = report;
   const rates =
     "Rates: medians of the rounds; ratio: the median of the rounds' ratios; latencies in ms";
-  const parts = [renderFacts(facts), rates, renderRows(rateRows(list))];
+  const parts = [renderFacts(facts), rates];
+  const tables = [
+    ['The deployed path (Worker, Hono, object), by plain HTTP', deployed.plain],
+    ['The deployed path, with a token through edgetcd/client', deployed.client],
+    ['One member under Miniflare; the rival is a hand-written Durable Object', deployed.object],
+    ['The Node front of npm start, or the target', results],
+  ] as const;
+  for (const [title, own] of tables) {
+    if (own.length > 0) parts.push(title, renderRows(rateRows(own)));
+  }
   if (sessions.length > 0) {
     const what =
       "operations at once over at most 6 sockets; ratio: to the best rate of etcd's gateway, or to the same sessions of another checkout";
@@ -33,12 +44,14 @@ export function renderReport({ facts, results: list, sessions, grpc, bounds }: R
     const what = 'a Worker, one that asks an object, a row, another process, a row in three';
     parts.push(`The runtime's own limit: ${what}`, renderRows(boundRows(bounds)));
   }
+  const puts = (results.length > 0 ? results : deployed.plain).filter(({ kind }) => kind === 'put');
   if (puts.some(({ rowsPerPut }) => rowsPerPut.some((entry) => entry.rowsPerPut !== null))) {
     parts.push('Rows written per put, by member', renderRows(rowsPerPutRows(puts)));
   }
-  if (list.some(({ ours, rival }) => ours.cpuUsPerRequest ?? rival?.cpuUsPerRequest)) {
-    const what = 'by member; microseconds of all members for a request';
-    parts.push(`CPU: seconds used in a second of load, ${what}`, renderRows(cpuRows(list)));
+  for (const [path, list] of Object.entries({ 'deployed path': deployed.plain, front: results })) {
+    if (!list.some(({ ours, rival }) => ours.cpuUsPerRequest ?? rival?.cpuUsPerRequest)) continue;
+    const what = 'seconds used in a second of load, by member; microseconds of all for a request';
+    parts.push(`CPU at the ${path}: ${what}`, renderRows(cpuRows(list)));
   }
   return parts.join('\n\n');
 }

@@ -1,0 +1,48 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
+import { HOST } from '../../src/node/supervisor/ports.ts';
+import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
+import { leaderFirst, type System } from '../system.ts';
+
+/** The deployed shape with one member, under Miniflare. */
+export async function startOneMember(signal: AbortSignal): Promise<System> {
+  const system = await start('ours', workerEntry, ['MEMBER', 'EtcdMember'], {
+    ETCD_INITIAL_CLUSTER: 'm1=do://m1',
+    ETCD_LOG_LEVEL: 'error',
+    ALLOW_NONE_AUTHENTICATION: 'yes',
+  });
+  return { ...system, members: await leaderFirst(system.members, signal) };
+}
+
+export function startHandWritten(): Promise<System> {
+  const entry = fileURLToPath(new URL('object_worker.ts', import.meta.url));
+  return start('rival', entry, ['STORE', 'Store'], {});
+}
+
+async function start(
+  name: System['name'],
+  entry: string,
+  [binding, className]: readonly [string, string],
+  bindings: Record<string, string>,
+): Promise<System> {
+  const resourcePersistencePath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-'));
+  const script = await bundleWorker(entry);
+  const miniflare = new Miniflare(
+    convertV4MiniflareOptions({
+      ...{ script, modules: true, compatibilityDate, resourcePersistencePath, cf: false, bindings },
+      durableObjects: { [binding]: { className, useSQLite: true } },
+      // Miniflare's own Worker in front would add the same cost to both sides.
+      unsafeDirectSockets: [{ host: HOST, port: 0 }],
+    }),
+  );
+  const { origin: url } = await miniflare.unsafeGetDirectURL();
+  const stop = async () => {
+    await miniflare.dispose();
+    rmSync(resourcePersistencePath, { recursive: true, force: true });
+  };
+  return { name, members: [{ name: 'm1', url, pid: null }], stop };
+}
