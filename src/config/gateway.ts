@@ -22,7 +22,7 @@ export const gatewayLimits = {
   /** Members whose times differ by no more share the reads. In one location it is 2 ms. */
   equallyNearMs: 5,
   /**
-   * So many calls in a row must contradict the table of round trips before their time replaces it.
+   * So many calls in a row must contradict the table of round trips before its first choice loses.
    * The first one may have started the member, and the second one may have met an election.
    */
   timedCallsMin: 4,

@@ -57,6 +57,16 @@ describe('real calls', () => {
     expect(fastest('AS', true, limits.timedCallsLastMs)).toEqual(['weur0']);
   });
 
+  it('try each other member only once if all are slower than the table says', () => {
+    const { fastest, record } = cluster(SPREAD);
+    record('weur0', { wayMs: 400, confirmMs: 87 });
+    for (const member of ['enam1', 'apac2']) {
+      expect(fastest('AS')).toContain(member);
+      record(member, { wayMs: 500, confirmMs: 87 }, 1);
+    }
+    expect(fastest('AS')).toEqual(['weur0']);
+  });
+
   it('do not count a single slow one', () => {
     const { fastest, record } = cluster(SPREAD);
     record('weur0', { wayMs: 140, confirmMs: 90 });

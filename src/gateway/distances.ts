@@ -46,16 +46,28 @@ export class Distances {
     { from, confirms }: { readonly from: Place; readonly confirms: boolean },
     nowMs: number,
   ): readonly string[] {
-    const timesMs = members.map((member) => {
+    const tabled = members.flatMap((member) => {
       const host = layout.hosts.get(member);
-      if (host === undefined) return Number.NaN;
-      const wayMs = this.#ways.correct(member, roundTripMs(from, host, {}), nowMs);
-      if (!confirms) return wayMs;
-      return wayMs + this.#confirmations.correct(member, confirmMs(host, member, layout), nowMs);
+      if (host === undefined) return [];
+      const wayMs = roundTripMs(from, host, {});
+      const indexMs = confirms ? confirmMs(host, member, layout) : 0;
+      return [{ member, wayMs, indexMs, ms: wayMs + indexMs }];
     });
-    const mostMs = Math.min(...timesMs.filter(Number.isFinite)) + limits.equallyNearMs;
-    return members.filter((_, i) => (timesMs[i] ?? Number.NaN) <= mostMs);
+    const firstChoice = least(tabled);
+    const corrected = tabled.map(({ member, wayMs, indexMs }) => {
+      // All members may be slower than the table says. Then each of the others costs only one call.
+      const callsMin = firstChoice.includes(member) ? limits.timedCallsMin : 1;
+      const way = this.#ways.correct(member, wayMs, callsMin, nowMs);
+      const index = confirms ? this.#confirmations.correct(member, indexMs, callsMin, nowMs) : 0;
+      return { member, ms: way + index };
+    });
+    return least(corrected);
   }
+}
+
+function least(times: readonly { readonly member: string; readonly ms: number }[]): string[] {
+  const mostMs = Math.min(...times.map(({ ms }) => ms)) + limits.equallyNearMs;
+  return times.filter(({ ms }) => ms <= mostMs).map(({ member }) => member);
 }
 
 /** By the table. If the leader is unknown, this is the mean over all that may lead. */
@@ -86,9 +98,9 @@ class Samples {
   }
 
   /** The least of the latest times, because a start, a queue or an election only adds to a time. */
-  correct(member: string, tableMs: number, nowMs: number): number {
+  correct(member: string, tableMs: number, callsMin: number, nowMs: number): number {
     const timesMs = this.#of(member, nowMs);
-    if (timesMs.length < limits.timedCallsMin) return tableMs;
+    if (timesMs.length < callsMin) return tableMs;
     const measuredMs = Math.min(...timesMs);
     const marginMs = Math.max(limits.tableErrorMs, limits.tableErrorShare * tableMs);
     return Math.abs(measuredMs - tableMs) > marginMs ? measuredMs : tableMs;

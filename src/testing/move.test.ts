@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { ANONYMOUS } from '../api/call.ts';
 import { newcomerUrl } from '../api/placement/move_plan.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
 import { must } from '../lib/assert.ts';
@@ -173,6 +174,10 @@ it('a majority that has moved also leads', async () => {
   await cluster.finishUnderWrites();
   expect(await cluster.urls()).toEqual(['do://m3', ...at('oc', 4, 5)]);
   expect(await cluster.leader()).toMatch(/^oc-/);
+  // The gateway now has a choice of locations, so members report the time of a read.
+  const member = cluster.object('m3').stub(cluster.site.openGateway().isolate);
+  const reply = await member.call('/v3/kv/range', '{"key":"AA=="}', ANONYMOUS);
+  expect(reply).toMatchObject({ status: 200, servedMs: expect.any(Number) });
 });
 
 it('moves the lone member of a named cluster, which can still be changed and deleted', async () => {
@@ -190,6 +195,15 @@ it('moves the lone member of a named cluster, which can still be changed and del
   expect(copy.status).toBe(201);
   expect((await cluster.fetch('', { method: 'DELETE' })).status).toBe(204);
   expect(cluster.site.objectsOf('shop').map(({ storedBytes }) => storedBytes)).toEqual([0, 0]);
+});
+
+it('a downgrade ends a move, and refuses the next one', async () => {
+  const cluster = await new Moving({}).started();
+  await cluster.begin('oc');
+  await cluster.call('maintenance/downgrade', { action: 'ENABLE', version: '3.4' });
+  await cluster.wait(2_000);
+  expect(await cluster.urls()).toEqual(['do://m1']);
+  expect((await cluster.begin('oc')).message).toMatch(/earlier release/);
 });
 
 it('refuses a plan that cannot work', async () => {
