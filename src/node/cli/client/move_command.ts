@@ -86,6 +86,7 @@ async function begin(
   const wish = { location, onlyMajority: line.isOn('majority'), isForced: line.isOn('force') };
   const plan = planMove(cluster, wish);
   for (const text of describeMove(cluster, plan)) out.line(text);
+  out.flush();
   if (line.isOn('dry-run')) return false;
   if (plan.replaced.length === 0) {
     if (plan.leader !== null) await etcd.maintenance.moveLeader(plan.leader.id);
@@ -136,6 +137,7 @@ async function follow(
       const text = wordsFor(step) ?? shown;
       if (text !== shown) out.line(text);
       shown = text;
+      out.flush();
       await act?.(step);
       lastMs = Date.now() + PATIENCE_MS;
     } catch (error) {
