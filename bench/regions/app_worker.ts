@@ -70,8 +70,11 @@ async function serve(request: Request, env: Env, context: ExecutionContext): Pro
   return Response.json({ ms, sources, callsBefore, calls } satisfies ReadsDone);
 }
 
+const answer: typeof serve = (...args) =>
+  serve(...args).catch((error: unknown) => new Response(String(error), { status: 500 }));
+
 type Wrapped = Parameters<typeof withConditions>[0];
-const wrapped = withConditions({ default: { fetch: serve }, EtcdMember: Member } as Wrapped);
+const wrapped = withConditions({ default: { fetch: answer }, EtcdMember: Member } as Wrapped);
 const { default: worker, EtcdMember } = wrapped;
 
 export { EtcdMember, worker as default };

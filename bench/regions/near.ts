@@ -70,16 +70,18 @@ export async function measureNear(
   }
 }
 
-/** The median from each continent. It includes a request to the Worker over loopback. */
+/** The median from each continent. The Worker measures its call. */
 async function measureObject(signal: AbortSignal): Promise<Map<string, string>> {
   const layout = { name: 'one object', worker: 'object_worker.ts', locations: ['weur'] } as const;
-  const object = new App(await startDeployment(layout, 1, signal), signal);
+  const object = await startDeployment(layout, 1, signal);
   const measure = async (continent: string) => {
     const ms = [];
     for (let i = 0; i < farReads; i++) {
-      const startMs = performance.now();
-      await object.post('/v3/kv/range', { key: 'a' }, continent);
-      ms.push(performance.now() - startMs);
+      const headers = { 'cf-ipcontinent': continent };
+      const init = { method: 'POST', body: '{"key":"a"}', headers, signal };
+      const response = await fetch(`${object.url}/v3/kv/range`, init);
+      await response.text();
+      ms.push(Number(response.headers.get('x-call-ms')));
     }
     return [continent, median(ms)] as const;
   };

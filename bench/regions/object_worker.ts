@@ -30,7 +30,10 @@ interface Env {
 const gateway = {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { pathname } = new URL(request.url);
-    return new Response(await env.MEMBER.getByName('object').call(pathname, await request.text()));
+    const body = await request.text();
+    const startMs = Date.now();
+    const response = await env.MEMBER.getByName('object').call(pathname, body);
+    return new Response(response, { headers: { 'x-call-ms': `${Date.now() - startMs}` } });
   },
 };
 

@@ -13,9 +13,11 @@ const kvReadDollars = 0.5 / 1e6;
 
 /** The isolates start during the first bound, so that their refreshes do not come in waves. */
 const startSeconds = 10;
-const warmUpSeconds = 20;
-const countedSeconds = 20;
+const warmUpSeconds = 18;
+const countedSeconds = 18;
 const tickMs = 120;
+/** Beyond this the machine is too slow. The table then shows fewer reads, instead of timeouts. */
+const openRequestsMax = 36;
 
 /** What the objects use. The requests to the app's Worker cost the same with any store. */
 const kinds = ['requests', 'duration', 'rows_read', 'rows_written'] as const;
@@ -67,6 +69,7 @@ export async function measureReadCost(
 }
 
 async function measure(app: App, count: number, signal: AbortSignal) {
+  await create(app, count);
   const stopped = new AbortController();
   const tally = { reads: 0, hits: 0, calls: 0 };
   const load = offer(app, count, tally, stopped.signal);
@@ -90,20 +93,42 @@ async function measure(app: App, count: number, signal: AbortSignal) {
   }
 }
 
+/** The names of the isolates in each continent. */
+function isolatesOf(count: number): (readonly [continent: string, names: string[]])[] {
+  return Object.keys(continents).map((continent, i, { length: places }) => {
+    const length = Math.ceil((count - i) / places);
+    return [continent, Array.from({ length }, (_, n) => `${count} ${continent} ${n}`)];
+  });
+}
+
+/** A new gateway takes milliseconds for its first request, and here all share one thread. */
+async function create(app: App, count: number): Promise<void> {
+  const inContinent = async ([continent, names]: readonly [string, string[]]) => {
+    for (let first = 0; first < names.length; first += 50) {
+      const isolates = names.slice(first, first + 50);
+      await app.read(continent, { isolates, key: `${FLAGS}0`, isConcurrent: true, options });
+    }
+  };
+  await Promise.all(isolatesOf(count).map(inContinent));
+}
+
 /** Sends the reads on time, whether earlier ones have ended or not. @throws if one fails */
 async function offer(app: App, count: number, tally: Tally, stopped: AbortSignal): Promise<void> {
-  const places = Object.keys(continents);
+  const places = isolatesOf(count);
   const prng = seededPrng(count);
   const length = (readsPerSecond * tickMs) / 1_000 / places.length;
   const startMs = performance.now();
   const sent: Promise<void>[] = [];
+  let open = 0;
   for (let tick = 1; !stopped.aborted; tick++) {
     const started = Math.min(1, (tick * tickMs) / (startSeconds * 1_000));
-    for (const [i, continent] of places.entries()) {
-      const own = Math.ceil((count - i) / places.length);
-      const pick = () => `${count} ${continent} ${Math.floor(prng.next() * own * started)}`;
+    for (const [continent, names] of places) {
+      if (open >= openRequestsMax) continue;
+      open++;
+      const pick = () => names[Math.floor(prng.next() * names.length * started)] ?? '';
       const reads = { isolates: Array.from({ length }, pick), key: FLAGS, isConcurrent: true };
       const done = app.read(continent, { ...reads, options }).then(({ sources, calls }) => {
+        open--;
         tally.reads += sources.length;
         tally.hits += sources.filter((source) => source === 'isolate').length;
         tally.calls = Math.max(tally.calls, calls);
