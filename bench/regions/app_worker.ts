@@ -1,4 +1,5 @@
 import { Etcd, type EtcdOptions, type View } from '../../src/client/index.ts';
+import { usageLimits } from '../../src/config/prices.ts';
 import { createGateway, type Env, type Gateway, EtcdMember as Member } from '../../src/index.ts';
 import { withConditions } from '../../src/node/conditions/with_conditions.ts';
 
@@ -48,8 +49,21 @@ function isolateOf(name: string, env: Env): Isolate {
   return isolate;
 }
 
+/** Objects report the usage that they have saved, which may be older than a whole run. */
+async function withPresentUsage(scrape: () => Promise<Response>): Promise<Response> {
+  const { saveMs } = usageLimits;
+  Object.assign(usageLimits, { saveMs: 0 });
+  try {
+    return await scrape();
+  } finally {
+    Object.assign(usageLimits, { saveMs });
+  }
+}
+
 async function serve(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
-  if (!request.url.endsWith('/app')) return isolateOf('', env).gateway.fetch(request, env, context);
+  const pass = () => isolateOf('', env).gateway.fetch(request, env, context);
+  if (request.url.endsWith('/metrics')) return withPresentUsage(pass);
+  if (!request.url.endsWith('/app')) return pass();
   const { isolates, key, isUnique, isConcurrent, keepsView, options } =
     (await request.json()) as Reads;
   const callsBefore = calls;
