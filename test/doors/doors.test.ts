@@ -6,9 +6,9 @@ import { freeFirstPort } from '../e2e/cluster.ts';
 import type { WatchTransport } from '../system/doors/door.ts';
 import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';
 import { prefixRange } from '../system/keys.ts';
-import { PATIENCE_MS } from '../system/patience.ts';
+import { eventually, PATIENCE_MS } from '../system/patience.ts';
 import { type Call, USUAL, type Visitor } from './call.ts';
-import { DOORS, nearReads } from './doors.ts';
+import { atMember, DOORS, nearReads } from './doors.ts';
 import { CALLER_RULES, LIMIT_RULES, type Situation } from './rules.ts';
 import { OPERATOR_TOKEN, Site } from './site.ts';
 
@@ -116,7 +116,12 @@ async function faultOf(call: Call, { refuses, refusal, input, isBurst }: Situati
 
 function transportsOf(site: Site): [string, WatchTransport][] {
   const { grpc, client: _, ...others } = WATCH_TRANSPORTS;
-  return Object.entries(site.name === 'start' ? { grpc, 'gRPC again': grpc } : others);
+  if (site.name === 'start') return Object.entries({ grpc, 'gRPC again': grpc });
+  const pinned = (['http', 'webSocket'] as const).map((name): [string, WatchTransport] => [
+    `${name} at a member`,
+    (target, options) => others[name](atMember(target), options),
+  ]);
+  return [...Object.entries(others), ...pinned];
 }
 
 /** Opens a watch by each transport, revokes the right, and writes a key that they watch. */
@@ -124,6 +129,7 @@ async function checkRevocation(site: Site, { visitor, revoke, watchesGoOn }: Sit
   const key = `app/watched/${crypto.randomUUID()}`;
   // The front shares equal watches of gRPC: the visitor must not live on the one of root.
   if (site.name === 'start') await watch(WATCH_TRANSPORTS.grpc, site.rootOf(visitor), key);
+  else await untilReplicaServes(site, visitor);
   const watches = await Promise.all(
     transportsOf(site).map(async ([name, open]) => {
       return { name, responses: await watch(open, visitor, key) };
@@ -138,6 +144,14 @@ async function checkRevocation(site: Site, { visitor, revoke, watchesGoOn }: Sit
     faults.push(`${name}: the open watch ${isServed ? 'gets an event' : 'ends'}`);
   }
   return faults;
+}
+
+/** A member takes the watches while the replica loads. */
+function untilReplicaServes(site: Site, visitor: Visitor): Promise<void> {
+  return eventually('V6', async () => {
+    await watch(WATCH_TRANSPORTS.webSocket, site.rootOf(visitor), 'none/');
+    return (await site.replicaSockets(visitor)) > 0 ? null : 'no replica takes a watch';
+  });
 }
 
 async function checkHistory(site: Site, { visitor, input, history = 0 }: Situation) {

@@ -1,4 +1,5 @@
 import { type Freshness, takesFreshness } from '../../src/api/freshness.ts';
+import type { Target } from '../system/doors/door.ts';
 import type { OpenDoor, Visitor } from './call.ts';
 import {
   connectProtocol,
@@ -29,6 +30,10 @@ export const DOORS: Record<string, Door> = {
   'gRPC-Web': { shape: 'deployed', open: grpcWeb, isNear: true },
   WebSocket: { shape: 'deployed', open: webSocket },
   'server-sent events': { shape: 'deployed', open: events },
+  'server-sent events, at a member': {
+    shape: 'deployed',
+    open: (visitor) => events(atMember(visitor)),
+  },
   'keys at URLs': { shape: 'deployed', open: keysAtUrls, isNear: true },
   v2: { shape: 'deployed', open: v2, needsOperator: ({ cluster }) => cluster !== null },
   'operator routes': { shape: 'deployed', open: operatorRoutes, needsOperator: () => true },
@@ -36,6 +41,11 @@ export const DOORS: Record<string, Door> = {
   'keys at URLs, by the front': { shape: 'start', open: keysAtUrls, isNear: true },
   gRPC: { shape: 'start', open: grpc, isNear: true },
 };
+
+/** Otherwise the gateway takes a watch to a replica. */
+export function atMember<T extends Target>(target: T): T {
+  return { ...target, member: target.member ?? 'm1' };
+}
 
 /** The reads of a door, with a freshness. */
 export function nearReads({ open }: Door, visitor: Visitor, freshness: Freshness): OpenDoor {

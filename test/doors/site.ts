@@ -6,6 +6,7 @@ import { create } from '@bufbuild/protobuf';
 import { SignJWT } from 'jose';
 import type { ClusterRevision } from '../../src/api/freshness.ts';
 import { Maintenance, type StatusResponse } from '../../src/api/gen/rpc_pb.ts';
+import { readCost } from '../../src/browse/cost.ts';
 import { must } from '../../src/lib/assert.ts';
 import { utf8 } from '../../src/lib/bytes.ts';
 import { seededPrng } from '../../src/lib/prng.ts';
@@ -56,7 +57,10 @@ export class Site {
     const plan = { ...planOf(1, seededPrng(1)), size: 1, hasGrpc: true, backup: 'bucket' } as const;
     const log = (line: string) => void this.output.push(line);
     const directory = this.#directory;
-    this.#shape = new SHAPES[name]({ plan, checkout, directory, port, env, log, crashed: log });
+    // Watches and near reads that name no member go to a replica.
+    const own = name === 'deployed' ? { ...env, EDGETCD_REPLICAS: 'oc' } : env;
+    const options = { plan, checkout, directory, port, env: own, log, crashed: log };
+    this.#shape = new SHAPES[name](options);
   }
 
   get anonymous(): Visitor {
@@ -133,6 +137,13 @@ export class Site {
     const onLine = (line: string) => void this.output.push(line);
     this.#learner = new Program({ name: 'm2', args, env, cwd: checkout, onLine });
     return caughtUp({ ...visitor, url: localUrl(port), grpc: `127.0.0.1:${port}` });
+  }
+
+  /** The sockets and streams at the replicas of the visitor's cluster. */
+  async replicaSockets(visitor: Visitor): Promise<number> {
+    const root = this.rootOf(visitor);
+    const response = await fetch(`${clusterUrl(root)}/metrics`, { headers: headersOf(root) });
+    return readCost(await response.text()).replicas.reduce((sum, each) => sum + each.sockets, 0);
   }
 
   /** The first revision of the visitor's cluster. */
