@@ -3,6 +3,7 @@ import { ANONYMOUS } from '../api/call.ts';
 import { newcomerUrl } from '../api/placement/move_plan.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
 import { must } from '../lib/assert.ts';
+import { ALL_CASES } from '../lib/cases.test-util.ts';
 import { NamedClusterSite, reliable } from './named_clusters.test-util.ts';
 
 const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
@@ -104,7 +105,7 @@ class Moving {
 const at = (location: string, ...numbers: number[]) =>
   numbers.map((n) => `do://${location}-${n}?location=${location}`);
 
-it('moves twice without a failed write, and each door finds the members', async () => {
+it.runIf(ALL_CASES)('moves twice under writes, and each door finds the members', async () => {
   const cluster = await new Moving(THREE).started();
   await cluster.call('kv/put', { key_utf8: 'large', value_utf8: 'x'.repeat(200_000) });
   await cluster.begin('oc');
@@ -138,7 +139,7 @@ it('moves twice without a failed write, and each door finds the members', async 
   expect(metrics.match(/^edgetcd_member_info.*location="enam"/gm)).toHaveLength(3);
 });
 
-it('continues without any request, although leaders and newcomers crash', async () => {
+it.runIf(ALL_CASES)('continues without any request, although members crash', async () => {
   const cluster = await new Moving(THREE).started();
   await cluster.begin('oc');
   for (let round = 0; round < 8; round++) {
