@@ -8,6 +8,7 @@ import { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/lib/assert.ts';
 import { textOf } from '../../src/lib/bytes.ts';
 import { hasDatabase } from '../../src/member/platform/object_name.ts';
+import type { PoolSize } from '../../src/member/replica_pool/pool_size.ts';
 import { Sql, type SqlBackend } from '../../src/storage/sql.ts';
 import { base64, unbase64, until, untilWritable } from './client.ts';
 
@@ -16,14 +17,17 @@ const MINUTE: Freshness = { maxStalenessMs: 60_000 };
 
 /** The object of a replica, called as the gateway calls it. */
 class Replica {
-  readonly #name: string;
+  readonly #place: string;
+  readonly #cluster: string | undefined;
 
   constructor(place: string, cluster?: string) {
-    this.#name = `edgetcd${cluster ? `/clusters/${cluster}` : ''}/replicas/${place}`;
+    this.#place = place;
+    this.#cluster = cluster;
   }
 
   get object() {
-    return env.MEMBER.getByName(this.#name);
+    const path = this.#cluster ? `/clusters/${this.#cluster}` : '';
+    return env.MEMBER.getByName(`edgetcd${path}/replicas/${this.#place}`);
   }
 
   call(key: string, freshness?: Freshness, token: string | null = null): Promise<CallReply> {
@@ -40,6 +44,16 @@ class Replica {
     );
     const value: string | undefined = JSON.parse(body).kvs?.[0]?.value;
     return { value: value === undefined ? null : unbase64(value), ...provenance };
+  }
+
+  /** Loads this first replica, and enlarges its pool as load would. @returns the second one */
+  async addSecond(): Promise<Replica> {
+    await this.read('any', { maxStalenessMs: 0 });
+    const size: PoolSize = { count: 2, extent: 2, lowSinceMs: null };
+    await runInDurableObject(this.object, (_, { storage }) => {
+      storage.sql.exec("INSERT OR REPLACE INTO meta VALUES ('pool', ?)", JSON.stringify(size));
+    });
+    return new Replica(this.#place.replace(/0$/, '1'), this.#cluster);
   }
 
   hasRows(): Promise<boolean> {
@@ -124,7 +138,8 @@ describe.concurrent('a replica', () => {
     expect((await replica.read('flag', { minRevision })).value).toBe('new');
     for (const value of ['large/1', 'large/2']) await deployment.put(value).value(large + value);
     await deployment.put('flag').value('newer');
-    expect((await new Replica('oc/1').read('flag', { maxStalenessMs: 0 })).value).toBe('newer');
+    const second = await replica.addSecond();
+    expect((await second.read('flag', { maxStalenessMs: 0 })).value).toBe('newer');
     await deployment.put('flag').value('newest');
     expect((await replica.read('flag')).value).toBe('newest');
     const put = await replica.object.call('/v3/kv/put', '{"key":"YQ=="}', ANONYMOUS);
@@ -133,7 +148,8 @@ describe.concurrent('a replica', () => {
 
   it('sends each event once, through a parent that was evicted', async () => {
     const etcd = await createCluster('tree');
-    const [first, second] = [new Replica('enam/0', 'tree'), new Replica('enam/1', 'tree')];
+    const first = new Replica('enam/0', 'tree');
+    const second = await first.addSecond();
     await etcd.put('a').value('before');
     const watcher = await second.watch('a');
     await etcd.put('a').value('1');
@@ -191,19 +207,19 @@ describe.concurrent('a replica', () => {
 
   it('deletes its rows when the cluster is gone, and loads the next of that name', async () => {
     await (await createCluster('again')).put('key').value('first');
-    const [first, second] = [new Replica('weur/0', 'again'), new Replica('weur/1', 'again')];
+    const first = new Replica('weur/0', 'again');
+    const second = await first.addSecond();
     const watcher = await second.watch('key');
     await deployment.clusters.delete('again');
     expect((await first.call('key', { maxStalenessMs: 0 })).retry).toBe(true);
     await watcher.expect('created', 'closed');
     expect([await first.hasRows(), await second.hasRows()]).toEqual([false, false]);
     await (await createCluster('again')).put('key').value('second');
-    expect((await second.read('key', MINUTE)).value).toBe('second');
+    expect((await first.read('key', MINUTE)).value).toBe('second');
   });
 
   it.each([
     ['eeur/0', undefined, 'do not allow'],
-    ['oc/8', undefined, 'do not allow'],
     ['oc/0', 'missing', 'does not exist'],
   ])('writes no row as %s of %s', async (place, cluster, reason) => {
     const replica = new Replica(place, cluster);
