@@ -80,6 +80,8 @@ class HistoryChecker {
     for (const call of this.#history.calls) {
       const { method, result } = call;
       if (!(result instanceof CallError) || result.isMemberGone) continue;
+      // The client has repeated a write whose result was too large for the record of its key.
+      if (result.message.endsWith('is lost: it was too large to keep')) continue;
       const codes = [...anywhere, Code.resourceExhausted, ...(expected.get(method) ?? [])];
       holds(codes.includes(result.code), 'Y2', () => `${describe(call)} was valid`);
     }
