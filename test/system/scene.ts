@@ -22,6 +22,7 @@ import { NearReads } from './near_reads.ts';
 import { attempt, eventually, insist } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
+import { ViewReads } from './view_reads.ts';
 import { visit } from './visitor.ts';
 import { Watcher, type WatcherOptions } from './watcher.ts';
 import { type Client, LEASE_SECONDS_MAX, Workload } from './workload.ts';
@@ -43,6 +44,7 @@ export class Scene {
   readonly history: History;
   readonly workload: Workload;
   readonly nearReads: NearReads;
+  readonly viewReads: ViewReads;
   /** The watchers of all keys. */
   readonly watchers: readonly Watcher[];
   readonly #fail: (error: unknown) => void;
@@ -60,6 +62,7 @@ export class Scene {
     this.history.compactRevision = replay.revision > 1 ? replay.revision : -1;
     this.workload = new Workload(this.history, prng, site.plan.valueBytesMax);
     this.nearReads = new NearReads(site, this.history);
+    this.viewReads = new ViewReads(site);
     this.watchers = site.plan.watches.map((transport, i) => {
       const flags = { prevKv: chance(prng, 0.6), fragment: chance(prng, 0.4) };
       const target = site.target(i % site.plan.size);
@@ -120,6 +123,7 @@ export class Scene {
       loop(300, useLease),
       loop(2_000, () => this.makeRoom(pick(this.prng, this.site.members))),
       this.nearReads.run(signal).catch(this.#fail),
+      this.viewReads.run(signal).catch(this.#fail),
     ];
     if (plan.hasPresence) {
       loops.push(
@@ -235,6 +239,7 @@ export class Scene {
     await this.close();
     checkHistory(this.history, this.replay);
     this.nearReads.check(this.replay);
+    this.viewReads.check(this.replay);
   }
 
   async close(): Promise<void> {

@@ -95,7 +95,14 @@ export function connect(
   });
 }
 
-function kvOf({ keyBytes, valueBytes, createRevision, modRevision, version, lease }: KeyValue) {
+export function kvOf({
+  keyBytes,
+  valueBytes,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+}: KeyValue) {
   return {
     key: keyBytes,
     value: valueBytes,
