@@ -40,7 +40,7 @@ export interface Plan {
   readonly hasAuth: boolean;
   /** Clients and peers need certificates, which are renewed before each event. */
   readonly hasTls: boolean;
-  /** Replicas serve the near reads. They need all members in one deployment. */
+  /** Replicas serve near reads and watches. They need all members in one deployment. */
   readonly hasReplicas: boolean;
   readonly sleeps: boolean;
   /** Rare, because a restored lease of a presence takes 20 seconds to end. */

@@ -65,7 +65,9 @@ export class Scene {
     this.viewReads = new ViewReads(site);
     this.watchers = site.plan.watches.map((transport, i) => {
       const flags = { prevKv: chance(prng, 0.6), fragment: chance(prng, 0.4) };
-      const target = site.target(i % site.plan.size);
+      // The gateway takes a watch that names no member to a replica.
+      const isPinned = !site.plan.hasReplicas || i % 2 === 1;
+      const target = site.target(i % site.plan.size, 'user', isPinned);
       const isSlow = i > 0 && chance(prng, 0.4);
       return this.watch({ transport, target, request: { ...prefixRange(ALL), ...flags }, isSlow });
     });

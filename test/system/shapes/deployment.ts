@@ -43,9 +43,10 @@ export class Deployment extends Shape {
     return this.options.plan.hasGrpc ? this.#bridge : null;
   }
 
-  /** The platform resets the object. */
-  kill(member: number): Promise<void> {
-    return this.#send({ reset: memberName(member) });
+  /** The platform resets the object, and that of the replica together with the first member's. */
+  async kill(member: number): Promise<void> {
+    if (member === 0) await this.#send({ reset: 'replicas/oc/0' });
+    await this.#send({ reset: memberName(member) });
   }
 
   setLinks(fault: { member: number; kind: LinkFault } | null): Promise<void> {

@@ -8,7 +8,7 @@ export interface Faults {
   link: { readonly member: string; readonly kind: LinkFault } | null;
   /** The share of the gateway's calls that fail. */
   errorShare: number;
-  /** A member whose object the platform resets at once. */
+  /** A member or a replica whose object the platform resets at once. */
   reset: string;
 }
 
@@ -74,7 +74,7 @@ export function withFaults(worker: WorkerModule): WorkerModule {
       const own = ctx.id.name ?? '';
       const linked = intercept(env, async (call, method, peer) => {
         // The directory of named clusters is no peer.
-        if (method !== 'fetch' && method !== 'raft') return call();
+        if (!['fetch', 'raft', 'feed', 'push'].includes(method)) return call();
         const delay = () => delayBetween(own, peer);
         await pass(delay());
         const result = await call();
