@@ -48,6 +48,13 @@ class Site extends NamedClusterSite {
     return response;
   }
 
+  /** Lets the first replica load. On a busy machine a member would take the first watches. */
+  async load(): Promise<this> {
+    await this.fetch(`${ROOM}/v3/keys/a`, { headers: { 'x-edgetcd-max-staleness': '1' } });
+    await this.clock.advance(2 * poolLimits.refusedMs);
+    return this;
+  }
+
   /** Fills the first replica with sockets that watch nothing. */
   async crowd(): Promise<void> {
     for (let i = 0; i < poolLimits.namedSockets; i++) {
@@ -81,7 +88,7 @@ const until = (events: readonly string[], expected: readonly string[]) =>
 
 describe('a second replica', () => {
   it('takes the sockets beyond the first, and outlives it only as long as they do', async () => {
-    const site = await founded();
+    const site = await (await founded()).load();
     await site.crowd();
     const page = site.connect();
     const events = await eventsOf(page, 'news/');
@@ -100,7 +107,7 @@ describe('a second replica', () => {
   });
 
   it('is deleted with its cluster', async () => {
-    const site = await founded();
+    const site = await (await founded()).load();
     await site.crowd();
     const events = await eventsOf(site.connect(), '');
     expect(site.stored).toEqual(['oc/0', 'oc/1']);
@@ -130,6 +137,7 @@ it('the bill includes a replica, but neither wakes nor creates one', async () =>
   const site = await founded();
   expect((await site.cost()).replicas).toEqual([]);
   expect(site.calls.filter((call) => call.startsWith('replicas'))).toEqual([]);
+  await site.load();
   const watcher = await site.etcd.watch().key('a').create();
   expect((await site.cost()).replicas).toMatchObject([{ revision: 2, ageMs: expect.any(Number) }]);
   watcher.cancel();
@@ -147,7 +155,7 @@ it('the bill includes a replica, but neither wakes nor creates one', async () =>
 });
 
 it('a page that watches at a replica holds its presence at a member', async () => {
-  const site = await founded();
+  const site = await (await founded()).load();
   const events = await eventsOf(site.etcd, 'here/');
   const presence = await site.etcd.presence('here/ann');
   expect(site.calls.filter((call) => call.endsWith('fetch'))).toEqual([
@@ -159,7 +167,7 @@ it('a page that watches at a replica holds its presence at a member', async () =
 });
 
 it('the clients of a replica return at different times, and miss nothing', async () => {
-  const site = await founded();
+  const site = await (await founded()).load();
   const spreadMs = 40 * poolLimits.reconnectMsEach;
   const pages = await Promise.all(Array.from({ length: 40 }, () => eventsOf(site.connect(), 'b')));
   for (const object of site.objectsOf('room')) object.end();
