@@ -77,12 +77,16 @@ export interface CallContext {
   readonly admission?: Admission;
   /** The call is the deployment's own, so the limit on the requests of clients does not apply. */
   readonly isInternal?: boolean;
+  /** The read has left a batch, in which it passed that limit. */
+  readonly isCounted?: boolean;
   /** Set by the member, if the request has arrived by a WebSocket. */
   readonly socketId?: number;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
   /** The calls of a batch, each with its own context. */
   readonly batch?: readonly BatchedCall[];
+  /** Each call of the batch is of a Worker request of its own, which the platform bills. */
+  readonly isShared?: boolean;
 }
 
 /** The context of a call that has no token and no deadline. */

@@ -120,6 +120,19 @@ describe('a call in the batch of another request', () => {
     expect(await joined).toEqual(ok('b'));
   });
 
+  it('does not send a call of a request that ended long ago', async () => {
+    vi.useFakeTimers();
+    const batches = new CallBatches();
+    const sent = vi.fn(send);
+    void batches.call('', true, call('a'), sent);
+    vi.clearAllTimers();
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    const later = Promise.all(['b', 'c'].map((body) => batches.call('', true, call(body), sent)));
+    await vi.advanceTimersByTimeAsync(batchLimits.checkMs);
+    await later;
+    expect(sent.mock.calls.map(([, , { batch }]) => batch)).toEqual([[call('b'), call('c')]]);
+  });
+
   it('fails if the reply never arrives', async () => {
     vi.useFakeTimers();
     const batches = new CallBatches();

@@ -12,14 +12,19 @@ import { within } from '../lib/timers.ts';
 /** Sends one call to a member. @throws EtcdError if there is no reply */
 export type Send = (...call: BatchedCall) => Promise<CallReply>;
 
+/** Undefined: no member has seen the call, and the caller must send it alone. */
+type Result = BatchResult | undefined;
+
 interface Waiting {
   readonly call: BatchedCall;
-  resolve(result: BatchResult): void;
+  resolve(result: Result): void;
   reject(error: unknown): void;
 }
 
 interface Batch {
   readonly waiting: Waiting[];
+  readonly isShared: boolean;
+  readonly openedMs: number;
   isSent: boolean;
 }
 
@@ -56,14 +61,17 @@ export class CallBatches {
   /**
    * @param route equal for all calls that `send` may deliver
    * @param isShared other requests may join, because the platform keeps this one alive
-   * @returns null if the call had no effect, and must be sent alone
    */
-  call(route: string, isShared: boolean, call: BatchedCall, send: Send): Promise<BatchResult> {
+  call(route: string, isShared: boolean, call: BatchedCall, send: Send): Promise<Result> {
     const key = isShared ? `shared ${route}` : route;
-    const known = this.#open.get(key);
-    const batch = known ?? { waiting: [], isSent: false };
+    const nowMs = Date.now();
+    const open = this.#open.get(key);
+    // The platform has ended the request of an older batch. Its client may have repeated a write
+    // since then, under an idempotency key that the cluster has forgotten.
+    const known = open && nowMs - open.openedMs < batchLimits.checkMs ? open : null;
+    const batch = known ?? { waiting: [], isShared, openedMs: nowMs, isSent: false };
     const flush = () => this.#flush(key, batch, send);
-    const result = new Promise<BatchResult>((resolve, reject) => {
+    const result = new Promise<Result>((resolve, reject) => {
       batch.waiting.push({ call, resolve, reject });
     });
     if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
@@ -79,9 +87,9 @@ export class CallBatches {
     batch.isSent = true;
     if (this.#open.get(key) === batch) this.#open.delete(key);
     const { waiting } = batch;
-    this.#results(waiting, send).then(
+    this.#results(batch, send).then(
       (results) => {
-        for (const [i, { resolve }] of waiting.entries()) resolve(results[i] ?? null);
+        for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
       },
       (error) => {
         for (const { reject } of waiting) reject(error);
@@ -89,10 +97,10 @@ export class CallBatches {
     );
   }
 
-  async #results(waiting: readonly Waiting[], send: Send): Promise<readonly BatchResult[]> {
+  async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
     if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
     const batch = waiting.map(({ call }) => call);
-    const reply = await send(BATCH_PATH, '', { ...ANONYMOUS, batch });
+    const reply = await send(BATCH_PATH, '', { ...ANONYMOUS, batch, isShared });
     if (reply.retry) return batch.map(() => reply);
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
     return reply.results ?? [];

@@ -55,9 +55,13 @@ async function deliver(cluster: Cluster, to: RoutingHints, call: BatchedCall): P
   const send: Send = (...own) => callWithFailover(cluster, to, (member) => member.call(...own));
   if (!isBatched(call[0], call[1])) return send(...call);
   const route = `${to.read} ${to.confirms} ${to.mustExist} ${to.endpoint}`;
+  const startMs = Date.now();
   const result = await cluster.batches.call(route, to.isKeptAlive === true, call, send);
-  if (result === null) return send(...call);
-  return 'ticket' in result ? lateReply(cluster, result) : result;
+  if (result === undefined) return send(...call);
+  if (result !== null) return 'ticket' in result ? lateReply(cluster, result) : result;
+  const [path, body, context] = call;
+  const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
+  return send(path, body, { ...context, timeoutMs, isCounted: true });
 }
 
 /** The write has begun, so no failure may say that it had no effect. */

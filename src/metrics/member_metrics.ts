@@ -203,6 +203,8 @@ function clientMetrics(r: Registry) {
 class EventCounters {
   /** Unary calls of clients. */
   readonly calls = new Counter();
+  /** Worker requests that have shared the call of another one. */
+  readonly joinedRequests = new Counter();
   /** Streams that clients opened, over any transport. */
   readonly streams = new Counter();
   /** Messages that clients sent on sockets. */

@@ -18,6 +18,7 @@ export const EVENTS = [
 /** What a member counts of the things that the platform bills. */
 export const COUNTS = [
   ...EVENTS,
+  'joinedRequests',
   'rowsRead',
   'rowsWritten',
   'activeSeconds',
@@ -65,7 +66,7 @@ export function usageOf(counts: Counts): Usage {
   const messages = counts.stream_frame + counts.raft_frame;
   const { socketMessagesPerRequest, objectGigabytes, monthSeconds } = billing;
   return {
-    worker: fromClients,
+    worker: fromClients + counts.joinedRequests,
     requests: fromClients + others + messages / socketMessagesPerRequest,
     duration: counts.activeSeconds * objectGigabytes,
     rows_read: counts.rowsRead,

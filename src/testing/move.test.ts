@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { ANONYMOUS } from '../api/call.ts';
+import { ANONYMOUS, BATCH_PATH } from '../api/call.ts';
 import { newcomerUrl } from '../api/placement/move_plan.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
 import { must } from '../lib/assert.ts';
@@ -179,6 +179,8 @@ it('a majority that has moved also leads', async () => {
   const member = cluster.object('m3').stub(cluster.site.openGateway().isolate);
   const reply = await member.call('/v3/kv/range', '{"key":"AA=="}', ANONYMOUS);
   expect(reply).toMatchObject({ status: 200, servedMs: expect.any(Number) });
+  const batch = Array(2).fill(['/v3/kv/range', '{"key":"AA=="}', ANONYMOUS]);
+  expect(await member.call(BATCH_PATH, '', { ...ANONYMOUS, batch })).toHaveProperty('servedMs');
 });
 
 it('moves the lone member of a named cluster, which can still be changed and deleted', async () => {

@@ -201,8 +201,8 @@ export class Dispatcher {
   }
 
   /** Counts a request of a client. @throws EtcdError if there were too many */
-  count({ isInternal }: Pick<CallContext, 'isInternal'>): void {
-    if (!isInternal) this.member.requestLimit?.count();
+  count({ isInternal, isCounted }: Pick<CallContext, 'isInternal' | 'isCounted'>): void {
+    if (!isInternal && !isCounted) this.member.requestLimit?.count();
   }
 
   /** See `authenticate` in auth/authenticator.ts. */

@@ -155,16 +155,21 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
   async call(path: string, body: string, context: CallContext): Promise<CallReply> {
     if (!this.#isOpen) await this.#open();
+    const { batch } = context;
     this.#meter.metrics.edge.calls.inc();
+    if (batch && context.isShared)
+      this.#meter.metrics.edge.joinedRequests.value += batch.length - 1;
     if (this.#replica) return this.#yielding(this.#replica.call(path, body, context));
     const status = await this.#lifecycle.settled(body.length);
     if (status.kind !== 'running') return unavailableReply(status);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
-    if (path !== '/v3/kv/range') return status.dispatcher.call(path, body, context);
+    const isRange = (batch?.[0]?.[0] ?? path) === '/v3/kv/range';
+    if (!isRange) return status.dispatcher.call(path, body, context);
     const startMs = status.server.membership.isSpread ? Date.now() : null;
     try {
       // The timer of the yield would hold the clock, which a read with a freshness needs.
-      const early = context.freshness && status.dispatcher.call(path, body, context);
+      const needsClock = context.freshness ?? batch?.find(([, , own]) => own.freshness);
+      const early = needsClock && status.dispatcher.call(path, body, context);
       await this.#eventLoopYield.begin();
       const reply = await (early ?? status.dispatcher.call(path, body, context));
       return startMs === null ? reply : { ...reply, servedMs: Date.now() - startMs };

@@ -173,7 +173,7 @@ export class UsageRecorder {
   /** The counts of this instance. */
   #counted(): Counts {
     const { calls, streams, streamFrames, peerRequests, peerFrames } = this.#events;
-    const { inspections, usageRequests, alarms } = this.#events;
+    const { inspections, usageRequests, alarms, joinedRequests } = this.#events;
     const { rowsRead, rowsWritten } = this.#sql.counters;
     return {
       call: calls.value,
@@ -184,6 +184,7 @@ export class UsageRecorder {
       inspect: inspections.value,
       usage: usageRequests.value,
       alarm: alarms.value,
+      joinedRequests: joinedRequests.value,
       rowsRead,
       // Setting the alarm that rang was a row, which the database does not count.
       rowsWritten: rowsWritten + alarms.value,
