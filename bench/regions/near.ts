@@ -56,7 +56,9 @@ export async function measureNear(
     for (const size of viewSizes) {
       const reads = { isolates: [`view${size}`], key: `view${size}/`, options: BOUNDED };
       const decoded = await inIsolate(app, 'OC', reads);
-      views.push([`${size}`, decoded, await inIsolate(app, 'OC', { ...reads, keepsView: true })]);
+      // Many reads, because the first ones collect the garbage of the decoded views.
+      const kept = await inIsolate(app, 'OC', { ...reads, keepsView: true }, 3_000);
+      views.push([`${size}`, decoded, kept]);
     }
     return [
       markdown(['get in ms', 'one object', ...columns], rows),
@@ -103,11 +105,16 @@ async function atReplica(app: App, continent: string, options: ReadOptions): Pro
 }
 
 /** The mean, because the clock of a Worker counts whole milliseconds. */
-async function inIsolate(app: App, continent: string, reads: Reads): Promise<string> {
+async function inIsolate(
+  app: App,
+  continent: string,
+  reads: Reads,
+  hits = hitsPerIsolate,
+): Promise<string> {
   // The first view that an isolate keeps makes the next request another one.
   for (let i = 0; i < 2; i++)
     await until(app, continent, { ...reads, isConcurrent: true }, 'isolate');
-  const isolates = reads.isolates.flatMap((name) => Array<string>(hitsPerIsolate).fill(name));
+  const isolates = reads.isolates.flatMap((name) => Array<string>(hits).fill(name));
   const { ms, sources, callsBefore, calls } = await app.read(continent, { ...reads, isolates });
   const meanMs = ms.reduce((sum, each) => sum + each, 0) / ms.length;
   return `${meanMs.toFixed(2)} (${calls - callsBefore})${others(sources, 'isolate')}`;
