@@ -51,11 +51,19 @@ export const ANYWHERE: RoutingHints = {
 /** The gateway does not parse a body. A wrong guess only costs time. */
 const SERIALIZABLE = /"serializable"\s*:\s*true/;
 
+/**
+ * Whether a request continues as itself after another one has resolved its promise. The platform's
+ * plugin for Vitest turns that off.
+ */
+const RESUMES_IN_OWN_REQUEST =
+  typeof Cloudflare !== 'undefined' &&
+  Cloudflare.compatibilityFlags['handle_cross_request_promise_resolution'] === true;
+
 /** Where a unary call of the v3 API should go. */
 export function callDestination(request: Request, path: string, body: string): RoutingHints {
   const read = isRead(path);
   const confirms = read && !SERIALIZABLE.test(body);
-  const { isKeptAlive = false } = invocationOf(request);
+  const isKeptAlive = RESUMES_IN_OWN_REQUEST && invocationOf(request).isKeptAlive === true;
   const avoidLeader = isCpuHeavy(path);
   return { ...destinationOf(request, read), avoidLeader, shared: read, confirms, isKeptAlive };
 }
