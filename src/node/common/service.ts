@@ -12,7 +12,7 @@ type Log = Pick<Console, 'line' | 'warning'>;
  * npm forwards a terminal's Ctrl-C, so the process receives it twice within this time. A later one
  * is a second Ctrl-C.
  */
-const duplicateSignalMs = 300;
+export const duplicateSignalMs = 300;
 
 /** The first signal asks for a clean stop. A second Ctrl-C calls `kill` and ends the process. */
 export function stopSignal(console: Log, kill: () => void = () => undefined): AbortSignal {

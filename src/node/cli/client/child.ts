@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
+import { duplicateSignalMs } from '../../common/service.ts';
 
 /** Signals that end a command, and that its child gets, too. */
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -59,9 +60,13 @@ function sendTo(child: ChildProcess, signal: NodeJS.Signals, isGroup: boolean): 
   }
 }
 
-/** Resolves with the first signal that asks the program to end. */
+/** Resolves with the first signal that asks the program to end. A second Ctrl-C ends it at once. */
 export function firstSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, resolve);
+    const onSignal = (signal: NodeJS.Signals): void => {
+      setTimeout(() => process.off(signal, onSignal), duplicateSignalMs).unref();
+      resolve(signal);
+    };
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
   });
 }

@@ -43,7 +43,7 @@ async function doctor(task: Task): Promise<number> {
   // Each further request would wait for a leader until its timeout.
   if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
-  if (found.length > 1) await compareData(task, report);
+  if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
   if (isThorough) {
     const { checkThoroughly } = await import('./thorough_check.ts');
     await checkThoroughly(task, report, task.line.value('prefix', String));

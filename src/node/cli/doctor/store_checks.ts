@@ -13,7 +13,7 @@ export interface Trial {
   /** Their keys under the scratch prefix. */
   readonly keys: Namespace;
   readonly socket: Namespace;
-  /** Fires at Ctrl-C. */
+  /** Fires at Ctrl-C. It aborts no write, which could then take effect after the cleanup. */
   readonly signal: AbortSignal;
   /** To revoke at the end. */
   readonly leases: Lease[];
@@ -29,7 +29,8 @@ export const EVENT_MS = 10_000;
 export async function checkWrites({ report, keys, signal }: Trial): Promise<void> {
   const [puts, gets]: [number[], number[]] = [[], []];
   for (let i = 0; i < SAMPLES; i++) {
-    puts.push(await timed(() => keys.put('value', `${i}`, { signal })));
+    signal.throwIfAborted();
+    puts.push(await timed(() => keys.put('value', `${i}`)));
     gets.push(await timed(async () => expect(await keys.get('value'), `${i}`, 'a get')));
   }
   report.line('ok', `put: ${spread(puts)}`);
@@ -38,10 +39,11 @@ export async function checkWrites({ report, keys, signal }: Trial): Promise<void
   const created = (await Promise.all([create(), create()])).filter(({ succeeded }) => succeeded);
   expect(created.length, 1, 'the number of transactions that created one key');
   const large = 'x'.repeat(LARGE_BYTES);
-  const limits = { signal, timeoutMs: LARGE_MS };
+  const limits = { timeoutMs: LARGE_MS };
   const largeMs = await timed(async () => {
     await keys.put('large', large, limits);
-    expect((await keys.get('large').options(limits))?.length, LARGE_BYTES, 'the size of a value');
+    const value = await keys.get('large').options({ ...limits, signal });
+    expect(value?.length, LARGE_BYTES, 'the size of a value');
   });
   report.line('ok', `a transaction is atomic; 1 MB is written and read in ${msText(largeMs)}`);
 }
@@ -77,20 +79,20 @@ async function watchTimes({ keys, signal }: Trial, watched: Namespace): Promise<
   const times: number[] = [];
   for (let i = 0; i < SAMPLES; i++) {
     const write = async () => {
-      const [, event] = await Promise.all([keys.put('watched', `${i}`), next(EVENT_MS)]);
-      expect(event.kv.string(), `${i}`, 'an event');
+      await keys.put('watched', `${i}`);
+      expect((await next(EVENT_MS)).kv.string(), `${i}`, 'an event');
     };
     times.push(await timed(write));
   }
   return spread(times);
 }
 
-export async function checkLocks({ report, keys, signal, leases }: Trial): Promise<void> {
-  const first = await keys.lock('lock').acquire({ signal, timeoutMs: EVENT_MS });
+export async function checkLocks({ report, keys, leases }: Trial): Promise<void> {
+  const first = await keys.lock('lock').acquire({ timeoutMs: EVENT_MS });
   leases.push(first.lease);
   const taken = await keys
     .lock('lock')
-    .tryAcquire({ signal })
+    .tryAcquire()
     .catch((error: unknown) => {
       if (error instanceof EtcdLockHeldError) return null;
       throw error;
@@ -98,7 +100,7 @@ export async function checkLocks({ report, keys, signal, leases }: Trial): Promi
   if (taken) leases.push(taken.lease);
   expect(taken ? 2 : 1, 1, 'the number of holders of a lock');
   const handOver = async () => {
-    const waiting = keys.lock('lock').acquire({ signal, timeoutMs: EVENT_MS });
+    const waiting = keys.lock('lock').acquire({ timeoutMs: EVENT_MS });
     const [second] = await Promise.all([waiting, first.release()]);
     leases.push(second.lease);
     expect(second.fencingToken > first.fencingToken, true, 'whether a fencing token rises');

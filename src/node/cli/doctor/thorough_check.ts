@@ -38,8 +38,15 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
   };
   const [keys, socket] = [clients.etcd.namespace(own), clients.session.namespace(own)];
   const trial: Trial = { report, keys, socket, signal: stopped.signal, leases: [], ...clients };
-  if (!(await passes(report, 'the first put', () => keys.put('first', '')))) return close();
   void firstSignal().then(() => stopped.abort(new Failure('interrupted')));
+  let isRefused = false;
+  const mayWrite = await passes(report, 'the first put', () =>
+    keys.put('first', '').then(null, (error: unknown) => {
+      isRefused = error instanceof EtcdError && error.outcome === 'none';
+      throw error;
+    }),
+  );
+  if (isRefused) return close();
   const checks: Record<string, () => Promise<void>> = {
     writes: () => checkWrites(trial),
     watches: () => checkWatches(trial),
@@ -49,7 +56,7 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
     sleep: () => checkSleep(trial),
   };
   for (const [name, check] of Object.entries(checks)) {
-    if (!stopped.signal.aborted) await passes(report, name, check);
+    if (mayWrite && !stopped.signal.aborted) await passes(report, name, check);
   }
   if (stopped.signal.aborted) report.line('FAIL', 'the check was interrupted');
   await passes(report, `removing the keys under ${own}`, () => cleanUp(trial, own));
@@ -59,7 +66,7 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
 async function checkClocksUnderLoad(task: Task, { report, keys, signal }: Trial): Promise<void> {
   let writes = 0;
   const write = async (_: unknown, i: number) => {
-    while (writes++ < WRITES_MAX) await keys.put(`load/${i}`, '', { signal });
+    while (writes++ < WRITES_MAX && !signal.aborted) await keys.put(`load/${i}`, '');
   };
   const load = Promise.allSettled(Array.from({ length: WRITERS }, write));
   try {
