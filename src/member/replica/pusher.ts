@@ -129,6 +129,11 @@ export class Pusher implements TimedTask {
     });
   }
 
+  /** After its alarm the cluster may fall asleep again before the first tick. */
+  wake(): void {
+    this.tick();
+  }
+
   sleep(): number | null {
     if (this.#subscribers.size === 0) return null;
     const due = this.#due;
@@ -177,7 +182,9 @@ export class Pusher implements TimedTask {
     for (const subscriber of this.#due) {
       const { fromIndex, sentMs, failingMs, isSending } = subscriber;
       const repeatMs = sentMs + pauseMs(subscriber, nowMs, replicaLimits.callTimeoutMs);
-      if (isSending || (failingMs !== null && nowMs < repeatMs)) continue;
+      // A clock that was set back must not prolong the pause by the whole step.
+      const isPausing = failingMs !== null && sentMs <= nowMs && nowMs < repeatMs;
+      if (isSending || isPausing) continue;
       const batch = batches.get(fromIndex) ?? batchAfter(environment, this.#source, fromIndex);
       batches.set(fromIndex, batch);
       if (batch !== null) void this.#send(subscriber, batch);
