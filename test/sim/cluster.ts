@@ -2,16 +2,18 @@ import type { MemberId } from '../../src/raft/message.ts';
 import type { MemberInfo } from '../../src/state/member_table.ts';
 import { Checkers } from './checkers/checkers.ts';
 import type { DiskImage } from './disk_image.ts';
+import { Edge } from './edge/edge.ts';
 import type { Instance } from './instance.ts';
 import { Member } from './member.ts';
 import { Network } from './network.ts';
 import type { MemberPlan } from './plan.ts';
 import type { World } from './world.ts';
 
-/** All present and former members, their network, and the checkers. */
+/** All present and former members, their network, the replicas and isolates, and the checkers. */
 export class Cluster {
   readonly checkers: Checkers;
   readonly network: Network;
+  readonly edge: Edge;
   readonly #world: World;
   readonly #members: Member[] = [];
   /** The last disk image of every member. The acknowledged entries of a lost disk still count. */
@@ -21,6 +23,7 @@ export class Cluster {
     this.#world = world;
     this.checkers = new Checkers(world, this.#images);
     this.network = new Network(world, this.checkers, () => this.#members);
+    this.edge = new Edge(world, this.network, this.checkers, () => this.#members);
     const founders = world.plan.members.map(({ id }) => infoOf(id));
     for (const plan of world.plan.members) this.#add(plan, founders);
   }
@@ -55,7 +58,7 @@ export class Cluster {
   }
 
   #add(plan: MemberPlan, founders: readonly MemberInfo[]): Member {
-    const member = new Member(this.#world, this.network, this.checkers, plan, founders);
+    const member = new Member(this.#world, this.network, this.checkers, this.edge, plan, founders);
     this.#members.push(member);
     this.#images.set(member.id, member.durable);
     return member;

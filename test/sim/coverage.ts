@@ -87,7 +87,29 @@ export const COVERAGE_KINDS = [
   'rebuildsCompared',
   'quiesced',
 ] as const;
-export type CoverageKind = (typeof COVERAGE_KINDS)[number];
+
+/** Those that only the profile `edge` produces. */
+export const EDGE_KINDS = [
+  'readsFrom member',
+  'readsFrom replica',
+  'readsFrom isolate',
+  'readsFrom stale',
+  'leasedReadsFrom member',
+  'leasedReadsFrom replica',
+  'leasedReadsFrom isolate',
+  'nearReadsDenied',
+  'floorsNotReached',
+  'writesSealed',
+  'sealsOpened',
+  'replicaSnapshots',
+  'replicaPushes',
+  'replicasHibernated',
+  'watchesRevoked',
+  'resetsInSleep',
+] as const;
+
+const ALL_KINDS = [...COVERAGE_KINDS, ...EDGE_KINDS];
+export type CoverageKind = (typeof ALL_KINDS)[number];
 
 /** Counts by kind, summed over runs. */
 export class Coverage {
@@ -102,15 +124,15 @@ export class Coverage {
   }
 
   merge(other: Coverage): void {
-    for (const kind of COVERAGE_KINDS) this.add(kind, other.of(kind));
+    for (const kind of ALL_KINDS) this.add(kind, other.of(kind));
   }
 
-  /** Kinds that never happened. */
-  missing(): CoverageKind[] {
-    return COVERAGE_KINDS.filter((kind) => this.of(kind) === 0);
+  /** Those of the kinds that never happened. */
+  missing(kinds: readonly CoverageKind[]): CoverageKind[] {
+    return kinds.filter((kind) => this.of(kind) === 0);
   }
 
   table(): string {
-    return COVERAGE_KINDS.map((kind) => `${kind.padEnd(36)}${this.of(kind)}`).join('\n');
+    return ALL_KINDS.map((kind) => `${kind.padEnd(36)}${this.of(kind)}`).join('\n');
   }
 }

@@ -40,6 +40,10 @@ export class InstanceDisk implements MemberDisk {
     this.state = new InstanceStore(live, (change) => this.#change(change));
   }
 
+  get isSynced(): boolean {
+    return this.#transaction.length === 0 && this.#syncsInFlight === 0;
+  }
+
   load(): LoadedLog {
     return this.live.load();
   }
@@ -119,7 +123,7 @@ export class InstanceDisk implements MemberDisk {
    * itself.
    */
   gate(send: () => void): void {
-    if (this.#transaction.length === 0 && this.#syncsInFlight === 0) return send();
+    if (this.isSynced) return send();
     this.sync((error) => {
       if (error !== null) this.#observer.reset(error);
       else send();

@@ -1,3 +1,4 @@
+import type { Push, PushReply } from '../../src/api/feed.ts';
 import { must } from '../../src/lib/assert.ts';
 import type { MemberConfig } from '../../src/member/config/member_config.ts';
 import type { MemberEnvironment } from '../../src/member/environment.ts';
@@ -6,12 +7,15 @@ import { MemberDirectory } from '../../src/member/membership/member_directory.ts
 import { PeerStats } from '../../src/member/platform/peer_stats.ts';
 import type { Node } from '../../src/member/raft_node/node.ts';
 import type { Readiness } from '../../src/member/raft_node/readiness.ts';
+import type { Dispatcher } from '../../src/member/rpc/dispatch.ts';
 import type { EtcdServer } from '../../src/member/server/etcd_server.ts';
 import type { MemberId, Message } from '../../src/raft/message.ts';
 import type { PersistBatch } from '../../src/raft/ready.ts';
 import type { DiskImage } from './disk_image.ts';
+import type { ReplicaSite } from './edge/replica.ts';
 import { type InstanceOwner, ObjectInstance, type Timer } from './object_instance.ts';
 import type { Observer } from './observer.ts';
+import { dispatcherOf, type ServingInstance } from './serving.ts';
 import type { Detail } from './trace.ts';
 import type { World } from './world.ts';
 
@@ -21,6 +25,7 @@ export interface InstanceMember extends InstanceOwner {
   readonly number: number;
   readonly config: MemberConfig;
   readonly identity: ClusterIdentity;
+  readonly site: Pick<ReplicaSite, 'push'>;
 }
 
 /** The code that an instance runs: the complete member, or in plain runs only its node. */
@@ -31,7 +36,10 @@ export interface Running {
 }
 
 /** One life of a member: its code and its environment. */
-export class Instance extends ObjectInstance<InstanceMember> implements MemberEnvironment {
+export class Instance
+  extends ObjectInstance<InstanceMember>
+  implements MemberEnvironment, ServingInstance
+{
   readonly links: MemberEnvironment['links'];
   readonly config: MemberConfig;
   readonly identity: ClusterIdentity;
@@ -42,6 +50,7 @@ export class Instance extends ObjectInstance<InstanceMember> implements MemberEn
   readonly epoch: number;
   readonly #observer: Observer;
   #running: Running | null = null;
+  #dispatcher: Dispatcher | null = null;
   #alarm: Timer | null = null;
 
   constructor(
@@ -79,8 +88,15 @@ export class Instance extends ObjectInstance<InstanceMember> implements MemberEn
     return must(this.#running?.runtime, 'there is only a node here');
   }
 
+  get dispatcher(): Dispatcher {
+    this.#dispatcher ??= dispatcherOf(this);
+    return this.#dispatcher;
+  }
+
   /** Builds the member from rows and starts it. */
   start(build: () => Running): void {
+    // Pushes continue in promises that no call awaits.
+    if (this.world.plan.edge) this.track(new Promise(() => {}));
     this.step('starts', null, () => {
       this.#running = build();
       this.#observer.started(this);
@@ -88,7 +104,6 @@ export class Instance extends ObjectInstance<InstanceMember> implements MemberEn
     });
   }
 
-  /** A client's request. As in production, it waits until the member is ready to serve. */
   serve(verb: string, detail: Detail, run: () => void, refuse: () => void): void {
     const hold = () => {
       const { readiness } = must(this.#running, 'the instance has not started yet');
@@ -102,6 +117,10 @@ export class Instance extends ObjectInstance<InstanceMember> implements MemberEn
   setAlarm(atMs: number | null): void {
     if (this.#alarm !== null) this.stopTimer(this.#alarm);
     this.#alarm = atMs === null ? null : this.startTimer(atMs, 'ticks', () => this.node.tick());
+  }
+
+  push(replica: string, push: Push): Promise<PushReply> {
+    return this.owner.site.push(this, replica, push);
   }
 
   left(): void {}

@@ -15,7 +15,7 @@ import type { DiskChange, DiskImage } from './disk_image.ts';
 import { Instance, type InstanceMember, type Running } from './instance.ts';
 import type { Network } from './network.ts';
 import type { Observer } from './observer.ts';
-import { isWhole, type MemberPlan } from './plan.ts';
+import { CLUSTER, isWhole, type MemberPlan } from './plan.ts';
 import { configOf, identityOf, VERSION_INDEX_BYTES } from './runtime.ts';
 import { SimulatedObject } from './simulated_object.ts';
 import type { World } from './world.ts';
@@ -36,6 +36,7 @@ export class Member extends SimulatedObject<Instance> implements InstanceMember 
   readonly number: number;
   readonly config: MemberConfig;
   readonly identity: ClusterIdentity;
+  readonly site: InstanceMember['site'];
   readonly #network: Network;
   readonly #observer: Observer;
   readonly #founders: readonly MemberInfo[];
@@ -44,15 +45,17 @@ export class Member extends SimulatedObject<Instance> implements InstanceMember 
     world: World,
     network: Network,
     observer: Observer,
+    site: InstanceMember['site'],
     plan: MemberPlan,
     founders: readonly MemberInfo[],
   ) {
     super(world, `m${Number(`0x${plan.id}`)}`, plan);
     this.#network = network;
     this.#observer = observer;
+    this.site = site;
     this.id = plan.id;
     this.number = Number(`0x${plan.id}`);
-    this.config = configOf(world.plan, plan.id);
+    this.config = configOf(world.plan, `${CLUSTER}/${plan.id}`);
     this.identity = identityOf(world.plan, plan.id);
     this.#founders = founders;
     if (isWhole(world.plan) || founders.length === 0) return;

@@ -6,6 +6,8 @@ import type { FaultKind } from './plan.ts';
 import { chance, exponential, pick, pickWeighted, shuffled } from './random.ts';
 import type { World } from './world.ts';
 
+const JUMP_MS = 10_000_000;
+
 /** Injects the faults of the run's plan into a cluster, at random times. */
 export class Nemesis {
   readonly #world: World;
@@ -26,6 +28,11 @@ export class Nemesis {
     return this.#cluster.members;
   }
 
+  /** A sleeping leader takes a long step forward for the time that a replica has not responded. */
+  get #jumpMsMax(): number {
+    return this.#world.plan.edge ? 5_000 : JUMP_MS;
+  }
+
   start(): void {
     this.#world.after(exponential(this.#prng, this.#world.plan.faultIntervalMs), () => {
       if (!this.#world.faulty) return;
@@ -42,7 +49,7 @@ export class Nemesis {
     this.#network.healAll();
     this.#network.burstLoss = 0;
     this.#network.slow = null;
-    for (const member of this.#members) {
+    for (const member of [...this.#members, ...this.#cluster.edge.replicas]) {
       member.recoverDisk();
       for (const zombie of member.zombies) if (zombie.unfenced) zombie.kill();
       for (const instance of [member.current, ...member.zombies]) {
@@ -88,7 +95,10 @@ export class Nemesis {
         );
       case 'wallClockJump':
         coverage.add('wallClockJumps');
-        member.wallClockJumpMs += intBetween(this.#prng, -10_000_000, 10_000_000);
+        member.wallClockJumpMs += Math.min(
+          intBetween(this.#prng, -JUMP_MS, JUMP_MS),
+          this.#jumpMsMax,
+        );
         return;
       case 'transfer':
         return this.#transfer(member);

@@ -264,12 +264,11 @@ export class Network {
 
   #loses(from: MemberId, to: MemberId): boolean {
     const { plan, prng, coverage, faulty } = this.#world;
-    if (!faulty) return false;
-    if (this.#cut.has(`${from}>${to}`)) {
+    if (this.#cut.has(`${from}>${to}`) && (faulty || plan.edge !== null)) {
       coverage.add('messagesCut');
       return true;
     }
-    return chance(prng, plan.lossProbability + this.burstLoss);
+    return faulty && chance(prng, plan.lossProbability + this.burstLoss);
   }
 
   /** @param factorMax the time is multiplied by up to this factor */

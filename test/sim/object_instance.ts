@@ -3,15 +3,16 @@ import type { PersistBatch } from '../../src/raft/ready.ts';
 import { StorageLossError } from '../../src/raft/storage_loss.ts';
 import { InstanceDisk } from './disk.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
+import { type ClockPlan, localMs } from './plan.ts';
 import { CrashSignal, isInjected, SupersededSignal } from './signals.ts';
 import type { Detail } from './trace.ts';
 import { holds, Violation } from './violation.ts';
 import type { World } from './world.ts';
 
 /** The interface of the object to its instance. */
-export interface InstanceOwner {
-  readonly clockRate: number;
-  readonly clockOffsetMs: number;
+export interface InstanceOwner extends ClockPlan {
+  /** The state that survives a crash. */
+  readonly durable: DiskImage;
   wallClockMs(): number;
   /** The platform wakes the object at that time, whichever instance runs then. */
   setWakeup(atMs: number | null): void;
@@ -34,6 +35,9 @@ export interface Timer {
 
 /** The longest delay of a task in the event loop. */
 const DEFER_MAX_US = 100;
+
+/** How far the clocks of two instances of an object may be apart. */
+const CLOCK_SHIFT_MS_MAX = 5_000;
 
 /** The length of the burst of events after a pause. */
 const BURST_US = 2_000;
@@ -81,6 +85,7 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
   /** The instance crashes after this many further calls to its environment. */
   crashAfterCalls: number | null = null;
   protected readonly world: World;
+  readonly #clock: ClockPlan;
   /** The pending timers, with their times by this instance's clock. */
   readonly #timers = new Set<Timer>();
   #lastNowMs = 0;
@@ -100,6 +105,9 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
       reset: (error) => this.fatal(error),
     });
     this.prng = world.fork();
+    // The next instance may run on another machine. Other profiles keep the traces of their seeds.
+    const shiftMs = world.plan.edge ? intBetween(this.prng, 0, CLOCK_SHIFT_MS_MAX) : 0;
+    this.#clock = { clockRate: owner.clockRate, clockOffsetMs: owner.clockOffsetMs + shiftMs };
   }
 
   /** The platform's alarm has rung. */
@@ -116,6 +124,16 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
 
   get alive(): boolean {
     return this.state !== 'dead';
+  }
+
+  /** Whether the platform may evict the instance. */
+  get isIdle(): boolean {
+    return this.#timers.size === 0 && this.disk.isSynced && this.#backlog.length === 0;
+  }
+
+  /** The output gate: sends once all earlier writes are durable. A dead instance sends nothing. */
+  gate(send: () => void): void {
+    if (this.alive) this.disk.gate(send);
   }
 
   /** Tracks an asynchronous call, so that its continuations run as events of this instance. */
@@ -214,7 +232,7 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
   }
 
   databaseClockMs(): number {
-    return this.#localMs(this.world.nowUs);
+    return localMs(this.#clock, this.world.nowUs);
   }
 
   /** By this instance's clock. */
@@ -225,9 +243,9 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
 
   protected startTimer(atMs: number, verb: string, callback: () => void): Timer {
     const timer = { atMs };
-    const { clockRate, clockOffsetMs } = this.owner;
+    const { clockRate, clockOffsetMs } = this.#clock;
     let atUs = Math.ceil(((atMs - clockOffsetMs) * 1000) / clockRate);
-    while (this.#localMs(atUs) < atMs) atUs += 1;
+    while (localMs(this.#clock, atUs) < atMs) atUs += 1;
     this.#timers.add(timer);
     const { nowUs, plan } = this.world;
     const fire = () => {
@@ -294,10 +312,6 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
     this.world.note(this.name, 'ends', reason);
     this.kill();
     this.owner.ended(this);
-  }
-
-  #localMs(atUs: number): number {
-    return Math.floor((atUs * this.owner.clockRate) / 1000) + this.owner.clockOffsetMs;
   }
 
   /**

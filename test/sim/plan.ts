@@ -1,6 +1,10 @@
+import type { ReplicaPlace } from '../../src/api/placement/replicas.ts';
 import { intBetween, type Prng } from '../../src/lib/prng.ts';
 import type { MemberId } from '../../src/raft/message.ts';
 import { chance, pick, pickWeighted, shuffled } from './random.ts';
+
+/** What the names of all objects begin with. */
+export const CLUSTER = 'sim';
 
 /** The faults that a run can inject. */
 export const FAULT_KINDS = [
@@ -35,10 +39,11 @@ export const PROFILES = [
   'auth',
   'v2',
   'counters',
+  'edge',
 ] as const;
 export type Profile = (typeof PROFILES)[number];
 
-/** Most runs exercise the core, on which everything else depends. */
+/** Most runs exercise the core, on which everything else depends. No seed chooses `edge`. */
 const PROFILE_WEIGHTS = [
   ['plain', 5],
   ['membership', 3],
@@ -82,6 +87,22 @@ export interface Plan {
   readonly oldSockets: boolean;
   /** A member's clock does not pass a pending timer, as on the platform. Locally it does. */
   readonly timersHoldClock: boolean;
+  /** Null in all profiles but `edge`. */
+  readonly edge: EdgePlan | null;
+}
+
+export interface EdgePlan {
+  readonly replicas: readonly ReplicaPlan[];
+  readonly isolates: readonly ClockPlan[];
+  /** The mean time that a call between continents takes more, each way. */
+  readonly distanceMs: number;
+  /** All clocks meet the assumption of read leases. */
+  readonly isWithinMargin: boolean;
+  readonly hasUsers: boolean;
+}
+
+export interface ReplicaPlan extends ClockPlan {
+  readonly place: ReplicaPlace;
 }
 
 export interface MemberPlan extends ClockPlan {
@@ -96,7 +117,7 @@ export interface ClockPlan {
 
 /** Whether the run uses complete members, not only their nodes. */
 export function isWhole({ profile }: Pick<Plan, 'profile'>): boolean {
-  return ['leases', 'watches', 'locks', 'v2', 'counters'].includes(profile);
+  return ['leases', 'watches', 'locks', 'v2', 'counters', 'edge'].includes(profile);
 }
 
 /** Options that override the seed's choice. The random draws stay the same. */
@@ -121,6 +142,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     // and mislead less.
     oldSockets: seed % 4 < 2,
     timersHoldClock: false,
+    edge: null,
     electionTimeoutMs,
     heartbeatIntervalMs: electionTimeoutMs / pick(prng, [5, 8, 10]),
     quiesceAfterMs: chance(prng, 0.25) ? electionTimeoutMs * intBetween(prng, 2, 6) : 0,
@@ -144,7 +166,51 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
   };
   if (profile === 'auth') return { ...plan, quiesceAfterMs: 0 };
   if (profile === 'membership') return { ...plan, quiesceAfterMs: 0, faultsMs: plan.faultsMs * 2 };
+  if (profile === 'edge') return atTheEdge(adapted(plan, prng), prng);
   return isWhole(plan) ? adapted(plan, prng) : plan;
+}
+
+/**
+ * Half of the runs have exact clocks, with which the checks of ages and waits are tightest. A
+ * quarter drifts within the margin of read leases: 1,000 ms at the rate 0.85 end before 1,500 ms at
+ * the rate 1.15. The others are far beyond it.
+ */
+function atTheEdge(plan: Plan, prng: Prng): Plan {
+  const drift = pick(prng, [0, 0, 0.15, 0.5]);
+  const clock = (): ClockPlan => ({
+    clockRate: 1 + drift * (2 * prng.next() - 1),
+    clockOffsetMs: intBetween(prng, 0, 1_000_000),
+  });
+  const places = [
+    { cluster: CLUSTER, location: 'oc', number: 0 },
+    { cluster: CLUSTER, location: 'oc', number: 1 },
+    { cluster: CLUSTER, location: 'wnam', number: 0 },
+  ] as const;
+  return {
+    ...plan,
+    members: plan.members.map(({ id }) => ({ id, ...clock() })),
+    timersHoldClock: true,
+    quiesceAfterMs: plan.seed % 2 === 0 ? plan.electionTimeoutMs : 0,
+    faultWeights: [...plan.faultWeights, ['pause', 5]],
+    edge: {
+      replicas: places.slice(0, intBetween(prng, 1, 3)).map((place) => ({ place, ...clock() })),
+      isolates: [clock(), clock()],
+      distanceMs: pick(prng, [1, 20, 60]),
+      isWithinMargin: drift < 0.5,
+      hasUsers: chance(prng, 0.3),
+    },
+  };
+}
+
+/** What the clock shows at this simulated time. */
+export function localMs({ clockRate, clockOffsetMs }: ClockPlan, atUs: number): number {
+  return Math.floor((atUs * clockRate) / 1000) + clockOffsetMs;
+}
+
+export function clockRatesOf({ members, edge }: Plan): { slowest: number; fastest: number } {
+  const clocks = [...members, ...(edge?.replicas ?? []), ...(edge?.isolates ?? [])];
+  const rates = clocks.map(({ clockRate }) => clockRate);
+  return { slowest: Math.min(...rates), fastest: Math.max(...rates) };
 }
 
 /**

@@ -37,16 +37,18 @@ const OPEN_END = new Uint8Array([0]);
 export class Requests {
   readonly #prng: Prng;
   readonly #leaseTtlMax: number;
+  readonly #prefix: string;
   readonly #keys: readonly Uint8Array[];
   #values = 0;
   /** The highest revision that a client has seen. Past revisions are drawn below it. */
   #seenRevision = 1;
 
   /** @param leaseTtlMax in seconds; short leases expire during the run if a leader times them */
-  constructor(prng: Prng, keys: number, leaseTtlMax: number) {
+  constructor(prng: Prng, keys: number, leaseTtlMax: number, prefix = 'k') {
+    this.#prefix = prefix;
     this.#prng = prng;
     this.#leaseTtlMax = leaseTtlMax;
-    this.#keys = Array.from({ length: keys }, (_, i) => utf8(`k${i}`));
+    this.#keys = Array.from({ length: keys }, (_, i) => this.#keyAt(i));
   }
 
   sawRevision(revision: number): void {
@@ -171,7 +173,11 @@ export class Requests {
     if (!chance(this.#prng, wide)) return { key: this.#key(), rangeEnd: EMPTY_BYTES };
     if (this.#flip()) return { key: OPEN_END, rangeEnd: OPEN_END };
     const [a, b] = [intBetween(this.#prng, 0, 9), intBetween(this.#prng, 0, 9)];
-    return { key: utf8(`k${Math.min(a, b)}`), rangeEnd: utf8(`k${Math.max(a, b)}`) };
+    return { key: this.#keyAt(Math.min(a, b)), rangeEnd: this.#keyAt(Math.max(a, b)) };
+  }
+
+  #keyAt(number: number): Uint8Array {
+    return utf8(`${this.#prefix}${number}`);
   }
 
   #key(): Uint8Array {
@@ -184,7 +190,7 @@ export class Requests {
 
   #value(): Uint8Array {
     this.#values += 1;
-    return utf8(`v${this.#values}`);
+    return utf8(`${this.#prefix === 'k' ? 'v' : this.#prefix}${this.#values}`);
   }
 
   /** Mostly a recent revision, because old ones have been compacted. */

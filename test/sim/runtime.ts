@@ -11,20 +11,18 @@ import type { MemberId } from '../../src/raft/message.ts';
 import type { Instance } from './instance.ts';
 import type { Plan } from './plan.ts';
 
-const CLUSTER_ID = 'c'.repeat(16);
+export const CLUSTER_ID = 'c'.repeat(16);
 
 /** Room for only some of the keys, so that the others are read from the store. */
 export const VERSION_INDEX_BYTES = 400;
 
-/**
- * The configuration of a member of a simulated cluster: etcd's defaults, and the values of the
- * plan.
- */
-export function configOf(plan: Plan, id: MemberId): MemberConfig {
-  const config = memberConfig(`sim/${id}`, {
+/** The configuration of a member or a replica: etcd's defaults, and the values of the plan. */
+export function configOf(plan: Plan, objectName: string): MemberConfig {
+  const config = memberConfig(objectName, {
     ETCD_INITIAL_CLUSTER: plan.members.map((member) => `${member.id}=do://${member.id}`).join(','),
     ALLOW_NONE_AUTHENTICATION: 'yes',
     ETCD_AUTO_COMPACTION_RETENTION: '1h',
+    ...(plan.edge && { EDGETCD_REPLICAS: 'all' }),
   });
   // Room for about 30 keys, or for all of a run.
   const idempotencyBytesMax = plan.seed % 5 < 3 ? 1_200 : 100_000;

@@ -1,29 +1,39 @@
 import { expect, test } from 'vitest';
+import { COVERAGE_KINDS, type CoverageKind, EDGE_KINDS } from './coverage.ts';
 import { reportOf } from './report.ts';
-import { runSeeds } from './run.ts';
+import { runSeeds, type SeedRange } from './run.ts';
 
 /** `npm run test:sim` runs enough seeds for every kind of fault; `npm test` runs the first few. */
 const ARE_ALL = process.env['ALL_SEEDS'] !== undefined;
 const SEEDS = ARE_ALL ? 600 : 4;
+const EDGE_SEEDS = ARE_ALL ? 60 : 2;
 const SHARDS = 2;
 const TIMEOUT_MS = 900_000;
 
 /** One part of the seeds as a test file of its own, so that the suite uses all cores. */
 export function testShard(shard: number): void {
-  const count = SEEDS / SHARDS;
-  test(`all invariants hold in ${count} random runs (${shard + 1} of ${SHARDS})`, {
-    timeout: TIMEOUT_MS,
-  }, async () => {
-    const first = 1 + shard;
-    const anything = { size: null, profile: null };
-    const report = await runSeeds({ first, count, step: SHARDS, ...anything });
-    const { seeds, events, simulatedMs, coverage, failure, unstable } = report;
-    expect(failure === null ? null : reportOf(failure, null)).toBeNull();
-    expect(unstable, 'seeds whose second run differs').toEqual([]);
-    if (!ARE_ALL) return;
-    expect(coverage.missing(), 'faults and events that never happened').toEqual([]);
-    console.log(
-      `${seeds} seeds, ${events} events, ${(simulatedMs / 60_000).toFixed(0)} simulated minutes\n${coverage.table()}`,
-    );
-  });
+  const part = { first: 1 + shard, step: SHARDS, size: null };
+  const suffix = `(${shard + 1} of ${SHARDS})`;
+  const [count, edgeCount] = [SEEDS / SHARDS, EDGE_SEEDS / SHARDS];
+  test(`all invariants hold in ${count} random runs ${suffix}`, { timeout: TIMEOUT_MS }, () =>
+    check({ ...part, count, profile: null }, COVERAGE_KINDS),
+  );
+  // Only even seeds sleep, so each shard takes both kinds.
+  const edge = { first: 1 + shard * edgeCount, step: 1, count: edgeCount, size: null };
+  test(
+    `all invariants hold in ${edgeCount} runs at the edge ${suffix}`,
+    { timeout: TIMEOUT_MS },
+    () => check({ ...edge, profile: 'edge' }, EDGE_KINDS),
+  );
+}
+
+async function check(range: SeedRange, kinds: readonly CoverageKind[]): Promise<void> {
+  const { seeds, events, simulatedMs, coverage, failure, unstable } = await runSeeds(range);
+  expect(failure === null ? null : reportOf(failure, null)).toBeNull();
+  expect(unstable, 'seeds whose second run differs').toEqual([]);
+  if (!ARE_ALL) return;
+  expect(coverage.missing(kinds), 'faults and events that never happened').toEqual([]);
+  console.log(
+    `${seeds} seeds, ${events} events, ${(simulatedMs / 60_000).toFixed(0)} simulated minutes\n${coverage.table()}`,
+  );
 }

@@ -8,6 +8,7 @@ import { withSmallLimits } from './small_limits.ts';
 import { Violation } from './violation.ts';
 import { AdminWorkload } from './workloads/admin.ts';
 import { CounterWorkload } from './workloads/counters.ts';
+import { EdgeWorkload } from './workloads/edge.ts';
 import { LeaseWorkload } from './workloads/leases.ts';
 import { LockWorkload } from './workloads/locks.ts';
 import { OperatorWorkload } from './workloads/operator.ts';
@@ -78,6 +79,7 @@ async function runPhases(world: World): Promise<void> {
   world.note('nemesis', 'lifts all faults');
   nemesis.lift();
   scene.stop();
+  await workload?.finish?.();
   const liveness = new LivenessChecker(world, cluster, clients);
   await liveness.check(workload?.goals ?? []);
 }
@@ -100,6 +102,8 @@ function workloadOf(scene: Scene, cluster: Cluster, clients: Clients): Workload 
       return new AdminWorkload(scene, clients);
     case 'counters':
       return new CounterWorkload(scene);
+    case 'edge':
+      return new EdgeWorkload(scene, cluster, clients);
     case 'v2':
       return new V2Workload(scene, cluster, clients);
   }

@@ -1,3 +1,5 @@
+import { readLeaseLimits } from '../../src/config/read_lease.ts';
+import { replicaLimits } from '../../src/config/replicas.ts';
 import { limits } from '../../src/config.ts';
 import { intBetween, type Prng } from '../../src/lib/prng.ts';
 import { pick } from './random.ts';
@@ -10,13 +12,20 @@ type Limits = { -readonly [name in keyof typeof limits]: number };
  * and the simulator is alone in its process, so it can change them for one run.
  */
 export async function withSmallLimits<T>(prng: Prng, run: () => Promise<T>): Promise<T> {
-  const usual = { ...limits };
-  const writable = limits as Limits;
-  Object.assign(writable, smallLimits(prng));
+  const tables = [limits, replicaLimits, readLeaseLimits];
+  const usual = tables.map((table) => ({ ...table }));
+  Object.assign(limits, smallLimits(prng));
+  Object.assign(replicaLimits, {
+    batchBytesMax: pick(prng, [100, 1_000, 524_288]),
+    pushEntries: pick(prng, [5, 1_000]),
+    callTimeoutMs: 1_500,
+    idleMs: 1_000,
+  });
+  Object.assign(readLeaseLimits, { quietMs: pick(prng, [0, 200]) });
   try {
     return await run();
   } finally {
-    Object.assign(writable, usual);
+    for (const [i, table] of tables.entries()) Object.assign(table, usual[i]);
   }
 }
 

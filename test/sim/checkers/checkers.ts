@@ -4,6 +4,7 @@ import type { RaftStatus } from '../../../src/raft/raft.ts';
 import type { PersistBatch } from '../../../src/raft/ready.ts';
 import type { ApplyResult } from '../../../src/state/apply_result.ts';
 import type { DiskChange, DiskImage } from '../disk_image.ts';
+import type { ReplicaInstance } from '../edge/replica.ts';
 import type { Instance } from '../instance.ts';
 import type { Observer } from '../observer.ts';
 import type { World } from '../world.ts';
@@ -12,11 +13,13 @@ import { ConfigurationChecker } from './configurations.ts';
 import { ContactChecker } from './contact.ts';
 import { DurabilityChecker } from './durability.ts';
 import { ElectionChecker } from './elections.ts';
+import { FreshnessChecker } from './freshness.ts';
 import { IdempotencyChecker } from './idempotency.ts';
 import { LeaseChecker } from './leases.ts';
 import { LockChecker } from './locks.ts';
 import { LogChecker } from './log.ts';
 import { OperationChecker } from './reads.ts';
+import { ReplicaChecker } from './replicas.ts';
 import { RoundChecker } from './rounds.ts';
 import { ShownChecker } from './shown.ts';
 import { StateChecker } from './state.ts';
@@ -35,6 +38,8 @@ export class Checkers implements Observer {
   readonly watches: WatchChecker;
   readonly locks: LockChecker;
   readonly tree: V2Checker;
+  readonly freshness: FreshnessChecker;
+  readonly #replicas: ReplicaChecker;
   readonly #world: World;
   readonly #elections: ElectionChecker;
   readonly #log: LogChecker;
@@ -53,12 +58,14 @@ export class Checkers implements Observer {
     this.committed = new CommittedLog(founders, coverage, once);
     this.configurations = new ConfigurationChecker(this.committed, coverage);
     this.leases = new LeaseChecker(world, this.committed);
-    const shown = new ShownChecker(images);
+    const shown = new ShownChecker();
     this.watches = new WatchChecker(world, this.committed, shown);
     this.locks = new LockChecker(world, this.committed);
     this.tree = new V2Checker(world, this.committed);
     const { leases, tree } = this;
     this.state = new StateChecker(this.committed, { leases, tree }, coverage, world.fork());
+    this.freshness = new FreshnessChecker(world, this.committed);
+    this.#replicas = new ReplicaChecker(this.state);
     this.#elections = new ElectionChecker(coverage);
     this.#rounds = new RoundChecker(world, this.configurations);
     this.operations = new OperationChecker(
@@ -106,6 +113,11 @@ export class Checkers implements Observer {
     this.operations.settle();
     this.watches.settle();
     this.tree.settle();
+  }
+
+  replicaStepped(instance: ReplicaInstance): void {
+    this.#replicas.stepped(instance);
+    this.watches.settle();
   }
 
   dying(instance: Instance): void {

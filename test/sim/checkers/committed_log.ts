@@ -116,7 +116,7 @@ export class CommittedLog {
       return { entry, command: null, answer: null, moment: before, rights: this.model.rights };
     }
     const command = fromBinary(CommandSchema, entry.data);
-    const answer = this.model.apply(command, entry.term, recorded);
+    const answer = this.model.apply(command, entry.term, recorded, entry.index);
     if (answer === null) this.#coverage.add('duplicateCommandsDropped');
     else this.#cover(command, answer);
     const { moment, rights } = this.model;
@@ -144,7 +144,8 @@ export class CommittedLog {
     if (request.case === 'v2Expire') this.#coverage.add('treeExpiries');
     if (request.case === 'leaseRevoke' && answer.type === 'done')
       this.#coverage.add('leasesRevoked');
-    if (request.case !== 'put') return;
+    if (answer.type === 'sealed') this.#coverage.add('writesSealed');
+    if (request.case !== 'put' || answer.type !== 'put') return;
     // Clients never write a value twice, so a repeated value is a write that took effect twice.
     const value = mapKey(request.value.value);
     holds(!this.#values.has(value), 'S2', () => `the write of ${value} takes effect twice`);

@@ -8,7 +8,7 @@ import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';
 import type { Member } from '../member.ts';
 import { LATENESS_MAX } from '../network.ts';
-import { isWhole } from '../plan.ts';
+import { clockRatesOf, isWhole } from '../plan.ts';
 import { holds } from '../violation.ts';
 import type { Goal } from '../workloads/workload.ts';
 import type { World } from '../world.ts';
@@ -75,7 +75,9 @@ export class LivenessChecker {
     const { electionTimeoutMs, quiesceAfterMs } = this.#world.plan;
     // A superseded instance that campaigns forever does not block the service, but it keeps the
     // others awake. On the platform it ends when it is idle.
-    for (const member of this.#members) for (const zombie of member.zombies) zombie.kill();
+    for (const { zombies } of [...this.#members, ...this.#cluster.edge.replicas]) {
+      for (const zombie of zombies) zombie.kill();
+    }
     const drowsyMs = 2 * quiesceAfterMs + (ELECTIONS + 2 * LATENESS_MAX) * electionTimeoutMs;
     // Background work of the services continues only while the world tracks a call.
     for (const member of this.#members) member.current?.track(new Promise(() => {}));
@@ -160,7 +162,7 @@ export class LivenessChecker {
     extraMs = 0,
   ): Promise<void> {
     const { nowUs, plan } = this.#world;
-    const slowest = Math.min(...plan.members.map(({ clockRate }) => clockRate));
+    const { slowest } = clockRatesOf(plan);
     const usualMs = ELECTIONS * plan.electionTimeoutMs + 2 * plan.requestTimeoutMs;
     const limitMs = (usualMs + extraMs) / slowest;
     await this.#world.run(nowUs + limitMs * 1000, done);

@@ -1,23 +1,16 @@
-import type { MemberId } from '../../../src/raft/message.ts';
-import type { DiskImage } from '../disk_image.ts';
-import type { Instance } from '../instance.ts';
+import type { ServingInstance } from '../serving.ts';
 import { holds } from '../violation.ts';
 
 /**
- * R9: a member never serves a state older than one that it has already served, across all its
+ * R9: a member or a replica never serves a state older than one that it has served, across all its
  * instances. Users and their rights are part of the state, so they never go back either.
  */
 export class ShownChecker {
-  readonly #images: ReadonlyMap<MemberId, DiskImage>;
-  /** By member, the highest index from which a client got a response. */
-  readonly #shown = new Map<MemberId, number>();
-
-  constructor(images: ReadonlyMap<MemberId, DiskImage>) {
-    this.#images = images;
-  }
+  /** By object, the highest index from which a client got a response. */
+  readonly #shown = new Map<string, number>();
 
   /** The instance serves a client from its current state. */
-  answers(instance: Instance): void {
+  answers(instance: ServingInstance): void {
     // The responses of a superseded instance reflect its own, older state.
     if (instance.state !== 'running') return;
     const { id, name, node } = instance;
@@ -27,12 +20,12 @@ export class ShownChecker {
       return `${name} answers from index ${appliedIndex}, the member has shown ${shown}`;
     });
     // The platform withholds the response until the preceding rows are durable, so it may be lost.
-    if (this.#isDurable(id, appliedIndex, instance)) this.#shown.set(id, appliedIndex);
+    if (this.#isDurable(appliedIndex, instance)) this.#shown.set(id, appliedIndex);
   }
 
-  #isDurable(id: MemberId, index: number, { disk }: Instance): boolean {
-    const image = this.#images.get(id);
-    if (image === undefined || image.lastIndex < index) return false;
+  #isDurable(index: number, { disk, owner }: ServingInstance): boolean {
+    const image = owner.durable;
+    if (image.lastIndex < index) return false;
     return image.snapshot.index > index || image.termAt(index) === disk.live.termAt(index);
   }
 }

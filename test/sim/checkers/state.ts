@@ -7,6 +7,7 @@ import type { V2Event } from '../../../src/api/v2/v2_event.ts';
 import { intBetween, type Prng } from '../../../src/lib/prng.ts';
 import type { MemberId } from '../../../src/raft/message.ts';
 import type { ApplyResult } from '../../../src/state/apply_result.ts';
+import { SEALED } from '../../../src/state/seal.ts';
 import { StateMachine } from '../../../src/state/state_machine.ts';
 import { eventsFrom } from '../../../src/state/testing/events.ts';
 import type { ModelOutcome } from '../../../src/state/v2/testing/model_tree.ts';
@@ -85,7 +86,7 @@ export class StateChecker {
     holds(to > from, 'L8', () => `${instance.name} applied ${from} and is at ${to} now`);
     view.applied = to;
     this.#checkResults(instance, from, to, results);
-    this.#checkMoment(instance.name, machine);
+    this.checkMoment(instance.name, machine);
     if (intBetween(this.#prng, 1, DEEP_CHECK_EVERY) === 1) {
       this.deepCheck(instance.name, machine, 'S7');
       this.#rebuild(instance);
@@ -94,7 +95,7 @@ export class StateChecker {
 
   /** All live keys, at the current and at a past revision, match the model. */
   deepCheck(name: string, machine: StateMachine, invariant: string): void {
-    this.#checkMoment(name, machine);
+    this.checkMoment(name, machine);
     const moment = this.#log.momentAt(machine.appliedIndex);
     const oldest = Math.max(1, moment.compactRevision - 1);
     this.#checkHistory(name, machine, moment);
@@ -195,7 +196,8 @@ export class StateChecker {
     });
   }
 
-  #checkMoment(name: string, machine: StateMachine): void {
+  /** The numbers and the checksum of the machine are those of its index. */
+  checkMoment(name: string, machine: StateMachine): void {
     const { appliedIndex, revision, compactRevision, chain } = machine;
     const known = appliedIndex <= this.#log.lastIndex;
     holds(known, 'S2', () => `${name} has applied ${appliedIndex}, which nobody has committed`);
@@ -243,6 +245,7 @@ export function answerOf(evaluate: () => unknown): Outcome {
 
 export function differenceBetween(expected: ModelAnswer, actual: Outcome): string | null {
   if (expected.type === 'tree') return differenceOfTree(expected.outcome, actual);
+  if (expected.type === 'sealed' && actual.error === SEALED) return null;
   if (expected.type === 'refused' && actual.error !== null) return null;
   if (expected.type !== 'error') {
     if (actual.error !== null) return `the error "${actual.error.message}" instead of an answer`;

@@ -5,9 +5,9 @@ import {
   type WatchResponse,
 } from '../../../src/api/gen/rpc_pb.ts';
 import { must } from '../../../src/lib/assert.ts';
-import type { Instance } from '../instance.ts';
 import { differenceOfWatched } from '../model/events.ts';
 import { type ModelChange, rangeTest } from '../model/store.ts';
+import type { ServingInstance } from '../serving.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';
 import type { CommittedLog } from './committed_log.ts';
@@ -60,7 +60,7 @@ export class WatchChecker {
     for (const check of pending) check();
   }
 
-  created(range: WatchedRange, response: WatchResponse, instance: Instance): void {
+  created(range: WatchedRange, response: WatchResponse, instance: ServingInstance): void {
     this.#shown.answers(instance);
     const revision = Number(response.header?.revision ?? 0n);
     if (range.next !== null && range.next > revision + 1)

@@ -22,6 +22,8 @@ export type ModelAnswer =
   | { readonly type: 'tree'; readonly outcome: ModelOutcome }
   | { readonly type: 'increment'; readonly value: bigint }
   | { readonly type: 'done' }
+  /** The write must wait for read leases. */
+  | { readonly type: 'sealed' }
   /** Any error: the model does not predict which. */
   | { readonly type: 'refused' }
   | { readonly type: 'error'; readonly error: ErrorName };
@@ -75,6 +77,7 @@ export function differenceOf(expected: ModelAnswer, actual: ActualAnswer): strin
       return null;
     case 'tree':
       return 'an answer about keys instead of one about the tree';
+    case 'sealed':
     case 'refused':
       return 'an answer instead of a refusal';
     case 'error':

@@ -54,6 +54,7 @@ export function refusal(
     case 'leaseRevoke':
       return check.lease(request.value.ID);
     case 'compaction':
+    case 'readLeases':
       return check.root();
     default:
       return request.case?.startsWith('auth') ? check.root() : null;

@@ -19,6 +19,7 @@ import { ModelTree } from '../../../src/state/v2/testing/model_tree.ts';
 import type { ModelAnswer } from './answer.ts';
 import { type ModelRights, NO_RIGHTS, refusal, withChange } from './auth.ts';
 import { ModelMembers } from './members.ts';
+import { configured, covers, type ModelSeal, NO_PREFIXES } from './seal.ts';
 import { ModelStore, type ModelVersion } from './store.ts';
 
 /** The part of the state after an entry on which responses depend. */
@@ -49,6 +50,7 @@ export class ModelMachine {
   readonly members: ModelMembers;
   /** The current rights of the users. */
   rights: ModelRights = NO_RIGHTS;
+  seal: ModelSeal = NO_PREFIXES;
   #compactRevision = -1;
   readonly #leases = new Map<bigint, number>();
   /** The number of leases granted so far. It distinguishes leases with the same id. */
@@ -70,8 +72,14 @@ export class ModelMachine {
    * The response to the command in an entry of this term; null if the command was applied before,
    * or is not valid in this term.
    * @param recorded the response that its idempotency key decides, if it does
+   * @param index of the entry, which numbers a seal
    */
-  apply(command: Command, term: number, recorded: ModelAnswer | null = null): ModelAnswer | null {
+  apply(
+    command: Command,
+    term: number,
+    recorded: ModelAnswer | null = null,
+    index = 0,
+  ): ModelAnswer | null {
     const { memberId, epoch, sequence, onlyInTerm } = command;
     const last = this.#origins.get(memberId);
     const isNext =
@@ -86,7 +94,8 @@ export class ModelMachine {
       const keysOf = (id: bigint) => this.keysOf(id);
       const refused = refusal(this.rights, command, command.request, keysOf);
       if (refused !== null) throw new ModelError(refused);
-      const answer = recorded ?? this.#execute(command.request, Number(command.timeMs));
+      const answer = recorded ?? this.#execute(command.request, Number(command.timeMs), index);
+      if (this.#changesCoveredKeys() && this.seal.phase !== 'open') return this.#mustWait();
       this.store.commit();
       return answer;
     } catch (error) {
@@ -123,7 +132,7 @@ export class ModelMachine {
     }
   }
 
-  #execute(request: Command['request'], timeMs: number): ModelAnswer {
+  #execute(request: Command['request'], timeMs: number, index: number): ModelAnswer {
     switch (request.case) {
       case 'put':
         return this.#put(request.value);
@@ -148,9 +157,46 @@ export class ModelMachine {
       case 'v2Expire':
         this.tree.expire(timeMs, request.value.countMax);
         return { type: 'done' };
+      case 'readLeases':
+        return this.#configure(configured(this.seal, request.value));
+      case 'seal':
+        if (this.seal.phase === 'open' && this.seal.prefixes.length > 0) {
+          this.seal = { ...this.seal, phase: 'sealed', generation: index };
+        }
+        return { type: 'done' };
+      case 'sealOpen':
+        if (
+          this.seal.phase === 'closing' &&
+          this.seal.generation === Number(request.value.generation)
+        ) {
+          this.seal = { ...this.seal, phase: 'open' };
+        }
+        return { type: 'done' };
       default:
         return request.case?.startsWith('auth') ? this.#changeRights(request) : { type: 'done' };
     }
+  }
+
+  #configure(seal: ModelSeal): ModelAnswer {
+    if (seal === this.seal) return { type: 'done' };
+    const leased = this.leases.flatMap((id) => this.keysOf(id));
+    if (leased.some((key) => covers(seal, key))) throw new ModelError('prefixHasLeases');
+    if (this.seal.phase !== 'open') return this.#mustWait();
+    this.seal = seal;
+    return { type: 'done' };
+  }
+
+  /** @throws ModelError if the running command gives such a key a lease */
+  #changesCoveredKeys(): boolean {
+    const covered = this.store.written.filter(({ key }) => covers(this.seal, key));
+    if (covered.some(({ lease }) => lease !== 0n)) throw new ModelError('leaseUnderSeal');
+    return covered.length > 0;
+  }
+
+  #mustWait(): ModelAnswer {
+    this.store.rollback();
+    this.seal = { ...this.seal, phase: 'closing' };
+    return { type: 'sealed' };
   }
 
   #changeRights(request: Command['request']): ModelAnswer {

@@ -38,6 +38,11 @@ export class ModelStore {
     return this.#touched.length > 0 ? this.#pending : this.revision;
   }
 
+  /** The versions that the running command has written. */
+  get written(): ModelVersion[] {
+    return this.#touched.map(({ version }) => version);
+  }
+
   /** The live version at the revision, or null. */
   get(key: string, revision: number): ModelVersion | null {
     const versions = this.#versions.get(key) ?? [];

@@ -16,7 +16,7 @@ import { EMPTY_BYTES, utf8 } from '../../../src/lib/bytes.ts';
 import { intBetween } from '../../../src/lib/prng.ts';
 import type { Clients } from '../clients.ts';
 import { chance, pick } from '../random.ts';
-import { USERS } from '../users.ts';
+import { GUEST, USERS } from '../users.ts';
 import type { Scene } from './scene.ts';
 import type { Workload } from './workload.ts';
 
@@ -28,8 +28,11 @@ export class AdminWorkload implements Workload {
   readonly goals = [];
   readonly #scene: Scene;
   readonly #clients: Clients;
+  readonly #isGenerous: boolean;
 
-  constructor(scene: Scene, clients: Clients) {
+  /** @param isGenerous the users begin with the permission to read everything */
+  constructor(scene: Scene, clients: Clients, isGenerous = false) {
+    this.#isGenerous = isGenerous;
     this.#scene = scene;
     this.#clients = clients;
   }
@@ -50,6 +53,7 @@ export class AdminWorkload implements Workload {
         case: 'authRoleAdd' as const,
         value: create(AuthRoleAddRequestSchema, { name }),
       })),
+      ...(this.#isGenerous ? readersOfEverything() : []),
     ];
     const request = first[step];
     if (request === undefined) return;
@@ -132,4 +136,23 @@ export class AdminWorkload implements Workload {
     if (chance(prng, 0.2)) return { key: OPEN_END, rangeEnd: OPEN_END };
     return { key: utf8(`k${from >> 1}`), rangeEnd: utf8(`k${(from >> 1) + 4}`) };
   }
+}
+
+function readersOfEverything(): Command['request'][] {
+  const [role] = ROLES;
+  const perm = { permType: Permission_Type.READ, key: OPEN_END, rangeEnd: OPEN_END };
+  const grant = create(AuthRoleGrantPermissionRequestSchema, { name: role, perm });
+  return [
+    { case: 'authRoleGrantPermission', value: grant },
+    ...[GUEST, ...USERS].flatMap((name): Command['request'][] => [
+      {
+        case: 'authUserAdd',
+        value: create(AuthUserAddRequestSchema, { name, options: { noPassword: true } }),
+      },
+      {
+        case: 'authUserGrantRole',
+        value: create(AuthUserGrantRoleRequestSchema, { user: name, role }),
+      },
+    ]),
+  ];
 }

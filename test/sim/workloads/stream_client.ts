@@ -1,12 +1,14 @@
 import type { DescMessage, DescMethod, MessageShape } from '@bufbuild/protobuf';
 import { toBinary } from '@bufbuild/protobuf';
-import type { EtcdError } from '../../../src/api/error.ts';
+import { ANONYMOUS, type CallContext } from '../../../src/api/call.ts';
+import { EtcdError } from '../../../src/api/error.ts';
 import type { Event } from '../../../src/api/gen/kv_pb.ts';
 import type { WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
 import { must } from '../../../src/lib/assert.ts';
 import type { ResponseSink, StreamSession } from '../../../src/member/rpc/service.ts';
-import type { Instance } from '../instance.ts';
+import { ReplicaInstance } from '../edge/replica.ts';
 import { exponential } from '../random.ts';
+import type { ServingInstance } from '../serving.ts';
 import type { World } from '../world.ts';
 
 /** The events of a stream, for its client. */
@@ -21,7 +23,8 @@ export interface StreamEvents<O extends DescMessage> {
  * then are lost.
  */
 export class StreamClient<I extends DescMessage, O extends DescMessage> implements ResponseSink<O> {
-  readonly instance: Instance;
+  instance: ServingInstance;
+  readonly #context: CallContext;
   readonly #world: World;
   readonly #method: DescMethod & { readonly input: I; readonly output: O };
   readonly #events: StreamEvents<O>;
@@ -40,16 +43,19 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
 
   constructor(
     world: World,
-    instance: Instance,
+    instance: ServingInstance,
     method: DescMethod & { readonly input: I; readonly output: O },
     events: StreamEvents<O>,
     readMs: number,
+    context: CallContext = ANONYMOUS,
   ) {
+    this.#context = context;
     this.#world = world;
     this.instance = instance;
     this.#method = method;
     this.#events = events;
     this.#readMs = readMs;
+    if (instance instanceof ReplicaInstance) instance.accept(this);
   }
 
   /**
@@ -70,13 +76,21 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
       const { streamRoutes } = this.instance.runtime;
       const name = `${this.#method.parent.typeName}/${this.#method.name}`;
       const route = must(streamRoutes.get(name), `${name} is not served`);
-      const context = { token: null, timeoutMs: null, requireLeader: false };
+      const context = this.#admitted();
+      if (context === null) return this.end();
       const resume = saved === null ? null : must(route.resume, `${name} cannot be resumed`);
       const session = resume ? resume(saved, this, context) : route.open(this, context);
       this.#session = session as StreamSession<I>;
       for (const request of this.#early.splice(0)) this.#session.receive(request);
     };
     this.instance.serve('opens a stream', null, open, () => this.end());
+  }
+
+  /** Continues in the instance that follows a hibernation. */
+  resume(instance: ServingInstance, saved: unknown): void {
+    this.instance = instance;
+    this.#session = null;
+    this.open(JSON.parse(JSON.stringify(saved)));
   }
 
   request(request: MessageShape<I>): void {
@@ -133,6 +147,19 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
   }
 
   changed(): void {}
+
+  /** The context with the caller's credential; null if the instance refuses the caller. */
+  #admitted(): CallContext | null {
+    const { parent, name } = this.#method;
+    if (this.#context.admission === undefined) return this.#context;
+    try {
+      const { access } = this.instance.runtime.authentication;
+      return access.authenticate(parent.typeName, name, this.#context, false) as CallContext;
+    } catch (error) {
+      if (error instanceof EtcdError) return null;
+      throw error;
+    }
+  }
 
   #finish(): void {
     this.#over = true;

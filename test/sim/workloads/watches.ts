@@ -1,4 +1,6 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { admitAs } from '../../../src/api/admission.ts';
+import { ANONYMOUS } from '../../../src/api/call.ts';
 import {
   WatchCreateRequest_FilterType as Filter,
   Watch,
@@ -10,14 +12,15 @@ import {
 import { EMPTY_BYTES, utf8 } from '../../../src/lib/bytes.ts';
 import { intBetween } from '../../../src/lib/prng.ts';
 import { type WatchChecker, WatchedRange } from '../checkers/watches.ts';
-import type { Instance } from '../instance.ts';
 import { chance, pick } from '../random.ts';
+import type { ServingInstance } from '../serving.ts';
 import { holds } from '../violation.ts';
 import type { Scene } from './scene.ts';
 import { StreamClient } from './stream_client.ts';
 import type { Goal, Workload } from './workload.ts';
 
 type Stream = StreamClient<typeof Watch.method.watch.input, typeof Watch.method.watch.output>;
+type Choose = () => ServingInstance | null;
 
 const WATCHERS = 4;
 const OPEN_END = new Uint8Array([0]);
@@ -28,8 +31,12 @@ const WHOLE_STREAM = -1n;
 export class WatchWorkload implements Workload {
   readonly #watchers: Watcher[];
 
-  constructor(scene: Scene, checker: WatchChecker) {
-    this.#watchers = Array.from({ length: WATCHERS }, (_, i) => new Watcher(scene, checker, i));
+  /** @param choose the instance for the next stream */
+  constructor(scene: Scene, checker: WatchChecker, choose: Choose = () => scene.choose()) {
+    this.#watchers = Array.from(
+      { length: WATCHERS },
+      (_, i) => new Watcher(scene, checker, choose, i),
+    );
   }
 
   start(): void {
@@ -37,11 +44,12 @@ export class WatchWorkload implements Workload {
   }
 
   get goals(): readonly Goal[] {
-    const missing = () => {
-      const reasons = this.#watchers.map((watcher) => watcher.missing());
-      return reasons.find((reason) => reason !== null) ?? null;
-    };
-    return [{ invariant: 'V6', missing, extraMs: 0 }];
+    return [{ invariant: 'V6', missing: () => this.missing(), extraMs: 0 }];
+  }
+
+  missing(): string | null {
+    const reasons = this.#watchers.map((watcher) => watcher.missing());
+    return reasons.find((reason) => reason !== null) ?? null;
   }
 }
 
@@ -49,6 +57,7 @@ export class WatchWorkload implements Workload {
 class Watcher {
   readonly #scene: Scene;
   readonly #checker: WatchChecker;
+  readonly #choose: Choose;
   readonly #name: string;
   /** The watched ranges, by watch id. */
   readonly #ranges = new Map<bigint, WatchedRange>();
@@ -59,7 +68,8 @@ class Watcher {
   #rangesMade = 0;
   #lastRevision = 1;
 
-  constructor(scene: Scene, checker: WatchChecker, number: number) {
+  constructor(scene: Scene, checker: WatchChecker, choose: Choose, number: number) {
+    this.#choose = choose;
     this.#scene = scene;
     this.#checker = checker;
     this.#name = `watcher ${number}`;
@@ -137,7 +147,7 @@ class Watcher {
   }
 
   #connect(): void {
-    const instance = this.#scene.choose();
+    const instance = this.#choose();
     if (instance === null) return;
     // The stream resumes at the revision that the checks have reached.
     this.#checker.settle();
@@ -155,7 +165,7 @@ class Watcher {
     if (this.#ranges.size === 0) this.#add();
   }
 
-  #streamTo(instance: Instance): Stream {
+  #streamTo(instance: ServingInstance): Stream {
     const stream: Stream = new StreamClient(
       this.#scene.world,
       instance,
@@ -170,6 +180,7 @@ class Watcher {
         ended: () => {},
       },
       this.#readMs,
+      this.#scene.world.plan.edge ? { ...ANONYMOUS, admission: admitAs('root') } : ANONYMOUS,
     );
     return stream;
   }
@@ -212,6 +223,8 @@ class Watcher {
     this.#scene.world.note(this.#name, 'is told', storyOf(response));
     if (watchId === WHOLE_STREAM) {
       const { canceled, cancelReason } = response;
+      // A stream that began before authentication was enabled has no user.
+      if (canceled && this.#scene.world.plan.edge?.hasUsers) return this.#stream?.close();
       holds(!canceled, 'W3', () => `a watch of ${this.#name} is refused: ${cancelReason}`);
       return this.#progress(revision);
     }

@@ -10,6 +10,8 @@ export interface Goal {
 /** Clients of one kind. */
 export interface Workload {
   start(): void;
+  /** Runs after the faults have ended, before the goals are checked. */
+  finish?(): Promise<void>;
   /** In order. */
   readonly goals: readonly Goal[];
 }
