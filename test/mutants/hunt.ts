@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { must } from '../../src/lib/assert.ts';
 import type { Profile } from '../sim/plan.ts';
-import { runSeeds } from '../sim/run.ts';
+import { reportOf } from '../sim/report.ts';
+import { runSeeds, type SeedRange } from '../sim/run.ts';
+import type { RunReport } from '../sim/simulation.ts';
+import type { EdgeHunt } from './hunts.ts';
 import { withActive } from './index.ts';
 
 /** A bug that takes more runs than this to find could also survive a night of real use. */
@@ -30,11 +33,24 @@ const TIMEOUT_MS = 300_000;
  */
 export function hunt(profile: Profile, names: readonly string[], size: number | null = null): void {
   test.each(names)('the simulator reveals %s', { timeout: TIMEOUT_MS }, async (name) => {
-    const first = NEAR_SEEDS[name] ?? FIRST_SEED;
-    const range = { first, count: SEEDS_MAX, step: 1, size, profile };
-    const { seeds, failure } = await withActive([name], () => runSeeds(range));
-    expect(failure, `${name} is still hidden after ${seeds} seeds`).not.toBeNull();
-    const { invariant } = must(must(failure, 'not found').violation, 'a failure has a violation');
-    console.log(`${name}: ${invariant} after ${seeds} seed${seeds === 1 ? '' : 's'}`);
+    await expose(name, { first: NEAR_SEEDS[name] ?? FIRST_SEED, size, profile });
   });
+}
+
+export function huntAtTheEdge(hunts: Readonly<Record<string, EdgeHunt>>): void {
+  const options = { timeout: TIMEOUT_MS };
+  test.each(Object.entries(hunts))('the simulator reveals %s', options, async (name, wanted) => {
+    const { seed: first, size = null, breaks } = wanted;
+    const failure = await expose(name, { first, size, profile: 'edge' });
+    expect(breaks, reportOf(failure, name)).toContain(failure.violation?.invariant);
+  });
+}
+
+async function expose(name: string, runs: Omit<SeedRange, 'count' | 'step'>): Promise<RunReport> {
+  const range = { ...runs, count: SEEDS_MAX, step: 1 };
+  const { seeds, failure } = await withActive([name], () => runSeeds(range));
+  expect(failure, `${name} is still hidden after ${seeds} seeds`).not.toBeNull();
+  const found = must(failure, 'not found');
+  console.log(`${name}: ${found.violation?.invariant} at seed ${found.seed}, after ${seeds}`);
+  return found;
 }

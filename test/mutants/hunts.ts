@@ -80,3 +80,49 @@ export const SERVICE_HUNTS: Hunts = {
 
 /** Only a lone leader still leads after a long stall. */
 export const LEASE_HUNTS_OF_ONE = ['lease-clock-behind-timers'] as const;
+
+export interface EdgeHunt {
+  /** A seed that exposes the mutant. If a change moves its trace, the hunt goes on from there. */
+  readonly seed: number;
+  /** Any other violation would be a fault of the product. */
+  readonly breaks: readonly string[];
+  readonly size?: number;
+}
+
+/** Mutants of ages, read leases and replicas, for the profile `edge`. */
+export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
+  'replica-age-from-receipt': { seed: 885, breaks: ['F2', 'F1', 'F5'] },
+  'isolate-age-from-receipt': { seed: 880, breaks: ['F2', 'F1', 'F5'] },
+  'isolate-age-not-passed-on': { seed: 883, breaks: ['F2', 'F1', 'F5'] },
+  'proof-not-applied': { seed: 885, breaks: ['F2', 'F1', 'F4', 'F5'] },
+  'proof-not-confirmed': { seed: 881, breaks: ['F2', 'F1', 'F4', 'F5'] },
+  'proof-survives-restart': { seed: 883, breaks: ['F2', 'F1', 'F5'] },
+  'age-from-held-clock': { seed: 881, breaks: ['F2', 'F1', 'F5'] },
+  'default-read-uses-proof': { seed: 884, breaks: ['R1'] },
+  'floor-ignored': { seed: 880, breaks: ['F4'] },
+  'cache-key-without-credential': { seed: 880, breaks: ['F5'] },
+  'refresh-keeps-lease': { seed: 881, breaks: ['F1'] },
+  'seal-checked-when-proposed': { seed: 881, breaks: ['S5'] },
+  'wait-from-proposal': { seed: 881, breaks: ['F7'] },
+  'kept-write-applied-twice': { seed: 880, breaks: ['S2'] },
+  'sleeps-while-closing': { seed: 906, breaks: ['V9'] },
+  'seal-serves-while-closing': { seed: 883, breaks: ['F1'] },
+  'seal-covers-part': { seed: 883, breaks: ['F1'] },
+  'seal-opens-any-generation': { seed: 881, breaks: ['S5'] },
+  'seal-first-change-only': { seed: 883, breaks: ['S5'] },
+  'seal-allows-lease': { seed: 885, breaks: ['S5'] },
+  'seal-changed-while-sealed': { seed: 881, breaks: ['S5'] },
+  'seal-not-in-snapshot': { seed: 880, breaks: ['S3', 'S5', 'S1', 'assert'] },
+  'uncommitted-entry-fed': { seed: 882, breaks: ['S2', 'S1', 'S3', 'assert'] },
+  'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S1', 'S7', 'assert'] },
+  'shown-before-durable': { seed: 880, breaks: ['F8'] },
+  'permissions-not-pushed': { seed: 880, breaks: ['V10'] },
+  'subscription-in-memory': { seed: 901, breaks: ['V6', 'V10'] },
+  'last-push-lost': { seed: 894, breaks: ['V6', 'V10'] },
+  'alarm-without-push': { seed: 884, breaks: ['V6', 'V10'] },
+  'proofs-never-stop': { seed: 880, breaks: ['P4'] },
+  'wait-from-held-clock': { seed: 890, breaks: ['F7'], size: 1 },
+};
+
+/** Runs too rarely have a lease under a new prefix. The model in state.test.ts exposes this one. */
+export const ONLY_IN_STATE_MODEL = ['seal-over-lease'] as const;

@@ -4,11 +4,13 @@ import {
   CORE_HUNTS,
   CORE_HUNTS_OF_FIVE,
   CORE_HUNTS_OF_THREE,
+  EDGE_HUNTS,
   LEASE_HUNTS_OF_ONE,
+  ONLY_IN_STATE_MODEL,
   SERVICE_HUNTS,
 } from './hunts.ts';
 import { MUTANTS, withActive, withMutants } from './index.ts';
-import { SEAL_MUTANTS } from './seal.ts';
+import { NAMED_TESTS } from './named_tests.ts';
 
 const root = new URL('../../', import.meta.url);
 const files = new Set(MUTANTS.flatMap(({ edits }) => edits.map(({ file }) => file)));
@@ -17,12 +19,18 @@ test.each([...files])('every mutant matches the source of %s', (file) => {
   expect(() => withMutants(file, readFileSync(new URL(file, root), 'utf8'))).not.toThrow();
 });
 
-test('the simulator has a hunt for every mutant', () => {
+test('every mutant has a hunt in the simulator, or a named test', () => {
   const hunted = [CORE_HUNTS, SERVICE_HUNTS].flatMap((hunts) => Object.values(hunts).flat());
-  // The model of the state machine reveals those of the seal: state.test.ts.
-  const names = MUTANTS.filter((each) => !SEAL_MUTANTS.includes(each)).map(({ name }) => name);
+  const named = NAMED_TESTS.map(({ mutant }) => mutant);
+  const names = MUTANTS.map(({ name }) => name);
   const ofOneSize = [...LEASE_HUNTS_OF_ONE, ...CORE_HUNTS_OF_THREE, ...CORE_HUNTS_OF_FIVE];
-  expect([...hunted, ...ofOneSize].sort()).toEqual(names.sort());
+  expect(
+    [...hunted, ...ofOneSize, ...Object.keys(EDGE_HUNTS), ...named, ...ONLY_IN_STATE_MODEL].sort(),
+  ).toEqual(names.sort());
+});
+
+test.each(NAMED_TESTS)('the test for $mutant exists', ({ file, title }) => {
+  expect(readFileSync(new URL(file, root), 'utf8')).toContain(`it('${title}'`);
 });
 
 test('a mutant is active only while the callback runs', async () => {

@@ -1,6 +1,9 @@
 import { assert } from '../../src/lib/assert.ts';
+import { AGE_MUTANTS } from './age.ts';
 import type { Edit, Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
+import { READ_LEASE_MUTANTS } from './read_lease.ts';
+import { REPLICA_MUTANTS } from './replica.ts';
 import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
 import { STATE_MUTANTS } from './state.ts';
@@ -12,6 +15,9 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCH_MUTANTS,
   ...V2_WATCH_MUTANTS,
   ...MEMBER_MUTANTS,
+  ...AGE_MUTANTS,
+  ...READ_LEASE_MUTANTS,
+  ...REPLICA_MUTANTS,
 ];
 
 interface PlacedEdit extends Edit {

@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { esbuildMutants } from './esbuild_plugin.ts';
 import { withMutants } from './index.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -23,16 +23,7 @@ export async function importWithMutants<T>(url: URL): Promise<T> {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    plugins: [
-      {
-        name: 'mutants',
-        setup: ({ onLoad }) =>
-          onLoad({ filter: /\.ts$/ }, ({ path }) => {
-            const contents = withMutants(relative(root, path), readFileSync(path, 'utf8'));
-            return contents === null ? null : { contents, loader: 'ts' };
-          }),
-      },
-    ],
+    plugins: [esbuildMutants],
   });
   return import(pathToFileURL(outfile).href) as Promise<T>;
 }

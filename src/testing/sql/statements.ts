@@ -138,10 +138,16 @@ type Condition = (
   bindings: Bindings,
 ) => { readonly keys: Key[]; readonly rest: Bindings };
 
+const otherNames: Condition = (table, names) => {
+  const kept = names.map((name) => table.keyOf(name));
+  return { keys: table.keys({}).filter((key) => !kept.includes(key)), rest: [] };
+};
+
 /** Compiles a condition on the primary key. */
 function condition(where: string): Condition {
   if (where === '') return (table, rest) => ({ keys: table.keys({}), rest });
   if (/^ WHERE k IN \((\?, )*\?\)$/.test(where)) return keysAmong;
+  if (/^ WHERE name NOT IN \((\?, )*\?\)$/.test(where)) return otherNames;
   const [, column, operator, upper] =
     /^ WHERE (\w+) (=|>=|<=) \?( AND \1 < \?)?$/.exec(where) ?? [];
   if (column === undefined) throw new Error(`edgetcd/testing has no such SQL condition:${where}`);

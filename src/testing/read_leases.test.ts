@@ -1,0 +1,49 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { readLeaseLimits } from '../config/read_lease.ts';
+import { Console } from '../node/common/console.ts';
+import { DeploymentClient } from '../node/snapshot/deployment_client.ts';
+import { restoreDeployment } from '../node/snapshot/restore_deployment.ts';
+import { Single } from '../state/testing/single.ts';
+import { NamedClusterSite } from './named_clusters.test-util.ts';
+
+const TOKEN = 'the-token-of-the-operator-of-this-deployment';
+const headers = { authorization: TOKEN };
+const silent = new Console('error', { write: () => {} }, { write: () => {} });
+
+/** A cluster with the longest read leases. Its time hurries while a call of the gateway waits. */
+async function withReadLeases() {
+  const variables = { EDGETCD_CLUSTERS: 'on', EDGETCD_OPERATOR_TOKEN: TOKEN };
+  const site: NamedClusterSite = new NamedClusterSite(variables, ({ from }, deliver) =>
+    from === gateway.isolate ? site.clock.hurry(deliver(), 60_000) : deliver(),
+  );
+  onTestFinished(() => site.close());
+  const gateway = site.openGateway();
+  const send = async (method: string, path: string, body?: string) => {
+    const response = await gateway.fetch(`/clusters/a${path}`, {
+      method,
+      headers,
+      ...(body && { body }),
+    });
+    expect(response.ok, await response.text()).toBe(true);
+  };
+  await send('PUT', '');
+  const declaration = { declare: ['YQ=='], duration_ms: readLeaseLimits.msMax };
+  await send('POST', '/v3/readleases', JSON.stringify(declaration));
+  const startMs = site.clock.nowMs();
+  return { gateway, send, passedMs: () => site.clock.nowMs() - startMs };
+}
+
+it('a restore outlasts the read leases', async () => {
+  const { gateway, passedMs } = await withReadLeases();
+  const client = new DeploymentClient(['http://edge/clusters/a'], TOKEN, (url, init) =>
+    gateway.fetch(`${url}`.replace('http://edge', ''), init as RequestInit),
+  );
+  await restoreDeployment(client, { chunks: () => new Single().snapshotChunks() }, 0, silent);
+  expect(passedMs()).toBeGreaterThan(readLeaseLimits.msMax);
+});
+
+it('a deletion outlasts the read leases', async () => {
+  const { send, passedMs } = await withReadLeases();
+  await send('DELETE', '');
+  expect(passedMs()).toBeGreaterThan(readLeaseLimits.msMax);
+});
