@@ -27,6 +27,18 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'replica-age-not-passed-on',
+    origin: 'RFC 9111 §4.2.3: an age includes that of every cache on the way',
+    effect: 'a replica ignores the age of the replica that feeds it',
+    edits: [
+      {
+        file: 'src/member/replica/replica_node.ts',
+        find: ' - ageMs, batch.lastIndex',
+        replace: ' - (MUTATED ? 0 : ageMs), batch.lastIndex',
+      },
+    ],
+  },
+  {
     name: 'isolate-age-not-passed-on',
     origin: 'RFC 9111 §4.2.3: an age includes that of every cache on the way',
     effect: 'an isolate ignores the age of the response',

@@ -5,12 +5,17 @@ export interface NamedTest {
   readonly title: string;
 }
 
-/** For the mutants of code that the simulator does not run: the platform's side, and the gateway. */
+/** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
   {
     mutant: 'held-clock-trusted',
     file: 'src/member/platform/timers.test.ts',
     title: 'is trusted only before the earliest pending timer',
+  },
+  {
+    mutant: 'replica-age-not-passed-on',
+    file: 'src/member/server/replica_server.test.ts',
+    title: 'count the age of the first replica at the others',
   },
   {
     mutant: 'cache-key-without-cluster',

@@ -17,7 +17,7 @@ interface Transaction {
   settled: boolean;
 }
 
-/** A Durable Object over the whole run: its durable rows, and the instances that start from them. */
+/** A Durable Object over the whole run: its durable rows, and its instances. */
 export abstract class SimulatedObject<I extends ObjectInstance> implements InstanceOwner {
   readonly name: string;
   readonly clockRate: number;

@@ -24,9 +24,9 @@ export interface SentRead {
 }
 
 /**
- * F1 to F7, checked on the responses that clients receive. A write counts from when the first member
- * has committed it, which is before any client can know of it. The rules are written again here,
- * and do not use `mayAnswer`.
+ * F1 to F7, checked on the responses that clients receive. A write counts from when the first
+ * member has committed it, which is before any client can know of it. The rules are written again
+ * here, and do not use `mayAnswer`.
  */
 export class FreshnessChecker {
   readonly #world: World;
