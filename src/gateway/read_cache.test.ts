@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { admitAs } from '../api/admission.ts';
 import { ANONYMOUS, type CallContext, type CallReply } from '../api/call.ts';
 import { Code, EtcdError } from '../api/error.ts';
+import { encodeError } from '../api/error_body.ts';
 import type { Freshness, Provenance } from '../api/freshness.ts';
 import { limits } from '../config.ts';
 import { type CachedCall, ReadCache } from './read_cache.ts';
@@ -129,6 +130,14 @@ describe('an entry', () => {
     expect(sources).toEqual(['isolate', 'member', 'member']);
   });
 
+  it('outlasts the rejected floor of another client', async () => {
+    const bench = await filled();
+    bench.reply = () => ({ ...failed(400), ...encodeError(EtcdError.of('floorNotReached')) });
+    const minRevision = { clusterId: '8', revision: 1 };
+    expect(await bench.source({ ...BOUNDED, minRevision })).toBe(400);
+    expect(await bench.source(BOUNDED)).toBe('isolate');
+  });
+
   it('ends with its token, also in an outage', async () => {
     const bench = await filled(ok({ credentialMs: 500 }));
     bench.nowMs += 499;
@@ -236,8 +245,17 @@ describe('in an outage', () => {
     bench.isLate = false;
     expect(await bench.source(FORGIVING)).toBe('stale');
     waiting[0]?.(ok());
-    await bench.background[0];
+    await bench.background[1];
     expect(await bench.source(FORGIVING)).toBe('isolate');
+  });
+
+  it.each([BOUNDED, FORGIVING])('a deadline too short for a denial is none: %j', async (first) => {
+    const bench = await filled();
+    bench.nowMs += 30_000;
+    bench.reply = () => failed(bench.sent.at(-1)?.timeoutMs === 1 ? 504 : 403);
+    expect(await bench.source(first, { timeoutMs: 1 })).not.toBe('stale');
+    expect(await bench.source(FORGIVING, { timeoutMs: 1 })).not.toBe('stale');
+    expect(bench.cache.bytes).toBe(0);
   });
 
   it('a denial is no outage', async () => {

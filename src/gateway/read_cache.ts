@@ -106,10 +106,10 @@ export class ReadCache {
     try {
       const reply = await call.send(context);
       if (reply.status === 200) this.#keep(key, reply, sentMs);
-      else this.#failed(key, reply.status);
+      else this.#failed(key, reply.status, context);
       return reply;
     } catch (error) {
-      this.#failed(key, statusOf(error));
+      this.#failed(key, statusOf(error), context);
       throw error;
     }
   }
@@ -135,11 +135,15 @@ export class ReadCache {
     if (known === undefined || replaces(entry, known)) this.#entries.set(key, entry, bytes);
   }
 
-  /** An entry outlasts an outage, but not a denial or the deletion of its cluster. */
-  #failed(key: string, status: number): void {
-    if (!isOutage(status)) return this.#entries.delete(key);
+  /**
+   * An entry outlasts an outage, but not a denial or the deletion of its cluster. A caller can
+   * cause errors of its own, by its floor or its deadline, and those say nothing about the entry.
+   */
+  #failed(key: string, status: number, { freshness = {}, timeoutMs }: CallContext): void {
     const entry = this.#entries.get(key);
-    if (entry) entry.failingUntilMs = this.#host.nowMs() + 2 * limits.refreshMarkMs;
+    if (!entry || (status === 400 && !reachesFloor(freshness, entry))) return;
+    if (!isOutage(status)) return this.#entries.delete(key);
+    if (timeoutMs === null) entry.failingUntilMs = this.#host.nowMs() + 2 * limits.refreshMarkMs;
   }
 
   #refresh(key: string, entry: Entry, call: CachedCall, wanted: Freshness): void {
@@ -153,7 +157,10 @@ export class ReadCache {
     abandon(call, this.#fetch(key, call, context));
   }
 
-  /** A cluster without a quorum responds only when the client has given up. */
+  /**
+   * A cluster without a quorum responds only when the client has given up, so silence counts as an
+   * outage. The client's deadline does not: with a short one, a user would never get its denial.
+   */
   async #fetchOrStale(
     key: string,
     entry: Entry,
@@ -170,14 +177,16 @@ export class ReadCache {
       this.#refresh(key, entry, call, wanted);
       return atOnce;
     }
-    const fetched = this.#fetch(key, call, call.context);
-    const waitMs = Math.min(limits.stalePatienceMs, (call.context.timeoutMs ?? Infinity) / 2);
-    const status = await this.#host.within(
-      waitMs,
-      fetched.then((reply) => reply.status, statusOf),
-    );
-    if (status === 'late') this.#failed(key, 504);
-    const instead = (status === 'late' || isOutage(status)) && stale();
+    const context = { ...call.context, timeoutMs: null };
+    const fetched = this.#fetch(key, call, context);
+    const responded = fetched.then((reply) => reply.status, statusOf);
+    const isFailing = this.#host.within(limits.stalePatienceMs, responded).then((status) => {
+      if (status === 'late') this.#failed(key, 504, context);
+      return status === 'late' || isOutage(status);
+    });
+    // Later reads need the result even if this client gives up.
+    call.background?.waitUntil(isFailing);
+    const instead = (await isFailing) && stale();
     if (!instead) return fetched;
     abandon(call, fetched);
     return instead;
