@@ -85,8 +85,8 @@ export class Etcd extends Namespace {
     this.auth = new Auth(calls);
     const named = (name: string): Etcd => {
       clusterPath(name);
-      const shared: SharedOptions = { cluster: name, [TOKENS]: tokens, [FLOOR]: floor.of(name) };
-      const client = new Etcd({ ...options, ...shared });
+      const shared = { [TOKENS]: tokens, [FLOOR]: floor.of(name, options.minRevision) };
+      const client = new Etcd({ ...options, ...shared, cluster: name, minRevision: null });
       calls.closeWith(client.#calls);
       return client;
     };

@@ -54,14 +54,18 @@ export class Floor {
     this.#settled = Math.max(this.#settled, doubt);
   }
 
-  /** The floor that all clients of `etcd.cluster(name)` share. */
-  of(name: string): Floor {
+  /**
+   * The floor that all clients of `etcd.cluster(name)` share.
+   * @param first counts only once, because it may be that of another cluster
+   */
+  of(name: string, first: string | null | undefined): Floor {
     if (this.#named?.size === NAMED_FLOORS_MAX) this.#hasForgotten = true;
     if (!this.#named || this.#named.size === NAMED_FLOORS_MAX) this.#named = new Map();
     let floor = this.#named.get(name);
     if (floor) return floor;
     floor = new Floor();
     if (this.#hasForgotten) floor.drop();
+    floor.carry(first);
     this.#named.set(name, floor);
     return floor;
   }

@@ -27,6 +27,8 @@ const KEY_OVERHEAD_BYTES = 100;
 /** A read of its own, after which the keys are the present ones. */
 const PRESENT: Freshness = { maxStalenessMs: 0 };
 
+const NEWEST_KEY = { sortTarget: 'MOD', sortOrder: 'DESCEND', keysOnly: true, limit: 1 } as const;
+
 /** What a read has proven about some keys. */
 interface Proof {
   /** The keys have not changed up to this revision. */
@@ -113,11 +115,15 @@ export class Mirror implements ViewFeed {
 
   /** Checks the keys without reading the values. @returns null if they have changed */
   async #confirm(keys: Keys, options: ViewOptions): Promise<Found | null> {
-    const request = { minModRevision: keys.revision + 1, keysOnly: true, limit: 1 };
+    let lastPut = 0;
+    for (const { modRevision } of keys.kvs.values()) lastPut = Math.max(lastPut, modRevision);
+    const request = { ...NEWEST_KEY, minModRevision: lastPut };
     const { response, clusterId, found } = await this.#read(request, this.#wanted, options);
     const isLater = clusterId === keys.clusterId && found.revision >= keys.revision;
+    // A restored cluster may have the same id, and lack the last put.
+    const isLast = (response.kvs[0]?.modRevision ?? 0) === lastPut;
     // Without a new or a changed key, only a deletion can change the count.
-    return isLater && response.kvs.length === 0 && response.count === keys.kvs.size ? found : null;
+    return isLater && isLast && response.count === keys.kvs.size ? found : null;
   }
 
   /** Reads all keys. @throws EtcdError */
@@ -183,7 +189,8 @@ export class Mirror implements ViewFeed {
     const [{ clusterId }, { revision }] = [this.#view[KEYS], this.#proof];
     // A watch takes its start revision for one of the cluster that has responded last.
     if (clusterId !== this.#calls.clusterId) return;
-    const builder = new WatchBuilder(this.#calls, this.#space).startRevision(revision + 1);
+    // Not at the next revision: after a compaction at that one, etcd 3.4 omits its deletions.
+    const builder = new WatchBuilder(this.#calls, this.#space).startRevision(revision);
     const watcher = await builder.signal(signal).create({ timeoutMs: 0 });
     for await (const batch of watcher.batches()) {
       if (signal.aborted || this.#view[KEYS].clusterId !== clusterId) return;

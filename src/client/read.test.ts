@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CLIENT_ERRORS } from '../api/client_errors.ts';
-import { failure, header, type Serve, Servers } from './fake_servers.ts';
+import { failure, hang, header, type Serve, Servers } from './fake_servers.ts';
 import type { EtcdOptions, ReadOptions } from './index.ts';
 
 const BOUND = { maxStalenessMs: 1_000 };
@@ -89,6 +89,12 @@ describe('the floor', () => {
     expect([etcd.minRevision, etcd.cluster('room').minRevision]).toEqual([null, '1.5']);
   });
 
+  it('of the options is tried only once at a named cluster', async () => {
+    const { etcd, asked } = open({ ...BOUND, minRevision: '1.3' }, clusterAt('2', 7));
+    for (let i = 0; i < 3; i++) await etcd.cluster('room').get('a');
+    expect(asked.slice(2)).toEqual(Array(2).fill('max-staleness=1000 min-revision=2.7'));
+  });
+
   it.each([
     ['another cluster', '1.3', ['max-staleness=1000 min-revision=1.3', '']],
     ['a lost history', '2.900', ['max-staleness=1000 min-revision=2.900', '']],
@@ -111,4 +117,21 @@ describe('the floor', () => {
     await etcd.get('a');
     expect(asked.slice(1)).toEqual(['', '']);
   });
+});
+
+it('a view misses no deletion that etcd has compacted at the next revision', async () => {
+  let reads = 0;
+  const serve: Serve = (path, { create_request: create }, init) => {
+    const now = { ...header, revision: '6' };
+    if (path === '/v3/kv/range') {
+      const kvs = [{ key: btoa('a'), mod_revision: '2' }];
+      return reads++ === 0 ? { header, kvs, count: '1' } : { header: now };
+    }
+    if (Number(create?.['start_revision']) >= 6) return hang(init);
+    return { result: { header: now, canceled: true, compact_revision: '6' } };
+  };
+  using etcd = open({}, serve).etcd;
+  const view = await etcd.view('');
+  await new Promise<void>((resolve) => view.subscribe(resolve));
+  expect([view.size, view.getSnapshot().size]).toEqual([1, 0]);
 });

@@ -196,6 +196,17 @@ describe('a view', () => {
     expect((await view('p/', second)).strings()).toEqual({ a: '3' });
   });
 
+  it('shares no keys that a cluster with the same id has lost', async () => {
+    await using restored = await createCluster({ members: 1 });
+    const etcd = restored.client();
+    await etcd.put('lost/a', 'of the backup');
+    await writer.put('lost/a', 'lost');
+    const previous = await writer.view('lost/');
+    while ((await etcd.put('other', '')).revision <= previous.revision);
+    expect(etcd.minRevision?.split('.')[0]).toBe(writer.minRevision?.split('.')[0]);
+    expect((await etcd.view('lost/', { previous })).strings()).toEqual({ a: 'of the backup' });
+  });
+
   it('fits the cache with 1 MiB, and is refused beyond', async () => {
     await writer.put('large/a', new Uint8Array(2 ** 20 - 107));
     const view = () => client({ minRevision: writer.minRevision }).view('large/');
