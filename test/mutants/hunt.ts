@@ -19,11 +19,13 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'keepalive-unconfirmed': 973,
   'renew-while-ending': 1_058,
   'lease-expiry-ignores-generation': 1_221,
-  'lease-revoked-in-pieces': 940,
-  'watch-starved': 923,
-  'watch-repeat-after-snapshot': 900,
+  'lease-revoked-in-pieces': 996,
+  'watch-starved': 977,
+  'watch-repeat-after-snapshot': 949,
   'v2-picture-torn': 908,
-  'read-before-own-term-commit': 900,
+  'read-before-own-term-commit': 917,
+  'step-down-missing': 891,
+  'compaction-drops-tombstone': 901,
 };
 const TIMEOUT_MS = 300_000;
 

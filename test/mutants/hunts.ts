@@ -92,7 +92,7 @@ export interface EdgeHunt {
 /** Mutants of ages, read leases and replicas, for the profile `edge`. */
 export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'replica-age-from-receipt': { seed: 885, breaks: ['F2', 'F1', 'F5'] },
-  'isolate-age-from-receipt': { seed: 880, breaks: ['F2', 'F1', 'F5'] },
+  'isolate-age-from-receipt': { seed: 881, breaks: ['F2', 'F1', 'F5'] },
   'isolate-age-not-passed-on': { seed: 883, breaks: ['F2', 'F1', 'F5'] },
   'proof-not-applied': { seed: 885, breaks: ['F2', 'F1', 'F4', 'F5'] },
   'proof-not-confirmed': { seed: 881, breaks: ['F2', 'F1', 'F4', 'F5'] },
@@ -116,10 +116,10 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'uncommitted-entry-fed': { seed: 882, breaks: ['S2', 'S1', 'S3', 'assert'] },
   'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S1', 'S7', 'assert'] },
   'shown-before-durable': { seed: 880, breaks: ['F8'] },
-  'permissions-not-pushed': { seed: 880, breaks: ['V10'] },
+  'permissions-not-pushed': { seed: 898, breaks: ['V10'] },
   'subscription-in-memory': { seed: 901, breaks: ['V6', 'V10'] },
   'last-push-lost': { seed: 894, breaks: ['V6', 'V10'] },
-  'alarm-without-push': { seed: 884, breaks: ['V6', 'V10'] },
+  'alarm-without-push': { seed: 894, breaks: ['V6', 'V10'] },
   'proofs-never-stop': { seed: 880, breaks: ['P4'] },
   'wait-from-held-clock': { seed: 890, breaks: ['F7'], size: 1 },
 };

@@ -58,8 +58,12 @@ describe('the reads of a replica', () => {
     const child = parent.replica(1);
     await child.read('a');
     await child.read('a', bounded(8_000));
-    await parent.pass(1_000);
-    expect(child.server.node.ageMs).toBeGreaterThanOrEqual(replica.server.node.ageMs);
+    // The two replicas renew their proofs at different times.
+    for (let i = 0; i < 50; i++) {
+      await parent.pass(70);
+      if (i === 5) await replica.read('a');
+      expect(child.server.node.ageMs).toBeGreaterThanOrEqual(replica.server.node.ageMs);
+    }
   });
 
   it('need a new proof in a new instance, which has all that the last one showed', async () => {
