@@ -260,13 +260,11 @@ describe('a peer without a socket', () => {
         signals.push(must(signal, 'a time limit'));
         signal?.addEventListener('abort', () => reject(new Error('late')));
       });
-    const request = new AbortController();
-    vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(request.signal);
     const link = httpLink({ fetch }, 'http://peer', 'secret', OPTIONS);
     const bodies = [...Array<string>(12).fill('heartbeat'), LARGE];
     const ends = Promise.allSettled(bodies.map((text) => link.request(utf8(text), true)));
     expect(signals).toHaveLength(2);
-    request.abort();
+    await vi.advanceTimersByTimeAsync(TIMEOUT_MS);
     expect(new Set((await ends).map(({ status }) => status))).toEqual(new Set(['rejected']));
     await vi.advanceTimersByTimeAsync(upgradeTimeouts * TIMEOUT_MS);
     expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
