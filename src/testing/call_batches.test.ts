@@ -1,6 +1,10 @@
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
 import { batchLimits } from '../config/batches.ts';
 import { NamedClusterSite, reliable, type Target } from './named_clusters.test-util.ts';
+
+// As in production. Without this flag, requests share no batch.
+const compatibilityFlags = { handle_cross_request_promise_resolution: true };
+vi.stubGlobal('Cloudflare', { compatibilityFlags });
 
 const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, reliable);
 afterAll(() => site.close());
