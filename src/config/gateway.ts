@@ -17,7 +17,7 @@ export const gatewayLimits = {
   overloadMs: 5_000,
   /** How often a removed member that gateways still call looks for the current members. */
   forwardingSearchMs: 60_000,
-  /** When a removed member drops its data, and how often it looks again until a move has ended. */
+  /** When a replaced member drops its data, and how often it looks again until a move has ended. */
   forwardingSettleMs: 5_000,
   /** Members whose times differ by no more share the reads. In one location it is 2 ms. */
   equallyNearMs: 5,

@@ -21,11 +21,18 @@ interface ForwardingAddress {
   readonly members: readonly MemberHint[];
   /** The members that were removed before this one. */
   readonly removed: readonly MemberId[];
+  /** The member knew that a move had a new voter in its place. */
+  readonly isReplaced: boolean;
 }
 
 function addressIn(meta: MetaTable): ForwardingAddress | null {
   const text = meta.text(FORWARDING_ROW);
   return text === null ? null : (JSON.parse(text) as ForwardingAddress);
+}
+
+/** Whether a move has replaced this member, so that the cluster has another copy of its data. */
+export function wasReplaced(meta: MetaTable): boolean {
+  return addressIn(meta)?.isReplaced === true;
 }
 
 /** Where a removed member sends its callers, by its rows alone; null for any other object. */
@@ -66,7 +73,10 @@ export class Forwarding {
   begin({ members, removedIds: removed }: MemberDirectory): void {
     const { self, locations } = this.#env.settings;
     const hints = hintsOf(members, locations)?.filter(({ name }) => name !== self.name) ?? [];
-    if (nameInUrl(self.url) !== '' && hints.length > 0) this.#save({ members: hints, removed });
+    if (nameInUrl(self.url) === '' || hints.length === 0) return;
+    const voters = members.filter(({ isLearner }) => !isLearner);
+    const isReplaced = voters.some(({ url }) => replacedInUrl(url).includes(self.name));
+    this.#save({ members: hints, removed, isReplaced });
   }
 
   /** A gateway has called. The next one gets a newer list, if there is one. */

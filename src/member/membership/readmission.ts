@@ -19,7 +19,7 @@ import { DEFINITION_ROW, recordName } from '../platform/object_name.ts';
 import { newDatabaseId } from '../platform/platform.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
 import { MemberIdSearch } from './find_member_id.ts';
-import { FORWARDING_ROW, Forwarding } from './forwarding.ts';
+import { FORWARDING_ROW, Forwarding, wasReplaced } from './forwarding.ts';
 import type { JoinEnvironment } from './join_environment.ts';
 import { REMOVED } from './peer_identity.ts';
 
@@ -46,7 +46,7 @@ const RETRY_MS = 1_000;
  * part again under its id. An operator can add a new member at the same URL, but cannot empty the
  * database there. So, when a peer contacts it, the member asks the other members for the member
  * list. Once the list has its URL under an id that its own rows do not know, it starts with a new
- * database. Until then it keeps its rows, unless it was removed from a deployment.
+ * database. Until then it keeps its rows, unless a move has replaced it.
  */
 export class Readmission {
   readonly forwarding: Forwarding;
@@ -175,12 +175,15 @@ export function wipeIfReadmitted(sql: Sql, durability: Durability, name: string)
   durability.transactionSync(() => wipe(sql, name, []).set(IDENTITY_ROW, identity));
 }
 
-/** Whether the member was removed from a deployment, and still has its log and its state. */
+/**
+ * Whether a move has replaced the member, which still has its log and its state. Any other removed
+ * member keeps them, because the operator may want to rescue them.
+ */
 export function hasDataToDrop(meta: MetaTable): boolean {
-  return meta.text(FORWARDING_ROW) !== null && meta.number(EMPTIED_ROW) === null;
+  return wasReplaced(meta) && meta.number(EMPTIED_ROW) === null;
 }
 
-/** The platform would bill the data of a removed member forever. Runs like `wipeIfReadmitted`. */
+/** The platform would bill the data of a replaced member forever. Runs like `wipeIfReadmitted`. */
 export function wipeIfRemoved(sql: Sql, durability: Durability, name: string): void {
   if (!hasDataToDrop(new MetaTable(sql))) return;
   durability.transactionSync(() => {
