@@ -2,8 +2,11 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { ANONYMOUS, BATCH_PATH } from '../api/call.ts';
 import { newcomerUrl } from '../api/placement/move_plan.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
+import { Etcd } from '../client/index.ts';
 import { must } from '../lib/assert.ts';
 import { ALL_CASES } from '../lib/cases.test-util.ts';
+import { commands } from '../node/cli/client/move_command.ts';
+import type { Task } from '../node/cli/task.ts';
 import { NamedClusterSite, reliable } from './named_clusters.test-util.ts';
 
 const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
@@ -22,6 +25,20 @@ interface Listed {
   readonly ID: string;
   readonly peerURLs: readonly [string];
   readonly isLearner?: boolean;
+}
+
+/** Runs `edgetcd move` with a location or with `--cancel`. @returns its output */
+async function runMove(etcd: object, argument: string): Promise<string> {
+  const lines: string[] = [];
+  const task = {
+    args: [argument],
+    line: { isOn: (flag: string) => argument === `--${flag}` },
+    out: { line: (text: string) => lines.push(text), flush() {} },
+    check() {},
+    etcd: async () => etcd,
+  };
+  await commands['move']?.run(task as unknown as Task);
+  return lines.join('\n');
 }
 
 /** A cluster whose clients always meet a new gateway, which knows only the founders. */
@@ -86,6 +103,20 @@ class Moving {
     } while ((await this.urls()).join().includes('replaces'));
     const range = { key_utf8: 'k', prefix: true, count_only: true };
     expect(await this.call('kv/range', range)).toMatchObject({ count: `${this.#writes}` });
+  }
+
+  async command(argument: string): Promise<string> {
+    const fetch = async (url: string, init?: RequestInit) => {
+      await this.wait(STEP_MS);
+      return this.fetch(new URL(url).pathname, init);
+    };
+    using etcd = new Etcd({ clock: this.site.clock, binding: { fetch } });
+    return await runMove(etcd, argument);
+  }
+
+  async remove(member: string): Promise<void> {
+    const found = (await this.members()).find(({ peerURLs: [url] }) => nameInUrl(url) === member);
+    expect(await this.call('cluster/member/remove', { ID: found?.ID })).toHaveProperty('header');
   }
 
   object(member: string) {
@@ -198,6 +229,47 @@ it('moves the lone member of a named cluster, which can still be changed and del
   expect(copy.status).toBe(201);
   expect((await cluster.fetch('', { method: 'DELETE' })).status).toBe(204);
   expect(cluster.site.objectsOf('shop').map(({ storedBytes }) => storedBytes)).toEqual([0, 0]);
+});
+
+it('the operator can still save a member that was removed by hand', async () => {
+  const token = 'the-token-of-the-operator-of-this-deployment';
+  const cluster = await new Moving({ ...THREE, EDGETCD_OPERATOR_TOKEN: token }).started();
+  const removed = (await cluster.leader()) === 'm3' ? 'm2' : 'm3';
+  await cluster.call('kv/put', { key_utf8: 'a key to rescue' });
+  await cluster.remove(removed);
+  await cluster.wait(20_000);
+  cluster.object(removed).end();
+  const headers = { authorization: `Bearer ${token}`, 'x-etcd-endpoint': removed };
+  const response = await cluster.fetch('/snapshot', { headers });
+  expect(await response.text()).toContain('a key to rescue');
+});
+
+it('--cancel removes a learner, and completes the replacement of a voter', async () => {
+  const cluster = await new Moving(THREE).started();
+  await expect(cluster.command('--cancel')).rejects.toThrow('no move is under way');
+  await cluster.add('do://oc-4?location=oc');
+  await cluster.wait(2_000);
+  cluster.object('oc-4').stop();
+  await cluster.remove('oc-4');
+  await cluster.begin('oc');
+  await expect(cluster.command('enam')).rejects.toThrow('a move to oc is under way');
+  expect(await cluster.command('--cancel')).toContain('has ended with m1, m2, m3');
+
+  // The next move has a newcomer of the same name, whose object has missed its removal.
+  cluster.object('oc-4').start();
+  await cluster.begin('oc');
+  const hasLearner = async () => (await cluster.members()).some(({ isLearner }) => isLearner);
+  for (let i = 0; i < 100 && (await hasLearner()); i++) await cluster.wait(STEP_MS);
+  expect(await hasLearner()).toBe(false);
+  expect(await cluster.command('--cancel')).toMatch(/has ended with m\d, m\d, oc-4$/);
+  await cluster.wait(10_000);
+  expect(await cluster.urls()).toEqual(['do://m2', 'do://m3', ...at('oc', 4)]);
+});
+
+it('the command refuses a federation', async () => {
+  const members = ['do://m1', 'https://etcd-b.example'].map((url) => ({ peerURLs: [url] }));
+  const etcd = { call: async () => ({ members }) };
+  await expect(runMove(etcd, 'oc')).rejects.toThrow(/etcd-b.example .* federation/);
 });
 
 it('a downgrade ends a move, and refuses the next one', async () => {

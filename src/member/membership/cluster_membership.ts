@@ -35,6 +35,7 @@ export class ClusterMembership {
   #published = false;
   #leaving = false;
   #asking = false;
+  #isMisaddressed = false;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -78,6 +79,15 @@ export class ClusterMembership {
   /** A move is about to remove this member, which could not finish a further call. */
   get makesWay(): boolean {
     return this.#makesWay;
+  }
+
+  /**
+   * A peer has sent messages for another member. This one may have slept through its removal, and
+   * now stand in the way of a new member with its URL.
+   */
+  misaddressed(): void {
+    this.#isMisaddressed = true;
+    this.#askWhetherRemoved();
   }
 
   /** Takes over the applied members after a change. */
@@ -223,7 +233,9 @@ export class ClusterMembership {
       // A member that has stopped must not keep its object awake.
       if (this.#node.guard(() => true) === null) return;
       const { leader } = this.#node.soft;
-      if (!this.#leaving && (leader !== null || this.#isVoter)) return;
+      const isInDoubt = this.#leaving || this.#isMisaddressed;
+      this.#isMisaddressed = false;
+      if (!isInDoubt && (leader !== null || this.#isVoter)) return;
       for (const { id } of this.directory.members) {
         if (id === this.#environment.identity.memberId) continue;
         void this.#environment.links.request(id, { kind: 'hello' }).catch(() => undefined);

@@ -86,7 +86,10 @@ export async function handlePeerFrame(
     return respond('ok', '');
   }
   const isOwn = ({ from, to }: Message) => from === sender.memberId && to === self?.memberId;
-  if (!body.messages.every(isOwn)) return respond('failed', 'messages of or for another member');
+  if (!body.messages.every(isOwn)) {
+    server.membership.misaddressed();
+    return respond('failed', 'messages of or for another member');
+  }
   return new Promise((resolve) => {
     server.node.receive(body.messages, (messages) => resolve({ ...respond('ok', ''), messages }));
   });
