@@ -44,6 +44,8 @@ export const CLIENT_ERRORS = {
   learnerUnsupported: [Code.unavailable, 'etcdserver: rpc not supported for learner'],
   deadlineExceeded: [Code.deadlineExceeded, 'context deadline exceeded'],
   authNotEnabled: [Code.failedPrecondition, 'etcdserver: authentication is not enabled'],
+  /** Also the response to a request without a token while authentication is on. */
+  userEmpty: [Code.invalidArgument, 'etcdserver: user name is empty'],
   invalidAuthToken: [Code.unauthenticated, 'etcdserver: invalid auth token'],
   authOldRevision: [Code.invalidArgument, 'etcdserver: revision of auth store is old'],
   tooManyOperations: [Code.resourceExhausted, 'edgetcd: too many operations in one session'],

@@ -186,8 +186,6 @@ export const ERRORS = {
     'auth: authentication failed, password was given for no password user',
   ],
   permissionDenied: [Code.permissionDenied, 'etcdserver: permission denied'],
-  /** Also the response to a request without a token while authentication is on. */
-  userEmpty: [Code.invalidArgument, 'etcdserver: user name is empty'],
   userExists: [Code.failedPrecondition, 'etcdserver: user name already exists'],
   userNotFound: [Code.failedPrecondition, 'etcdserver: user name not found'],
   roleEmpty: [Code.invalidArgument, 'etcdserver: role name is empty'],

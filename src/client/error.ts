@@ -158,7 +158,12 @@ export function isUnsupported({ code, message }: EtcdError): boolean {
 
 /** The token is missing or invalid. A client with a password can get a new one. */
 export function isTokenInvalid({ code, message }: EtcdError): boolean {
-  return code === Code.unauthenticated || message === CLIENT_ERRORS.authOldRevision[1];
+  return (
+    code === Code.unauthenticated ||
+    message === CLIENT_ERRORS.authOldRevision[1] ||
+    // The client has no token if authentication was off at its login.
+    message === CLIENT_ERRORS.userEmpty[1]
+  );
 }
 
 /** Whether a new stream can continue after this error. */

@@ -173,6 +173,20 @@ describe('a cluster in the process', () => {
     await expect(wrong).rejects.toThrow('ETCD_ELECTION_TIMEOUT must be a number');
   });
 
+  it('lets a client log in again once authentication is enabled', async () => {
+    const cluster = await create({ members: 1 });
+    const auth = { username: 'root', password: 'secret' };
+    const [writer, watcher] = [cluster.client({ auth }), cluster.client({ auth })];
+    await watcher.get('a');
+    await writer.call('/v3/auth/user/add', { name: 'root', password: 'secret' });
+    await writer.call('/v3/auth/role/add', { name: 'root' });
+    await writer.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await writer.call('/v3/auth/enable', {});
+    const events = (await watcher.watch().key('a').create())[Symbol.asyncIterator]();
+    await writer.put('a', '1');
+    expect((await events.next()).value).toMatchObject({ key: 'a' });
+  });
+
   it('fails calls at once after its end, and names the cause', async () => {
     const cluster = await create({ members: 1 });
     const etcd = new Etcd({ binding: cluster.binding });
