@@ -11,12 +11,16 @@ function cluster(locations: readonly HostLocation[], leader: string | null = 'we
   const hosts = new Map(locations.map((host, i) => [host + i, host]));
   const layout = { hosts, quorum: Math.floor(hosts.size / 2) + 1, leader };
   const distances = new Distances();
+  let nowMs = 0;
   return {
     distances,
-    fastest: (from: Place, confirms = true, nowMs = 0) =>
-      distances.fastest([...hosts.keys(), 'nowhere'], layout, { from, confirms }, nowMs),
+    fastest: (from: Place, confirms = true, laterMs = 0) =>
+      distances.fastest([...hosts.keys(), 'nowhere'], layout, { from, confirms }, nowMs + laterMs),
     record(member: string, timing: Timing, times: number = limits.timedCallsMin) {
-      for (let i = 0; i < times; i++) distances.record(member, timing, 0);
+      for (let i = 0; i < times; i++) {
+        nowMs += timing.wayMs + (timing.confirmMs ?? 0);
+        distances.record(member, timing, nowMs);
+      }
     },
   };
 }
@@ -67,6 +71,12 @@ describe('real calls', () => {
     expect(fastest('AS')).toEqual(['weur0']);
   });
 
+  it('never lead to a member that the table finds slower than the nearest one', () => {
+    const { fastest, record } = cluster(SPREAD);
+    for (const member of ['enam1', 'weur0']) record(member, { wayMs: 600, confirmMs: 400 });
+    expect([fastest('SA'), fastest('SA', false)]).toEqual([['enam1'], ['enam1']]);
+  });
+
   it('do not count a single slow one', () => {
     const { fastest, record } = cluster(SPREAD);
     record('weur0', { wayMs: 140, confirmMs: 90 });
@@ -74,11 +84,17 @@ describe('real calls', () => {
     expect(fastest('AS')).toEqual(['weur0']);
   });
 
+  it('count once if they have waited together, as for the start of the member', () => {
+    const { fastest, distances } = cluster(SPREAD);
+    for (let i = 0; i < 20; i++) distances.record('weur0', { wayMs: 900, confirmMs: 900 }, i);
+    expect(fastest('AS')).toEqual(['weur0']);
+  });
+
   it('correct the time of a read index, until the leader changes', () => {
     const { fastest, record, distances } = cluster(SPREAD);
-    record('enam1', { wayMs: 29, confirmMs: 400 });
-    expect([fastest('NA'), fastest('NA', false)]).toEqual([['weur0'], ['enam1']]);
+    record('enam1', { wayMs: 209, confirmMs: 400 });
+    expect(fastest('OC')).toEqual(['apac2']);
     distances.layoutChanged();
-    expect(fastest('NA')).toEqual(['enam1']);
+    expect(fastest('OC')).toEqual(['enam1']);
   });
 });

@@ -27,8 +27,9 @@ export class Distances {
   #confirmations = new Samples();
 
   record(member: string, { wayMs, confirmMs }: Timing, nowMs: number): void {
-    this.#ways.add(member, wayMs, nowMs);
-    if (confirmMs !== null) this.#confirmations.add(member, confirmMs, nowMs);
+    const startMs = nowMs - wayMs - (confirmMs ?? 0);
+    this.#ways.add(member, wayMs, startMs, nowMs);
+    if (confirmMs !== null) this.#confirmations.add(member, confirmMs, startMs, nowMs);
   }
 
   /** The time of a read index depends on the leader and the voters. */
@@ -54,7 +55,7 @@ export class Distances {
       return [{ member, wayMs, indexMs, ms: wayMs + indexMs }];
     });
     const firstChoice = least(tabled);
-    const corrected = tabled.map(({ member, wayMs, indexMs }) => {
+    const corrected = promising(tabled).map(({ member, wayMs, indexMs }) => {
       // All members may be slower than the table says. Then each of the others costs only one call.
       const callsMin = firstChoice.includes(member) ? limits.timedCallsMin : 1;
       const way = this.#ways.correct(member, wayMs, callsMin, nowMs);
@@ -63,6 +64,17 @@ export class Distances {
     });
     return least(corrected);
   }
+}
+
+/**
+ * The members that the table finds no slower than the nearest one. Slow calls more often show a
+ * busy cluster than a wrong table, so they must not send a read around the world.
+ */
+function promising<T extends { readonly wayMs: number; readonly ms: number }>(all: readonly T[]) {
+  const leastWayMs = Math.min(...all.map(({ wayMs }) => wayMs));
+  const nearest = all.filter(({ wayMs }) => wayMs === leastWayMs);
+  const mostMs = Math.max(...nearest.map(({ ms }) => ms)) + limits.equallyNearMs;
+  return all.filter(({ ms }) => ms <= mostMs);
 }
 
 function least(times: readonly { readonly member: string; readonly ms: number }[]): string[] {
@@ -90,11 +102,17 @@ function roundMs(leader: string, from: HostLocation, { hosts, quorum }: Layout):
 
 /** The latest times of each member. */
 class Samples {
-  readonly #latest = new Map<string, { readonly timesMs: number[]; readonly endMs: number }>();
+  readonly #latest = new Map<string, { readonly timesMs: number[]; readonly atMs: number }>();
 
-  add(member: string, ms: number, nowMs: number): void {
-    const timesMs = [...this.#of(member, nowMs), ms].slice(-limits.timedCallsMin);
-    this.#latest.set(member, { timesMs, endMs: nowMs + limits.timedCallsLastMs });
+  /** Calls that overlap count as one, because one pause of the member delays them all. */
+  add(member: string, ms: number, startMs: number, nowMs: number): void {
+    const before = this.#of(member, nowMs);
+    const { atMs = startMs } = this.#latest.get(member) ?? {};
+    const overlaps = startMs < atMs;
+    const timesMs = overlaps
+      ? [...before.slice(0, -1), Math.min(ms, ...before.slice(-1))]
+      : [...before, ms].slice(-limits.timedCallsMin);
+    this.#latest.set(member, { timesMs, atMs: overlaps ? atMs : nowMs });
   }
 
   /** The least of the latest times, because a start, a queue or an election only adds to a time. */
@@ -108,6 +126,8 @@ class Samples {
 
   #of(member: string, nowMs: number): readonly number[] {
     const latest = this.#latest.get(member);
-    return latest !== undefined && nowMs < latest.endMs ? latest.timesMs : [];
+    return latest !== undefined && nowMs < latest.atMs + limits.timedCallsLastMs
+      ? latest.timesMs
+      : [];
   }
 }

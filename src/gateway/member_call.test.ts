@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { METHODS } from '../api/methods.ts';
 import { isRead } from '../api/read_methods.ts';
 import { createGateway } from './app.ts';
@@ -88,12 +88,19 @@ describe('routing', () => {
     expect(members.asked).toEqual(['m1', 'm2']);
   });
 
-  it('leaves a member that reports slow read indexes', async () => {
+  it('returns to the nearest member if a farther one reports slow read indexes', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] });
+    onTestFinished(() => void vi.useRealTimers());
     const members = spread();
-    members.behave('m2', () => ({ ...OK, leader: 'm1', servedMs: 900 }));
+    members.behave('m2', () => {
+      vi.advanceTimersByTime(1_100);
+      return { ...OK, leader: 'm1', servedMs: 900 };
+    });
+    const request = { cf: { continent: 'OC' } };
     const { fetch } = createGateway().binding(members.env, { request });
-    for (let i = 0; i < 5; i++) await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{}' });
-    expect(members.asked).toEqual(['m2', 'm2', 'm2', 'm2', 'm1']);
+    members.behave('m3', () => ({ ...OK, leader: 'm1' }));
+    for (let i = 0; i < 6; i++) await fetch(`http://etcd${RANGE}`, { method: 'POST', body: '{}' });
+    expect(members.asked).toEqual(['m3', 'm2', 'm2', 'm2', 'm2', 'm3']);
   });
 
   it('considers western Europe nearer to Asia than eastern Europe', async () => {
