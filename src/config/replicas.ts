@@ -39,6 +39,8 @@ export const replicaLimits = {
   prefixBytesMax: 64,
   /** A subscriber gets other entries in one push, well before the parent compacts them. */
   pushEntries: 1_000,
+  /** The same for large entries: a quarter of the smallest log (disk.ts). */
+  backlogBytesMax: 1_000_000,
   /** A parent repeats a push after half the time that it has been due, within these bounds. */
   repeatMsMin: 500,
   repeatMsMax: 60 * 60_000,

@@ -28,6 +28,7 @@ export type ValueName =
   | 'pushes'
   | 'subscription'
   | 'subscribers'
+  | 'formerSubscribers'
   | 'idleSince';
 
 /** The leader that a member knew in a term. */

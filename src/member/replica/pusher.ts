@@ -2,6 +2,7 @@ import type { Batch, Push, PushReply, Subscription } from '../../api/feed.ts';
 import { replicaLimits } from '../../config/replicas.ts';
 import { BinaryReader, BinaryWriter } from '../../lib/binary.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import { decodeSubscriptions, encodeSubscriptions } from '../../state/subscriptions.ts';
 import type { TimedTask } from '../environment.ts';
 import { type FeedEnvironment, originOf } from './environment.ts';
 import { batchAfter, type FeedSource } from './feed_source.ts';
@@ -10,6 +11,13 @@ import { within } from './within.ts';
 
 /** A parent without rows has no alarm, so it repeats its last push only for some seconds. */
 const DISMISSALS_MAX = 5;
+
+interface PushRecord {
+  readonly settledIndex: number;
+  readonly failingMs: number;
+  /** As of `settledIndex`. A quiet cluster has a new instance for almost every entry. */
+  readonly backlogBytes: number;
+}
 
 /** A replica with a subscription. */
 interface Subscriber {
@@ -34,8 +42,10 @@ export class Pusher implements TimedTask {
   readonly #source: FeedSource;
   readonly #onPending: () => void;
   readonly #subscribers = new Map<string, Subscriber>();
-  /** At this index no subscriber needed a push. Saved with `failingMs` for the next instance. */
-  #record = { settledIndex: 0, failingMs: 0 };
+  /** At this index no subscriber needed a push. Saved with the others for the next instance. */
+  #record: PushRecord = { settledIndex: 0, failingMs: 0, backlogBytes: 0 };
+  /** The size of the entries since the last push to all subscribers. */
+  #backlogBytes = 0;
   #permissions: number;
   #isScheduled = false;
 
@@ -49,11 +59,15 @@ export class Pusher implements TimedTask {
 
   /** Call it before the first entry. An earlier instance may have ended before its last push. */
   start(): void {
+    const { disk } = this.#environment;
     this.subscriptionsChanged();
+    if (this.#isDowngraded) this.#follow(decodeSubscriptions(disk.loadValue('formerSubscribers')));
     if (this.#subscribers.size === 0) return;
-    const saved = this.#environment.disk.loadValue('pushes');
+    const saved = disk.loadValue('pushes');
     const reader = saved && new BinaryReader(saved);
-    if (reader) this.#record = { settledIndex: reader.varint(), failingMs: reader.varint() };
+    const next = () => reader?.varint() ?? 0;
+    this.#record = { settledIndex: next(), failingMs: next(), backlogBytes: next() };
+    this.#backlogBytes = this.#record.backlogBytes;
     for (const each of this.#subscribers.values()) each.failingMs = this.#record.failingMs || null;
     this.#pushToAll();
   }
@@ -72,17 +86,37 @@ export class Pusher implements TimedTask {
     if (mayChange) this.subscriptionsChanged();
     if (this.#subscribers.size === 0) return;
     if (this.#permissions !== this.#currentPermissions) this.#pushToAll();
+    if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(changes);
+    const isBehind = this.#backlogBytes >= replicaLimits.backlogBytesMax;
+    if (isBehind) this.#backlogBytes = 0;
     for (const subscriber of this.#subscribers.values()) {
-      const { subscription, fromIndex } = subscriber;
-      const isWatched = changes.some(({ version }) => covers(subscription.prefixes, version.key));
-      if (isWatched || index - fromIndex >= replicaLimits.pushEntries) this.#owe(subscriber, index);
+      const { prefixes } = subscriber.subscription;
+      const isWatched = changes.some(({ version }) => covers(prefixes, version.key));
+      if (isWatched || isBehind) this.#owe(subscriber, index);
     }
   }
 
   subscriptionsChanged(): void {
     const { node, subscriptions } = this.#source;
+    if (node.machine.supports('replicas')) return this.#follow(subscriptions);
+    if (this.#subscribers.size === 0) return;
     // After a downgrade the former subscribers get a last push, at which they end their streams.
-    if (!node.machine.supports('replicas')) return this.#pushToAll();
+    this.#saveFormer();
+    this.#pushToAll();
+  }
+
+  get #isDowngraded(): boolean {
+    return this.#source.node.machine.version.downgradeTarget !== null;
+  }
+
+  /** A downgrade takes the subscriptions out of the state, and their last push may fail. */
+  #saveFormer(): void {
+    const former = [...this.#subscribers.values()].map(({ subscription }) => subscription);
+    this.#environment.disk.saveValue('formerSubscribers', encodeSubscriptions(former));
+  }
+
+  #follow(subscriptions: readonly Subscription[]): void {
+    const { node } = this.#source;
     if (this.#subscribers.size === 0) this.#permissions = this.#currentPermissions;
     const known = new Map(this.#subscribers);
     this.#subscribers.clear();
@@ -139,7 +173,8 @@ export class Pusher implements TimedTask {
     const due = this.#due;
     const nowMs = this.#environment.wallClockMs();
     const { appliedIndex } = this.#source.node.machine;
-    if (due.length === 0) this.#save({ settledIndex: appliedIndex, failingMs: 0 });
+    const backlogBytes = this.#backlogBytes;
+    if (due.length === 0) this.#save({ settledIndex: appliedIndex, failingMs: 0, backlogBytes });
     if (!this.isPending) return null;
     const failingMs = Math.min(...due.map((subscriber) => subscriber.failingMs ?? nowMs));
     this.#save({ ...this.#record, failingMs: Math.floor(failingMs) });
@@ -165,12 +200,12 @@ export class Pusher implements TimedTask {
     this.tick();
   }
 
-  #save(record: { settledIndex: number; failingMs: number }): void {
-    const { settledIndex, failingMs } = record;
+  #save(record: PushRecord): void {
+    const { settledIndex, failingMs, backlogBytes } = record;
     if (settledIndex === this.#record.settledIndex && failingMs === this.#record.failingMs) return;
     this.#record = record;
-    const row = new BinaryWriter(16).varint(settledIndex).varint(failingMs).finish();
-    this.#environment.disk.saveValue('pushes', row);
+    const row = new BinaryWriter(24).varint(settledIndex).varint(failingMs).varint(backlogBytes);
+    this.#environment.disk.saveValue('pushes', row.finish());
   }
 
   #sendDue(): void {
@@ -220,6 +255,7 @@ export class Pusher implements TimedTask {
       // The replica may have subscribed again since.
       if (subscriber.subscription.number !== sent.number) return true;
       this.#subscribers.delete(sent.replica);
+      if (this.#isDowngraded) this.#source.node.guard(() => this.#saveFormer());
       // If this fails, a later push finds the same.
       this.#source.subscribe({ ...sent, prefixes: [] }).catch(() => {});
       return true;
@@ -230,6 +266,12 @@ export class Pusher implements TimedTask {
     if (reply.index >= (subscriber.dueIndex ?? 0)) subscriber.dueIndex = null;
     return hasMoved || reply.index >= lastIndex;
   }
+}
+
+/** The log is compacted by the size of its entries and by their number. */
+function backlogBytesOf(changes: ApplyResult['changes']): number {
+  const bytes = changes.reduce((sum, { version }) => sum + version.payloadBytes, 0);
+  return Math.max(bytes, replicaLimits.backlogBytesMax / replicaLimits.pushEntries);
 }
 
 /** The longer the pushes to a replica fail, the more rarely its parent repeats them. */

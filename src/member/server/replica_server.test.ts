@@ -195,12 +195,22 @@ describe('the watches of replicas', () => {
     expect(parent.replica(0).wakeupMs).toBeNull();
   });
 
-  it('get other entries by the thousand', async () => {
+  it.each([
+    ['many', 250, ''],
+    ['large', 1, 'x'.repeat(300_000)],
+  ])('get %s other entries in one push, although the parent is evicted', async (_, puts, value) => {
     const { parent, replica } = await loaded();
     await replica.watch(requests.create('a'));
-    for (let put = 0; put < replicaLimits.pushEntries; put++) parent.put('other');
-    await parent.pass();
-    expect(replica.server.machine.revision).toBe(parent.node.machine.revision);
+    parent.calls.length = 0;
+    const before = parent.node.machine.revision;
+    for (let instance = 0; instance < 4; instance++) {
+      parent.pusher.sleep();
+      parent.restart();
+      for (let put = 0; put < puts; put++) parent.put('other', value);
+      await parent.pass();
+      expect(parent.calls.includes('push')).toBe(instance === 3);
+    }
+    expect(replica.server.machine.revision).toBe(before + 4 * puts);
   });
 
   it('get a lost push from later instances, at ever longer intervals', async () => {
@@ -255,7 +265,15 @@ describe('the watches of replicas', () => {
     const { parent, replica } = await loaded();
     await parent.replica(1).watch(requests.create('a'));
     const value = create(DowngradeInfoSetSchema, { enabled: true, targetVersion: '3.4.0' });
+    parent.isReachable = false;
     parent.apply({ case: 'downgradeInfoSet', value });
+    await parent.pass();
+    // The next instance finds no subscription in the state, and must still repeat the push.
+    parent.pusher.sleep();
+    parent.isReachable = true;
+    parent.restart();
+    await parent.pass(1_000);
+    parent.pusher.tick();
     await parent.pass();
     expect(replica.discarded).toContain('feature level');
     expect(parent.replica(1).discarded).not.toBeNull();
