@@ -97,7 +97,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'proof-not-applied': { seed: 885, breaks: ['F2', 'F1', 'F4', 'F5'] },
   'proof-not-confirmed': { seed: 881, breaks: ['F2', 'F1', 'F4', 'F5'] },
   'proof-survives-restart': { seed: 883, breaks: ['F2', 'F1', 'F5'] },
-  'age-from-held-clock': { seed: 881, breaks: ['F2', 'F1', 'F5'] },
+  'age-from-held-clock': { seed: 897, breaks: ['F2', 'F1', 'F5'] },
   'default-read-uses-proof': { seed: 884, breaks: ['R1'] },
   'floor-ignored': { seed: 880, breaks: ['F4'] },
   'cache-key-without-credential': { seed: 880, breaks: ['F5'] },
@@ -105,7 +105,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'seal-checked-when-proposed': { seed: 881, breaks: ['S5'] },
   'wait-from-proposal': { seed: 881, breaks: ['F7'] },
   'kept-write-applied-twice': { seed: 880, breaks: ['S2'] },
-  'sleeps-while-closing': { seed: 906, breaks: ['V9'] },
+  'sleeps-while-closing': { seed: 922, breaks: ['V9'] },
   'seal-serves-while-closing': { seed: 883, breaks: ['F1'] },
   'seal-covers-part': { seed: 883, breaks: ['F1'] },
   'seal-opens-any-generation': { seed: 881, breaks: ['S5'] },
@@ -117,11 +117,11 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S1', 'S7', 'assert'] },
   'shown-before-durable': { seed: 880, breaks: ['F8'] },
   'permissions-not-pushed': { seed: 898, breaks: ['V10'] },
-  'subscription-in-memory': { seed: 901, breaks: ['V6', 'V10'] },
+  'subscription-in-memory': { seed: 937, breaks: ['V6', 'V10'] },
   'last-push-lost': { seed: 894, breaks: ['V6', 'V10'] },
   'alarm-without-push': { seed: 894, breaks: ['V6', 'V10'] },
   'proofs-never-stop': { seed: 880, breaks: ['P4'] },
-  'wait-from-held-clock': { seed: 890, breaks: ['F7'], size: 1 },
+  'wait-from-held-clock': { seed: 958, breaks: ['F7'], size: 1 },
 };
 
 /** Runs too rarely have a lease under a new prefix. The model in state.test.ts exposes this one. */
