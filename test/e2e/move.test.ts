@@ -15,7 +15,7 @@ let miniflare: Miniflare | null = null;
 let origin = '';
 
 /** Each deploy has a new gateway, and new instances of all members. */
-async function deploy(): Promise<void> {
+async function deploy(variables: object = {}): Promise<void> {
   await miniflare?.dispose();
   const deployment = await bundledDeployment('edgetcd');
   const bindings = {
@@ -23,6 +23,7 @@ async function deploy(): Promise<void> {
     EDGETCD_OPERATOR_TOKEN: TOKEN,
     ETCD_ROOT_PASSWORD: PASSWORD,
     ETCD_LOCATION_HINTS: 'm1=weur,m2=weur,m3=weur',
+    ...variables,
   };
   const options = { ...deployment, bindings, port: 0, cf: false };
   miniflare = new Miniflare(
@@ -31,7 +32,7 @@ async function deploy(): Promise<void> {
   origin = (await miniflare.ready).origin;
 }
 
-beforeAll(deploy);
+beforeAll(() => deploy());
 afterAll(async () => {
   await miniflare?.dispose();
   await workshop.clear();
@@ -87,4 +88,10 @@ it('moves a deployment under writes, which stays found after a deploy and a rest
   expect(await names()).toEqual(['oc-4', 'oc-5', 'oc-6']);
   expect((await asRoot('get', 'count')).output).toContain(`${count}`);
   expect((await asRoot('move', 'oc')).output).toContain('nothing has to move');
+
+  const advised = [...moved.output.matchAll(/(ETCD_\w+) = "(.*)"/g)].map((each) => each.slice(1));
+  expect(advised).toHaveLength(2);
+  await deploy(Object.fromEntries(advised));
+  expect(await names()).toEqual(['oc-4', 'oc-5', 'oc-6']);
+  expect((await asRoot('get', 'count')).output).toContain(`${count}`);
 }, 180_000);
