@@ -105,9 +105,10 @@ class Moving {
     expect(await this.call('kv/range', range)).toMatchObject({ count: `${this.#writes}` });
   }
 
-  async command(argument: string): Promise<string> {
+  /** @param delay how long a request takes to arrive */
+  async command(argument: string, delay = (_url: string) => this.wait(STEP_MS)): Promise<string> {
     const fetch = async (url: string, init?: RequestInit) => {
-      await this.wait(STEP_MS);
+      await delay(url);
       return this.fetch(new URL(url).pathname, init);
     };
     using etcd = new Etcd({ clock: this.site.clock, binding: { fetch } });
@@ -264,6 +265,21 @@ it('--cancel removes a learner, and completes the replacement of a voter', async
   expect(await cluster.command('--cancel')).toMatch(/has ended with m\d, m\d, oc-4$/);
   await cluster.wait(10_000);
   expect(await cluster.urls()).toEqual(['do://m2', 'do://m3', ...at('oc', 4)]);
+});
+
+it('--cancel keeps the number of voters if the removal of a failed one overtakes it', async () => {
+  const cluster = await new Moving(THREE).started();
+  const failed = (await cluster.leader()) === 'm3' ? 'm2' : 'm3';
+  cluster.object(failed).stop();
+  await cluster.begin('oc');
+  while ((await cluster.members()).some(({ isLearner }) => isLearner)) await cluster.wait(STEP_MS);
+  await cluster.command('--cancel', async (url) => {
+    if (!url.endsWith('/update')) return cluster.wait(STEP_MS);
+    while ((await cluster.urls()).includes(`do://${failed}`)) await cluster.wait(100);
+  });
+  await cluster.wait(5_000);
+  const roles = (await cluster.members()).map(({ isLearner }) => (isLearner ? 'learner' : 'voter'));
+  expect(roles).toEqual(['voter', 'voter', 'voter']);
 });
 
 it('the command refuses a federation', async () => {

@@ -1,11 +1,12 @@
 import type { Jurisdiction } from './jurisdiction.ts';
 import type { HostLocation } from './location.ts';
-import { locationInUrl, nameInUrl, objectUrl, replacedInUrl } from './peer_url.ts';
+import { isLastInUrl, locationInUrl, nameInUrl, objectUrl, replacedInUrl } from './peer_url.ts';
 
 /**
  * A move replaces voters, one at a time, by new ones in a location. Its plan is in the peer URL of
  * the newest member: `do://oc-4?location=oc&replaces=m1+m2+m3`. So the plan is in the log and in
  * every snapshot, and each step that changes the members also changes what remains to be done.
+ * A cancellation appends `&last`. It keeps the names, which show whether a voter has made way.
  */
 
 export interface Listed {
@@ -37,7 +38,7 @@ export function nextMoveStep<M extends Listed>(members: readonly M[]): MoveStep<
   const names = replacedInUrl(newcomer.url);
   const voters = names.flatMap((name) => members.filter(({ url }) => nameInUrl(url) === name));
   if (voters.length === names.length) return { ...move, kind: 'remove', voters };
-  if (voters.length === 0) return { ...move, kind: 'finish' };
+  if (voters.length === 0 || isLastInUrl(newcomer.url)) return { ...move, kind: 'finish' };
   const rest = voters.map(({ url }) => nameInUrl(url));
   return { ...move, kind: 'add', url: newcomerUrl(members, move.location, rest) };
 }

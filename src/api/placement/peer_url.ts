@@ -5,7 +5,7 @@
  */
 const NAME = '[A-Za-z0-9][A-Za-z0-9._-]{0,62}';
 const OBJECT_URL = new RegExp(
-  `^do://(${NAME})(?:\\?location=([a-z-]{2,8})(?:&replaces=(${NAME}(?:\\+${NAME})*))?)?$`,
+  `^do://(${NAME})(?:\\?location=([a-z-]{2,8})(?:&replaces=(${NAME}(?:\\+${NAME})*)(&last)?)?)?$`,
 );
 
 export function objectUrl(
@@ -31,6 +31,15 @@ export function locationInUrl(url: string): string | null {
 /** The voters that a move must still replace, if this member has its plan. */
 export function replacedInUrl(url: string): readonly string[] {
   return OBJECT_URL.exec(url)?.[3]?.split('+') ?? [];
+}
+
+/** The same URL, whose plan ends once this member has replaced one voter. */
+export function asLast(url: string): string {
+  return isLastInUrl(url) ? url : `${url}&last`;
+}
+
+export function isLastInUrl(url: string): boolean {
+  return OBJECT_URL.exec(url)?.[4] !== undefined;
 }
 
 /** Whether etcd's `types.NewURLs` accepts the URL: scheme, host and port, and nothing else. */

@@ -1,7 +1,7 @@
 import { Code, EtcdError } from '../../api/error.ts';
 import { hostOf, isLocation } from '../../api/placement/location.ts';
 import { locationsIn, type MoveStep, withReplaced } from '../../api/placement/move_plan.ts';
-import { locationInUrl, nameInUrl, replacedInUrl } from '../../api/placement/peer_url.ts';
+import { asLast, locationInUrl, nameInUrl, replacedInUrl } from '../../api/placement/peer_url.ts';
 import { requestTimeoutMs } from '../../config.ts';
 import { messageOf } from '../../lib/error.ts';
 import { majoritySize } from '../../raft/quorum.ts';
@@ -237,6 +237,7 @@ function problemOf(
   const location = locationInUrl(url) ?? '';
   if ('id' in member) {
     const { url: old = '' } = members.find(({ id }) => id === member.id) ?? {};
+    if (url === asLast(old)) return null;
     const isPart = replaced.every((name) => replacedInUrl(old).includes(name));
     return isPart && withReplaced(old, replaced) === url ? null : 'an update may only shorten it';
   }

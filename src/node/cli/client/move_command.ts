@@ -7,7 +7,7 @@ import {
   nextMoveStep,
   withReplaced,
 } from '../../../api/placement/move_plan.ts';
-import { locationInUrl, nameInUrl } from '../../../api/placement/peer_url.ts';
+import { asLast, locationInUrl, nameInUrl } from '../../../api/placement/peer_url.ts';
 import { isResumable } from '../../../client/error.ts';
 import { type Etcd, EtcdError } from '../../../client/index.ts';
 import type { Commands } from '../command.ts';
@@ -117,9 +117,12 @@ async function shorten(etcd: Etcd, step: MoveStep<Member>): Promise<unknown> {
   const { id: ID, url } = step.newcomer;
   if (step.kind === 'promote') return etcd.call('/v3/cluster/member/remove', { ID });
   if (step.kind === 'release') return null;
-  const kept = step.kind === 'remove' ? step.voters.slice(0, 1).map(({ name }) => name) : [];
-  const peerURLs = [withReplaced(url, kept)];
-  return peerURLs[0] === url ? null : etcd.call('/v3/cluster/member/update', { ID, peerURLs });
+  const peerURLs = [step.kind === 'remove' ? asLast(url) : withReplaced(url, [])];
+  if (peerURLs[0] === url) return null;
+  return etcd.call('/v3/cluster/member/update', { ID, peerURLs }).catch(async (error: unknown) => {
+    // The next newcomer may have taken over the plan.
+    if ((await membersOf(etcd)).some((member) => member.url === url)) throw error;
+  });
 }
 
 /** Shows the steps until the move has ended. @returns the members at that time */
