@@ -30,7 +30,7 @@ async function withReadLeases() {
   const declaration = { declare: ['YQ=='], duration_ms: readLeaseLimits.msMax };
   await send('POST', '/v3/readleases', JSON.stringify(declaration));
   const startMs = site.clock.nowMs();
-  return { gateway, send, passedMs: () => site.clock.nowMs() - startMs };
+  return { site, gateway, send, passedMs: () => site.clock.nowMs() - startMs };
 }
 
 it('a restore outlasts the read leases', async () => {
@@ -46,4 +46,19 @@ it('a deletion outlasts the read leases', async () => {
   const { send, passedMs } = await withReadLeases();
   await send('DELETE', '');
   expect(passedMs()).toBeGreaterThan(readLeaseLimits.msMax);
+});
+
+it('no other jurisdiction gets the name of a deleted cluster while read leases last', async () => {
+  const { site, passedMs } = await withReadLeases();
+  const gateway = site.openGateway();
+  const deleted = gateway.fetch('/clusters/a', { method: 'DELETE', headers });
+  const create = { method: 'PUT', headers, body: '{"jurisdiction":"eu"}' };
+  const statuses = new Set<number>();
+  while (!statuses.has(201) && passedMs() < 60_000) {
+    statuses.add((await gateway.fetch('/clusters/a', create)).status);
+    await site.clock.advance(250);
+  }
+  expect(passedMs()).toBeGreaterThan(readLeaseLimits.msMax);
+  expect([...statuses].slice(-2)).toEqual([503, 201]);
+  expect((await site.clock.hurry(deleted, 60_000)).status).toBe(204);
 });

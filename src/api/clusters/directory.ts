@@ -5,11 +5,13 @@ import type { FoundingMember } from './definition.ts';
 
 /**
  * The directory of named clusters: keys of a cluster of its own. `active/<name>` holds a
- * {@link DirectoryRecord}, `deleted/<name>` the time of the last deletion. The first member of a
- * cluster writes them; the gateway lists them.
+ * {@link DirectoryRecord}, `deleted/<name>` the time of the last deletion, and `deleting/<name>`
+ * a {@link Remains} until that deletion is complete. The first member of a cluster writes them; the
+ * gateway lists them.
  */
 const ACTIVE = 'active/';
 const DELETED = 'deleted/';
+const DELETING = 'deleting/';
 
 /** The entry of a cluster in the directory. */
 export interface DirectoryRecord {
@@ -27,6 +29,9 @@ export interface RegisteredCluster extends DirectoryRecord {
   readonly revision: string;
 }
 
+/** A deleted cluster whose members or read leases may still serve clients. */
+export type Remains = Pick<DirectoryRecord, 'createdMs' | 'jurisdiction'>;
+
 /** A call of etcd's v3 API with its body. */
 export interface DirectoryRequest {
   readonly path: string;
@@ -40,6 +45,8 @@ export interface Registration {
   readonly deletedMs: number | null;
   /** The revision of that deletion. */
   readonly deletion: string;
+  /** Null once that deletion is complete. */
+  readonly remains: Remains | null;
 }
 
 /** The revision of the deletion of a name that was never deleted. */
@@ -79,7 +86,7 @@ export function registerRequest(
   deletion: string,
 ): DirectoryRequest {
   const [active, deleted] = [ACTIVE + name, DELETED + name];
-  const reads = [read(active), read(deleted)];
+  const reads = [read(active), read(deleted), read(DELETING + name)];
   return txn({
     compare: [absent(active), { key_utf8: deleted, target: 'MOD', mod_revision: deletion }],
     success: [{ request_put: { key_utf8: active, value_utf8: JSON.stringify(record) } }, ...reads],
@@ -89,11 +96,14 @@ export function registerRequest(
 
 export function readRegistration(body: string): Registration {
   const { responses } = JSON.parse(body) as TxnReply;
-  const [active, deleted] = responses.slice(-2).map((each) => each.response_range?.kvs?.[0]);
+  const [active, deleted, deleting] = responses
+    .slice(-3)
+    .map((each) => each.response_range?.kvs?.[0]);
   return {
     record: active ? (JSON.parse(fromBase64(active.value)) as DirectoryRecord) : null,
     deletedMs: deleted ? Number(fromBase64(deleted.value)) : null,
     deletion: deleted?.mod_revision ?? NEVER_DELETED,
+    remains: deleting ? (JSON.parse(fromBase64(deleting.value)) as Remains) : null,
   };
 }
 
@@ -108,17 +118,38 @@ export function updateRequest(
   return txn({ compare: [isStill(cluster)], success: [put] });
 }
 
-/** Marks a cluster as deleted. A late request has no effect on a new cluster of the same name. */
-export function removeRequest(cluster: RegisteredCluster, deletedMs: number): DirectoryRequest {
+/**
+ * Marks a cluster as deleted. A late request has no effect on a new cluster of the same name.
+ * @param hasRemains a {@link releaseRequest} will follow
+ */
+export function removeRequest(
+  cluster: RegisteredCluster,
+  deletedMs: number,
+  hasRemains: boolean,
+): DirectoryRequest {
   const { name } = cluster;
+  const remains = { request_put: { key_utf8: DELETING + name, value_utf8: remainsText(cluster) } };
   return txn({
     compare: [isStill(cluster)],
     success: [
       { request_put: { key_utf8: DELETED + name, value_utf8: String(deletedMs) } },
       { request_delete_range: { key_utf8: ACTIVE + name } },
+      ...(hasRemains ? [remains] : []),
     ],
   });
 }
+
+/** Records that a deletion is complete. A late request has no effect on a later deletion. */
+export function releaseRequest(name: string, remains: Remains): DirectoryRequest {
+  const key = { key_utf8: DELETING + name };
+  return txn({
+    compare: [{ ...key, target: 'VALUE', value: btoa(remainsText(remains)) }],
+    success: [{ request_delete_range: key }],
+  });
+}
+
+const remainsText = ({ createdMs, jurisdiction }: Remains) =>
+  JSON.stringify({ createdMs, jurisdiction });
 
 const isStill = ({ name, revision }: RegisteredCluster) => ({
   key_utf8: ACTIVE + name,

@@ -10,6 +10,7 @@ import {
   readRecords,
   readRegistration,
   registerRequest,
+  releaseRequest,
   removeRequest,
   updateRequest,
 } from '../../api/clusters/directory.ts';
@@ -260,6 +261,10 @@ export class NamedCluster implements NamedEnvironment {
       readRegistration(await this.#askDirectory(registerRequest(name, record, deletion)));
     let known = await register(NEVER_DELETED);
     if (known.record === null && kind === 'create') {
+      // Within its jurisdiction this object carries out the deletion, and so has completed it.
+      if (known.remains !== null && known.remains.jurisdiction !== jurisdiction) {
+        return { outcome: 'failed', reason: 'its deletion has not ended: repeat the request' };
+      }
       // A token has only the second of its issue, and one from that of the deletion is invalid.
       const sinceMs = this.#object.nowMs() - Math.floor((known.deletedMs ?? 0) / 1_000) * 1_000;
       if (sinceMs < 1_000) await this.#object.sleep(Math.min(1_000 - sinceMs, 1_000));
@@ -354,7 +359,7 @@ export class NamedCluster implements NamedEnvironment {
       // The object may have ended between its registration and its first row.
       const isFirst = this.#role.member === FIRST_MEMBER;
       const registered = isFirst ? await this.#findRegistered(createdMs) : null;
-      if (registered !== null) await this.#unregister(registered);
+      if (registered !== null) await this.#unregister(registered, false);
       return { outcome: 'absent' };
     }
     if (this.#definition.createdMs !== createdMs) return { outcome: 'absent' };
@@ -377,20 +382,23 @@ export class NamedCluster implements NamedEnvironment {
     const { storage, nowMs } = this.#object;
     await storage.setAlarm(nowMs() + limits.wakeRetryMs);
     const readLeasesEnded = this.#outlastReadLeases();
-    const createdMs = this.#definition?.createdMs ?? 0;
-    if (this.#role.member === FIRST_MEMBER) {
+    const { createdMs = 0, jurisdiction = null } = this.#definition ?? {};
+    const isFirst = this.#role.member === FIRST_MEMBER;
+    if (isFirst) {
       const registered = await this.#findRegistered(createdMs);
       if (registered !== null) {
         // Also those that were removed, or not added completely.
         const names = [...this.#otherMembers, ...registered.members.map(({ name }) => name)];
         this.#meta.set(DELETION_ROW, JSON.stringify([...new Set(names)]));
         await storage.sync();
-        await this.#unregister(registered);
+        await this.#unregister(registered, true);
       }
       await Promise.all(this.#otherMembers.map((other) => this.#deleteMember(other, createdMs)));
       await this.#wipeReplicas();
     }
     await readLeasesEnded;
+    if (isFirst)
+      await this.#askDirectory(releaseRequest(this.#role.cluster, { createdMs, jurisdiction }));
     // This deletes the alarm as well.
     await storage.deleteAll();
     this.#definition = null;
@@ -462,8 +470,8 @@ export class NamedCluster implements NamedEnvironment {
     return found?.createdMs === createdMs ? found : null;
   }
 
-  async #unregister(registered: RegisteredCluster): Promise<void> {
-    await this.#askDirectory(removeRequest(registered, this.#object.nowMs()));
+  async #unregister(registered: RegisteredCluster, hasRemains: boolean): Promise<void> {
+    await this.#askDirectory(removeRequest(registered, this.#object.nowMs(), hasRemains));
   }
 
   #askDirectory(request: DirectoryRequest): Promise<string> {
