@@ -44,4 +44,6 @@ export const replicaLimits = {
   /** A parent repeats a push after half the time that it has been due, within these bounds. */
   repeatMsMin: 500,
   repeatMsMax: 60 * 60_000,
+  /** Longer pauses at most double, because a step of the clock looks like a long failure. */
+  repeatMsFirstMax: 30_000,
 } as const;

@@ -17,6 +17,8 @@ interface PushRecord {
   readonly failingMs: number;
   /** As of `settledIndex`. A quiet cluster has a new instance for almost every entry. */
   readonly backlogBytes: number;
+  /** How often the limit of the pause has doubled since pushes fail. */
+  readonly doublings: number;
 }
 
 /** A replica with a subscription. */
@@ -30,6 +32,8 @@ interface Subscriber {
   sentMs: number;
   failingMs: number | null;
   isSending: boolean;
+  /** A downgrade has taken its subscription out of the state, so it must end its streams. */
+  isFormer: boolean;
 }
 
 /**
@@ -43,7 +47,7 @@ export class Pusher implements TimedTask {
   readonly #onPending: () => void;
   readonly #subscribers = new Map<string, Subscriber>();
   /** At this index no subscriber needed a push. Saved with the others for the next instance. */
-  #record: PushRecord = { settledIndex: 0, failingMs: 0, backlogBytes: 0 };
+  #record: PushRecord = { settledIndex: 0, failingMs: 0, backlogBytes: 0, doublings: 0 };
   /** The size of the entries since the last push to all subscribers. */
   #backlogBytes = 0;
   #permissions: number;
@@ -59,14 +63,25 @@ export class Pusher implements TimedTask {
 
   /** Call it before the first entry. An earlier instance may have ended before its last push. */
   start(): void {
-    const { disk } = this.#environment;
+    const { disk, config } = this.#environment;
     this.subscriptionsChanged();
-    if (this.#isDowngraded) this.#follow(decodeSubscriptions(disk.loadValue('formerSubscribers')));
+    const row =
+      config.replicas.locations.length > 0 || this.#isDowngraded
+        ? disk.loadValue('formerSubscribers')
+        : null;
+    for (const former of decodeSubscriptions(row)) {
+      if (!this.#subscribers.has(former.replica)) this.#add(former).isFormer = true;
+    }
     if (this.#subscribers.size === 0) return;
     const saved = disk.loadValue('pushes');
     const reader = saved && new BinaryReader(saved);
-    const next = () => reader?.varint() ?? 0;
-    this.#record = { settledIndex: next(), failingMs: next(), backlogBytes: next() };
+    const next = () => (reader && !reader.done ? reader.varint() : 0);
+    this.#record = {
+      settledIndex: next(),
+      failingMs: next(),
+      backlogBytes: next(),
+      doublings: next(),
+    };
     this.#backlogBytes = this.#record.backlogBytes;
     for (const each of this.#subscribers.values()) each.failingMs = this.#record.failingMs || null;
     this.#pushToAll();
@@ -101,6 +116,7 @@ export class Pusher implements TimedTask {
     if (node.machine.supports('replicas')) return this.#follow(subscriptions);
     if (this.#subscribers.size === 0) return;
     // After a downgrade the former subscribers get a last push, at which they end their streams.
+    for (const subscriber of this.#subscribers.values()) subscriber.isFormer = true;
     this.#saveFormer();
     this.#pushToAll();
   }
@@ -109,24 +125,34 @@ export class Pusher implements TimedTask {
     return this.#source.node.machine.version.downgradeTarget !== null;
   }
 
-  /** A downgrade takes the subscriptions out of the state, and their last push may fail. */
+  get #former(): Subscriber[] {
+    return [...this.#subscribers.values()].filter(({ isFormer }) => isFormer);
+  }
+
+  /** The last push may fail, also until the operator has cancelled the downgrade. */
   #saveFormer(): void {
-    const former = [...this.#subscribers.values()].map(({ subscription }) => subscription);
+    const former = this.#former.map(({ subscription }) => subscription);
     this.#environment.disk.saveValue('formerSubscribers', encodeSubscriptions(former));
   }
 
   #follow(subscriptions: readonly Subscription[]): void {
-    const { node } = this.#source;
     if (this.#subscribers.size === 0) this.#permissions = this.#currentPermissions;
     const known = new Map(this.#subscribers);
+    const former = this.#former;
     this.#subscribers.clear();
-    for (const subscription of subscriptions) {
-      const subscriber = known.get(subscription.replica) ?? {
-        fromIndex: node.machine.appliedIndex,
-        ...{ dueIndex: null, sentMs: 0, failingMs: null, isSending: false },
-      };
-      this.#subscribers.set(subscription.replica, Object.assign(subscriber, { subscription }));
-    }
+    for (const each of former) this.#subscribers.set(each.subscription.replica, each);
+    for (const each of subscriptions) this.#add(each, known.get(each.replica)).isFormer = false;
+    if (this.#former.length < former.length) this.#saveFormer();
+  }
+
+  #add(subscription: Subscription, known?: Subscriber): Subscriber {
+    const fields = known ?? {
+      fromIndex: this.#source.node.machine.appliedIndex,
+      ...{ dueIndex: null, sentMs: 0, failingMs: null, isSending: false, isFormer: false },
+    };
+    const subscriber = Object.assign(fields, { subscription });
+    this.#subscribers.set(subscription.replica, subscriber);
+    return subscriber;
   }
 
   /** A snapshot has replaced the state. */
@@ -174,11 +200,17 @@ export class Pusher implements TimedTask {
     const nowMs = this.#environment.wallClockMs();
     const { appliedIndex } = this.#source.node.machine;
     const backlogBytes = this.#backlogBytes;
-    if (due.length === 0) this.#save({ settledIndex: appliedIndex, failingMs: 0, backlogBytes });
+    if (due.length === 0)
+      this.#save({ settledIndex: appliedIndex, failingMs: 0, backlogBytes, doublings: 0 });
     if (!this.isPending) return null;
     const failingMs = Math.min(...due.map((subscriber) => subscriber.failingMs ?? nowMs));
-    this.#save({ ...this.#record, failingMs: Math.floor(failingMs) });
-    return nowMs + Math.min(...due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)));
+    const wantedMs = Math.min(
+      ...due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)),
+    );
+    const mostMs = replicaLimits.repeatMsFirstMax * 2 ** this.#record.doublings;
+    const doublings = this.#record.doublings + Number(wantedMs > mostMs);
+    this.#save({ ...this.#record, failingMs: Math.floor(failingMs), doublings });
+    return nowMs + Math.min(wantedMs, mostMs);
   }
 
   get #due(): Subscriber[] {
@@ -201,11 +233,13 @@ export class Pusher implements TimedTask {
   }
 
   #save(record: PushRecord): void {
-    const { settledIndex, failingMs, backlogBytes } = record;
-    if (settledIndex === this.#record.settledIndex && failingMs === this.#record.failingMs) return;
+    const { settledIndex, failingMs, backlogBytes, doublings } = record;
+    const before = this.#record;
+    const isSamePause = failingMs === before.failingMs && doublings === before.doublings;
+    if (settledIndex === before.settledIndex && isSamePause) return;
     this.#record = record;
     const row = new BinaryWriter(24).varint(settledIndex).varint(failingMs).varint(backlogBytes);
-    this.#environment.disk.saveValue('pushes', row.finish());
+    this.#environment.disk.saveValue('pushes', row.varint(doublings).finish());
   }
 
   #sendDue(): void {
@@ -222,7 +256,9 @@ export class Pusher implements TimedTask {
       if (isSending || isPausing) continue;
       const batch = batches.get(fromIndex) ?? batchAfter(environment, this.#source, fromIndex);
       batches.set(fromIndex, batch);
-      if (batch !== null) void this.#send(subscriber, batch);
+      if (batch === null) continue;
+      // A replica stops at a level without replicas, whatever level the cluster has by now.
+      void this.#send(subscriber, subscriber.isFormer ? { ...batch, featureLevel: 0 } : batch);
     }
   }
 
@@ -255,7 +291,7 @@ export class Pusher implements TimedTask {
       // The replica may have subscribed again since.
       if (subscriber.subscription.number !== sent.number) return true;
       this.#subscribers.delete(sent.replica);
-      if (this.#isDowngraded) this.#source.node.guard(() => this.#saveFormer());
+      if (subscriber.isFormer) this.#source.node.guard(() => this.#saveFormer());
       // If this fails, a later push finds the same.
       this.#source.subscribe({ ...sent, prefixes: [] }).catch(() => {});
       return true;

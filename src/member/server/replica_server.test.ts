@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it, vi } from 'vitest';
 import type { Batch } from '../../api/feed.ts';
-import { DowngradeInfoSetSchema } from '../../api/gen/command_pb.ts';
+import { ClusterVersionSetSchema, DowngradeInfoSetSchema } from '../../api/gen/command_pb.ts';
 import { FEATURE_LEVEL } from '../../config/features.ts';
 import { replicaLimits } from '../../config/replicas.ts';
 import { auth } from '../../state/testing/auth.ts';
@@ -233,6 +233,60 @@ describe('the watches of replicas', () => {
     parent.restart();
     expect(parent.pusher.isPending).toBe(false);
   });
+
+  it.each([
+    ['forward', 1],
+    ['back', -1],
+  ])('get a lost push soon, although the clock of the parent steps %s', async (_, sign) => {
+    const { parent, replica } = await loaded();
+    const { environment } = parent;
+    const dayMs = 86_400_000;
+    await parent.pass(dayMs);
+    const { seen } = await replica.watch(requests.create('a'));
+    parent.isReachable = false;
+    parent.put('a', 'late');
+    await parent.pass();
+    vi.spyOn(environment, 'wallClockMs').mockImplementation(
+      () => environment.timeMs + sign * dayMs,
+    );
+    const pauseMs = (parent.pusher.sleep() ?? Infinity) - environment.wallClockMs();
+    expect(pauseMs).toBeLessThan(60_000);
+    await parent.pass(pauseMs);
+    parent.isReachable = true;
+    parent.pusher.wake();
+    await parent.pass();
+    expect(seen).toEqual(['created', 'late']);
+  });
+
+  it.each([false, true])(
+    'stop at a downgrade that was cancelled (restart: %s)',
+    async (restarts) => {
+      const { parent, replica } = await loaded();
+      await replica.watch(requests.create('a'));
+      parent.isReachable = false;
+      for (const enabled of [true, false]) {
+        const value = create(DowngradeInfoSetSchema, { enabled, targetVersion: '3.4.0' });
+        parent.apply({ case: 'downgradeInfoSet', value });
+      }
+      const value = create(ClusterVersionSetSchema, {
+        version: parent.node.machine.version.version ?? '',
+        featureLevel: FEATURE_LEVEL,
+      });
+      parent.apply({ case: 'clusterVersionSet', value });
+      await parent.pass(2_000);
+      parent.pusher.sleep();
+      parent.isReachable = true;
+      if (restarts) parent.restart();
+      for (let push = 0; push < 3; push++) {
+        parent.pusher.tick();
+        await parent.pass(10_000);
+      }
+      // The state has no subscription, so a watcher that stayed would get no further event.
+      expect(replica.discarded).toContain('feature level');
+      parent.restart();
+      expect(parent.pusher.hasSubscribers).toBe(false);
+    },
+  );
 
   it('end their subscriptions at the first push after the last watcher', async () => {
     const { parent } = await loaded();
