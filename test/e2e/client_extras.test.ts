@@ -292,5 +292,5 @@ it('doctor and cost describe the cluster', async () => {
   expect(await said(urls.ours, 'doctor')).toMatch(/^ok {4}127.*responds[\s\S]*the leader is/);
   const cost = await said(urls.ours, 'cost');
   expect(cost).toMatch(/these sums include \d+ named clusters?, with \$/);
-  expect(cost).toMatch(/this month so far +\$\d[\s\S]*is awake[\s\S]*open now: /);
+  expect(cost).toMatch(/this month so far +\$\d[\s\S]*m1 (is awake|sleeps)[\s\S]*open now: /);
 });

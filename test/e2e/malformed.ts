@@ -97,7 +97,10 @@ type Value = readonly [value: string, kind: BadBody['kind']];
 /** JSON that the field cannot hold, and JSON at the limits of its range. */
 function valuesFor(field: DescField): Value[] {
   if (field.fieldKind === 'list') {
-    const elements = field.listKind === 'message' ? ['5', '"x"', '[]'] : ['{}', '[]'];
+    // As in Go, bytes may be a list of numbers.
+    const isBytes = field.listKind === 'scalar' && field.scalar === ScalarType.BYTES;
+    const scalars = isBytes ? ['{}', '[[]]'] : ['{}', '[]'];
+    const elements = field.listKind === 'message' ? ['5', '"x"', '[]'] : scalars;
     const wrong = ['{}', '5', '"x"', 'true', ...elements.map((each) => `[${each}]`)];
     return [...refused(wrong), ['null', 'odd'], ['[]', 'odd']];
   }
