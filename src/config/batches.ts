@@ -8,6 +8,12 @@ export const batchLimits = {
   bodyCharsMax: 4 * KiB,
   /** The responses of one batch. Further reads come alone, and wait for memory as usual. */
   replyCharsMax: 1_024 * KiB,
+  /** From so many concurrent calls on, a batch waits for more. Fewer gain too little from that. */
+  busyCalls: 8,
+  /** The longest wait for more calls. Half of it gave half of the gain at 64 connections. */
+  gatherMs: 5,
+  /** After such a pause between two calls, the next batch does not wait. */
+  pauseMs: 50,
   /** How long finished calls wait for the others, such as a write under a read lease. */
   lateMs: 20,
   /** How long a member keeps the reply to a late write: many round trips around the world. */

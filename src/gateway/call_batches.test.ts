@@ -133,6 +133,24 @@ describe('a call in the batch of another request', () => {
     expect(sent.mock.calls.map(([, , { batch }]) => batch)).toEqual([[call('b'), call('c')]]);
   });
 
+  it('waits for more calls only under load, and not beyond their usual number', async () => {
+    vi.useFakeTimers();
+    const batches = new CallBatches();
+    const sent = vi.fn(send);
+    const sentAfter = async (calls: number, ms: number) => {
+      sent.mockClear();
+      for (const body of numbers(calls)) void batches.call('', true, call(body), sent);
+      await vi.advanceTimersByTimeAsync(ms);
+      return sent.mock.calls.map(([, , { batch }]) => batch?.length);
+    };
+    expect(await sentAfter(10, 0)).toEqual([10]);
+    expect(await sentAfter(9, batchLimits.gatherMs - 1)).toEqual([]);
+    expect(await sentAfter(1, 0)).toEqual([10]);
+    expect(await sentAfter(9, batchLimits.gatherMs)).toEqual([9]);
+    await vi.advanceTimersByTimeAsync(batchLimits.pauseMs);
+    expect(await sentAfter(2, 0)).toEqual([2]);
+  });
+
   it('fails if the reply never arrives', async () => {
     vi.useFakeTimers();
     const batches = new CallBatches();

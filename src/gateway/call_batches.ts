@@ -24,8 +24,18 @@ interface Waiting {
 interface Batch {
   readonly waiting: Waiting[];
   readonly isShared: boolean;
+  readonly expected: number;
   readonly openedMs: number;
   isSent: boolean;
+}
+
+/** The calls of different requests on one route, since its last pause. */
+interface Load {
+  /** Calls in batches that have no reply yet. */
+  open: number;
+  /** As many were open when the last batch was sent, so the next one can grow as large. */
+  expected: number;
+  calledMs: number;
 }
 
 /** Methods with small responses, unless a write asks for previous values. */
@@ -40,6 +50,9 @@ const MAY_ASK_FOR_VALUES = /prev|\\/i;
 /** Calls that a request begins together reach this point within so many microtasks. */
 const MICROTASKS = 8;
 
+/** Reads of both kinds and writes, for each member that a client may name. */
+const ROUTES_MAX = 32;
+
 /** Whether the call may share a batch. */
 export function isBatched(path: string, body: string): boolean {
   if (body.length > batchLimits.bodyCharsMax) return false;
@@ -48,14 +61,15 @@ export function isBatched(path: string, body: string): boolean {
 
 /**
  * Gathers the concurrent calls to one cluster. A batch never waits for an earlier one, so it adds
- * no round trip.
+ * no round trip. Under load it waits a few milliseconds for more calls, like a group commit.
  *
- * The request that opens a batch sends it. The platform lets other requests wait for that, if they
+ * One of its requests sends a batch. The platform lets other requests wait for that, if they
  * get only plain data, have a timer of their own, and the sender lives on by `waitUntil`. Without
  * `waitUntil` a batch is open only for some microtasks, during which no other request can run.
  */
 export class CallBatches {
   readonly #open = new Map<string, Batch>();
+  readonly #loads = new Map<string, Load>();
   #unsupportedUntilMs = 0;
 
   /**
@@ -69,17 +83,35 @@ export class CallBatches {
     // The platform has ended the request of an older batch. Its client may have repeated a write
     // since then, under an idempotency key that the cluster has forgotten.
     const known = open && nowMs - open.openedMs < batchLimits.checkMs ? open : null;
-    const batch = known ?? { waiting: [], isShared, openedMs: nowMs, isSent: false };
+    const expected = isShared ? this.#loadOf(key, nowMs).expected : 0;
+    const batch = known ?? { waiting: [], isShared, expected, openedMs: nowMs, isSent: false };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
       batch.waiting.push({ call, resolve, reject });
     });
-    if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
     if (!known) this.#open.set(key, batch);
-    if (!isShared) void afterMicrotasks().then(flush);
-    else if (known) return watched(result, flush);
-    else setTimeout(flush, 0);
-    return result;
+    if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
+    if (!isShared) {
+      void afterMicrotasks().then(flush);
+      return result;
+    }
+    const isBusy = batch.expected >= batchLimits.busyCalls;
+    if (!known) setTimeout(flush, isBusy ? batchLimits.gatherMs : 0);
+    if (isBusy && batch.waiting.length >= Math.min(batch.expected, batchLimits.callsMax)) flush();
+    // Under load a later request may send the batch, so the first one needs a timer too.
+    return known || isBusy ? watched(result, flush) : result;
+  }
+
+  #loadOf(key: string, nowMs: number): Load {
+    let load = this.#loads.get(key);
+    if (load === undefined || nowMs - load.calledMs > batchLimits.pauseMs) {
+      // A client chooses a part of the route.
+      if (this.#loads.size >= ROUTES_MAX) this.#loads.clear();
+      load = { open: 0, expected: 0, calledMs: nowMs };
+      this.#loads.set(key, load);
+    }
+    load.calledMs = nowMs;
+    return load;
   }
 
   #flush(key: string, batch: Batch, send: Send): void {
@@ -87,14 +119,24 @@ export class CallBatches {
     batch.isSent = true;
     if (this.#open.get(key) === batch) this.#open.delete(key);
     const { waiting } = batch;
-    this.#results(batch, send).then(
-      (results) => {
-        for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
-      },
-      (error) => {
-        for (const { reject } of waiting) reject(error);
-      },
-    );
+    const load = this.#loads.get(key);
+    if (load) {
+      load.open += waiting.length;
+      load.expected = load.open;
+    }
+    const answered = () => {
+      if (load) load.open -= waiting.length;
+    };
+    this.#results(batch, send)
+      .finally(answered)
+      .then(
+        (results) => {
+          for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
+        },
+        (error) => {
+          for (const { reject } of waiting) reject(error);
+        },
+      );
   }
 
   async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
