@@ -149,6 +149,9 @@ describe('a call in the batch of another request', () => {
     expect(await sentAfter(9, batchLimits.gatherMs)).toEqual([9]);
     await vi.advanceTimersByTimeAsync(batchLimits.pauseMs);
     expect(await sentAfter(2, 0)).toEqual([2]);
+    // After a lone call the next one goes at once, and those that overlap it form a batch again.
+    await sentAfter(1, 0);
+    expect(await sentAfter(4, 0)).toEqual([undefined, 3]);
   });
 
   it('fails if the reply never arrives', async () => {

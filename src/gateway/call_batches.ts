@@ -83,7 +83,10 @@ export class CallBatches {
     // The platform has ended the request of an older batch. Its client may have repeated a write
     // since then, under an idempotency key that the cluster has forgotten.
     const known = open && nowMs - open.openedMs < batchLimits.checkMs ? open : null;
-    const expected = isShared ? this.#loadOf(key, nowMs).expected : 0;
+    const load = isShared ? this.#loadOf(key, nowMs) : null;
+    const expected = load?.expected ?? 0;
+    // Calls that come one after another would only wait for the timer.
+    if (load?.open === 0 && expected === 1 && !known) return counted(load, 1, send(...call));
     const batch = known ?? { waiting: [], isShared, expected, openedMs: nowMs, isSent: false };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
@@ -119,24 +122,14 @@ export class CallBatches {
     batch.isSent = true;
     if (this.#open.get(key) === batch) this.#open.delete(key);
     const { waiting } = batch;
-    const load = this.#loads.get(key);
-    if (load) {
-      load.open += waiting.length;
-      load.expected = load.open;
-    }
-    const answered = () => {
-      if (load) load.open -= waiting.length;
-    };
-    this.#results(batch, send)
-      .finally(answered)
-      .then(
-        (results) => {
-          for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
-        },
-        (error) => {
-          for (const { reject } of waiting) reject(error);
-        },
-      );
+    counted(this.#loads.get(key), waiting.length, this.#results(batch, send)).then(
+      (results) => {
+        for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
+      },
+      (error) => {
+        for (const { reject } of waiting) reject(error);
+      },
+    );
   }
 
   async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
@@ -146,6 +139,17 @@ export class CallBatches {
     if (reply.retry) return batch.map(() => reply);
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
     return reply.results ?? [];
+  }
+}
+
+async function counted<T>(load: Load | undefined, calls: number, sent: Promise<T>): Promise<T> {
+  if (load === undefined) return sent;
+  load.open += calls;
+  load.expected = load.open;
+  try {
+    return await sent;
+  } finally {
+    load.open -= calls;
   }
 }
 
