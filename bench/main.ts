@@ -6,6 +6,7 @@ import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
 import { measureDeployed, summariesOf } from './deployed/deployed.ts';
+import { measureGatewayTime } from './deployed/gateway_time.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
 import { measureGrpc } from './grpc/grpc_series.ts';
 import { measureIdle } from './idle.ts';
@@ -92,6 +93,7 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     const bounds = options.bounds ? await measureBounds(bench) : [];
     const report: Report = { facts, deployed, results, sessions, grpc, bounds };
     console.log(`\n${renderReport(report)}`);
+    if (options.parts.includes('gateway')) console.log(`\n${await measureGatewayTime()}`);
     if (options.json !== null) writeJson(options.json, { options, ...report });
     if (options.chart !== null)
       write(options.chart, renderChart(results.length > 0 ? results : deployed.plain));
