@@ -22,11 +22,11 @@ const VALUE = 'x'.repeat(256);
 
 /** An app with a client for each request, as `edgetcd init` writes it, and the gateway itself. */
 export default {
-  async fetch(request: Request, env: Env): Promise<Response> {
+  async fetch(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
     const { pathname, search } = new URL(request.url);
-    if (pathname.startsWith('/v3/')) return gateway.fetch(request, env);
+    if (pathname.startsWith('/v3/')) return gateway.fetch(request, env, context);
     if (pathname === '/own') return Response.json(await env.OWN.getByName('n').increment());
-    const binding = gateway.binding(env, { role: 'root' });
+    const binding = gateway.binding(env, { role: 'root', request, context });
     const etcd = new Etcd({ binding, idempotency: pathname !== '/put-without-key' });
     if (pathname === '/counter') return Response.json((await etcd.increment('n')).value);
     return Response.json((await etcd.put(search, VALUE)).revision);

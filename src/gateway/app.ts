@@ -22,7 +22,7 @@ import { complaintAboutPage, refusedPage } from './foreign_page.ts';
 import type { GatewayEnv } from './gateway_config.ts';
 import { sized } from './head.ts';
 import { rejectHost } from './host_whitelist.ts';
-import { type Invocation, setInvocation } from './invocation.ts';
+import { type Invocation, setInvocation, workerContext } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
 import { LargeBodies } from './large_bodies.ts';
 import { respondWhenDone } from './long_call.ts';
@@ -84,11 +84,14 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     env: GatewayEnv,
     given: ExecutionContext | BindingOptions = {},
   ): Promise<Response> => {
-    const context = 'waitUntil' in given ? given : undefined;
-    setInvocation(request, 'waitUntil' in given ? { context, isKeptAlive: true } : given);
-    if (isTarget(given)) return clusters.serveFor(request, env, given).catch(failure);
+    const invocation = 'waitUntil' in given ? { context: given } : given;
+    setInvocation(request, invocation);
+    const context = workerContext(invocation);
+    if (isTarget(given)) {
+      return completed(clusters.serveFor(request, env, given).catch(failure), context);
+    }
     const refused = await refusal(request, env, siteOf).catch(failure);
-    return refused ?? completed(app.fetch(request, env, context), context);
+    return refused ?? completed(app.fetch(request, env), context);
   };
   const serve: Gateway['fetch'] = async (request, env, context) => {
     const startMs = Date.now();
@@ -177,7 +180,7 @@ async function refusal(
 }
 
 /** The platform may drop a request whose client has gone, unless it is asked to wait. */
-function completed<T>(response: T | Promise<T>, context?: ExecutionContext): T | Promise<T> {
+function completed<T>(response: T | Promise<T>, context: Invocation['context']): T | Promise<T> {
   context?.waitUntil(Promise.resolve(response).catch(() => undefined));
   return response;
 }

@@ -2,7 +2,7 @@ import type { CallContext, CallReply } from '../api/call.ts';
 import { takesFreshness } from '../api/freshness.ts';
 import type { Deployment } from './deployment.ts';
 import { linearizableBody, withProvenance } from './earlier_reads.ts';
-import { invocationOf } from './invocation.ts';
+import { invocationOf, workerContext } from './invocation.ts';
 import { callDestination } from './member_call.ts';
 import { callMethod } from './method_call.ts';
 
@@ -30,7 +30,7 @@ export function serveCall(
   const { context: background } = invocationOf(request);
   // The runtime may hold the clock back at a pending timer. Only a Worker's request begins with
   // none, so only there has the clock at least the time at which the request arrived.
-  const isClockTrusted = background !== undefined && !('storage' in background);
+  const isClockTrusted = workerContext(invocationOf(request)) !== undefined;
   if (freshness.isLeased && !isClockTrusted) return send(context);
   return cache.read({ cluster, path, body, context, send, background });
 }

@@ -8,19 +8,24 @@ export interface Invocation {
   readonly context?: Pick<ExecutionContext, 'waitUntil'> | undefined;
 }
 
-/** Only the gateway's own handler passes each request to `waitUntil`. */
-type Known = Invocation & { readonly isKeptAlive?: true };
+/**
+ * The context, unless it is that of a Durable Object, whose calls must pass its own output gate.
+ * The gateway passes each request to its `waitUntil`.
+ */
+export function workerContext({ context }: Invocation): Invocation['context'] {
+  return context !== undefined && !('storage' in context) ? context : undefined;
+}
 
 const INVOCATION = Symbol('invocation');
 
-type Invoked = Request & { [INVOCATION]?: Known };
+type Invoked = Request & { [INVOCATION]?: Invocation };
 
 /** Attaches the invocation to a request, because only the request passes all routers. */
-export function setInvocation(request: Invoked, invocation: Known): void {
+export function setInvocation(request: Invoked, invocation: Invocation): void {
   request[INVOCATION] = invocation;
 }
 
-export function invocationOf(request: Invoked): Known {
+export function invocationOf(request: Invoked): Invocation {
   return request[INVOCATION] ?? {};
 }
 

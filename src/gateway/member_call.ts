@@ -7,7 +7,7 @@ import { limits } from '../config.ts';
 import { must } from '../lib/assert.ts';
 import { pause } from '../lib/timers.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
-import { invocationOf, originOf } from './invocation.ts';
+import { invocationOf, originOf, workerContext } from './invocation.ts';
 
 /**
  * Whether the method hashes a password. That takes long, and members of one deployment may share a
@@ -63,7 +63,7 @@ const RESUMES_IN_OWN_REQUEST =
 export function callDestination(request: Request, path: string, body: string): RoutingHints {
   const read = isRead(path);
   const confirms = read && !SERIALIZABLE.test(body);
-  const isKeptAlive = RESUMES_IN_OWN_REQUEST && invocationOf(request).isKeptAlive === true;
+  const isKeptAlive = RESUMES_IN_OWN_REQUEST && workerContext(invocationOf(request)) !== undefined;
   const avoidLeader = isCpuHeavy(path);
   return { ...destinationOf(request, read), avoidLeader, shared: read, confirms, isKeptAlive };
 }

@@ -18,10 +18,13 @@ beforeAll(async () => {
 });
 afterAll(() => miniflare.dispose());
 
-it.each(['embedded', 'service'])('ten concurrent gets cost one call: %s binding', async (way) => {
-  const response = await fetch(`${url}/ten-gets/${way}`);
-  expect(await response.json()).toEqual({ values: '0123456789', calls: 1 });
-});
+it.each(['embedded', 'context', 'service'])(
+  'ten concurrent gets cost one call: %s binding',
+  async (way) => {
+    const response = await fetch(`${url}/ten-gets/${way}`);
+    expect(await response.json()).toEqual({ values: '0123456789', calls: 1 });
+  },
+);
 
 it('concurrent requests get their own results, also beside clients that hang up', async () => {
   using etcd = new Etcd({ endpoints: [url], timeoutMs: 30_000, idempotency: false });

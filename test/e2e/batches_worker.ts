@@ -17,7 +17,8 @@ export default {
   async fetch(request: Request, env: Env & { SELF: Fetcher }, context: ExecutionContext) {
     const [, route, way] = new URL(request.url).pathname.split('/');
     if (route !== 'ten-gets') return gateway.fetch(request, env, context);
-    const etcd = new Etcd({ binding: way === 'service' ? env.SELF : gateway.binding(env) });
+    const embedded = gateway.binding(env, way === 'context' ? { context } : {});
+    const etcd = new Etcd({ binding: way === 'service' ? env.SELF : embedded });
     const before = calls;
     const values = await Promise.all(Array.from({ length: 10 }, (_, i) => etcd.get(`k${i}`)));
     return Response.json({ values: values.join(''), calls: calls - before });
