@@ -64,10 +64,13 @@ class Replica {
 
   open(delivery: 'socket' | 'stream' | 'events', init: RequestInit, context = ANONYMOUS) {
     const call = { delivery, path: '/v3/watch', context };
-    return until(
-      () => this.object.fetch(encodeStreamCall(call, init)),
-      ({ status }) => status !== 503,
-    );
+    const send = async () => {
+      const response = await this.object.fetch(encodeStreamCall(call, init));
+      // An unread body keeps the object active, and the test could not evict it.
+      if (response.status === 503) await response.text();
+      return response;
+    };
+    return until(send, ({ status }) => status !== 503);
   }
 
   async watch(key: string, context?: CallContext): Promise<Watcher> {
