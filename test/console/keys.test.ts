@@ -25,6 +25,28 @@ describe('keys', () => {
     await page.getByRole('option', { name: '{"on":false}' }).waitFor();
   });
 
+  it('lets the user type over highlighted text without an inline style', async () => {
+    await site.etcd.put('typing/a').value('{"a":[1]}');
+    const page = await site.visit('#/keys?prefix=typing/&key=typing/a');
+    await allowEditing(page);
+    await page.getByRole('button', { name: 'Edit' }).click();
+    const content = page.locator('.cm-content[contenteditable="true"]');
+    const typeOver = async (highlight: string, text: string) => {
+      await content.press('Home');
+      await content.locator(highlight).first().waitFor();
+      // In one task, because the editor removes the highlight as soon as it sees a selection.
+      await page.evaluate(`document.execCommand('selectAll');
+        document.execCommand('insertText', false, '${text}')`);
+      await expect.poll(() => content.textContent()).toBe(text);
+    };
+    await typeOver('.cm-matchingBracket', '{]');
+    await typeOver('.cm-nonmatchingBracket', 'mine');
+    await site.etcd.put('typing/a').value('other');
+    await page.getByRole('button', { name: 'Show both' }).click();
+    await typeOver('.cm-changedText', 'both');
+    expect(site.reports).toEqual([]);
+  });
+
   it('imports a file after the user has said how to read it, and can undo that', async () => {
     const page = await site.visit('#/keys?prefix=shop/');
     await allowEditing(page);

@@ -168,5 +168,11 @@ const theme = EditorView.theme({
   '.cm-selectionBackground, &.cm-focused .cm-selectionBackground': {
     backgroundColor: 'var(--selection) !important',
   },
+  // Chromium copies the background of replaced text to an inline style, which the policy blocks.
+  '&.cm-focused .cm-matchingBracket, &.cm-focused .cm-nonmatchingBracket': {
+    backgroundColor: 'transparent',
+    outline: '1px solid var(--accent)',
+  },
+  '&.cm-focused .cm-nonmatchingBracket': { outlineStyle: 'dashed' },
   '.cm-collapsedLines': { color: 'var(--muted)', background: 'var(--raised)' },
 });
