@@ -9,11 +9,14 @@ export const compatibilityFlags = ['global_fetch_strictly_public', 'request_sign
 
 const usualV8Flags = [
   /*
-   * A young generation of 1 MiB instead of 16. The allocations of a call between Worker and object
-   * live until the response is sent, so they survive collections. Each collection of a large young
-   * generation copies many of them at once, which delays all calls by 16 to 20 ms.
+   * A young generation of 4 MiB. The allocations of a request live until its response is sent. With
+   * 1 MiB, each request is copied twice and then promoted. With 16 MiB, each collection delays all
+   * calls by 16 to 20 ms.
    */
-  '--max-semi-space-size=1',
+  '--min-semi-space-size=4',
+  '--max-semi-space-size=4',
+  // Helper threads cost more than they save on so little memory, and take cores from other members.
+  '--no-parallel-scavenge',
   /*
    * Fewer full collections: by default there is one each second under load, for 10 to 30 ms. It
    * also discards the optimized code for all short-lived objects, which V8 then compiles again.
