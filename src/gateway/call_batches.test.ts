@@ -69,6 +69,12 @@ describe('concurrent calls of one request', () => {
     expect(await Promise.all([get('ann'), get('bob')])).toEqual(['ann', 'bob']);
   });
 
+  it('do not fail because one of them names an unknown member', async () => {
+    const { post } = deployment();
+    const calls = [post('put', 'a', { 'x-etcd-endpoint': 'null' }), post('put', 'b')];
+    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([404, 200]);
+  });
+
   it('go alone to a member of an earlier release', async () => {
     const { paths, all } = deployment(async (path, body) =>
       path === BATCH_PATH ? { ...ok('not served'), status: 501 } : ok(body),

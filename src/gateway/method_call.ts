@@ -54,7 +54,7 @@ export function callMethod(
 async function deliver(cluster: Cluster, to: RoutingHints, call: BatchedCall): Promise<CallReply> {
   const send: Send = (...own) => callWithFailover(cluster, to, (member) => member.call(...own));
   if (!isBatched(call[0], call[1])) return send(...call);
-  const route = `${to.read} ${to.confirms} ${to.mustExist} ${to.endpoint}`;
+  const route = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
   const startMs = Date.now();
   const result = await cluster.batches.call(route, to.isKeptAlive === true, call, send);
   if (result === undefined) return send(...call);
