@@ -157,6 +157,14 @@ export class Pusher implements TimedTask {
 
   /** A snapshot has replaced the state. */
   restored(): void {
+    // The snapshot may hide a downgrade that was cancelled. Only a downgrade deletes a row.
+    const { node, subscriptions } = this.#source;
+    const isLost = ({ subscription: { replica } }: Subscriber) =>
+      node.machine.subscriptions.get(replica) === null &&
+      !subscriptions.some((each) => each.replica === replica);
+    const lost = [...this.#subscribers.values()].filter(isLost);
+    for (const subscriber of lost) subscriber.isFormer = true;
+    if (lost.length > 0) this.#saveFormer();
     this.subscriptionsChanged();
     this.#pushToAll();
   }

@@ -258,12 +258,14 @@ describe('the watches of replicas', () => {
     expect(seen).toEqual(['created', 'late']);
   });
 
-  it.each([false, true])(
-    'stop at a downgrade that was cancelled (restart: %s)',
-    async (restarts) => {
+  it.each(['nothing', 'a restart', 'a snapshot'])(
+    'stop at a downgrade that was cancelled, with %s in between',
+    async (event) => {
       const { parent, replica } = await loaded();
       await replica.watch(requests.create('a'));
       parent.isReachable = false;
+      const { onApplied } = parent.node;
+      if (event === 'a snapshot') parent.node.onApplied = () => {};
       for (const enabled of [true, false]) {
         const value = create(DowngradeInfoSetSchema, { enabled, targetVersion: '3.4.0' });
         parent.apply({ case: 'downgradeInfoSet', value });
@@ -273,10 +275,12 @@ describe('the watches of replicas', () => {
         featureLevel: FEATURE_LEVEL,
       });
       parent.apply({ case: 'clusterVersionSet', value });
+      parent.node.onApplied = onApplied;
+      if (event === 'a snapshot') parent.pusher.restored();
       await parent.pass(2_000);
       parent.pusher.sleep();
       parent.isReachable = true;
-      if (restarts) parent.restart();
+      if (event === 'a restart') parent.restart();
       for (let push = 0; push < 3; push++) {
         parent.pusher.tick();
         await parent.pass(10_000);
