@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { ANONYMOUS, BATCH_PATH } from '../api/call.ts';
+import { ANONYMOUS, BATCH_PATH, LATE_PATH } from '../api/call.ts';
 import { newcomerUrl } from '../api/placement/move_plan.ts';
 import { nameInUrl } from '../api/placement/peer_url.ts';
 import { Etcd } from '../client/index.ts';
@@ -317,4 +317,16 @@ it('refuses a plan that cannot work', async () => {
 
   const federated = await new Moving({ ETCD_NAME: 'm1' }).started();
   expect((await federated.begin('oc')).message).toMatch(/ETCD_NAME/);
+});
+
+it('looks up the result of a late write at a member that makes way', async () => {
+  const cluster = await new Moving(THREE).started();
+  await cluster.begin('oc');
+  const { isolate } = cluster.site.openGateway();
+  const call = (path: string, body: string) => {
+    const reply = cluster.object('m1').stub(isolate).call(path, body, ANONYMOUS);
+    return cluster.site.clock.hurry(reply, 60_000);
+  };
+  while (!(await call('/v3/kv/range', '{"key":"AA=="}')).retry) await cluster.wait(100);
+  expect(await call(LATE_PATH, 'unknown')).toMatchObject({ retry: false, results: [null] });
 });

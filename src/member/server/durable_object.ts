@@ -1,7 +1,14 @@
 import { DurableObject } from 'cloudflare:workers';
 import { hasEnded } from '../../api/admission.ts';
 import type { RestoreStatus, RestoreStep, SnapshotReply } from '../../api/backup/restore_step.ts';
-import type { Admission, CallContext, CallReply, MemberRpc, PlainReply } from '../../api/call.ts';
+import {
+  type Admission,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  type MemberRpc,
+  type PlainReply,
+} from '../../api/call.ts';
 import type { ClusterReply, ClusterRequest } from '../../api/clusters/request.ts';
 import { EtcdError } from '../../api/error.ts';
 import { encodeError } from '../../api/error_body.ts';
@@ -160,7 +167,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (batch && context.isShared)
       this.#meter.metrics.edge.joinedRequests.value += batch.length - 1;
     if (this.#replica) return this.#yielding(this.#replica.call(path, body, context));
-    const status = await this.#lifecycle.settled(body.length);
+    // A member that makes way for a move still finishes the writes that it has begun.
+    const { status: own } = this.#lifecycle;
+    const isBegun = path === LATE_PATH && own.kind === 'running';
+    const status = isBegun ? own : await this.#lifecycle.settled(body.length);
     if (status.kind !== 'running') return unavailableReply(status);
     // Other frequent calls wait for peers or the disk, and so yield to the event loop anyway.
     const isRange = (batch?.[0]?.[0] ?? path) === '/v3/kv/range';
