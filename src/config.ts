@@ -96,10 +96,8 @@ export const limits = {
    * own clients waits or watches.
    */
   commitDelayMs: 10,
-  /** How long a quorum may take before the leader also sends to the other peers. */
-  thriftDelayMs: 5,
-  /** The leader sends larger batches to all peers: under concurrency the fastest quorum counts. */
-  thriftBatchMax: 4,
+  /** A leader writes larger batches in the event that sends them. */
+  loneBatchMax: 4,
   /** Requests in flight to one peer: one every 10 ms, until a response has crossed an ocean. */
   peerRequestsInFlightMax: 32,
   /**

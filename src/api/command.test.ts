@@ -5,13 +5,7 @@ import { limits } from '../config.ts';
 import { concatBytes } from '../lib/bytes.ts';
 import { cases } from '../lib/cases.test-util.ts';
 import { anyMessage } from './arbitrary.test-util.ts';
-import {
-  decodeAnyCommand,
-  decodeCommand,
-  encodeAnyCommand,
-  encodeCommand,
-  encodeCommandOf,
-} from './command.ts';
+import { decodeAnyCommand, decodeCommand, encodeCommand, encodeCommandOf } from './command.ts';
 import { CommandSchema } from './gen/command_pb.ts';
 import { PutRequestSchema, TxnRequestSchema } from './gen/rpc_pb.ts';
 import { decodeWrite, isEncodedPut } from './protobuf/command_codec.ts';
@@ -31,23 +25,6 @@ const anyRequest = fc.oneof(
 const anyWrite = fc
   .tuple(anyCommand, anyRequest, anyName, anyName)
   .map(([command, request, memberId, username]) => ({ ...command, memberId, username, request }));
-
-describe('encodeCommand', () => {
-  test('produces valid protobuf', () => {
-    fc.assert(
-      fc.property(fc.oneof(anyCommand, anyWrite), (command) => {
-        expect(encodeCommand(command)).toEqual(encodeAnyCommand(command));
-      }),
-      { numRuns: cases(500) },
-    );
-  });
-
-  test('accepts plain fields as well as messages', () => {
-    const put = { key: Uint8Array.of(1), lease: -1n };
-    const fields = { memberId: 'm1', epoch: 3n, request: { case: 'put', value: put } } as const;
-    expect(encodeCommand(fields)).toEqual(toBinary(CommandSchema, create(CommandSchema, fields)));
-  });
-});
 
 describe('encodeCommandOf', () => {
   test('takes over the request as the client has encoded it', () => {

@@ -11,10 +11,8 @@ import { type Command, CommandSchema, type Idempotency } from './gen/command_pb.
 import {
   type CommandHead,
   decodeWrite,
-  encodePutCommand,
   encodeWrite,
   isPlainHead,
-  isPutCommand,
   levelMark,
 } from './protobuf/command_codec.ts';
 import { marshalledSize } from './protobuf/message_size.ts';
@@ -68,8 +66,7 @@ export function levelMarkOf(request: CommandRequest): bigint {
  * commands gain fields.
  */
 export function encodeCommand(fields: CommandFields): Uint8Array {
-  const command = create(CommandSchema, fields);
-  return isPutCommand(command) ? encodePutCommand(command) : encodeAnyCommand(command);
+  return toBinary(CommandSchema, create(CommandSchema, fields));
 }
 
 /** Encodes a command without encoding its request again, if a client sent that in protobuf. */
@@ -103,11 +100,7 @@ export function decodeCommand(bytes: Uint8Array, likelyMemberId?: string): Comma
   return decodeWrite(bytes, likelyMemberId) ?? decodeAnyCommand(bytes);
 }
 
-/** The generic codec, the reference for the hand-written one. */
-export function encodeAnyCommand(command: Command): Uint8Array {
-  return toBinary(CommandSchema, command);
-}
-
+/** The generic decoder, the reference for the hand-written one. */
 export function decodeAnyCommand(bytes: Uint8Array): Command {
   return fromBinary(CommandSchema, bytes);
 }

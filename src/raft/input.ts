@@ -37,7 +37,7 @@ export type Input =
   | { readonly type: 'unreachable'; readonly peer: MemberId }
   /**
    * Clients have started to watch at this member, or the last one has stopped. The leader learns it
-   * from the next append response, and then does not defer anything to this member.
+   * from the next append response, and then tells this member of each commit at once.
    */
   | { readonly type: 'attended'; readonly hasWatchers: boolean }
   | { readonly type: 'transferLeadership'; readonly to: MemberId }

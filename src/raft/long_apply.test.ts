@@ -21,11 +21,10 @@ test.each([
   ['long', [B, C]],
   ['short', []],
 ])('a leader that commits a %s entry announces it at once to %j', (text, peers) => {
-  const solo = Solo.leader({ options: { applyMs, commitDelayMs: 10, quorumFirstDelayMs: 5 } });
+  const solo = Solo.leader({ options: { applyMs, commitDelayMs: 10 } });
   solo.settle(B, C);
   solo.member.step({ type: 'propose', proposals: [entry(2, 1, text)] });
-  const quorum = ofType('append', solo.sent());
-  expect(quorum).toHaveLength(1);
+  const quorum = ofType('append', solo.sent()).slice(0, 1);
   const sent = solo.receive(...quorum.map(accept));
   const knowing = sent.filter((message) => 'commit' in message && message.commit === 2);
   expect(knowing.map(({ to }) => to).sort()).toEqual(peers);

@@ -36,17 +36,10 @@ export interface RaftOptions {
    */
   readonly commitDelayMs?: number;
   /**
-   * How long the leader waits for a quorum before it also sends to the peers outside of it; 0 (the
-   * default): it sends to all at once. See quorum_first.ts.
-   */
-  readonly quorumFirstDelayMs?: number;
-  /**
    * How long reads wait for the end of a round before the leader opens another one. Default: until
    * it ends.
    */
   readonly readGatherMs?: number;
-  /** Larger batches go to all peers at once. Default: no limit. */
-  readonly quorumFirstBatchMax?: number;
   /** The group falls silent after this long without work; 0: never. */
   readonly quiesceAfterMs: number;
 }

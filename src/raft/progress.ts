@@ -32,7 +32,6 @@ export class Progress {
   #next: number;
   #state: ReplicationState = 'probe';
   #inflight: InflightAppend[] = [];
-  #awaitedIndex = 0;
   /** The leader's round when `match` last rose. */
   #matchRound = 0;
   #proof: LossProof | null = null;
@@ -46,15 +45,8 @@ export class Progress {
   forwardedIndex = 0;
   /** The peer waits for a commit notice about `forwardedIndex`. */
   awaitsCommitNotice = false;
-  /**
-   * Since when entries for this peer have been deferred; -Infinity: they are due at once; null: it
-   * has them all.
-   */
-  entriesDeferredSinceMs: number | null = null;
   /** Clients watch at the peer. */
   hasWatchers = false;
-  /** The peer was part of the quorum that completed the last commit or round. */
-  inFastQuorum = false;
   /** The latest round that was sent to the peer. */
   roundSent = 0;
   /** The latest round that the peer has acknowledged. */
@@ -94,16 +86,6 @@ export class Progress {
   }
   get inflightBytes(): number {
     return this.#inflight.reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
-  /** Clients of the peer wait for the entries up to `index`. */
-  clientsAwait(index: number): void {
-    this.#awaitedIndex = Math.max(this.#awaitedIndex, index);
-  }
-
-  /** Whether clients of the peer wait for an entry that was not sent to it yet. */
-  get isAwaiting(): boolean {
-    return this.#next <= this.#awaitedIndex;
   }
 
   /** How the peer's log contradicts the leader's, if it does; null while the peer takes part. */

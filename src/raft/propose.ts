@@ -37,7 +37,6 @@ export function handleProposeRequest(state: RaftState, message: ProposeRequest):
   // If none was accepted, the notice is due at once.
   progress.forwardedIndex = taken > 0 ? state.log.lastIndex : 0;
   progress.awaitsCommitNotice = true;
-  progress.clientsAwait(progress.forwardedIndex);
 }
 
 /** Appends proposals in order until one does not fit, so that none overtakes a rejected one. */

@@ -18,10 +18,9 @@ import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
 import { propose } from './propose.ts';
 import { wake } from './quiescence.ts';
-import { isCommitUrgent, isDeferred } from './quorum_first.ts';
 import { readIndex } from './read_index.ts';
 import type { Ready, Role } from './ready.ts';
-import { confStateAt, needsPeers, slowestPeerIndex } from './replication.ts';
+import { confStateAt, isCommitUrgent, needsPeers, slowestPeerIndex } from './replication.ts';
 import { handleSnapshotStatus } from './snapshots.ts';
 import { armElectionTimer, isLeader, type RaftState, rememberLeader, startState } from './state.ts';
 import { stepMessage } from './step.ts';
@@ -120,7 +119,7 @@ export class Raft {
     if (pendingReads.length > 0 || transfer !== null) return false;
     for (const peer of progress.values()) {
       if (peer.state !== 'replicate' || peer.awaitsCommitNotice) return false;
-      if (peer.next <= log.lastIndex && !isDeferred(this.#state, peer)) return false;
+      if (peer.next <= log.lastIndex) return false;
       if (peer.commitSent < log.commit && isCommitUrgent(this.#state, peer)) return false;
     }
     return true;

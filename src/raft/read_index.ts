@@ -6,7 +6,6 @@
  */
 import type { MemberId, ReadReply, ReadRequest } from './message.ts';
 import { quorumIndex } from './quorum.ts';
-import { quorumFirstDelayMs, rememberFastQuorum } from './quorum_first.ts';
 import type { ForwardedReads, PendingRead, RaftState, WaitingRead } from './state.ts';
 import { commitMatchedTo, hasCommittedInTerm, isLeader, messageHeader } from './state.ts';
 
@@ -47,16 +46,13 @@ export function handleReadIndexResponse(state: RaftState, message: ReadReply): v
 export function broadcastHeartbeat(state: RaftState): void {
   state.heartbeatDueMs = state.nowMs + state.options.heartbeatIntervalMs;
   if (state.transfer !== null) state.transfer.timeoutNowSent = false;
-  openHeartbeatRound(state, state.nowMs);
+  openHeartbeatRound(state);
 }
 
-/**
- * Opens a round that will confirm all pending reads. Peers outside the quorum get it at `dueMs`.
- */
-function openHeartbeatRound(state: RaftState, dueMs: number): void {
+/** Opens a round that will confirm all pending reads. */
+function openHeartbeatRound(state: RaftState): void {
   state.round++;
   state.roundOpenedMs = state.nowMs;
-  state.roundDueMs = dueMs;
   if (!hasCommittedInTerm(state)) return;
   for (const read of state.pendingReads) {
     if (read.round !== null) continue;
@@ -72,7 +68,7 @@ export function advanceReads(state: RaftState): void {
   if (state.pendingReads.length === 0 || !hasCommittedInTerm(state)) return;
   confirmReadsByRequest(state);
   if (state.nowMs < readRoundDueMs(state)) return;
-  openHeartbeatRound(state, state.nowMs + quorumFirstDelayMs(state));
+  openHeartbeatRound(state);
   answerConfirmed(state); // A single voter is a quorum.
 }
 
@@ -151,11 +147,6 @@ function answerConfirmed(state: RaftState): void {
     id === state.id ? state.round : (state.progress.get(id)?.roundAcked ?? 0),
   );
   answerReads(state, (read) => read.round !== null && read.round <= confirmed);
-  if (confirmed < state.round || state.roundDueMs === null) return;
-  // Peers that have not received the round no longer need it. (For a lone voter it is due at once,
-  // so its learners do receive it.)
-  if (state.nowMs < state.roundDueMs) state.roundDueMs = null;
-  rememberFastQuorum(state, (progress) => progress.roundAcked === state.round);
 }
 
 /**
@@ -193,7 +184,6 @@ function answerReads(state: RaftState, ready: (read: PendingRead) => boolean): v
     else {
       const base = messageHeader(state, read.from);
       state.ready.send({ ...base, type: 'readReply', id: read.id, index });
-      state.progress.get(read.from)?.clientsAwait(index);
     }
   }
   state.pendingReads = rest;

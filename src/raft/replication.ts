@@ -12,15 +12,6 @@ import {
 } from './message.ts';
 import type { Progress } from './progress.ts';
 import { quorumIndex } from './quorum.ts';
-import {
-  canSkipHeartbeat,
-  deferEntries,
-  isCommitUrgent,
-  isDeferred,
-  planReplication,
-  type ReplicationPlan,
-  rememberFastQuorum,
-} from './quorum_first.ts';
 import { isLeader, messageHeader, type RaftState } from './state.ts';
 import { proofIn, sendLossNotice } from './storage_loss.ts';
 
@@ -36,8 +27,7 @@ export function appendEntry(state: RaftState, kind: EntryKind, data: Uint8Array)
 
 /** Sends each peer what is due: entries within its window, a commit index, or a heartbeat. */
 export function broadcastAppend(state: RaftState): void {
-  const plan = planReplication(state);
-  for (const [id, progress] of plan.peers) sendTo(state, plan, id, progress);
+  for (const [id, progress] of state.progress) sendTo(state, id, progress);
 }
 
 /** A peer's response to an append or a snapshot, in our term. */
@@ -74,7 +64,6 @@ export function maybeCommit(state: RaftState): boolean {
   const reached = withinConfiguration(state, index);
   if (reached <= log.commit) return false;
   log.commitTo(reached);
-  rememberFastQuorum(state, ({ match }) => match >= reached);
   releaseCommitted(state);
   return true;
 }
@@ -143,11 +132,10 @@ function releaseCommitted(state: RaftState): void {
   state.uncommitted.splice(0, done);
 }
 
-function sendTo(state: RaftState, plan: ReplicationPlan, id: MemberId, progress: Progress): void {
+function sendTo(state: RaftState, id: MemberId, progress: Progress): void {
   notifyForwarder(state, id, progress);
-  deferEntries(state, plan, id, progress);
-  if (!isDeferred(state, progress)) sendEntries(state, id, progress);
-  if (!canSkipHeartbeat(state, plan, id, progress)) sendHeartbeat(state, id, progress);
+  sendEntries(state, id, progress);
+  if (progress.roundSent < state.round) sendHeartbeat(state, id, progress);
   else if (shouldSendCommit(state, progress)) {
     sendAppend(state, id, progress.match, []);
     progress.sent(progress.match, state.nowMs);
@@ -175,7 +163,6 @@ function sendEntries(state: RaftState, id: MemberId, progress: Progress): void {
     sendAppend(state, id, prevIndex, entries);
     progress.sent(prevIndex + entries.length, state.nowMs, bytesOf(entries));
   }
-  if (progress.next > log.lastIndex) progress.entriesDeferredSinceMs = null;
 }
 
 /**
@@ -242,6 +229,11 @@ export function commitSendDueMs(state: RaftState, progress: Progress): number | 
   progress.commitPendingSinceMs ??= state.nowMs;
   if (isCommitUrgent(state, progress)) return progress.commitPendingSinceMs;
   return progress.commitPendingSinceMs + (state.options.commitDelayMs ?? 0);
+}
+
+/** Clients watch at the peer, or it has not heard of the commit of a configuration change. */
+export function isCommitUrgent(state: RaftState, { hasWatchers, commitSent }: Progress): boolean {
+  return hasWatchers || commitSent < state.pendingConfIndex;
 }
 
 /**

@@ -98,8 +98,6 @@ function leaveLeadership(state: RaftState): void {
   state.progress.clear();
   state.checkQuorumFromMs = Number.NEGATIVE_INFINITY;
   state.transfer = null;
-  state.stalledCommit = null;
-  state.roundDueMs = null;
   state.uncommitted = [];
   state.uncommittedBytes = 0;
 }

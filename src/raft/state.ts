@@ -119,10 +119,6 @@ export interface RaftState {
    */
   round: number;
   roundOpenedMs: number;
-  /** The commit index that has not moved since then, although entries wait. */
-  stalledCommit: { readonly index: number; readonly sinceMs: number } | null;
-  /** When peers outside the quorum get the round; null: a quorum has acknowledged it. */
-  roundDueMs: number | null;
   transfer: Transfer | null;
   uncommitted: { readonly lastIndex: number; readonly bytes: number }[];
   uncommittedBytes: number;
@@ -182,8 +178,6 @@ export function startState(
     checkQuorumFromMs: Number.NEGATIVE_INFINITY,
     round: 0,
     roundOpenedMs: nowMs,
-    stalledCommit: null,
-    roundDueMs: null,
     transfer: null,
     uncommitted: [],
     uncommittedBytes: 0,

@@ -4,7 +4,6 @@ import { isVoter } from './configuration.ts';
 import { campaign } from './election.ts';
 import { quiesceDeadlineMs } from './quiescence.ts';
 import { quorumIndex } from './quorum.ts';
-import { deferralDeadlineMs } from './quorum_first.ts';
 import { broadcastHeartbeat, readRoundDueMs, waitingReadsDeadlineMs } from './read_index.ts';
 import { commitSendDueMs } from './replication.ts';
 import { becomeFollower, forgetLeader } from './roles.ts';
@@ -40,12 +39,11 @@ function leaderDeadlineMs(state: RaftState): number {
   if (state.quiescent) return Number.POSITIVE_INFINITY;
   const heartbeat = state.progress.size === 0 ? Number.POSITIVE_INFINITY : state.heartbeatDueMs;
   const transfer = state.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY;
-  const owed = Math.min(commitDeadlineMs(state), deferralDeadlineMs(state));
   const readRound = readRoundDueMs(state);
   return Math.min(
     heartbeat,
     transfer,
-    owed,
+    commitDeadlineMs(state),
     readRound > state.nowMs ? readRound : Number.POSITIVE_INFINITY,
     checkQuorumDeadlineMs(state),
     quiesceDeadlineMs(state),

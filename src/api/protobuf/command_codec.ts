@@ -1,8 +1,7 @@
 import { type Feature, levelOf } from '../../config/features.ts';
 import { EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
 import type { Command, Idempotency } from '../gen/command_pb.ts';
-import { isPlainPut, putSize } from './message_size.ts';
-import { decodeDeleteRange, decodePut, decodeTxn, readMessage, writePut } from './request_codec.ts';
+import { decodeDeleteRange, decodePut, decodeTxn, readMessage } from './request_codec.ts';
 import {
   bytesSize,
   integerSize,
@@ -45,35 +44,9 @@ export function levelMark(feature: Feature): bigint {
 /** Everything in a command but its request. */
 export type CommandHead = Omit<Command, '$typeName' | '$unknown' | 'request'>;
 
-export type PutCommand = Command & { readonly request: { readonly case: 'put' } };
-
-/** Whether the hand-written encoder supports the command: a put whose names are ASCII. */
-export function isPutCommand(command: Command): command is PutCommand {
-  return (
-    command.request.case === 'put' &&
-    command.$unknown === undefined &&
-    isPlainPut(command.request.value) &&
-    isPlainHead(command)
-  );
-}
-
 /** Whether {@link encodeWrite} supports the head. */
 export function isPlainHead({ memberId, username, subject }: CommandHead): boolean {
   return subject === '' && isAscii(memberId) && isAscii(username);
-}
-
-/**
- * Writes with the functions of wire.ts, because the class takes 13% more: 480 instead of 425 ns for
- * a put of 272 bytes.
- */
-export function encodePutCommand(command: PutCommand): Uint8Array {
-  const put = command.request.value;
-  const putBytes = putSize(put);
-  const bytes = new Uint8Array(headSize(command) + messageSize(putBytes));
-  const start = writeHead(bytes, writeFields(bytes, command), REQUEST.put, putBytes);
-  writePut(bytes, start, put);
-  if (command.idempotency) writeIdempotency(bytes, start + putBytes, command.idempotency);
-  return bytes;
 }
 
 /** Encodes a command around the encoded request. */

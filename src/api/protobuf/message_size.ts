@@ -18,12 +18,12 @@ function isPut(message: Message): message is PutRequest {
 }
 
 /** Whether the put has only etcd's fields, which the hand-written codec knows. */
-export function isPlainPut(put: PutRequest): boolean {
+function isPlainPut(put: PutRequest): boolean {
   return put.$unknown === undefined && !hasDeadline(put);
 }
 
 /** Like `marshalledSize`, for the most frequent request, if it is plain. */
-export function putSize(put: PutRequest): number {
+function putSize(put: PutRequest): number {
   let size = bytesSize(put.key.length) + bytesSize(put.value.length) + integerSize(put.lease);
   if (put.prevKv) size += 2;
   if (put.ignoreValue) size += 2;

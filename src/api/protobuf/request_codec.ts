@@ -6,7 +6,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../gen/rpc_pb.ts';
-import { WireReader, writeBytes, writeFlag, writeInteger } from './wire.ts';
+import { WireReader } from './wire.ts';
 import { blankCompare, blankDelete, blankPut, blankRange, blankTxn } from './zero_messages.ts';
 
 /**
@@ -66,16 +66,6 @@ function readPutField(reader: WireReader, put: PutRequest): boolean {
   else if (tag === PUT.ignoreLease) put.ignoreLease = value !== 0n;
   else return false;
   return true;
-}
-
-/** Writes the fields of a put to a buffer of the right size. */
-export function writePut(bytes: Uint8Array, offset: number, put: PutRequest): void {
-  let at = writeBytes(bytes, offset, PUT.key, put.key);
-  at = writeBytes(bytes, at, PUT.value, put.value);
-  at = writeInteger(bytes, at, PUT.lease, put.lease);
-  at = writeFlag(bytes, at, PUT.prevKv, put.prevKv);
-  at = writeFlag(bytes, at, PUT.ignoreValue, put.ignoreValue);
-  writeFlag(bytes, at, PUT.ignoreLease, put.ignoreLease);
 }
 
 export function decodeRange(reader: WireReader): RangeRequest | null {

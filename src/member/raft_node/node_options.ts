@@ -64,8 +64,6 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     campaignsFirst: options.campaignsFirst ?? false,
     quiesceAfterMs: options.quiesceAfterMs,
     commitDelayMs: limits.commitDelayMs,
-    quorumFirstDelayMs: limits.thriftDelayMs,
-    quorumFirstBatchMax: limits.thriftBatchMax,
     readGatherMs: limits.readGatherMs,
     appendBytesMax: limits.appendBytesMax,
     inflightAppendsMax: limits.inflightAppendsMax,

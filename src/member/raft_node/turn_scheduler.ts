@@ -1,6 +1,5 @@
 import { limits } from '../../config.ts';
 import type { Ready, Role } from '../../raft/ready.ts';
-import { HiddenClasses } from './hidden_classes.ts';
 import type { NodeEnvironment } from './node_environment.ts';
 import type { PeerRequest } from './peer_requests.ts';
 
@@ -49,7 +48,6 @@ export interface TurnParts {
 export class TurnScheduler {
   readonly #environment: Pick<NodeEnvironment, 'soon' | 'defer' | 'setAlarm'>;
   readonly #parts: TurnParts;
-  readonly #hiddenClasses = new HiddenClasses();
   #due: 'endOfEvent' | 'laterEvent' | null = null;
   #isOpen = false;
   #alarmMs = Infinity;
@@ -107,7 +105,6 @@ export class TurnScheduler {
 
   readonly #turn = (): void => {
     const turn = this.#parts.begin();
-    this.#hiddenClasses.keep(turn.ready);
     if (!canWriteLater(turn)) return this.#parts.complete(turn);
     // The core is ahead of the rows and the state, so no other turn may begin.
     this.#isOpen = false;
@@ -136,7 +133,7 @@ function canWriteLater(turn: Turn): boolean {
   if (ready.isLongApply) return peerRequests.length === 0;
   if (areClientsConcurrent || role !== 'leader') return false;
   if (persist === null || messages.length === 0) return false;
-  if (persist.entries.length > limits.thriftBatchMax) return false;
+  if (persist.entries.length > limits.loneBatchMax) return false;
   const onlyEntries = persist.hardState === null && persist.snapshot === null;
   const onlyAppends = messagesAfterAppend.length === 0 && snapshotTargets.length === 0;
   const isQuiet = committedEntries.length === 0 && softState === null && compacted === null;
