@@ -81,9 +81,9 @@ export async function startCluster(
 export async function startOther(
   checkout: string,
   signal: AbortSignal,
-  tls: readonly string[] | null,
+  options: ClusterOptions,
 ): Promise<System> {
-  return { ...(await startCluster(signal, { checkout, tls })), name: 'rival' };
+  return { ...(await startCluster(signal, { ...options, checkout })), name: 'rival' };
 }
 
 function launch(

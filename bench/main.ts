@@ -5,6 +5,7 @@ import { builtinGenerator } from './builtin.ts';
 import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
+import { measureCold } from './cold/cold.ts';
 import { measureDeployed, summariesOf } from './deployed/deployed.ts';
 import { measureGatewayTime } from './deployed/gateway_time.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
@@ -56,6 +57,9 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
         )
       : await measureIdle(options.minutes ?? 10, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${tables}`);
+  }
+  if (options.cold) {
+    return console.log(`\n${renderFacts(facts)}\n\n${await measureCold(options.against, signal)}`);
   }
   if (options.once) {
     const table = await measureOnce(options.seconds, signal, progress);
@@ -119,13 +123,14 @@ async function startSystems(
   progress(options.target === null ? 'starting a cluster of three' : 'waiting for the target');
   const { target, against } = options;
   const tls = options.tls ? await prepareTls() : null;
-  systems.push(
-    await (target === null ? startCluster(signal, { tls }) : runningSystem(target, signal)),
-  );
+  // Cloudflare sets no flags for a Worker, so a run with figures of the deployed path has none.
+  const isDeployed = options.parts.some((part) => part === 'deployed' || part === 'client');
+  const own = { tls, env: isDeployed && !options.objects ? { EDGETCD_V8_FLAGS: '' } : {} };
+  systems.push(await (target === null ? startCluster(signal, own) : runningSystem(target, signal)));
   if (!withRival) return;
   progress(`starting three members of ${against ?? 'etcd'}`);
   systems.push(
-    await (against === null ? startEtcd(signal, tls) : startOther(against, signal, tls)),
+    await (against === null ? startEtcd(signal, tls) : startOther(against, signal, own)),
   );
 }
 

@@ -47,6 +47,8 @@ export interface Options {
   readonly regionWatchers: number;
   /** Measures counters and idempotency keys instead of the usual comparison. */
   readonly once: boolean;
+  /** Measure lone requests to a deployment that sleeps. */
+  readonly cold: boolean;
   /** Uses the built-in generator even where wrk is installed. */
   readonly builtin: boolean;
   /** The options of `--scale`, which replaces the usual comparison; null: no `--scale`. */
@@ -160,6 +162,10 @@ npm run bench -- --idle [--minutes N]  leaves a cluster with a lease and 100 wat
                                        minutes (default: 10), prints what its members counted for the
                                        bill, and how long the first requests after a sleep take
 
+npm run bench -- --cold [--against DIR]  sends lone requests to deployments of one and three members
+                                         and to a Durable Object written by hand, and prints their
+                                         latency and their bill; it takes five minutes
+
 npm run bench -- --regions [flags]    measures clients in six continents and members in one or
                                       three, at the distances of src/node/conditions, and prints
                                       median and 99th percentile as markdown; --seconds 60 gives
@@ -239,6 +245,7 @@ const flags = {
   minutes: { type: 'string' },
   idle: { type: 'boolean', default: false },
   regions: { type: 'boolean', default: false },
+  cold: { type: 'boolean', default: false },
   once: { type: 'boolean', default: false },
   builtin: { type: 'boolean', default: false },
   scale: { type: 'boolean', default: false },
@@ -305,6 +312,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     regions: values.regions ? partsOf(values.parts, regionParts) : null,
     regionWatchers: intIn((values.regions && values.watchers) || '20000', 4, 500_000, '--watchers'),
     once: values.once,
+    cold: values.cold,
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,
     isolate: values.isolate ? isolateOptions(values) : null,

@@ -96,8 +96,6 @@ export const limits = {
    * own clients waits or watches.
    */
   commitDelayMs: 10,
-  /** A leader writes larger batches in the event that sends them. */
-  loneBatchMax: 4,
   /** Requests in flight to one peer: one every 10 ms, until a response has crossed an ocean. */
   peerRequestsInFlightMax: 32,
   /**

@@ -75,6 +75,7 @@ export async function startDeployment(
       ...layout.variables,
     },
     persistPath,
+    v8Flags: [],
     listeners: [{ host: HOST, port }],
     onLine: () => {},
   });

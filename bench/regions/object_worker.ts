@@ -10,7 +10,10 @@ class SingleObject extends DurableObject {
 
   constructor(ctx: DurableObjectState, env: Cloudflare.Env) {
     super(ctx, env);
-    this.#sql.exec('CREATE TABLE IF NOT EXISTS store (key TEXT PRIMARY KEY, value TEXT)');
+    // `IF NOT EXISTS` would count as a write at each start.
+    const tables = this.#sql.exec("SELECT name FROM sqlite_master WHERE name = 'store'").toArray();
+    if (tables.length === 0)
+      this.#sql.exec('CREATE TABLE store (key TEXT PRIMARY KEY, value TEXT)');
   }
 
   async call(path: string, body: string): Promise<string> {

@@ -45,6 +45,8 @@ const FEATURES = {
   leaseCheckpoints: 5,
   /** A TTL is a deadline of its key, in the table `deadline`: see state/deadlines. */
   deadlines: 5,
+  /** The messages by which a read leaves the cluster asleep: see raft/quorum_read.ts. */
+  quorumReads: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

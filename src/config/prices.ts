@@ -51,6 +51,10 @@ export const usageLimits = {
   partsPerHour: 6,
   /** An object that becomes idle saves its usage if this costs less than a tenth of it. */
   idleSaveDollars: 10 * prices.rows_written.dollars,
+  /** What one sample of lone requests stands for: the meter adds a fortieth to their cost. */
+  sampleDollars: 40 * prices.rows_written.dollars,
+  /** How far the time of a cluster's last use may lag: a row for each lone read costs too much. */
+  lastUseMs: 3_600_000,
   /** How long /metrics waits for a member's usage. Prometheus gives a scrape ten seconds. */
   replyMs: 3_000,
 } as const;

@@ -7,6 +7,11 @@ export const sleepLimits = {
   watchdogMs: 25_000,
   /** The same while a lease or other work has a time. Each alarm costs a request and a row. */
   pendingWatchdogMs: 10_000,
+  /**
+   * How long a cluster stays awake after a lone write. The response must have left before the
+   * members record their sleep, or it would wait for that row.
+   */
+  briefWakeMs: 20,
   /** The longest sleep until an alarm. The platform refuses dates after 2189, which TTLs reach. */
   alarmMsMax: 365 * 24 * 60 * 60_000,
   /** How late a sleeping cluster may do maintenance, so that one wake is enough for all of it. */

@@ -35,8 +35,11 @@ export interface MemberEnvironment extends NodeEnvironment {
    * until its callback has run, so that callback gets no reading either.
    */
   trustedNowMs(): number | null;
-  /** Calls back in an event of its own. The platform fires a timer of more than 24 days at once. */
-  setTimer(callback: () => void, ms: number): void;
+  /**
+   * Calls back in an event of its own. The platform fires a timer of more than 24 days at once.
+   * @returns a function that cancels the timer, which keeps the object billed while it is pending
+   */
+  setTimer(callback: () => void, ms: number): () => void;
   /**
    * Runs the next slice of long work, after all timers that are due: see platform/slice_pause.ts.
    * Work that continued by `setTimer` or `defer` instead would stop the heartbeats.

@@ -94,6 +94,11 @@ export function totalCost(counts: Counts): number {
   return dollarsOf(usageOf(counts));
 }
 
+/** Whether a client has used the member. */
+export function isUse({ call, stream, stream_frame }: Readonly<Counts>): boolean {
+  return call + stream + stream_frame > 0;
+}
+
 export function dollarsOf(usage: Usage): number {
   return KINDS.reduce((sum, kind) => sum + costOf(kind, usage[kind]), 0);
 }
@@ -155,7 +160,7 @@ export class UsageHistory {
   add(counted: Readonly<Counts>, storedBytes: number, wallMs: number): void {
     this.#advance(wallMs);
     this.#storedBytes = storedBytes;
-    if (counted.call + counted.stream + counted.stream_frame > 0) this.usedMs = this.#atMs;
+    if (isUse(counted)) this.usedMs = this.#atMs;
     const part = Math.floor(this.#atMs / partMs);
     const recent = this.#parts.get(part) ?? noCounts();
     this.#parts.set(part, recent);

@@ -4,6 +4,7 @@ import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
 import { foreseeLongApply } from './long_apply.ts';
 import { maybeQuiesce } from './quiescence.ts';
+import { advanceQuorumReads } from './quorum_read.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
 import type { HardState, PersistBatch, SoftState } from './ready.ts';
 import { broadcastAppend, maybeCommit } from './replication.ts';
@@ -13,6 +14,7 @@ import { tickElection, tickHeartbeat } from './tick.ts';
 /** Commits, applies, checks deadlines, answers reads, replicates. Each part sees the one before. */
 export function advance(state: RaftState): void {
   advanceCommit(state);
+  advanceQuorumReads(state);
   if (isLeader(state)) tickHeartbeat(state);
   else tickElection(state);
   if (isLeader(state)) advanceLeader(state);

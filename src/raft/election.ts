@@ -20,6 +20,7 @@ import {
   armElectionTimer,
   canCampaign,
   hasLostLeadership,
+  isAlone,
   isHardStateDurable,
   isLeader,
   messageHeader,
@@ -29,13 +30,9 @@ import {
 /** Starts an election, with a pre-vote first (thesis §9.6) unless the member led this term. */
 export function campaign(state: RaftState): void {
   if (!mayCampaign(state)) return;
-  if (hasLostLeadership(state)) {
-    state.campaignTransfer = false;
-    startElection(state);
-    return;
-  }
-  becomePreCandidate(state);
   state.campaignTransfer = false;
+  if (hasLostLeadership(state)) return regainLeadership(state);
+  becomePreCandidate(state);
   if (pollResult(state) === 'won') {
     startElection(state);
     return;
@@ -119,6 +116,17 @@ function startElection(state: RaftState): void {
   requestVotes(state, false);
 }
 
+/**
+ * A request usually waits for this election, so the candidate writes its vote while the voters
+ * write theirs. Its request claims only a log that is durable. Its own vote counts once that is
+ * durable too, so a crash before leaves a candidate that has never led the term.
+ */
+function regainLeadership(state: RaftState): void {
+  becomeCandidate(state);
+  if (isAlone(state)) becomeLeader(state);
+  else requestVotes(state, false, true);
+}
+
 function mayCampaign(state: RaftState): boolean {
   return !isLeader(state) && canCampaign(state) && !hasUnappliedConfChanges(state);
 }
@@ -148,7 +156,8 @@ function pollResult(state: RaftState) {
   return quorumVote(state.config, (id) => state.votes.get(id));
 }
 
-function requestVotes(state: RaftState, pre: boolean): void {
+/** @param isEarly the requests need not wait for the disk */
+function requestVotes(state: RaftState, pre: boolean, isEarly = false): void {
   assert(state.role === (pre ? 'preCandidate' : 'candidate'), 'votes are asked for without a poll');
   const { voters, votersOutgoing } = state.config;
   const { lastIndex, lastTerm } = state.log;
@@ -165,6 +174,7 @@ function requestVotes(state: RaftState, pre: boolean): void {
       transfer,
     };
     if (pre) state.ready.send({ ...request, term: state.term + 1 });
+    else if (isEarly) state.ready.send(request);
     else sendVoteMessage(state, request);
   }
 }

@@ -14,8 +14,11 @@ export type Input =
   | { readonly type: 'propose'; readonly proposals: readonly Proposal[] }
   /** There is work that waits for a leader, so the group must be awake. */
   | { readonly type: 'wake' }
-  /** A linearizable read, possibly on behalf of many clients. `id` must rise. */
-  | { readonly type: 'read'; readonly id: number }
+  /**
+   * A linearizable read, possibly on behalf of many clients. `id` must rise. With `mayStayAsleep`,
+   * a sleeping member tries a quorum read before it wakes the group.
+   */
+  | { readonly type: 'read'; readonly id: number; readonly mayStayAsleep?: boolean }
   /** The batches of `Ready.persist` are durable up to this sequence number. */
   | { readonly type: 'persisted'; readonly sequence: number }
   /** The state machine has applied all entries up to here, durably or not. */

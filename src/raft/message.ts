@@ -130,6 +130,18 @@ export interface ReadReply extends Envelope {
   readonly index: number | null;
 }
 
+/** Asks where the log of a voter ends, for a read in a sleeping group: see quorum_read.ts. */
+export interface QuorumReadRequest extends Envelope {
+  readonly type: 'quorumRead';
+  readonly id: number;
+}
+
+export interface QuorumReadReply extends Envelope {
+  readonly type: 'quorumReadReply';
+  readonly id: number;
+  readonly lastIndex: number;
+}
+
 /** Proposals of another member's clients, in order. Only the leader takes them. */
 export interface ProposeRequest extends Envelope {
   readonly type: 'propose';
@@ -185,6 +197,8 @@ export type Message =
   | InstallSnapshot
   | ReadRequest
   | ReadReply
+  | QuorumReadRequest
+  | QuorumReadReply
   | ProposeRequest
   | CommitNotice
   | TransferRequest

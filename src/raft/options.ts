@@ -42,4 +42,6 @@ export interface RaftOptions {
   readonly readGatherMs?: number;
   /** The group falls silent after this long without work; 0: never. */
   readonly quiesceAfterMs: number;
+  /** The same after a write that has ended a long sleep. Default: `quiesceAfterMs`. */
+  readonly briefWakeMs?: () => number;
 }

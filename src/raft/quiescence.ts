@@ -1,18 +1,24 @@
 /**
  * Quiescence: a group with nothing to do sends nothing and sets no timer (P4). The leader announces
- * it, and followers that are caught up stop their election timers. Any event wakes a member, and a
- * leader that wakes sends a heartbeat at once, so that the others watch it again.
+ * it, and followers that are caught up stop their election timers. Any event but a quorum read
+ * wakes a member. A leader that wakes sends a heartbeat at once, so that the others watch it again.
  */
 import type { Message } from './message.ts';
 import { broadcastHeartbeat } from './read_index.ts';
 import { isFullyReplicated } from './replication.ts';
-import { armElectionTimer, isLeader, type RaftState } from './state.ts';
+import { armElectionTimer, isAlone, isLeader, type RaftState } from './state.ts';
+
+/** The rows that a sleep and a wake write cost as much as this time awake. */
+const WAKE_COST_MS = 1_000;
+/** The same for a lone member, which needs no alarm. */
+const LONE_WAKE_COST_MS = 500;
 
 /** There is work: a follower starts its election timer again, a leader sends a heartbeat. */
 export function wake(state: RaftState): void {
   state.busyMs = state.nowMs;
   if (!state.quiescent) return;
   state.quiescent = false;
+  state.idleMs = nextIdleMs(state);
   if (!isLeader(state)) {
     armElectionTimer(state);
     return;
@@ -20,6 +26,30 @@ export function wake(state: RaftState): void {
   // The peers had nothing to respond to during the silence, so CheckQuorum counts from now on.
   for (const progress of state.progress.values()) progress.lastContactMs = state.nowMs;
   broadcastHeartbeat(state);
+}
+
+/** The tasks of a member wake the group by a read index, and need it awake for several ticks. */
+export function wakeForRead(state: RaftState): void {
+  wake(state);
+  stayAwake(state);
+}
+
+export function stayAwake(state: RaftState): void {
+  state.idleMs = state.options.quiesceAfterMs;
+}
+
+/**
+ * A write that ends a long sleep is probably alone, so the group sleeps again at once. Each sleep
+ * that was too short to pay for itself prolongs the next wake, until a steady stream has none.
+ */
+function nextIdleMs(state: RaftState): number {
+  const { options, nowMs, quiescedMs, idleMs } = state;
+  const costMs = isAlone(state) ? LONE_WAKE_COST_MS : WAKE_COST_MS;
+  const { quiesceAfterMs, briefWakeMs } = options;
+  const sleptMs = nowMs - quiescedMs;
+  const wantedMs =
+    sleptMs < costMs ? Math.max(2 * idleMs, 4 * sleptMs) : (briefWakeMs?.() ?? Infinity);
+  return Math.min(wantedMs, quiesceAfterMs);
 }
 
 /** A message has arrived. A late response to the last round does not end the silence. */
@@ -40,16 +70,17 @@ export function maybeQuiesce(state: RaftState): void {
     state.busyMs = state.nowMs;
     return;
   }
-  if (state.nowMs < state.busyMs + quiesceAfterMs) return;
+  if (state.nowMs < state.busyMs + state.idleMs) return;
   broadcastHeartbeat(state);
   state.quiescent = true;
+  state.quiescedMs = state.nowMs;
 }
 
 /** When an idle leader may fall silent. */
 export function quiesceDeadlineMs(state: RaftState): number {
   const { quiesceAfterMs } = state.options;
   if (quiesceAfterMs === 0 || hasWork(state)) return Number.POSITIVE_INFINITY;
-  return state.busyMs + quiesceAfterMs;
+  return state.busyMs + state.idleMs;
 }
 
 function hasWork(state: RaftState): boolean {

@@ -193,6 +193,7 @@ test('status contains the member and its peers', () => {
     applied: 2,
     lastIndex: 2,
     firstIndex: 1,
+    openingIndex: 1,
     durableIndex: 2,
     confState: votersOnly([1, 2, 3].map(memberId)),
     quiescent: false,

@@ -6,7 +6,6 @@
 import { assert, unreachable } from '../lib/assert.ts';
 import { advance, takeBatch, takeSoftState } from './advance.ts';
 import { pruneConfigHistory } from './conf_change.ts';
-import { membersOf } from './configuration.ts';
 import { campaign, onHardStatePersisted } from './election.ts';
 import type { Input } from './input.ts';
 import { checkInvariants, watermark } from './invariants.ts';
@@ -17,12 +16,21 @@ import type { ConfState, MemberId } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
 import { propose } from './propose.ts';
-import { wake } from './quiescence.ts';
+import { wake, wakeForRead } from './quiescence.ts';
+import { startQuorumRead } from './quorum_read.ts';
 import { readIndex } from './read_index.ts';
 import type { Ready, Role } from './ready.ts';
 import { confStateAt, isCommitUrgent, needsPeers, slowestPeerIndex } from './replication.ts';
 import { handleSnapshotStatus } from './snapshots.ts';
-import { armElectionTimer, isLeader, type RaftState, rememberLeader, startState } from './state.ts';
+import {
+  armElectionTimer,
+  hasLostLeadership,
+  isAlone,
+  isLeader,
+  type RaftState,
+  rememberLeader,
+  startState,
+} from './state.ts';
 import { stepMessage } from './step.ts';
 import { deadlineMs, isSingleton } from './tick.ts';
 
@@ -48,6 +56,8 @@ export interface RaftStatus {
   readonly applied: number;
   readonly lastIndex: number;
   readonly firstIndex: number;
+  /** On the leader, the empty entry that opens its term. */
+  readonly openingIndex: number;
   /** The log is durable on this member up to here. */
   readonly durableIndex: number;
   readonly confState: ConfState;
@@ -100,8 +110,12 @@ export class Raft {
 
   /** The group has no other member, so this one sends nothing. */
   get isAlone(): boolean {
-    const [first, ...others] = membersOf(this.#state.config);
-    return first === this.#state.id && others.length === 0;
+    return isAlone(this.#state);
+  }
+
+  /** The log is durable on this member up to here. */
+  get durableIndex(): number {
+    return this.#state.log.durableIndex;
   }
 
   /** The log has entries that are not known to be committed. */
@@ -161,6 +175,7 @@ export class Raft {
       applied: log.applied,
       lastIndex: log.lastIndex,
       firstIndex: log.firstIndex,
+      openingIndex: this.#state.openingIndex,
       durableIndex: log.durableIndex,
       confState: config,
       quiescent,
@@ -179,9 +194,12 @@ function stepInput(state: RaftState, input: Input): void {
       return wake(state);
     case 'propose':
       wake(state);
+      // A lone member is elected at once, so its first write shares a row with the empty entry.
+      if (hasLostLeadership(state)) campaign(state);
       return propose(state, input.proposals);
     case 'read':
-      wake(state);
+      if (input.mayStayAsleep && startQuorumRead(state, input.id)) return;
+      wakeForRead(state);
       return readIndex(state, input.id);
     case 'persisted':
       return onPersisted(state, input.sequence);

@@ -39,8 +39,8 @@ export interface Ready {
   /** Null when nothing changed, so that an idle step writes no row. */
   readonly persist: PersistBatch | null;
   /**
-   * Votes, vote requests and append acknowledgements. They leave once `persist` is durable, or the
-   * last batch before it if this one is null.
+   * Votes, most vote requests and append acknowledgements. They leave once `persist` is durable, or
+   * the last batch before it if this one is null.
    */
   readonly messagesAfterAppend: readonly Message[];
   /** Contiguous entries, each emitted once per instance; bounded in bytes. */

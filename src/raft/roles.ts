@@ -5,7 +5,13 @@ import { isVoter, membersOf } from './configuration.ts';
 import { EntryKind, type MemberId } from './message.ts';
 import { Progress } from './progress.ts';
 import { broadcastHeartbeat, failPendingReads, takeOverReads } from './read_index.ts';
-import { armElectionTimer, isHardStateDurable, isLeader, type RaftState } from './state.ts';
+import {
+  armElectionTimer,
+  isAlone,
+  isHardStateDurable,
+  isLeader,
+  type RaftState,
+} from './state.ts';
 
 /** Follows `leader`, or waits for one if null, in `term`, which is the current or a later one. */
 export function becomeFollower(state: RaftState, term: number, leader: MemberId | null): void {
@@ -55,7 +61,11 @@ export function becomeCandidate(state: RaftState): void {
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', 'only a candidate becomes leader');
   assert(state.vote === state.id, 'a leader has voted for itself');
-  assert(isHardStateDurable(state), 'a leader speaks for a term that a crash could make it forget');
+  // A lone member sends nothing, and commits only entries that are durable after its vote.
+  assert(
+    isAlone(state) || isHardStateDurable(state),
+    'a leader speaks for a term that a crash could make it forget',
+  );
   state.role = 'leader';
   state.leader = state.id;
   state.votes.clear();
@@ -67,6 +77,7 @@ export function becomeLeader(state: RaftState): void {
   // Any entry up to here may be a configuration change that is not emitted yet (M2).
   state.pendingConfIndex = log.lastIndex;
   const index = log.lastIndex + 1;
+  state.openingIndex = index;
   log.append([{ index, term: state.term, kind: EntryKind.normal, data: EMPTY_BYTES }]);
   takeOverReads(state);
   broadcastHeartbeat(state);

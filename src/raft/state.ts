@@ -34,6 +34,17 @@ export interface ForwardedReads {
   sentMs: number;
 }
 
+/** A read in a sleeping group that waits for the voters' replies. */
+export interface QuorumRead {
+  readonly id: number;
+  readonly wireId: number;
+  /** The end of this member's log when the read began. */
+  readonly index: number;
+  /** The members whose logs are not longer. */
+  readonly confirmed: Set<MemberId>;
+  dueMs: number;
+}
+
 /** A leadership transfer. The leader drops proposals until it ends. */
 export interface Transfer {
   readonly to: MemberId;
@@ -109,6 +120,8 @@ export interface RaftState {
   /** Entries that took this follower long, until it knows that its leader has applied them too. */
   longApply: LongApply | null;
 
+  /** On the leader: the empty entry that opens its term. */
+  openingIndex: number;
   /** On the leader: one for each peer. */
   readonly progress: Map<MemberId, Progress>;
   heartbeatDueMs: number;
@@ -127,10 +140,18 @@ export interface RaftState {
   waitingReads: WaitingRead[];
   forwardedReads: ForwardedReads[];
   lastWireId: number;
+  quorumReads: QuorumRead[];
+  /** When the last one began, and how many came in quick succession before it. */
+  quorumReadMs: number;
+  quorumReadsInRow: number;
 
   quiescent: boolean;
   /** When there was last work to do. */
   busyMs: number;
+  /** The time without work after which this member, as the leader, ends the current wake. */
+  idleMs: number;
+  /** When this member, as the leader, last let the group sleep. */
+  quiescedMs: number;
 }
 
 /** A member starts as a follower that knows of no leader. */
@@ -173,6 +194,7 @@ export function startState(
     leaderLastContactMs: nowMs,
     hasAllowedForApply: false,
     longApply: null,
+    openingIndex: 0,
     progress: new Map(),
     heartbeatDueMs: nowMs,
     checkQuorumFromMs: Number.NEGATIVE_INFINITY,
@@ -187,8 +209,19 @@ export function startState(
     // A late response to an earlier instance must not confirm a newer read. So the high part is the
     // epoch, of which 21 bits fit into an exact number: an id returns after two million starts.
     lastWireId: (initial.epoch % 2 ** 21) * 2 ** 32,
+    ...awake(options, nowMs),
+  };
+}
+
+function awake({ quiesceAfterMs }: RaftOptions, nowMs: number) {
+  return {
+    quorumReads: [],
+    quorumReadMs: Number.NEGATIVE_INFINITY,
+    quorumReadsInRow: 0,
     quiescent: false,
     busyMs: nowMs,
+    idleMs: quiesceAfterMs,
+    quiescedMs: Number.NEGATIVE_INFINITY,
   };
 }
 
@@ -231,6 +264,12 @@ export function messageHeader(
 
 export function isLeader(state: RaftState): boolean {
   return state.role === 'leader';
+}
+
+/** Whether the group has no other member, so that this one sends nothing. */
+export function isAlone({ config, id }: RaftState): boolean {
+  const [first, ...others] = membersOf(config);
+  return first === id && others.length === 0;
 }
 
 /** Whether this member is a voter, and so may stay leader. */

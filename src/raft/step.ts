@@ -9,9 +9,10 @@ import {
 } from './election.ts';
 import { handleAppend, handleCommit, rejectStaleLeader } from './handle_append.ts';
 import { startTransfer } from './leader_transfer.ts';
-import type { LossNotice, Message } from './message.ts';
+import type { LossNotice, Message, QuorumReadReply, QuorumReadRequest } from './message.ts';
 import { handleProposeRequest } from './propose.ts';
-import { wakeOnMessage } from './quiescence.ts';
+import { stayAwake, wakeOnMessage } from './quiescence.ts';
+import { handleQuorumRead, handleQuorumReadReply } from './quorum_read.ts';
 import { handleReadIndex, handleReadIndexResponse } from './read_index.ts';
 import { handleAppendReply } from './replication.ts';
 import { becomeFollower } from './roles.ts';
@@ -20,12 +21,17 @@ import { isSound } from './soundness.ts';
 import type { RaftState } from './state.ts';
 import { answerOlderEpoch, handleLossNotice } from './storage_loss.ts';
 
+/** The messages whose term counts. */
+type TermMessage = Exclude<Message, LossNotice | QuorumReadRequest | QuorumReadReply>;
+
 /** Handles a message. Lost, late, repeated and reordered messages are normal. */
 export function stepMessage(state: RaftState, message: Message): void {
   if (message.to !== state.id || message.from === state.id) return;
   if (!isSound(message, state.term) || !isCurrentEpoch(state, message)) return;
   if (message.type === 'lossNotice') return handleLossNotice(state, message);
   if (state.progress.get(message.from)?.proof) return;
+  if (message.type === 'quorumRead') return handleQuorumRead(state, message);
+  if (message.type === 'quorumReadReply') return handleQuorumReadReply(state, message);
   wakeOnMessage(state, message);
   if (message.term < state.term) handleLowerTerm(state, message);
   else if (message.term === state.term || handleHigherTerm(state, message)) handle(state, message);
@@ -54,7 +60,7 @@ function isCurrentEpoch(state: RaftState, message: Message): boolean {
 }
 
 /** Adopts a higher term, with three exceptions. @returns whether the message is to be handled */
-function handleHigherTerm(state: RaftState, message: Exclude<Message, LossNotice>): boolean {
+function handleHigherTerm(state: RaftState, message: TermMessage): boolean {
   switch (message.type) {
     case 'vote':
       if (message.pre) return true; // The term is a question, not a fact.
@@ -89,7 +95,7 @@ function handleLowerTerm(state: RaftState, message: Message): void {
   }
 }
 
-function handle(state: RaftState, message: Exclude<Message, LossNotice>): void {
+function handle(state: RaftState, message: TermMessage): void {
   switch (message.type) {
     case 'append':
       return handleAppend(state, message);
@@ -104,6 +110,7 @@ function handle(state: RaftState, message: Exclude<Message, LossNotice>): void {
     case 'snapshot':
       return handleInstallSnapshot(state, message);
     case 'read':
+      stayAwake(state);
       return handleReadIndex(state, message);
     case 'readReply':
       return handleReadIndexResponse(state, message);

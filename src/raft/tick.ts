@@ -4,6 +4,7 @@ import { isVoter } from './configuration.ts';
 import { campaign } from './election.ts';
 import { quiesceDeadlineMs } from './quiescence.ts';
 import { quorumIndex } from './quorum.ts';
+import { quorumReadDeadlineMs } from './quorum_read.ts';
 import { broadcastHeartbeat, readRoundDueMs, waitingReadsDeadlineMs } from './read_index.ts';
 import { commitSendDueMs } from './replication.ts';
 import { becomeFollower, forgetLeader } from './roles.ts';
@@ -31,7 +32,8 @@ export function tickHeartbeat(state: RaftState): void {
 
 /** When the next tick is due; null when the member can sleep until something arrives. */
 export function deadlineMs(state: RaftState): number | null {
-  const due = isLeader(state) ? leaderDeadlineMs(state) : followerDeadlineMs(state);
+  const ofRole = isLeader(state) ? leaderDeadlineMs(state) : followerDeadlineMs(state);
+  const due = Math.min(ofRole, quorumReadDeadlineMs(state));
   return Number.isFinite(due) ? due : null;
 }
 

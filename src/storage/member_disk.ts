@@ -13,6 +13,8 @@ export interface LoadedLog {
   readonly epoch: number;
   /** The leader of the term in `hardState`; null if it is not recorded. */
   readonly leader: MemberId | null;
+  /** Null unless the member fell asleep with this term and this log. */
+  readonly sleep: Sleep | null;
 }
 
 /** Values of a member besides log and state. Each is a row of its own. */
@@ -37,6 +39,27 @@ export type ValueName =
 export interface KnownLeader {
   readonly term: number;
   readonly leader: MemberId;
+  /** The member has fallen asleep under that leader. Earlier releases ignore this field. */
+  readonly sleep?: Sleep;
+}
+
+export interface Sleep {
+  /** The last entry of the log, which is committed. */
+  readonly index: number;
+  /** When a task needs the cluster, by the wall clock; null: never. */
+  readonly untilMs: number | null;
+  /** A checksum of the release and the settings from which the tasks took that time. */
+  readonly settings: number;
+}
+
+/** Completes what a member has loaded by the record of its leader. */
+export function withKnownLeader(
+  loaded: Omit<LoadedLog, 'leader' | 'sleep'>,
+  known: KnownLeader | null,
+): LoadedLog {
+  const { leader = null, sleep = null } = known?.term === loaded.hardState.term ? known : {};
+  const commit = Math.max(loaded.commit, known?.sleep?.index ?? 0);
+  return { ...loaded, commit, leader, sleep: sleep?.index === loaded.lastIndex ? sleep : null };
 }
 
 /**

@@ -8,13 +8,21 @@ import { blobOf, type Sql, type SqlValue } from './sql.ts';
  */
 export const SCHEMA_VERSION = 2;
 
+export function hasMetaTable(sql: Sql): boolean {
+  const query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name = 'meta' LIMIT 1";
+  return sql.row(query) !== null;
+}
+
 /** Named values. Format versions live here, because the platform forbids `PRAGMA user_version`. */
 export class MetaTable {
   readonly #sql: Sql;
 
   constructor(sql: Sql) {
     this.#sql = sql;
-    sql.run('CREATE TABLE IF NOT EXISTS meta (name TEXT PRIMARY KEY, value) WITHOUT ROWID');
+    // The platform takes the statement for a write even if the table exists, and responses wait.
+    if (!hasMetaTable(sql)) {
+      sql.run('CREATE TABLE IF NOT EXISTS meta (name TEXT PRIMARY KEY, value) WITHOUT ROWID');
+    }
     if (this.number('schemaVersion') !== null) return;
     this.set('schemaVersion', SCHEMA_VERSION);
     this.set('release', RELEASE);

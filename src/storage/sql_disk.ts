@@ -4,7 +4,13 @@ import type { Entry, SnapshotMeta } from '../raft/message.ts';
 import type { HardState, PersistBatch } from '../raft/ready.ts';
 import type { TableName } from '../state/table_store.ts';
 import { LogTable } from './log_table.ts';
-import type { KnownLeader, LoadedLog, MemberDisk, ValueName } from './member_disk.ts';
+import {
+  type KnownLeader,
+  type LoadedLog,
+  type MemberDisk,
+  type ValueName,
+  withKnownLeader,
+} from './member_disk.ts';
 import { MetaTable } from './meta_table.ts';
 import { Reserve } from './reserve.ts';
 import type { Sql } from './sql.ts';
@@ -56,15 +62,14 @@ export class SqlDisk implements MemberDisk {
 
   load(): LoadedLog {
     const hardState = this.#loadJson<HardState>('hardState') ?? { term: 0, vote: null };
-    const known = this.#loadJson<KnownLeader>('leader');
-    return {
+    const loaded = {
       hardState,
       snapshot: this.#snapshot,
       lastIndex: this.#log.lastIndex,
       commit: Math.max(this.#log.commit, this.#snapshot.index, this.meta.number('commit') ?? 0),
       epoch: this.meta.number('epoch') ?? 0,
-      leader: known?.term === hardState.term ? known.leader : null,
     };
+    return withKnownLeader(loaded, this.#loadJson<KnownLeader>('leader'));
   }
 
   bootstrap(meta: SnapshotMeta): void {

@@ -121,6 +121,10 @@ class InProcessCluster implements Cluster {
       throw new Error(`the cluster has no leader, because only ${counts} run: start() another one`);
     }
     const read = async (): Promise<string | null> => {
+      // A read alone would leave a sleeping cluster without its leader.
+      await (
+        await this.binding.fetch('http://etcd/v3/cluster/member/list', { method: 'POST' })
+      ).text();
       const init = { method: 'POST', body: '{"key":"AA=="}' };
       const response = await this.binding.fetch('http://etcd/v3/kv/range', init);
       // Any other status is a member's response too, such as one that asks for a token.

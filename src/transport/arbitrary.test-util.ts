@@ -83,6 +83,13 @@ const MESSAGES: {
     id: count,
     index: fc.option(count),
   }),
+  quorumRead: fc.record({ type: fc.constant('quorumRead'), ...envelope, id: count }),
+  quorumReadReply: fc.record({
+    type: fc.constant('quorumReadReply'),
+    ...envelope,
+    id: count,
+    lastIndex: count,
+  }),
   propose: fc.record({
     type: fc.constant('propose'),
     ...envelope,

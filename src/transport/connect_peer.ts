@@ -64,17 +64,21 @@ async function post(
 ): Promise<Uint8Array> {
   const late = new AbortController();
   const waitMs = timeoutMs * timeoutsForWhole(body.length);
-  after(() => late.abort(new Error(`no response within ${waitMs} ms`)), waitMs);
-  const response = await fetcher.fetch(url, {
-    method: 'POST',
-    headers: { 'content-type': 'application/cbor', ...headers },
-    body,
-    signal: late.signal,
-  });
-  // Always read the body: an unread one occupies one of the platform's few connections.
-  const answer = new Uint8Array(await response.arrayBuffer());
-  if (response.status !== 200) throw errorOf(response.status, url);
-  return answer;
+  const cancel = after(() => late.abort(new Error(`no response within ${waitMs} ms`)), waitMs);
+  try {
+    const response = await fetcher.fetch(url, {
+      method: 'POST',
+      headers: { 'content-type': 'application/cbor', ...headers },
+      body,
+      signal: late.signal,
+    });
+    // Always read the body: an unread one occupies one of the platform's few connections.
+    const answer = new Uint8Array(await response.arrayBuffer());
+    if (response.status !== 200) throw errorOf(response.status, url);
+    return answer;
+  } finally {
+    cancel();
+  }
 }
 
 async function upgrade(
@@ -84,11 +88,10 @@ async function upgrade(
   { timeoutMs, after }: LinkOptions,
 ): Promise<WebSocket | null> {
   // The signal would also end the open socket, so it must not fire after the response.
-  let late: AbortController | null = new AbortController();
-  after(() => late?.abort(), peerLinkLimits.upgradeTimeouts * timeoutMs);
+  const late = new AbortController();
+  const cancel = after(() => late.abort(), peerLinkLimits.upgradeTimeouts * timeoutMs);
   const init = { headers: { upgrade: 'websocket', ...headers }, signal: late.signal };
-  const response = await fetcher.fetch(url, init);
-  late = null;
+  const response = await fetcher.fetch(url, init).finally(cancel);
   const { webSocket } = response;
   if (webSocket) webSocket.accept();
   else await response.body?.cancel();

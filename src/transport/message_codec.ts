@@ -84,6 +84,11 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['lastIndex', 'n'],
     ['matchTerm', 'n'],
   ]),
+  layout('quorumRead', [['id', 'n']]),
+  layout('quorumReadReply', [
+    ['id', 'n'],
+    ['lastIndex', 'n'],
+  ]),
 ];
 
 /**

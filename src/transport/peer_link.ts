@@ -19,8 +19,10 @@ export interface LinkOptions {
   readonly idleMs: number;
   /** Whether all members accept a frame in pieces. */
   readonly mayUsePieces: () => boolean;
-  /** Sets a timer of the member. */
-  readonly after: (callback: () => void, ms: number) => void;
+  /** Counts a request without a socket. Returns whether the traffic is worth one. */
+  readonly isSteady: () => boolean;
+  /** Sets a timer of the member. Returns a function that cancels it. */
+  readonly after: (callback: () => void, ms: number) => () => void;
 }
 
 export const PEER_PATH = '/raft';

@@ -15,7 +15,11 @@ const OPTIONS: LinkOptions = {
   timeoutMs: TIMEOUT_MS,
   idleMs: IDLE_MS,
   mayUsePieces: () => true,
-  after: (callback, ms) => setTimeout(callback, ms),
+  isSteady: () => true,
+  after: (callback, ms) => {
+    const timer = setTimeout(callback, ms);
+    return () => clearTimeout(timer);
+  },
 };
 const { pieceBytes, backlogTimeouts, upgradeTimeouts } = peerLinkLimits;
 const LARGE = 'x'.repeat(20 * pieceBytes + 1);

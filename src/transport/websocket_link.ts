@@ -19,7 +19,7 @@ interface WaitingRequest {
  * While that socket has a backlog, requests that may overtake take a second one. Nothing can pass
  * the bytes in a connection's buffers, but two connections share a slow link.
  *
- * The platform may replace the peer's object at any time. While the next socket opens, small
+ * Only steady traffic opens a socket, and the platform may end it at any time. Without one, small
  * requests go by `fallback`: one at a time until the peer responds, because an object may wait for
  * six responses only, and a silent peer must leave some to the others. Large ones wait for the
  * socket, which shows their progress.
@@ -28,6 +28,7 @@ export class WebSocketLink implements PeerLink {
   readonly #main: Connector;
   readonly #bypass: Connector;
   readonly #fallback: PeerLink;
+  readonly #isSteady: () => boolean;
   #waiting: WaitingRequest[] = [];
   /** Small requests in flight by the fallback. */
   #fallbacks = 0;
@@ -36,6 +37,7 @@ export class WebSocketLink implements PeerLink {
 
   constructor(upgrade: Upgrade, fallback: PeerLink, options: LinkOptions) {
     this.#fallback = fallback;
+    this.#isSteady = options.isSteady;
     this.#bypass = new Connector(upgrade, options, () => {});
     this.#main = new Connector(upgrade, options, (outcome) => {
       if (outcome !== 'failed') this.#isResponsive = outcome === 'refused';
@@ -46,7 +48,7 @@ export class WebSocketLink implements PeerLink {
   request(body: Uint8Array, mayOvertake = false): Promise<Uint8Array> {
     const socket = this.#socketFor(mayOvertake);
     if (socket !== null) return socket.request(body);
-    this.#main.connect(isLarge(body));
+    if (this.#isSteady() || isLarge(body)) this.#main.connect(isLarge(body));
     return new Promise((resolve, reject) => this.#dispatch({ body, mayOvertake, resolve, reject }));
   }
 

@@ -12,20 +12,25 @@ const SEEDS_MAX = 500;
 const FIRST_SEED = 880;
 /** Near the seeds that expose the rarest mutants, so that the suite is quick. */
 const NEAR_SEEDS: Readonly<Record<string, number>> = {
-  'persisted-aba': 1_480,
-  'install-stale-snapshot': 2_335,
-  'epoch-ignored': 1_061,
-  'conf-change-while-pending': 1_282,
+  'persisted-aba': 1_798,
+  'install-stale-snapshot': 2_375,
+  'epoch-ignored': 1_242,
+  'conf-change-while-pending': 1_288,
   'keepalive-unconfirmed': 973,
-  'renew-while-ending': 1_058,
-  'lease-expiry-ignores-generation': 1_221,
+  'renew-while-ending': 1_062,
+  'lease-expiry-ignores-generation': 1_224,
   'lease-revoked-in-pieces': 996,
   'watch-starved': 977,
   'watch-repeat-after-snapshot': 949,
   'v2-picture-torn': 908,
-  'read-before-own-term-commit': 917,
-  'step-down-missing': 891,
-  'compaction-drops-tombstone': 901,
+  'read-before-own-term-commit': 920,
+  'step-down-missing': 921,
+  'compaction-drops-tombstone': 915,
+  'answers-before-replay': 892,
+  'quorum-read-ignores-log': 894,
+  'auth-nested-unchecked': 908,
+  'quorum-read-by-old-reply': 914,
+  'quorum-read-at-old-instance': 989,
 };
 const TIMEOUT_MS = 300_000;
 

@@ -28,6 +28,13 @@ export const CORE_HUNTS: Hunts = {
     'txn-range-sees-compaction-progress',
     'answers-before-replay',
   ],
+  sleep: [
+    'quorum-read-ignores-log',
+    'quorum-read-by-old-reply',
+    'quorum-read-at-old-instance',
+    'proposal-before-epoch',
+    'former-leader-skips-election',
+  ],
 };
 
 /** A wrong acknowledgement most often matters where two members are a majority. */
@@ -124,7 +131,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'seal-changed-while-sealed': { seed: 881, breaks: ['S5'] },
   'seal-not-in-snapshot': { seed: 880, breaks: ['S3', 'S5', 'S1', 'assert'] },
   'uncommitted-entry-fed': { seed: 882, breaks: ['S2', 'S1', 'S3', 'assert'] },
-  'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S1', 'S7', 'assert'] },
+  'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S6', 'S1', 'S7', 'assert'] },
   'shown-before-durable': { seed: 880, breaks: ['F8'] },
   'permissions-not-pushed': { seed: 1_010, breaks: ['V10'] },
   'subscription-in-memory': { seed: 940, breaks: ['V6', 'V10'] },

@@ -7,6 +7,7 @@ import { READ_LEASE_MUTANTS } from './read_lease.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
+import { SLEEP_MUTANTS } from './sleep.ts';
 import { STATE_MUTANTS } from './state.ts';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -20,6 +21,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READ_LEASE_MUTANTS,
   ...REPLICA_MUTANTS,
   ...DEADLINE_MUTANTS,
+  ...SLEEP_MUTANTS,
 ];
 
 interface PlacedEdit extends Edit {

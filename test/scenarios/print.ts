@@ -65,6 +65,10 @@ function detailsOf(message: Message): string {
         printReadId(message.id),
         message.index === null ? 'refused' : `at ${message.index}`,
       );
+    case 'quorumRead':
+      return '';
+    case 'quorumReadReply':
+      return `last ${message.lastIndex}`;
     case 'propose':
       return message.proposals.map((data) => textOf(data)).join(' ');
     case 'commit':

@@ -75,7 +75,8 @@ export class Clients {
     if (instance === null) return this.#think();
     const end = this.#begin(instance);
     const kind = this.#prng.next();
-    if (kind < 0.6) this.#propose(instance, this.#requests.write(), this.#timeoutMs(), end);
+    const writeShare = this.#world.plan.profile === 'sleep' ? 0.3 : 0.6;
+    if (kind < writeShare) this.#propose(instance, this.#requests.write(), this.#timeoutMs(), end);
     else if (kind < 0.85) this.#barrier(instance, this.#requests.range(), this.#timeoutMs(), end);
     else this.#readSerializable(instance, end);
   }
@@ -144,11 +145,12 @@ export class Clients {
   ): void {
     const ask = () => {
       const begun = this.#observer.begins(instance);
-      instance.node.barrier(timeoutMs, (error) => {
+      const confirmed = (error: EtcdError | null) => {
         if (error === null) this.#observer.reads(instance, begun, request, this.#caller(instance));
         else this.#world.coverage.add('readsRefused');
         done(error);
-      });
+      };
+      instance.node.barrier(timeoutMs, confirmed, true);
     };
     instance.serve('reads', null, ask, () => done(EtcdError.of('stopped')));
   }

@@ -119,7 +119,16 @@ export const DEADLINE_KINDS = [
   'deadlinesRenewed',
 ] as const;
 
-const ALL_KINDS = [...COVERAGE_KINDS, ...EDGE_KINDS, ...RESET_KINDS, ...DEADLINE_KINDS];
+/** Those that the profile `sleep` must produce. */
+export const SLEEP_KINDS = ['evictions', 'readsInSleep', 'earlyVoteRequests'] as const;
+
+const ALL_KINDS = [
+  ...COVERAGE_KINDS,
+  ...EDGE_KINDS,
+  ...RESET_KINDS,
+  ...DEADLINE_KINDS,
+  ...SLEEP_KINDS,
+];
 export type CoverageKind = (typeof ALL_KINDS)[number];
 
 /** Counts by kind, summed over runs. */

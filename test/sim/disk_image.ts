@@ -3,7 +3,11 @@ import type { LoadedLog } from '../../src/member/raft_node/node_environment.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../../src/raft/message.ts';
 import type { HardState, PersistBatch } from '../../src/raft/ready.ts';
 import { TABLES, type TableName } from '../../src/state/table_store.ts';
-import type { KnownLeader, ValueName } from '../../src/storage/member_disk.ts';
+import {
+  type KnownLeader,
+  type ValueName,
+  withKnownLeader,
+} from '../../src/storage/member_disk.ts';
 import { OrderedTable } from './ordered_table.ts';
 
 /** One change of a member's database. It is first written, and later becomes durable. */
@@ -73,14 +77,14 @@ export class DiskImage {
 
   load(): LoadedLog {
     const { hardState, knownLeader } = this;
-    return {
+    const loaded = {
       hardState,
       snapshot: this.snapshot,
       lastIndex: this.lastIndex,
       commit: Math.max(this.commitHint, this.snapshot.index),
       epoch: this.epoch,
-      leader: knownLeader?.term === hardState.term ? knownLeader.leader : null,
     };
+    return withKnownLeader(loaded, knownLeader);
   }
 
   /** The entry, or null if it has been compacted or does not exist yet. */

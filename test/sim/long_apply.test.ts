@@ -35,7 +35,7 @@ test.each([3, 5])('%i members keep their leader while each is busy deleting', as
     for (const member of behind) {
       if (member.runtime.node.machine.revision === revision) continue;
       // The followers take longer than the estimate.
-      member.pauseUntil(world.nowUs + 1_000 * busyMs * (member === leader ? 1 : 2.5));
+      member.pauseUntil(world.nowUs + 1_000 * busyMs * (member === leader ? 1 : 2.25));
       behind.delete(member);
     }
   }

@@ -242,16 +242,27 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
   }
 
   /** By this instance's clock. */
-  setTimer(callback: () => void, ms: number): void {
-    if (this.world.plan.timersHoldClock) this.startTimer(this.nowMs() + ms, 'is called', callback);
-    else this.world.after(ms / this.owner.clockRate, () => this.step('is called', null, callback));
+  setTimer(callback: () => void, ms: number): () => void {
+    if (this.world.plan.timersHoldClock) {
+      const timer = this.startTimer(this.nowMs() + ms, 'is called', callback);
+      return () => this.stopTimer(timer);
+    }
+    let isPending = true;
+    const fire = () => isPending && callback();
+    this.world.after(
+      ms / this.owner.clockRate,
+      () => isPending && this.step('is called', null, fire),
+    );
+    return () => {
+      isPending = false;
+    };
   }
 
   nextSlice(callback: () => void, restMs?: number): void {
     const endedMs = this.databaseClockMs();
     const lagMs = endedMs - this.nowMs();
     const pauseMs = slicePauseMs(lagMs, restMs);
-    if (!this.world.plan.timersHoldClock) return this.setTimer(callback, pauseMs);
+    if (!this.world.plan.timersHoldClock) return void this.setTimer(callback, pauseMs);
     const due = [...this.#timers].filter(({ atMs }) => atMs <= endedMs);
     const run = () => {
       const isOvertaking = due.some((timer) => this.#timers.has(timer));
@@ -272,6 +283,8 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
     const { nowUs, plan } = this.world;
     let unpaidUs = costUs;
     const fire = () => {
+      // An earlier event of the burst after a pause may have stopped it.
+      if (!this.#timers.has(timer)) return;
       // Timers keep their order, also in the burst after a pause.
       if (this.nowMs() < atMs) return this.world.at(this.world.nowUs + OVERDUE_US, deliver);
       if (unpaidUs > 0) {

@@ -42,10 +42,11 @@ export const PROFILES = [
   'edge',
   'resets',
   'deadlines',
+  'sleep',
 ] as const;
 export type Profile = (typeof PROFILES)[number];
 
-/** Most runs exercise the core, on which all else depends. No seed chooses `edge` or `resets`. */
+/** Most runs exercise the core, on which all else depends. No seed chooses the last four. */
 const PROFILE_WEIGHTS = [
   ['plain', 5],
   ['membership', 3],
@@ -170,6 +171,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
   };
   if (profile === 'auth') return { ...plan, quiesceAfterMs: 0 };
   if (profile === 'membership') return { ...plan, quiesceAfterMs: 0, faultsMs: plan.faultsMs * 2 };
+  if (profile === 'sleep') return withLoneRequests(plan);
   if (profile === 'resets') return withResets(adapted(plan, prng));
   if (profile === 'edge') return atTheEdge(adapted(plan, prng), prng);
   return isWhole(plan) ? adapted(plan, prng) : plan;
@@ -204,6 +206,19 @@ function atTheEdge(plan: Plan, prng: Prng): Plan {
       isWithinMargin: drift < 0.5,
       hasUsers: chance(prng, 0.3),
     },
+  };
+}
+
+/** Most requests find the cluster asleep. */
+function withLoneRequests(plan: Plan): Plan {
+  const { electionTimeoutMs } = plan;
+  return {
+    ...plan,
+    quiesceAfterMs: electionTimeoutMs / 4,
+    clients: 3,
+    thinkMs: 3 * electionTimeoutMs,
+    faultsMs: 5 * plan.faultsMs,
+    faultIntervalMs: 2 * plan.faultIntervalMs,
   };
 }
 

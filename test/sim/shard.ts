@@ -5,6 +5,7 @@ import {
   DEADLINE_KINDS,
   EDGE_KINDS,
   RESET_KINDS,
+  SLEEP_KINDS,
 } from './coverage.ts';
 import { reportOf } from './report.ts';
 import { runSeeds, type SeedRange } from './run.ts';
@@ -15,6 +16,7 @@ const SEEDS = ARE_ALL ? 600 : 4;
 const EDGE_SEEDS = ARE_ALL ? 80 : 2;
 const RESET_SEEDS = ARE_ALL ? 20 : 2;
 const DEADLINE_SEEDS = ARE_ALL ? 40 : 2;
+const SLEEP_SEEDS = ARE_ALL ? 80 : 2;
 const SHARDS = 2;
 const TIMEOUT_MS = 900_000;
 
@@ -47,6 +49,10 @@ export function testShard(shard: number): void {
   };
   test(`keys expire on time in ${timed.count} runs ${suffix}`, { timeout: TIMEOUT_MS }, () =>
     check({ ...timed, profile: 'deadlines' }, DEADLINE_KINDS),
+  );
+  const lone = { ...part, count: SLEEP_SEEDS / SHARDS, profile: 'sleep' } as const;
+  test(`lone requests are correct in ${lone.count} runs ${suffix}`, { timeout: TIMEOUT_MS }, () =>
+    check(lone, SLEEP_KINDS),
   );
 }
 

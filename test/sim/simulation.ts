@@ -11,6 +11,7 @@ import { AdminWorkload } from './workloads/admin.ts';
 import { CounterWorkload } from './workloads/counters.ts';
 import { DEADLINE_LIMITS, DeadlineWorkload } from './workloads/deadlines.ts';
 import { EdgeWorkload } from './workloads/edge.ts';
+import { EvictionWorkload } from './workloads/evictions.ts';
 import { LeaseWorkload } from './workloads/leases.ts';
 import { LockWorkload } from './workloads/locks.ts';
 import { OperatorWorkload } from './workloads/operator.ts';
@@ -104,6 +105,8 @@ function workloadOf(scene: Scene, cluster: Cluster, clients: Clients): Workload 
       const sessions = new LeaseWorkload(scene, operations, leases, RESET_TTL_SECONDS_MAX);
       return new ResetWorkload(scene, cluster, sessions);
     }
+    case 'sleep':
+      return new EvictionWorkload(scene, cluster);
     case 'deadlines':
       return new DeadlineWorkload(scene, cluster);
     case 'watches':

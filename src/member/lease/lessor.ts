@@ -99,7 +99,7 @@ export class Lessor implements TimedTask {
       this.#shorten(id, leftMs),
     );
     // The entry that opens the term follows the last one of the record.
-    this.#load(this.#node.status.raft.lastIndex - 1);
+    this.#load(this.#node.status.raft.openingIndex - 1);
   }
 
   demote(): void {

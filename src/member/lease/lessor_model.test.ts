@@ -57,7 +57,9 @@ class Member {
     this.environment.timeMs = skewMs;
     const propose: Node['propose'] = (request, _timeoutMs, _done, onlyInTerm = 0) =>
       world.propose(request, world.bug === 'term not named' ? 0 : onlyInTerm);
-    const status = () => ({ raft: { lastIndex: world.log.length } });
+    const status = () => ({
+      raft: { lastIndex: world.log.length, openingIndex: world.log.length },
+    });
     this.#node = { machine: this.machine, propose } as unknown as Node;
     Object.defineProperty(this.#node, 'status', { get: status });
     this.lessor = new Lessor(this.environment, this.#node);

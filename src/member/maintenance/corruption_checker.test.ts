@@ -55,7 +55,10 @@ class Cluster {
   constructor(corruptCheckMs = 3_600_000) {
     for (const [id, member] of this.members) {
       const environment = new FakeEnvironment();
-      environment.setTimer = (callback) => queueMicrotask(callback);
+      environment.setTimer = (callback) => {
+        queueMicrotask(callback);
+        return () => {};
+      };
       const { node } = new FakeNode(environment, member);
       this.#responders.set(id, new ChecksumResponder(environment, node));
     }

@@ -11,7 +11,8 @@ import { hashKeys } from './state_hash.ts';
 const POLL_MS = 250;
 
 /** A member that does not run yet. */
-export interface StartingMember extends Pick<MemberEnvironment, 'log' | 'setTimer' | 'nextSlice'> {
+export interface StartingMember extends Pick<MemberEnvironment, 'log' | 'nextSlice'> {
+  setTimer(callback: () => void, ms: number): void;
   readonly memberId: MemberId;
   readonly store: TableStore;
   readonly links: Pick<PeerTransport, 'request' | 'peerIds'>;

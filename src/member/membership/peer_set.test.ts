@@ -20,7 +20,7 @@ test('a peer is in the jurisdiction of the deployment', async () => {
     { name: 'm2', url: 'do://m2' },
     settings,
     { MEMBER: namespace },
-    () => undefined,
+    () => () => {},
   );
   await expect(link.request(new Uint8Array())).rejects.toThrow('HTTP 503');
   expect(new Set(created)).toEqual(new Set(['eu: edgetcd/m2']));
@@ -40,7 +40,7 @@ test('a peer of the same deployment is created where the operator wants it', asy
   };
   const urls = { m2: 'do://m2', m3: 'do://m3', m4: 'do://m4?location=apac-ne' };
   for (const [name, url] of Object.entries(urls)) {
-    const link = connectPeer({ name, url }, settings, { MEMBER: namespace }, () => undefined);
+    const link = connectPeer({ name, url }, settings, { MEMBER: namespace }, () => () => {});
     await expect(link.request(new Uint8Array())).rejects.toThrow('HTTP 503');
   }
   expect(new Map(created as [string, string][])).toEqual(

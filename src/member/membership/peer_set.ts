@@ -9,6 +9,7 @@ import { durableObjectLink, httpLink } from '../../transport/connect_peer.ts';
 import type { PeerIdentity } from '../../transport/frame.ts';
 import type { Fetcher, LinkOptions, PeerLink } from '../../transport/peer_link.ts';
 import { PeerTransport } from '../../transport/peer_transport.ts';
+import { steadyTraffic } from '../../transport/steady_traffic.ts';
 import type { MemberConfig, Peer } from '../config/member_config.ts';
 import type { ClusterIdentity } from '../identity.ts';
 import type { JoinEnvironment } from './join_environment.ts';
@@ -33,7 +34,8 @@ export function connectPeer(
   mayUsePieces = () => false,
 ): PeerLink {
   const timeoutMs = settings.electionTimeoutMs;
-  const linkOptions = { timeoutMs, idleMs: limits.peerSocketIdleMs, after, mayUsePieces };
+  const isSteady = steadyTraffic(() => Date.now(), timeoutMs / 2);
+  const linkOptions = { timeoutMs, idleMs: limits.peerSocketIdleMs, after, mayUsePieces, isSteady };
   const name = nameInUrl(peer.url);
   if (name !== '') {
     // The first request creates the object, and it may be this one rather than a client's.

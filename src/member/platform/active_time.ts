@@ -20,6 +20,11 @@ export class ActiveTime {
     return this.#endedMs + (this.#reasons > 0 ? this.#nowMs() - this.#sinceMs : 0);
   }
 
+  /** An event has arrived that may need no timer. */
+  touch(): void {
+    if (this.#reasons === 0) this.#onIdle();
+  }
+
   /** Something begins that keeps the object active until {@link end}. */
   begin(): void {
     if (this.#reasons++ === 0) this.#sinceMs = this.#nowMs();

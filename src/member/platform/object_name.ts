@@ -1,4 +1,4 @@
-import { MetaTable } from '../../storage/meta_table.ts';
+import { hasMetaTable, MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 
 /**
@@ -20,6 +20,5 @@ export function recordedName(sql: Sql): string {
 
 /** Whether the object has rows. It writes none, because the platform keeps an object with rows. */
 export function hasDatabase(sql: Sql): boolean {
-  const query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name = 'meta' LIMIT 1";
-  return sql.row(query) !== null;
+  return hasMetaTable(sql);
 }

@@ -81,8 +81,9 @@ export class Timers {
     return late.signal;
   }
 
-  after(callback: () => void, ms: number): void {
-    this.#start(callback, ms);
+  /** @returns a function that cancels the timer, unless it has run */
+  after(callback: () => void, ms: number): () => void {
+    return this.#start(callback, ms);
   }
 
   sleep(ms: number): Promise<void> {
@@ -98,7 +99,9 @@ export class Timers {
 
   #start(callback: () => void, ms: number): () => void {
     this.#active.begin();
+    let isPending = true;
     const cancel = this.schedule(() => {
+      isPending = false;
       try {
         callback();
       } finally {
@@ -107,6 +110,8 @@ export class Timers {
       }
     }, ms);
     return () => {
+      if (!isPending) return;
+      isPending = false;
       cancel();
       this.#active.end();
     };

@@ -20,10 +20,9 @@ type InitialState = Pick<NodeOptions, 'initialMembers' | 'initialAuth' | 'initia
 
 /**
  * Loads the rows of a member when an instance starts, and first writes the initial ones of a
- * founder. Each instance raises the epoch by one, so that peers recognize an older instance, which
- * the platform may leave running for a while.
+ * founder. The epoch is that of the new instance: see epoch.ts.
  */
-export function loadAndBumpEpoch(
+export function loadLog(
   disk: MemberDisk,
   { initialMembers: founders, initialAuth = null, initialLevel }: InitialState,
 ): LoadedLog {
@@ -33,9 +32,7 @@ export function loadAndBumpEpoch(
     writeInitialState(disk.state, BEGINNING, founders, initialAuth, initialLevel);
     loaded = disk.load();
   }
-  const epoch = loaded.epoch + 1;
-  disk.saveEpoch(epoch);
-  return { ...loaded, epoch };
+  return { ...loaded, epoch: loaded.epoch + 1 };
 }
 
 /** Creates the core from the rows of the log. The state machine has the members and their index. */

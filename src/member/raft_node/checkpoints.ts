@@ -21,6 +21,8 @@ export interface CheckpointPolicy {
   readonly isFollowed?: () => boolean;
   /** The idle time after which the group falls silent; 0: never. */
   readonly quiesceAfterMs: number;
+  /** False at a replica: see sleep_record.ts. */
+  readonly recordsSleep?: boolean;
 }
 
 /** What the core knows of the cluster. */
@@ -76,7 +78,8 @@ export class Checkpoints {
   writeIfDue(machine: StateMachine, soft: SoftState, group: Group, nowMs: number): boolean {
     const { appliedIndex } = machine;
     const { isQuiescent: isAsleep } = group;
-    this.#idleRecord.look(appliedIndex, soft, nowMs);
+    // A member that sleeps under a leader has both in the record of its sleep.
+    if (!(isAsleep && this.#policy.recordsSleep)) this.#idleRecord.look(appliedIndex, soft, nowMs);
     // The platform may evict a member that sleeps, and every wake would read the same rows again.
     if (isAsleep) this.#disk.saveLogSize();
     if (this.#open.size > 0 && this.#isTransferOutgrown(machine)) this.#closeSnapshots();

@@ -6,8 +6,9 @@ import type { MemberDisk } from './node_environment.ts';
 /**
  * Whether the output relies on something that no row of this turn proves: that this instance is
  * still the member, or still the leader. An acknowledgement and a follower's read request confirm a
- * leader's reads, and a read index serves our own. A replaced instance does not know what its
- * successor has promised, so the member must check its storage before it sends any of these.
+ * leader's reads, the end of the log confirms a quorum read, and a read index serves our own. A
+ * replaced instance does not know what its successor has promised, so the member must check its
+ * storage before it sends any of these.
  *
  * Messages that follow rows of the same turn need no check, because the write is one.
  */
@@ -35,7 +36,7 @@ export class Fence {
   #wroteMs: number;
 
   /**
-   * Must be created when the instance has written its epoch.
+   * Must be created at the start of the instance, when it is the current one.
    * @param intervalMs a member that sends anything checks at least this often
    */
   constructor(intervalMs: number, environment: FenceEnvironment, epoch: number) {
@@ -79,5 +80,7 @@ export class Fence {
 }
 
 function isAssertion({ type }: Message): boolean {
-  return type === 'appendReply' || type === 'readReply' || type === 'read';
+  return (
+    type === 'appendReply' || type === 'readReply' || type === 'read' || type === 'quorumReadReply'
+  );
 }

@@ -5,6 +5,7 @@ import type { StateMachine } from '../../state/state_machine.ts';
 /** The messages that earlier releases do not know, with their features. */
 const NEW_MESSAGES: { readonly [type in Message['type']]?: Feature } = {
   lossNotice: 'lossNotice',
+  quorumRead: 'quorumReads',
 };
 
 /**

@@ -32,7 +32,11 @@ function endsWith(checkCurrentInstance: () => void): Error[] {
   };
   const disk: Partial<MemberDisk> = {
     state: new MemoryTableStore(),
-    load: () => ({ ...rows, snapshot: { index: 0, term: 0, confState: votersOnly([]) } }),
+    load: () => ({
+      ...rows,
+      sleep: null,
+      snapshot: { index: 0, term: 0, confState: votersOnly([]) },
+    }),
     saveEpoch: () => {},
     logOverflow: () => 0,
     gate: (send) => send(),

@@ -10,8 +10,9 @@ import { StorageLossError } from '../../raft/storage_loss.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { Applier } from './applier.ts';
-import { createRaft, loadAndBumpEpoch } from './boot.ts';
+import { createRaft, loadLog } from './boot.ts';
 import { Checkpoints } from './checkpoints.ts';
+import { mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
 import { Fence } from './fencing.ts';
 import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
@@ -21,7 +22,9 @@ import { PendingPeerRequests } from './peer_requests.ts';
 import { PendingRequests } from './pending_requests.ts';
 import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
+import { SleepRecord } from './sleep_record.ts';
 import { SnapshotSender } from './snapshot_sender.ts';
+import { checkTurn } from './turn_order.ts';
 import { type Turn, TurnScheduler } from './turn_scheduler.ts';
 
 /**
@@ -32,7 +35,7 @@ import { type Turn, TurnScheduler } from './turn_scheduler.ts';
  *   2. step the core with them
  *   3. send the messages that need not wait for the disk
  *
- * Then it is completed, for a lone write in a later event:
+ * Then it is completed, before a long apply in a later event:
  *
  *   4. write the rows of the log
  *   5. apply committed entries, and flush the state if due
@@ -57,16 +60,28 @@ export class Node {
   readonly #checkpoints: Checkpoints;
   readonly #fence: Fence;
   readonly #snapshots: SnapshotSender;
+  readonly #sleepRecord: SleepRecord;
+  /** Null once the instance has written it. */
+  #unwrittenEpoch: number | null;
+  /** A read that waits for its turn needs the cluster awake. */
+  #mustWake = false;
   #stopped = false;
 
   /** Loads the member from its rows. */
   constructor(options: NodeOptions, environment: NodeEnvironment) {
     this.#options = options;
     this.#environment = environment;
-    const loaded = loadAndBumpEpoch(environment.disk, options);
+    const loaded = loadLog(environment.disk, options);
+    this.#unwrittenEpoch = loaded.epoch;
+    this.#sleepRecord = new SleepRecord(environment.disk, loaded, options.settingsChecksum ?? 0);
     this.#applier = new Applier(environment.disk.state, options, () => this.#raft.status.confState);
     const { index } = loaded.snapshot;
-    this.#checkpoints = new Checkpoints(environment.disk, options, index, this.machine);
+    this.#checkpoints = new Checkpoints(
+      environment.disk,
+      { ...options, recordsSleep: true },
+      index,
+      this.machine,
+    );
     this.#snapshots = new SnapshotSender(options.memberId, loaded.epoch, environment);
     this.#peerRequests = new PendingPeerRequests(environment.links);
     this.#fence = new Fence(options.heartbeatIntervalMs, environment, loaded.epoch);
@@ -80,12 +95,12 @@ export class Node {
     this.#isQuiescent = this.#raft.isQuiescent;
   }
 
-  /** Sends nothing before the new epoch is durable. A lone member elects itself meanwhile. */
   start(): void {
-    const open = () => this.#scheduler.open();
     this.#enqueue({ type: 'tick' });
-    if (this.#raft.isAlone) open();
-    this.#sync(undefined, this.#raft.isAlone ? undefined : open);
+    if (mayDeferEpoch(this.#raft, this.machine)) return this.#scheduler.open();
+    if (this.#raft.isAlone) this.#scheduler.open();
+    this.#writeEpoch();
+    this.#syncEpoch();
   }
 
   get machine(): StateMachine {
@@ -177,9 +192,11 @@ export class Node {
 
   /**
    * Linearizability: calls back once all writes that completed before the call are applied here.
+   * @param mayStayAsleep the caller needs neither a leader nor its tasks
    */
-  barrier(timeoutMs: number, done: (error: EtcdError | null) => void): void {
+  barrier(timeoutMs: number, done: (error: EtcdError | null) => void, mayStayAsleep = false): void {
     if (this.#stopped) return done(EtcdError.of('stopped'));
+    if (!mayStayAsleep) this.#mustWake = true;
     const nowMs = this.#nowMs;
     this.#requests.read(nowMs + timeoutMs, done);
     const dueMs = this.#requests.readsDueMs ?? Infinity;
@@ -270,40 +287,71 @@ export class Node {
 
     const ready = this.#raft.step(inputs, nowMs);
 
+    checkTurn(ready, this.machine.appliedIndex, this.#raft);
     this.#fence.check(ready, nowMs);
-    this.#peerRequests.sendNow(knownMessages(ready.messages, this.machine), peerRequests);
+    const messages = knownMessages(ready.messages, this.machine);
+    const writesEpoch = this.#unwrittenEpoch !== null && needsEpoch(this.#raft, ready);
+    const afterEpoch = writesEpoch ? messages.filter((each) => !mayPrecedeEpoch(each)) : null;
+    this.#peerRequests.sendNow(
+      writesEpoch ? messages.filter(mayPrecedeEpoch) : messages,
+      peerRequests,
+    );
     if (ready.softState) this.#softStateChanged(ready.softState);
-    const { role } = this.#soft;
+    const { role, leader } = this.#soft;
     if (role !== 'leader') this.#peerRequests.endProposals();
-    this.#requests.dropped(ready.droppedProposals, nowMs + heartbeatIntervalMs);
-    const areClientsConcurrent = this.#requests.areConcurrent;
-    return { nowMs, role, ready, peerRequests, compacted, areClientsConcurrent };
+    this.#requests.dropped(
+      ready.droppedProposals,
+      leader === null ? 0 : nowMs + heartbeatIntervalMs,
+    );
+    return { nowMs, role, ready, peerRequests, afterEpoch, compacted };
   }
 
   /** Steps 4 to 7 of a turn. */
   #complete(turn: Turn): void {
-    const { nowMs, ready, peerRequests } = turn;
+    const { nowMs, ready, peerRequests, afterEpoch } = turn;
     const { persist } = ready;
     const messagesAfterAppend = knownMessages(ready.messagesAfterAppend, this.machine);
+    if (afterEpoch) this.#writeEpoch();
     if (persist) this.#write(persist);
 
     const results = this.#applier.apply(ready.committedEntries);
     if (results.length > 0) this.#options.onTurnApplied?.(this.#nowMs - nowMs);
     const isStateWritten = this.#writeState(turn);
 
-    const release = () => this.#peerRequests.release(peerRequests, messagesAfterAppend);
-    if (persist !== null || messagesAfterAppend.length > 0) this.#environment.disk.gate(release);
+    const release = () => {
+      if (afterEpoch) this.#peerRequests.sendNow(afterEpoch, peerRequests);
+      this.#peerRequests.release(peerRequests, messagesAfterAppend);
+    };
+    if (afterEpoch || persist || messagesAfterAppend.length > 0)
+      this.#environment.disk.gate(release);
     else release();
     const needsSync = this.#groupCommit.needsSync(persist, turn.role);
-    if (needsSync || isStateWritten) this.#sync(persist?.sequence);
+    if (afterEpoch) this.#syncEpoch(persist?.sequence);
+    else if (needsSync || isStateWritten) this.#sync(persist?.sequence);
 
     for (const result of results) this.#options.onApplied?.(result);
     this.#requests.answer(results, ready, this.machine.appliedIndex);
-    if (this.#raft.isQuiescent !== this.#isQuiescent) {
-      this.#isQuiescent = this.#raft.isQuiescent;
-      this.#options.onQuiescence?.(this.#isQuiescent);
-    }
+    if (this.#raft.isQuiescent !== this.#isQuiescent) this.#quiescenceChanged();
     this.#scheduleNext(nowMs, ready);
+  }
+
+  #writeEpoch(): void {
+    if (this.#unwrittenEpoch !== null) this.#environment.disk.saveEpoch(this.#unwrittenEpoch);
+    this.#unwrittenEpoch = null;
+  }
+
+  /** No further turn may send before the epoch is durable. A lone member sends nothing anyway. */
+  #syncEpoch(sequence?: number): void {
+    if (this.#raft.isAlone) return this.#sync(sequence);
+    this.#scheduler.close();
+    this.#sync(sequence, () => this.#scheduler.open());
+  }
+
+  #quiescenceChanged(): void {
+    this.#isQuiescent = this.#raft.isQuiescent;
+    const untilMs = this.#options.onQuiescence?.(this.#isQuiescent) ?? null;
+    if (!this.#isQuiescent) return this.#sleepRecord.woke();
+    this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);
   }
 
   #takeInputs(nowMs: number): Input[] {
@@ -313,17 +361,30 @@ export class Node {
     const mayPropose = this.#isBatchComplete;
     const { machine } = this;
     let taken = mayPropose ? this.#peerRequests.takeProposals(inputs) : 0;
-    taken += this.#requests.take(inputs, { nowMs, soft: this.#soft, machine, mayPropose });
+    const soft = this.#soft;
+    const mayBeElected =
+      soft.leader === null &&
+      (this.#raft.isAlone || (soft.role === 'candidate' && inputs.some(isVote)));
+    const mayStayAsleep = this.#mayStayAsleep;
+    const view = { nowMs, soft, machine, mayPropose, mayBeElected, mayStayAsleep };
+    taken += this.#requests.take(inputs, view);
+    if (this.#requests.readsDueMs === null) this.#mustWake = false;
     if (taken > 0) this.#groupCommit.batchSent(taken, nowMs);
     return inputs;
   }
 
+  get #mayStayAsleep(): boolean {
+    if (!this.#isQuiescent || this.#mustWake || !this.machine.supports('quorumReads')) return false;
+    return this.#sleepRecord.mayContinue(this.#environment.wallClockMs());
+  }
+
   #softStateChanged(soft: SoftState): void {
-    const moved = soft.leader !== this.#soft.leader || soft.term !== this.#soft.term;
+    const before = this.#soft;
+    const moved = soft.leader !== before.leader || soft.term !== before.term;
     this.#soft = soft;
     this.#options.onSoftState?.(soft);
     if (!moved) return;
-    this.#requests.onLeaderChanged(soft);
+    this.#requests.onLeaderChanged(soft, before);
     this.#scheduler.schedule();
   }
 
@@ -395,6 +456,10 @@ export class Node {
     const isReadDue = readsDueMs !== null && readsDueMs <= nowMs;
     const readAlarmMs = isReadDue ? null : readsDueMs;
     this.#scheduler.setAlarm([deadlineMs, readAlarmMs, ...this.#requests.deadlinesMs(nowMs)]);
+    // A sleeping follower gets no heartbeats, whose turns would repeat a write that was lost.
+    if (this.#isQuiescent && this.#requests.outstanding) {
+      this.#scheduler.alarmNoLaterThan(nowMs + this.#options.heartbeatIntervalMs);
+    }
     // Proposals that are overdue wait for something else: a leader, or the disk.
     const { dueMs } = this.#groupCommit;
     if (this.#hasProposals && dueMs > nowMs) this.#scheduler.alarmNoLaterThan(dueMs);
@@ -403,4 +468,9 @@ export class Node {
     const isBatchDue = canPropose && this.#soft.leader !== null && this.#isBatchComplete;
     if (isBatchDue || hasMore || isReadDue || this.#inputs.length > 0) this.#scheduler.schedule();
   }
+}
+
+/** Whether the input may complete an election: a voter's vote, or the candidate's own. */
+function isVote(input: Input): boolean {
+  return input.type === 'message' ? input.message.type === 'voteReply' : input.type === 'persisted';
 }

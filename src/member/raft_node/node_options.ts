@@ -39,8 +39,13 @@ export interface NodeOptions extends CheckpointPolicy {
   /** The list of members, or the details of one, may have changed. */
   readonly onMembers?: () => void;
   readonly onSoftState?: (state: SoftState) => void;
-  /** The cluster has fallen asleep or woken up. */
-  readonly onQuiescence?: (isQuiescent: boolean) => void;
+  /**
+   * The cluster has fallen asleep or woken up.
+   * @returns when a task needs the sleeping cluster, by the wall clock; null: never
+   */
+  readonly onQuiescence?: (isQuiescent: boolean) => number | null;
+  /** See `Sleep` in storage/member_disk.ts. */
+  readonly settingsChecksum?: number;
   /** Whether clients watch at this member. */
   readonly isAttended?: () => boolean;
   /** By default that of a member without neighbours. */
@@ -63,6 +68,8 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     electionTimeoutMs: options.electionTimeoutMs,
     campaignsFirst: options.campaignsFirst ?? false,
     quiesceAfterMs: options.quiesceAfterMs,
+    // A sleeping leader would repeat the pushes to replicas that are still in flight.
+    briefWakeMs: () => (options.isFollowed?.() ? Infinity : limits.briefWakeMs),
     commitDelayMs: limits.commitDelayMs,
     readGatherMs: limits.readGatherMs,
     appendBytesMax: limits.appendBytesMax,

@@ -21,9 +21,12 @@ function waitOf(messages: readonly Message[]): Wait {
 }
 
 /** Whether the message responds to one of the peer's; all others start an exchange. */
-function isReply(message: Message): boolean {
+function isReply({ type }: Message): boolean {
   return (
-    message.type === 'appendReply' || message.type === 'voteReply' || message.type === 'readReply'
+    type === 'appendReply' ||
+    type === 'voteReply' ||
+    type === 'readReply' ||
+    type === 'quorumReadReply'
   );
 }
 

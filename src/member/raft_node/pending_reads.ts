@@ -47,7 +47,7 @@ export class PendingReads {
   }
 
   get deadlineMs(): number | null {
-    return this.#nextDeadlineMs;
+    return this.#count === 0 ? null : this.#nextDeadlineMs;
   }
 
   /** When a new read index request is due; null if no read waits for one. */
@@ -63,7 +63,7 @@ export class PendingReads {
       return;
     }
     this.#count++;
-    if (this.#nextDeadlineMs === null || deadlineMs < this.#nextDeadlineMs) {
+    if (this.#count === 1 || deadlineMs < (this.#nextDeadlineMs ?? Infinity)) {
       this.#nextDeadlineMs = deadlineMs;
     }
     this.#waiting.push({ deadlineMs, done });

@@ -26,6 +26,10 @@ export interface TurnView {
   readonly machine: StateMachine;
   /** The last batch is written and the next one complete, so proposals may go to the core. */
   readonly mayPropose: boolean;
+  /** The step may make this member the leader, whose first batch then has the writes too. */
+  readonly mayBeElected: boolean;
+  /** No read needs the cluster awake. */
+  readonly mayStayAsleep: boolean;
 }
 
 type PendingOptions = Pick<NodeOptions, 'memberId' | 'memory'>;
@@ -111,7 +115,7 @@ export class PendingRequests {
 
   /** Adds the requests that are due to the inputs of the core. @returns the number of writes */
   take(inputs: Input[], view: TurnView): number {
-    const { nowMs, soft, machine, mayPropose } = view;
+    const { nowMs, soft, machine, mayPropose, mayBeElected, mayStayAsleep } = view;
     let taken = 0;
     for (const input of inputs) {
       if (input.type !== 'message' || input.message.type !== 'commit') continue;
@@ -119,14 +123,14 @@ export class PendingRequests {
     }
     // Writes are proposed once there is a leader, which a sleeping cluster first has to elect.
     if (soft.leader === null && this.writesQueued) inputs.push({ type: 'wake' });
-    if (mayPropose && soft.leader !== null && nowMs >= this.#holdUntilMs) {
+    if (mayPropose && (soft.leader !== null || mayBeElected) && nowMs >= this.#holdUntilMs) {
       taken = this.#takeProposals(inputs);
       if (soft.role === 'leader') this.#takeConfChange(inputs, machine, soft.term);
     }
     const readers = this.#reads.waitingCount;
     const readId = this.#reads.startReadIndex(nowMs);
     if (readId === null) return taken;
-    inputs.push({ type: 'read', id: readId });
+    inputs.push({ type: 'read', id: readId, mayStayAsleep });
     this.#areConcurrent = readers > 1;
     return taken;
   }
@@ -162,9 +166,10 @@ export class PendingRequests {
   }
 
   /** The leader or the term has changed. */
-  onLeaderChanged({ role }: SoftState): void {
+  onLeaderChanged({ role }: SoftState, before: SoftState): void {
     this.#holdUntilMs = 0;
-    this.#proposals.resend();
+    // Without a leader no write stays in flight, so the new one has just appended any that is.
+    if (role !== 'leader' || before.leader !== null) this.#proposals.resend();
     if (role !== 'leader') this.#confChanges.leadershipLost();
   }
 

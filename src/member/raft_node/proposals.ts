@@ -129,7 +129,7 @@ export class Proposals {
 
   /** When {@link expire} next has something to do; may be early. */
   get deadlineMs(): number | null {
-    return this.#nextDeadlineMs;
+    return this.#pending.size === 0 ? null : this.#nextDeadlineMs;
   }
 
   /** @param bytes the approximate size of the encoded command */
@@ -144,7 +144,7 @@ export class Proposals {
       done({ error: EtcdError.of('tooManyWrites') });
       return;
     }
-    if (this.#nextDeadlineMs === null || deadlineMs < this.#nextDeadlineMs) {
+    if (this.#pending.size === 0 || deadlineMs < (this.#nextDeadlineMs ?? Infinity)) {
       this.#nextDeadlineMs = deadlineMs;
     }
     this.#pendingBytes += bytes;

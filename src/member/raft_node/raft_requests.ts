@@ -165,12 +165,12 @@ export class RaftRequests {
     context: CallContext,
     done: (error: EtcdError | null) => void,
     kind: ReadKind = 'read',
+    mayStayAsleep = false,
   ): void {
     this.#checkLeader(context);
     this.lastMs[kind] = this.#environment.nowMs();
-    this.#node.barrier(this.#timeoutMs(context), (error) =>
-      done(error && this.#timedOut(context, error)),
-    );
+    const end = (error: EtcdError | null) => done(error && this.#timedOut(context, error));
+    this.#node.barrier(this.#timeoutMs(context), end, mayStayAsleep);
   }
 
   /**

@@ -22,8 +22,16 @@ function turnWith(ready: Partial<Ready>, rest: Partial<Turn> = {}): Turn {
   };
   const base = { messages: [append], messagesAfterAppend: [], persist, softState: null };
   const all: Ready = { ...nothing, ...base, deadlineMs: null, hasMore: false, ...ready };
-  const leader = { role: 'leader' as const, areClientsConcurrent: false };
-  return { nowMs: 0, ...leader, ready: all, peerRequests: [], compacted: null, ...rest };
+  const leader = { role: 'leader' as const };
+  return {
+    nowMs: 0,
+    ...leader,
+    ready: all,
+    peerRequests: [],
+    afterEpoch: null,
+    compacted: null,
+    ...rest,
+  };
 }
 
 let endOfEvent: (() => void)[];
@@ -128,11 +136,8 @@ test('the alarm has the earliest time, and moves only forward', () => {
 
 describe('a turn is completed', () => {
   const long = { persist: null, committedEntries: [entry], isLongApply: true };
-  test.each<[string, Turn]>([
-    ['only replicates', turnWith({})],
-    ['will be busy applying', turnWith(long, { areClientsConcurrent: true })],
-  ])('in a later event if a leader %s, and no other turn begins before', (_, given) => {
-    turn = given;
+  test('in a later event before a long apply, and no other turn begins before', () => {
+    turn = turnWith(long);
     scheduler.open();
     scheduler.schedule();
     finishEvent();
@@ -143,26 +148,11 @@ describe('a turn is completed', () => {
     expect(steps).toEqual(['begin', 'complete', 'begin']);
   });
 
-  const softState = { role: 'leader' as const, leader: 'a', term: 1 };
   const request = { from: 'b', wait: 'turn' as const, reply: () => {}, sinceMs: 0 };
-  const confState = {
-    ...{ voters: ['a'], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
-  };
-  const snapshot = { meta: { index: 1, term: 1, confState }, transferId: 'x' };
   test.each<[string, Turn]>([
-    ['sends no message', turnWith({ messages: [] })],
-    ['writes nothing', turnWith({ persist: null })],
-    ['writes many entries', turnWith({ persist: { ...persist, entries: Array(5).fill(entry) } })],
-    ['writes a vote', turnWith({ persist: { ...persist, hardState: { term: 1, vote: 'a' } } })],
-    ['installs a snapshot', turnWith({ persist: { ...persist, snapshot } })],
-    ['sends messages after the write', turnWith({ messagesAfterAppend: [append] })],
-    ['applies entries', turnWith({ committedEntries: [entry] })],
-    ['sends a snapshot', turnWith({ snapshotTargets: ['b'] })],
-    ['begins to lead', turnWith({ softState })],
-    ['responds to a peer', turnWith({}, { peerRequests: [request] })],
-    ['compacts the log', turnWith({}, { compacted: 1 })],
-    ['serves concurrent clients', turnWith({}, { areClientsConcurrent: true })],
-    ['is a follower', turnWith({}, { role: 'follower' })],
+    ['only replicates', turnWith({})],
+    ['responds to a peer', turnWith(long, { peerRequests: [request] })],
+    ['writes its epoch', turnWith(long, { afterEpoch: [] })],
   ])('in the same event if the member %s', (_, given) => {
     turn = given;
     scheduler.open();

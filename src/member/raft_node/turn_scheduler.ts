@@ -1,4 +1,4 @@
-import { limits } from '../../config.ts';
+import type { Message } from '../../raft/message.ts';
 import type { Ready, Role } from '../../raft/ready.ts';
 import type { NodeEnvironment } from './node_environment.ts';
 import type { PeerRequest } from './peer_requests.ts';
@@ -10,11 +10,11 @@ export interface Turn {
   readonly role: Role;
   readonly ready: Ready;
   /** The peers' requests that the turn processes. */
-  readonly peerRequests: readonly PeerRequest[];
+  readonly peerRequests: PeerRequest[];
+  /** The turn writes the epoch of this instance, and these messages wait for it; else null. */
+  readonly afterEpoch: readonly Message[] | null;
   /** The index up to which the turn compacts the log, or null. */
   readonly compacted: number | null;
-  /** The last turn with clients' requests, possibly this one, had several of them. */
-  readonly areClientsConcurrent: boolean;
 }
 
 /** The two parts of a turn, which the node performs. */
@@ -41,9 +41,9 @@ export interface TurnParts {
  *    acknowledgements that change nothing until the next turn. It sets the alarm, as deadlines do.
  *    The turn runs at that time if none has run before; each turn sets the alarm anew.
  * 4. The turn begins: the node steps the core and sends.
- * 5. The node completes the turn immediately: it writes, applies and responds. Only a leader under
- *    low load, or before a long apply, does so in a later event ({@link canWriteLater}). Turns that
- *    become due in between run after that.
+ * 5. The node completes the turn immediately: it writes, applies and responds. Only a leader
+ *    before a long apply does so in a later event ({@link canWriteLater}). Turns that become due in
+ *    between run after that.
  */
 export class TurnScheduler {
   readonly #environment: Pick<NodeEnvironment, 'soon' | 'defer' | 'setAlarm'>;
@@ -61,6 +61,11 @@ export class TurnScheduler {
   open(): void {
     this.#isOpen = true;
     if (this.#due !== null) this.#request(this.#due);
+  }
+
+  /** Suspends turns until {@link open}. */
+  close(): void {
+    this.#isOpen = false;
   }
 
   /** Suspends turns for good, and stops the alarm. */
@@ -117,25 +122,10 @@ export class TurnScheduler {
 }
 
 /**
- * Whether the turn writes in a later event than it sends. The platform holds back what an event
- * sends until the writes of that event are committed. In a single event, the leader's disk and its
- * peers would therefore work one after the other, although appends need not wait for the leader's
- * disk (thesis §10.2.1).
- *
- * Only for turns that do nothing but replicate a few entries: under load, an additional event costs
- * as much as several requests. Also before a long apply, which would hold back the notice of its
- * commit, so that the followers would begin only when the leader has finished.
+ * Whether the turn writes and applies in a later event than it sends. The messages of an event
+ * leave when it ends, so a long apply would hold back the notice of its commit, and the followers
+ * would begin only when the leader has finished.
  */
-function canWriteLater(turn: Turn): boolean {
-  const { role, ready, peerRequests, compacted, areClientsConcurrent } = turn;
-  const { persist, messages, messagesAfterAppend, committedEntries, snapshotTargets, softState } =
-    ready;
-  if (ready.isLongApply) return peerRequests.length === 0;
-  if (areClientsConcurrent || role !== 'leader') return false;
-  if (persist === null || messages.length === 0) return false;
-  if (persist.entries.length > limits.loneBatchMax) return false;
-  const onlyEntries = persist.hardState === null && persist.snapshot === null;
-  const onlyAppends = messagesAfterAppend.length === 0 && snapshotTargets.length === 0;
-  const isQuiet = committedEntries.length === 0 && softState === null && compacted === null;
-  return onlyEntries && onlyAppends && isQuiet && peerRequests.length === 0;
+function canWriteLater({ ready, peerRequests, afterEpoch }: Turn): boolean {
+  return ready.isLongApply && peerRequests.length === 0 && afterEpoch === null;
 }

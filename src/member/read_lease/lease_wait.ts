@@ -1,7 +1,9 @@
 import { READ_LEASE_WAIT_MS_MAX } from '../../config/read_lease.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
-export type WaitClock = Pick<MemberEnvironment, 'databaseClockMs' | 'setTimer'>;
+export interface WaitClock extends Pick<MemberEnvironment, 'databaseClockMs'> {
+  setTimer(callback: () => void, ms: number): void;
+}
 
 /**
  * Calls back when at least that time has passed since the call. Read leases rely on this.

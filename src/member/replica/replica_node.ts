@@ -189,7 +189,7 @@ export class ReplicaNode implements ReaderNode {
     if (this.#lag.check(nowMs)) this.#observer.lagging();
     this.#follow();
     if (this.#isFollowing || this.#lag.isWaiting || nowMs < this.#awakeUntilMs) {
-      return this.#environment.setTimer(() => this.#tick(), replicaLimits.tickMs);
+      return void this.#environment.setTimer(() => this.#tick(), replicaLimits.tickMs);
     }
     this.#isQuiescent = true;
     this.log.checkpoint(true);

@@ -99,9 +99,9 @@ export abstract class StateReader {
     context: CallContext,
     done: (late: EtcdError | null) => void,
   ): void {
-    this.requests.readBarrier(context, (late) =>
-      late ? done(late) : this.keyExpirer.beforeRead(request, context.timeoutMs, done),
-    );
+    const confirmed = (late: EtcdError | null) =>
+      late ? done(late) : this.keyExpirer.beforeRead(request, context.timeoutMs, done);
+    this.requests.readBarrier(context, confirmed, 'read', true);
   }
 
   /** {@link beforeRead} as a promise. @throws EtcdError */
@@ -120,7 +120,7 @@ export abstract class StateReader {
 
   /**
    * Wakes the cluster if it sleeps, and returns when it has a leader: that of before may have been
-   * evicted. Reads and writes do the same without this call. @throws EtcdError
+   * evicted. Writes do the same without this call. @throws EtcdError
    */
   async wake(): Promise<void> {
     if (!this.node.isQuiescent) return;

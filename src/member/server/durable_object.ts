@@ -175,6 +175,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     if (batch && context.isShared)
       this.#meter.metrics.edge.joinedRequests.value += batch.length - 1;
     if (this.#replica) return this.#yielding(this.#replica.call(path, body, context));
+    this.#lifecycle.active.touch();
     // A member that makes way for a move still finishes the writes that it has begun.
     const { status: own } = this.#lifecycle;
     const isBegun = path === LATE_PATH && own.kind === 'running';
@@ -340,6 +341,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   ): void | Promise<void> {
     if (!this.#isOpen) return this.#open().then(() => this.webSocketMessage(socket, message));
     this.#meter.metrics.edge.streamFrames.inc();
+    this.#lifecycle.active.touch();
     this.#lifecycle.streams.received(socket, message);
   }
 
@@ -394,6 +396,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
   async #handleFrame(bytes: Uint8Array, transport: 'request' | 'socket'): Promise<Uint8Array> {
     const { peerFrames, peerRequests } = this.#meter.metrics.edge;
     (transport === 'socket' ? peerFrames : peerRequests).inc();
+    this.#lifecycle.active.touch();
     const frame = tryDecodeFrame(bytes);
     const reply = await this.#lifecycle.handleFrame(frame);
     const replyBytes = encodeReply(reply);

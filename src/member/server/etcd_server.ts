@@ -1,13 +1,18 @@
 import { setsDeadline } from '../../api/command.ts';
 import type { FeedReply, FeedRequest } from '../../api/feed.ts';
 import { logBudget, withinQuota } from '../../config/disk.ts';
+import { FEATURE_LEVEL } from '../../config/features.ts';
+import { RELEASE } from '../../config/release.ts';
 import { limits } from '../../config.ts';
+import { utf8 } from '../../lib/bytes.ts';
+import { crc32c } from '../../lib/crc32c.ts';
 import { membersOf } from '../../raft/configuration.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { SEALED } from '../../state/seal.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { V2Service } from '../../v2/server/v2_service.ts';
+import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
@@ -79,6 +84,7 @@ export class EtcdServer extends RunningMember {
       guard: (work) => this.node.guard(work),
       phaseMs,
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
+      isFollower: () => this.node.soft.role === 'follower',
       hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
     });
     this.#pusher.start();
@@ -142,8 +148,9 @@ export class EtcdServer extends RunningMember {
     this.largeValues.run();
   }
 
-  quiescenceChanged(isQuiescent: boolean): void {
-    this.#schedule.quiescenceChanged(isQuiescent);
+  /** @returns when a task needs the sleeping cluster; null: never */
+  quiescenceChanged(isQuiescent: boolean): number | null {
+    return this.#schedule.quiescenceChanged(isQuiescent);
   }
 
   softStateChanged(state: SoftState): void {
@@ -170,9 +177,16 @@ function beginsTtl({ command: { request }, granted }: ApplyResult): boolean {
   return granted.length > 0 || setsDeadline(request);
 }
 
+/** Leaves out the secrets, because the checksum is stored. */
+function settingsChecksum(config: MemberConfig, hasBucket: boolean): number {
+  const auth = [config.auth.open, config.auth.rootPassword !== null];
+  const settings = { ...config, auth, initialAuth: null, peerSecret: '' };
+  return crc32c(utf8(JSON.stringify([RELEASE, FEATURE_LEVEL, settings, hasBucket])));
+}
+
 /** @param server returns the server, which exists before the node calls back */
 function nodeOptions(
-  { config, disk, identity, prng }: MemberEnvironment,
+  { config, disk, identity, prng, backupBucket }: MemberEnvironment,
   observer: ServerObserver,
   server: () => EtcdServer,
 ): NodeOptions {
@@ -186,6 +200,7 @@ function nodeOptions(
     electionTimeoutMs: config.electionTimeoutMs,
     campaignsFirst: config.campaignsFirst,
     quiesceAfterMs: config.quiesceAfterMs,
+    settingsChecksum: settingsChecksum(config, backupBucket !== null),
     snapshotCount: config.snapshotCount,
     snapshotCatchUpEntries: config.snapshotCatchUpEntries,
     log: logBudget(config.quotaBackendBytes),
@@ -206,8 +221,9 @@ function nodeOptions(
     onRestored: () => server().restored(),
     onTurnApplied: (ms) => observer.turnApplied(ms),
     onQuiescence: (isQuiescent) => {
-      server().quiescenceChanged(isQuiescent);
+      const untilMs = server().quiescenceChanged(isQuiescent);
       observer.quiescence(isQuiescent);
+      return untilMs;
     },
     onSoftState: (state) => {
       server().softStateChanged(state);

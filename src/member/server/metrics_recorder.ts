@@ -48,9 +48,14 @@ export class MetricsRecorder {
   /** Ranges in transactions that write; the other ranges are counted as calls. */
   #txnRanges = 0;
 
-  constructor(sql: Sql, nowMs: () => number, wallClockMs = () => Date.now()) {
+  constructor(
+    sql: Sql,
+    nowMs: () => number,
+    wallClockMs = () => Date.now(),
+    later?: (work: () => void) => void,
+  ) {
     this.#nowMs = nowMs;
-    this.usage = new UsageRecorder(sql, this.metrics.edge, nowMs, wallClockMs);
+    this.usage = new UsageRecorder(sql, this.metrics.edge, nowMs, wallClockMs, later);
     const { server, calls, mvcc, disk } = this.metrics;
     server.processStartSeconds.set(nowMs() / 1000);
     server.version.with(ETCD_VERSION).set(1);

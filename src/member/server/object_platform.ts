@@ -75,7 +75,9 @@ export class ObjectPlatform {
     this.ctx = ctx;
     this.#alarm = new MemberAlarm(ctx.storage);
     this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
-    this.meter = new MetricsRecorder(this.sql, this.nowMs);
+    this.meter = new MetricsRecorder(this.sql, this.nowMs, undefined, (work) =>
+      this.schedule(work, 0),
+    );
     this.#timers = new Timers(this.nowMs, this.meter.usage.active);
   }
 

@@ -1,7 +1,10 @@
 import { limits } from '../../config.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 
-type ScheduleEnvironment = Pick<MemberEnvironment, 'setTimer' | 'setWakeup' | 'wallClockMs'>;
+type ScheduleEnvironment = Pick<
+  MemberEnvironment,
+  'nowMs' | 'setTimer' | 'setWakeup' | 'wallClockMs'
+>;
 
 export interface ScheduleOptions {
   /** Returns null without calling `work` once the member has stopped. */
@@ -9,6 +12,7 @@ export interface ScheduleOptions {
   /** Shifts the times that tasks share, so that many clusters do not wake together. */
   readonly phaseMs?: number;
   readonly hasPeers?: () => boolean;
+  readonly isFollower?: () => boolean;
   /** Gets the time until which the cluster sleeps, and may return an earlier one for the alarm. */
   readonly firstAlarmMs?: (wakeAtMs: number) => number;
 }
@@ -17,6 +21,7 @@ const DEFAULTS: Required<ScheduleOptions> = {
   guard: (work) => work(),
   phaseMs: 0,
   hasPeers: () => false,
+  isFollower: () => false,
   firstAlarmMs: (wakeAtMs) => wakeAtMs,
 };
 
@@ -36,7 +41,9 @@ export class TaskSchedule {
   readonly #tasks: readonly TimedTask[];
   readonly #options: Required<ScheduleOptions>;
   #isAsleep: boolean;
-  #isTimerSet = false;
+  #cancelTimer: (() => void) | null = null;
+  /** Wakes that are shorter than a tick must add up to one, or no task would ever run. */
+  #untilTickMs: number = limits.taskTickMs;
   #awakeSinceMs: number;
   #watchdogAtMs = Number.POSITIVE_INFINITY;
 
@@ -54,20 +61,30 @@ export class TaskSchedule {
     this.#setTimer();
   }
 
-  /** The cluster has fallen asleep or woken up. */
-  quiescenceChanged(isAsleep: boolean): void {
+  /**
+   * The cluster has fallen asleep or woken up.
+   * @returns when a task needs the sleeping cluster; null: never
+   */
+  quiescenceChanged(isAsleep: boolean): number | null {
     this.#isAsleep = isAsleep;
-    if (!isAsleep) {
-      this.#awakeSinceMs = this.#environment.wallClockMs();
-      for (const task of this.#tasks) task.wake?.();
-      this.alarmCleared();
-      return this.#setTimer();
-    }
+    if (isAsleep) return this.#sleep();
+    this.#awakeSinceMs = this.#environment.wallClockMs();
+    for (const task of this.#tasks) task.wake?.();
+    this.alarmCleared();
+    this.#setTimer();
+    return null;
+  }
+
+  #sleep(): number | null {
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
     const { phaseMs, firstAlarmMs } = this.#options;
-    const atMs = firstAlarmMs(Math.min(...this.#tasks.map((task) => wakeupMs(task, phaseMs))));
+    const untilMs = Math.min(...this.#tasks.map((task) => wakeupMs(task, phaseMs)));
+    const atMs = firstAlarmMs(untilMs);
     // Each alarm costs a row.
-    if (Number.isFinite(atMs) && atMs === this.#watchdogAtMs) return;
-    this.#environment.setWakeup(Number.isFinite(atMs) ? atMs : null);
+    if (!Number.isFinite(atMs)) this.#environment.setWakeup(null);
+    else if (atMs !== this.#watchdogAtMs) this.#environment.setWakeup(atMs);
+    return Number.isFinite(untilMs) ? untilMs : null;
   }
 
   /** The alarm has rung, or its time is of no use any longer. */
@@ -89,8 +106,13 @@ export class TaskSchedule {
 
   #watchdogMs(nowMs: number): number {
     if (this.#tasks.some((task) => task.isPending)) return limits.pendingWatchdogMs;
-    // Most lone members sleep again long before an eviction, and each alarm costs a row.
-    const isNeeded = this.#options.hasPeers() || nowMs >= this.#awakeSinceMs + limits.watchdogMs;
+    // Each alarm costs a row. Most lone members sleep again long before an eviction, and during a
+    // brief wake the alarm of the leader is enough to bring its peers up to date.
+    const { hasPeers, isFollower } = this.#options;
+    const withPeersMs = isFollower() ? limits.taskTickMs : 0;
+    // A clock that was set back must not postpone the alarm.
+    const awakeMs = Math.abs(nowMs - this.#awakeSinceMs);
+    const isNeeded = awakeMs >= (hasPeers() ? withPeersMs : limits.watchdogMs);
     return isNeeded ? limits.watchdogMs : Number.POSITIVE_INFINITY;
   }
 
@@ -101,12 +123,18 @@ export class TaskSchedule {
   }
 
   #setTimer(): void {
-    if (this.#isTimerSet || this.#isAsleep) return;
-    this.#isTimerSet = true;
-    this.#environment.setTimer(() => {
-      this.#isTimerSet = false;
-      if (!this.#isAsleep && this.#options.guard(() => this.#tick())) this.#setTimer();
-    }, limits.taskTickMs);
+    if (this.#cancelTimer !== null || this.#isAsleep) return;
+    const environment = this.#environment;
+    const dueMs = environment.nowMs() + this.#untilTickMs;
+    const cancel = environment.setTimer(() => {
+      this.#cancelTimer = null;
+      this.#untilTickMs = limits.taskTickMs;
+      if (this.#options.guard(() => this.#tick())) this.#setTimer();
+    }, this.#untilTickMs);
+    this.#cancelTimer = () => {
+      cancel();
+      this.#untilTickMs = Math.max(0, dueMs - environment.nowMs());
+    };
   }
 }
 

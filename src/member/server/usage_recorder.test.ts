@@ -1,5 +1,6 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { BackupBucket } from '../../api/backup/backup.ts';
+import { seededPrng } from '../../lib/prng.ts';
 import { MemberMetrics } from '../../metrics/member_metrics.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql } from '../../storage/sql.ts';
@@ -62,6 +63,20 @@ beforeEach(() => {
 });
 
 describe('the usage of a member', () => {
+  it('estimates lone requests, of which each has its own instance, for few rows', () => {
+    const prng = seededPrng(1);
+    const random = vi.spyOn(Math, 'random').mockImplementation(() => prng.next());
+    onTestFinished(() => random.mockRestore());
+    let rows = 0;
+    for (let i = 0; i < 8_000; i++) {
+      const instance = new Instance();
+      instance.call(1);
+      rows += instance.rowsFor(() => instance.usage.active.touch());
+    }
+    expect(Math.abs(new Instance().calls / 8_000 - 1)).toBeLessThan(0.1);
+    expect(rows).toBeLessThan(300);
+  });
+
   it('includes the billed requests to the bucket, which deletions are not', async () => {
     const done = async () => null;
     const bucket = { list: done, put: done, get: done, delete: done } as unknown as BackupBucket;
@@ -96,7 +111,7 @@ describe('the usage of a member', () => {
         nowMs += 1_000;
       }
     });
-    expect(rows).toBe(10);
+    expect(rows).toBe(9);
     const second = new Instance();
     expect(second.calls).toBeGreaterThan(540);
     expect(second.shown('edgetcd_active_seconds_total')).toBeGreaterThanOrEqual(540);

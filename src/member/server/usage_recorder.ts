@@ -6,6 +6,7 @@ import type { MemberMetrics } from '../../metrics/member_metrics.ts';
 import {
   COUNTS,
   type Counts,
+  isUse,
   type MemberUsage,
   noCounts,
   totalCost,
@@ -34,20 +35,30 @@ export class UsageRecorder {
   /** What this instance had counted when it was last saved. */
   #saved = noCounts();
   #savedMs = Number.NEGATIVE_INFINITY;
+  readonly #startMs: number;
+  /** What this instance had counted at the last sample, and its estimate of all that is unsaved. */
+  #sampled = noCounts();
+  #estimate = noCounts();
+  readonly #later: (work: () => void) => void;
+  #isSaveDue = false;
   #logBytes = 0;
   #bucketRequests = 0;
 
+  /** @param later calls back in an event of its own, so that no response waits for the row */
   constructor(
     sql: Sql,
     events: MemberMetrics['edge'],
     nowMs: () => number,
     wallClockMs: () => number,
+    later = (work: () => void) => work(),
   ) {
     this.#sql = sql;
     this.#events = events;
     this.#nowMs = nowMs;
     this.#wallClockMs = wallClockMs;
-    this.active = new ActiveTime(nowMs, () => this.#saveIfWorth(usageLimits.idleSaveDollars));
+    this.#later = later;
+    this.#startMs = nowMs();
+    this.active = new ActiveTime(nowMs, () => this.#becameIdle());
   }
 
   /** Reads what earlier instances have saved. */
@@ -100,6 +111,10 @@ export class UsageRecorder {
 
   /** Saves the usage if a minute has passed since the last time. The awake member calls it. */
   tick(): void {
+    if (this.#nowMs() - this.#startMs >= usageLimits.saveMs) this.#saveIfOld();
+  }
+
+  #saveIfOld(): void {
     if (this.#nowMs() - this.#savedMs >= usageLimits.saveMs) this.save();
   }
 
@@ -123,7 +138,7 @@ export class UsageRecorder {
 
   /** The usage for the bill of the deployment, at most a minute old. */
   get usage(): MemberUsage {
-    if (this.memberHints !== null) this.tick();
+    if (this.memberHints !== null) this.#saveIfOld();
     const history = this.#current();
     const members = this.memberHints?.() ?? history.members;
     return {
@@ -155,11 +170,55 @@ export class UsageRecorder {
     return this.#history;
   }
 
+  /**
+   * The platform may evict the object now. A row would cost more than a lone request, so the
+   * recorder saves one in n of those, with n times its counts. An exact save replaces that.
+   */
+  #becameIdle(): void {
+    const history = this.#history;
+    if (history === null || this.#isSaveDue) return;
+    const counted = this.#counted();
+    const unsaved = difference(counted, this.#saved);
+    if (totalCost(unsaved) >= usageLimits.idleSaveDollars || this.#isOutdated(history, unsaved)) {
+      return this.#saveLater(() => this.#saveIfWorth(0));
+    }
+    const fresh = difference(counted, this.#sampled);
+    const share = totalCost(fresh) / usageLimits.sampleDollars;
+    this.#sampled = counted;
+    if (Math.random() >= share) return;
+    for (const name of COUNTS) this.#estimate[name] += fresh[name] / share;
+    this.#estimate.rowsWritten++;
+    this.#saveLater(() => this.#saveEstimate());
+  }
+
+  /** Whether the row lacks the members or a recent use, which scrapes and lists show. */
+  #isOutdated({ members, usedMs }: UsageHistory, unsaved: Counts): boolean {
+    if (this.memberHints === null) return false;
+    const isStale = this.#wallClockMs() >= (usedMs ?? 0) + usageLimits.lastUseMs;
+    if (isStale && isUse(unsaved)) return true;
+    return JSON.stringify(members) !== JSON.stringify(this.memberHints());
+  }
+
+  #saveLater(save: () => void): void {
+    this.#isSaveDue = true;
+    this.#later(() => {
+      this.#isSaveDue = false;
+      save();
+    });
+  }
+
+  #saveEstimate(): void {
+    if (this.#history === null) return;
+    const estimated = new UsageHistory(this.#history.encode(), this.#wallClockMs());
+    estimated.add(this.#estimate, this.#sql.databaseBytes, this.#wallClockMs());
+    recordUsage(this.#sql, estimated.encode());
+    this.#sampled = { ...this.#sampled, rowsWritten: this.#sampled.rowsWritten + 1 };
+  }
+
   #saveIfWorth(dollars: number): void {
     if (this.#history === null) return;
     const counted = this.#counted();
-    const unsaved = noCounts();
-    for (const name of COUNTS) unsaved[name] = counted[name] - this.#saved[name];
+    const unsaved = difference(counted, this.#saved);
     if (totalCost(unsaved) < dollars) return;
     // For the row below.
     unsaved.rowsWritten++;
@@ -168,6 +227,8 @@ export class UsageRecorder {
     this.#history.add(unsaved, this.#sql.databaseBytes, this.#wallClockMs());
     recordUsage(this.#sql, this.#history.encode());
     this.#saved = { ...counted, rowsWritten: this.#counted().rowsWritten };
+    this.#sampled = this.#saved;
+    this.#estimate = noCounts();
   }
 
   /** The counts of this instance. */
@@ -194,4 +255,10 @@ export class UsageRecorder {
       bucketRequests: this.#bucketRequests,
     };
   }
+}
+
+function difference(later: Counts, earlier: Counts): Counts {
+  const counts = noCounts();
+  for (const name of COUNTS) counts[name] = later[name] - earlier[name];
+  return counts;
 }

@@ -80,8 +80,12 @@ export class FakeEnvironment implements MemberEnvironment {
     this.wakeupMs = atMs;
   }
 
-  setTimer(callback: () => void, ms: number): void {
-    this.timers.push({ atMs: this.timeMs + ms, callback });
+  setTimer(callback: () => void, ms: number): () => void {
+    const timer = { atMs: this.timeMs + ms, callback };
+    this.timers.push(timer);
+    return () => {
+      if (this.timers.includes(timer)) this.timers.splice(this.timers.indexOf(timer), 1);
+    };
   }
 
   nextSlice(callback: () => void, restMs = 0): void {

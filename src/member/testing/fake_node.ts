@@ -76,6 +76,7 @@ export class FakeNode {
         confState,
         progress,
         lastIndex: this.machine.appliedIndex,
+        openingIndex: this.machine.appliedIndex,
       },
     };
   }

@@ -109,7 +109,8 @@ function launch(
   spec: WorkerdSpec,
   services: Record<string, Address>,
 ): ChildProcess {
-  const { script, entry, persistPath, listeners, v8Flags, inspectorPort, runtime } = spec;
+  const { script, entry, persistPath, listeners, inspectorPort, runtime } = spec;
+  const v8Flags = spec.v8Flags ?? process.env['EDGETCD_V8_FLAGS']?.split(' ').filter(Boolean);
   const variables = {
     EDGETCD_VERSION_INDEX_BYTES: String(versionIndexBytes),
     // These members stand in for etcd's, whose operators and clients compact.

@@ -45,7 +45,10 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
   [/^UPDATE (\w+) SET (\w+) = \? WHERE (\w+) = \?$/, update],
   [/^DELETE FROM (\w+)( WHERE .+)$/, remove],
   // The other conditions exclude tables of the platform, of which there are none here.
-  [/^SELECT name FROM sqlite_(?:master|schema) WHERE type = 'table'/, listTables],
+  [
+    /^SELECT name FROM sqlite_(?:master|schema) WHERE type = 'table'(?: AND name = '(\w+)')?/,
+    listTables,
+  ],
   [/^SELECT unixepoch\('subsec'\)$/, readClock],
   [/^SELECT (.+?) FROM (\w+)( WHERE .+?)?( ORDER BY \w+)?( DESC)?( LIMIT (?:\?|1))?$/, select],
 ];
@@ -100,11 +103,14 @@ function remove([name = '', where = '']: readonly string[]): Statement {
   };
 }
 
-function listTables(): Statement {
+function listTables([only]: readonly string[]): Statement {
   return (database) =>
     found(
       ['name'],
-      database.tableNames().map((name) => [name]),
+      database
+        .tableNames()
+        .filter((name) => name === (only || name))
+        .map((name) => [name]),
     );
 }
 

@@ -76,7 +76,7 @@ export class Checkers implements Observer {
       shown,
     );
     this.#log = new LogChecker(this.committed, this.configurations, coverage, images);
-    this.#durability = new DurabilityChecker(images, this.#elections);
+    this.#durability = new DurabilityChecker(images, this.#elections, coverage);
     this.#contact = new ContactChecker(world);
   }
 

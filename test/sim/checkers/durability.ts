@@ -1,4 +1,5 @@
 import type { AppendReply, MemberId, Message } from '../../../src/raft/message.ts';
+import type { Coverage } from '../coverage.ts';
 import type { DiskImage } from '../disk_image.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
@@ -8,8 +9,14 @@ import type { ElectionChecker } from './elections.ts';
 export class DurabilityChecker {
   readonly #images: ReadonlyMap<MemberId, DiskImage>;
   readonly #elections: ElectionChecker;
+  readonly #coverage: Coverage;
 
-  constructor(images: ReadonlyMap<MemberId, DiskImage>, elections: ElectionChecker) {
+  constructor(
+    images: ReadonlyMap<MemberId, DiskImage>,
+    elections: ElectionChecker,
+    coverage: Coverage,
+  ) {
+    this.#coverage = coverage;
     this.#images = images;
     this.#elections = elections;
   }
@@ -26,17 +33,21 @@ export class DurabilityChecker {
     const { from, to, term } = message;
     const image = this.#images.get(from);
     if (image === undefined) return;
-    const known = image.epoch >= message.epoch;
+    // These mean the same from any instance, and a new one may send them while it writes its epoch.
+    const isOfAnyInstance = ['vote', 'quorumRead', 'quorumReadReply'].includes(message.type);
+    const known = image.epoch + Number(isOfAnyInstance) >= message.epoch;
     holds(
       known,
       'L9',
       () => `${instance.name} speaks as epoch ${message.epoch} before its disk knows it`,
     );
     if (message.type === 'vote' && !message.pre) {
-      this.#elections.votes(from, term, from);
-      const durable = this.#elections.isVoteSafe(from, term, from);
+      // The former leader may ask early, with nothing but durable entries. E1 checks its own vote.
+      const hasLed = image.load().leader === from && image.hardState.term === term - 1;
+      const isEarly = hasLed && image.termAt(message.lastIndex) === message.lastTerm;
+      if (isEarly) this.#coverage.add('earlyVoteRequests');
       holds(
-        durable,
+        isEarly || instance.state === 'superseded' || this.#elections.isVoteSafe(from, term, from),
         'L9',
         () => `${instance.name} asks for votes in term ${term} before its own is durable`,
       );

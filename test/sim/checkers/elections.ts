@@ -1,9 +1,18 @@
+import { membersOf } from '../../../src/raft/configuration.ts';
 import type { MemberId } from '../../../src/raft/message.ts';
 import type { HardState } from '../../../src/raft/ready.ts';
 import type { Coverage } from '../coverage.ts';
 import type { DiskChange } from '../disk_image.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
+
+/**
+ * A lone member leads before its vote is durable. If it crashes then, the next instance uses the
+ * same term, of which no member or client has seen anything (L6).
+ */
+export function leadsUnseen({ node, owner }: Instance, term: number): boolean {
+  return membersOf(node.status.raft.confState).length === 1 && owner.durable.hardState.term < term;
+}
 
 /** E1 to E3: the leaders, and the votes that members can never change. */
 export class ElectionChecker {
@@ -26,6 +35,7 @@ export class ElectionChecker {
 
   /** The instance has become leader of the term. */
   elected(instance: Instance, term: number): void {
+    if (leadsUnseen(instance, term)) return;
     const known = this.#leaders.get(term);
     holds(known === undefined || known === instance.name, 'E1', () => {
       return `${instance.name} is leader of term ${term}, as ${known} is or was`;

@@ -7,6 +7,7 @@ import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
 import { type CommittedLog, isSameEntry } from './committed_log.ts';
 import type { ConfigurationChecker } from './configurations.ts';
+import { leadsUnseen } from './elections.ts';
 import { isQuorum } from './quorum.ts';
 import type { View } from './view.ts';
 
@@ -60,7 +61,7 @@ export class LogChecker {
       holds(previousTerm === null || entry.term >= previousTerm, 'L2', () => {
         return `${instance.name} writes term ${entry.term} at ${entry.index} after term ${previousTerm}`;
       });
-      this.#match(instance, entry, previousTerm);
+      if (!leadsUnseen(instance, entry.term)) this.#match(instance, entry, previousTerm);
       view.uncommitted.set(entry.index, entry);
       previousTerm = entry.term;
     }

@@ -90,6 +90,7 @@ export class OperationChecker implements OperationObserver {
   reads(instance: Instance, begun: Begun | null, request: RangeRequest, caller: Caller): void {
     const floor = begun?.floor ?? null;
     if (begun !== null) this.#rounds.answers(instance, begun.atUs);
+    if (begun !== null && instance.node.isQuiescent) this.#world.coverage.add('readsInSleep');
     this.#shown.answers(instance);
     const { machine } = instance.node;
     const index = machine.appliedIndex;

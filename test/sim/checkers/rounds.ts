@@ -5,10 +5,12 @@ import type { World } from '../world.ts';
 import type { ConfigurationChecker } from './configurations.ts';
 import { isQuorum } from './quorum.ts';
 
+const ANY_TERM = -1;
+
 /**
  * R6, for members without leader leases: a member serves a linearizable read only after a quorum
  * has sent messages in one term since the read began. A heartbeat round provides that, and so does
- * a read request that a voter forwards. A clock does not.
+ * a read request that a voter forwards, or the replies to a quorum read (R10). A clock does not.
  */
 export class RoundChecker {
   readonly #world: World;
@@ -23,10 +25,12 @@ export class RoundChecker {
 
   sending(messages: readonly Message[]): void {
     for (const message of messages) {
-      const { type, from, term } = message;
+      const { type, from } = message;
       // A pre-vote names a term that no member may have reached.
       if (type === 'vote' && message.pre) continue;
       if (type === 'voteReply' && message.pre) continue;
+      // The end of a log counts in any term.
+      const term = type === 'quorumReadReply' ? ANY_TERM : message.term;
       const spoken = this.#spokenUs.get(term) ?? new Map<MemberId, number>();
       this.#spokenUs.set(term, spoken.set(from, this.#world.nowUs));
     }

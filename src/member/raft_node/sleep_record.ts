@@ -1,0 +1,44 @@
+import type { SoftState } from '../../raft/ready.ts';
+import type { LoadedLog, MemberDisk, Sleep } from '../../storage/member_disk.ts';
+
+/**
+ * The one row that a member writes when it falls asleep. It has what idle_record.ts writes in an
+ * idle cluster that stays awake, and tells how long reads may leave the cluster asleep.
+ */
+export class SleepRecord {
+  readonly #disk: Pick<MemberDisk, 'saveLeader'>;
+  readonly #settings: number;
+  /** Null while the member is awake, or if it has started without the record. */
+  #sleep: Sleep | null;
+  #saved = '';
+
+  /** @param settings see {@link Sleep} */
+  constructor(
+    disk: Pick<MemberDisk, 'saveLeader'>,
+    { sleep }: Pick<LoadedLog, 'sleep'>,
+    settings: number,
+  ) {
+    this.#disk = disk;
+    this.#settings = settings;
+    this.#sleep = sleep;
+  }
+
+  /** False if a task is overdue, as after a late alarm, or if a deploy may have added one. */
+  mayContinue(wallClockMs: number): boolean {
+    const sleep = this.#sleep;
+    return sleep?.settings === this.#settings && wallClockMs < (sleep.untilMs ?? Infinity);
+  }
+
+  fellAsleep({ term, leader }: SoftState, index: number, untilMs: number | null): void {
+    if (leader === null) return;
+    this.#sleep = { index, untilMs, settings: this.#settings };
+    const known = { term, leader, sleep: this.#sleep };
+    const text = JSON.stringify(known);
+    if (text !== this.#saved) this.#disk.saveLeader(known);
+    this.#saved = text;
+  }
+
+  woke(): void {
+    this.#sleep = null;
+  }
+}

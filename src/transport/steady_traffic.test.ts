@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { steadyTraffic } from './steady_traffic.ts';
+
+test.each([
+  ['heartbeats', 100, true],
+  ['lone requests', 1_000, false],
+])('%s every %i ms are worth a socket: %s', (_, gapMs, expected) => {
+  let nowMs = 0;
+  const isSteady = steadyTraffic(() => nowMs, 500);
+  const verdicts = Array.from({ length: 10 }, () => {
+    nowMs += gapMs;
+    return isSteady();
+  });
+  expect([verdicts[0], verdicts.at(-1)]).toEqual([false, expected]);
+});

@@ -1,0 +1,71 @@
+import type { Mutant } from './mutant.ts';
+
+/** Bugs in the reads and the wakes of a sleeping cluster. */
+export const SLEEP_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'quorum-read-ignores-log',
+    origin: 'a quorum that only proves that its members are alive',
+    effect: 'a voter with a longer log confirms a quorum read',
+    edits: [
+      {
+        file: 'src/raft/quorum_read.ts',
+        find: 'if (message.lastIndex <= read.index)',
+        replace: 'if (MUTATED || message.lastIndex <= read.index)',
+      },
+    ],
+  },
+  {
+    name: 'quorum-read-by-old-reply',
+    origin: 'etcd #20418: the response to an earlier request confirms a read',
+    effect: 'any reply counts for the oldest quorum read',
+    edits: [
+      {
+        file: 'src/raft/quorum_read.ts',
+        find: 'wireId === message.id',
+        replace: 'MUTATED || wireId === message.id',
+      },
+    ],
+  },
+  {
+    name: 'quorum-read-at-old-instance',
+    origin: 'a replaced Durable Object that responds from memory',
+    effect: 'a superseded instance reports the end of its log without a check of its storage',
+    edits: [
+      {
+        file: 'src/member/raft_node/fencing.ts',
+        find: '    if (!this.needsCheck(ready, nowMs)) return;',
+        replace: `    if (MUTATED && ready.messages.every(({ type }) => type === 'quorumReadReply')) return;
+    if (!this.needsCheck(ready, nowMs)) return;`,
+      },
+    ],
+  },
+  {
+    name: 'proposal-before-epoch',
+    origin: 'Raft thesis §6.3: a session needs an id that no earlier client has used',
+    effect: 'a member that wakes forwards a write before its epoch is durable',
+    edits: [
+      {
+        file: 'src/member/raft_node/epoch.ts',
+        find: "type === 'vote';",
+        replace: "type === 'vote' || (MUTATED && type === 'propose');",
+      },
+    ],
+  },
+  {
+    name: 'former-leader-skips-election',
+    origin: 'the shortcut of a lone member, taken by one with peers',
+    effect: 'a former leader leads the next term without votes',
+    edits: [
+      {
+        file: 'src/raft/election.ts',
+        find: 'if (isAlone(state)) becomeLeader(state);',
+        replace: 'if (MUTATED || isAlone(state)) becomeLeader(state);',
+      },
+      {
+        file: 'src/raft/roles.ts',
+        find: 'isAlone(state) ||',
+        replace: 'MUTATED || isAlone(state) ||',
+      },
+    ],
+  },
+];
