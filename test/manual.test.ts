@@ -7,6 +7,8 @@ import { anchorsOf, blocksOf, linksOf, pagesIn, read, root } from './manual/mark
 /** The form of the manual. test/manual runs its examples. */
 
 const pages = pagesIn('docs');
+/** The overview of the architecture lists the pages about its subsystems. */
+const forUsers = pages.filter((page) => !page.startsWith('docs/internals/'));
 const manual = ['README.md', ...pages];
 const manifest = JSON.parse(read('package.json')) as {
   files: string[];
@@ -33,13 +35,16 @@ const linksIn = (paths: readonly string[]) =>
 
 describe('the manual', () => {
   it('stays short', () => {
-    expect(pages.length).toBeLessThanOrEqual(20);
+    expect(forUsers.length).toBeLessThanOrEqual(20);
     expect(linesOf('README.md')).toBeLessThanOrEqual(150);
     expect(linesOf('wrangler.toml')).toBeLessThanOrEqual(80);
   });
 
-  it('lists every page in the README', () => {
-    expect(linksOf(read('README.md'))).toEqual(expect.arrayContaining(pages));
+  it('lists every page in the README or in the overview of the architecture', () => {
+    const linked = (page: string) => linksOf(read(page)).map((link) => resolve(page, link).path);
+    expect(linked('README.md')).toEqual(expect.arrayContaining(forUsers));
+    const listed = ['README.md', 'docs/ARCHITECTURE.md'].flatMap(linked);
+    expect(listed).toEqual(expect.arrayContaining(pages));
   });
 
   it('has no broken link or anchor', () => {

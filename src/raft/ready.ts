@@ -31,7 +31,7 @@ export interface ReadFailure {
 /**
  * What the raft node must do after a step, in this order: send `messages`, write `persist`, apply
  * `committedEntries`; when the rows are durable, send `messagesAfterAppend` and report `persisted`.
- * The order is what makes the members' promises durable (docs/ARCHITECTURE.md).
+ * The order is what makes the members' promises durable (docs/internals/consensus.md).
  */
 export interface Ready {
   /** May leave before anything is durable: a leader's appends and heartbeats, reads, proposals. */

@@ -28,8 +28,8 @@ import { decodeDeleteRange, decodePut, decodeRange, decodeTxn } from './request_
 import { bytesSize, integerSize, messageSize, WireReader, WireWriter } from './wire.ts';
 
 /**
- * Messages in protobuf encoding. Hand-written codecs, ten times as fast as the generic one, handle
- * the most frequent requests and responses; the generic codec handles the rest.
+ * Messages in protobuf encoding. Hand-written codecs handle the most frequent requests and
+ * responses; the generic codec handles the rest.
  */
 
 const DECODERS = new Map<string, (reader: WireReader) => Message | null>([
