@@ -56,7 +56,9 @@ describe.concurrent('a member', () => {
     await evict();
     const before = await rowsRead();
     expect(await etcd.get('key1').string()).toBe('value');
-    await evict();
+    // The get alone would leave the member asleep, and its meter would only sample it.
+    await etcd.call('/v3/cluster/member/list', {});
+    await etcd.put('key1', 'value');
     const read = (await rowsRead()) - before;
     expect(read).toBeGreaterThan(0);
     expect(read).toBeLessThanOrEqual(200);

@@ -179,14 +179,23 @@ export class UsageRecorder {
     if (history === null || this.#isSaveDue) return;
     const counted = this.#counted();
     const unsaved = difference(counted, this.#saved);
-    if (totalCost(unsaved) >= usageLimits.idleSaveDollars || this.#isOutdated(history, unsaved)) {
+    const isLone = this.#savedMs === Number.NEGATIVE_INFINITY;
+    const isWorth =
+      totalCost(unsaved) >= usageLimits.idleSaveDollars ||
+      (isLone && unsaved.activeSeconds >= usageLimits.loneSecondsMax);
+    if (isWorth || this.#isOutdated(history, unsaved)) {
       return this.#saveLater(() => this.#saveIfWorth(0));
     }
+    // An instance that has saved once loses only a small part of its usage.
+    if (!isLone) return;
     const fresh = difference(counted, this.#sampled);
     const share = totalCost(fresh) / usageLimits.sampleDollars;
     this.#sampled = counted;
     if (Math.random() >= share) return;
-    for (const name of COUNTS) this.#estimate[name] += fresh[name] / share;
+    for (const name of COUNTS) {
+      const count = fresh[name] / share;
+      this.#estimate[name] += name === 'activeSeconds' ? count : Math.round(count);
+    }
     this.#estimate.rowsWritten++;
     this.#saveLater(() => this.#saveEstimate());
   }
@@ -219,7 +228,7 @@ export class UsageRecorder {
     if (this.#history === null) return;
     const counted = this.#counted();
     const unsaved = difference(counted, this.#saved);
-    if (totalCost(unsaved) < dollars) return;
+    if (totalCost(unsaved) < dollars && this.#estimate.rowsWritten === 0) return;
     // For the row below.
     unsaved.rowsWritten++;
     this.#savedMs = this.#nowMs();
