@@ -87,6 +87,7 @@ describe('the database of a member', () => {
         commit: 4,
         epoch: 3,
         leader: 'b',
+        sleep: null,
       });
       expect(disk.entries(1, 6, Infinity)).toEqual(entries(1, 5));
       expect(() => disk.write(batch({ entries: entries(7, 7) }))).toThrow(InvariantError);
