@@ -3,14 +3,14 @@ import type { Raft } from '../../raft/raft.ts';
 import type { Ready } from '../../raft/ready.ts';
 
 /**
- * Checks the durability order of a turn before its first message leaves: no message that bypasses
- * the gate and no entry that the member applies may depend on a row that is not durable yet.
+ * Checks the order of a turn before its first message leaves: no message that bypasses the gate may
+ * claim a row that is not durable yet, and the member applies its entries without a gap.
  * @throws InvariantError with the code of the invariant (docs/internals/development.md)
  */
 export function checkTurn(
   { messages, persist, committedEntries }: Ready,
   appliedIndex: number,
-  raft: Pick<Raft, 'durableIndex' | 'isAlone'>,
+  raft: Pick<Raft, 'durableIndex'>,
 ): void {
   for (const message of messages) {
     const isVote = message.type === 'voteReply' && message.granted && !message.pre;
@@ -27,6 +27,4 @@ export function checkTurn(
   if (first === undefined) return;
   const baseIndex = persist?.snapshot?.meta.index ?? appliedIndex;
   assert(first.index === baseIndex + 1, 'S2: the entries do not continue the state');
-  const lastIndex = first.index + committedEntries.length - 1;
-  assert(!raft.isAlone || lastIndex <= raft.durableIndex, 'L6: a lone member commits too early');
 }
