@@ -31,6 +31,7 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'auth-nested-unchecked': 908,
   'quorum-read-by-old-reply': 914,
   'quorum-read-at-old-instance': 989,
+  'short-wakes-never-tick': 6,
 };
 const TIMEOUT_MS = 300_000;
 

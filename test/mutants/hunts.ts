@@ -64,7 +64,7 @@ export const SERVICE_HUNTS: Hunts = {
     'lease-revoked-in-pieces',
     'lease-reattach-duplicates',
   ],
-  resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint'],
+  resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint', 'short-wakes-never-tick'],
   watches: [
     'watch-progress-early',
     'watch-starved',
@@ -136,7 +136,6 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'permissions-not-pushed': { seed: 1_024, breaks: ['V10'] },
   'subscription-in-memory': { seed: 940, breaks: ['V6', 'V10'] },
   'last-push-lost': { seed: 900, breaks: ['V6', 'V10'] },
-  'alarm-without-push': { seed: 968, breaks: ['V6', 'V10'] },
   'proofs-never-stop': { seed: 880, breaks: ['P4'] },
   'wait-from-held-clock': { seed: 958, breaks: ['F7'], size: 1 },
 };

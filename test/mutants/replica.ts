@@ -82,18 +82,6 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'alarm-without-push',
-    origin: 'a subscriber cannot ask for what it does not know of',
-    effect: 'a leader that its alarm wakes sleeps again before it repeats a push',
-    edits: [
-      {
-        file: 'src/member/replica/pusher.ts',
-        find: 'wake(): void {\n    this.tick();',
-        replace: 'wake(): void {\n    if (!MUTATED) this.tick();',
-      },
-    ],
-  },
-  {
     name: 'proofs-never-stop',
     origin: 'an idle cluster sleeps',
     effect: 'a replica renews its proof without readers',

@@ -52,6 +52,18 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'short-wakes-never-tick',
+    origin: 'a periodic timer that starts anew at each wake',
+    effect: 'a cluster that its alarm wakes sleeps again before its tasks have run',
+    edits: [
+      {
+        file: 'src/member/server/task_schedule.ts',
+        find: 'this.#untilTickMs = Math.max(',
+        replace: 'if (!MUTATED) this.#untilTickMs = Math.max(',
+      },
+    ],
+  },
+  {
     name: 'former-leader-skips-election',
     origin: 'the shortcut of a lone member, taken by one with peers',
     effect: 'a former leader leads the next term without votes',
