@@ -84,7 +84,6 @@ export class EtcdServer extends RunningMember {
       guard: (work) => this.node.guard(work),
       phaseMs,
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
-      isFollower: () => this.node.soft.role === 'follower',
       hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
     });
     this.#pusher.start();

@@ -12,7 +12,6 @@ export interface ScheduleOptions {
   /** Shifts the times that tasks share, so that many clusters do not wake together. */
   readonly phaseMs?: number;
   readonly hasPeers?: () => boolean;
-  readonly isFollower?: () => boolean;
   /** Gets the time until which the cluster sleeps, and may return an earlier one for the alarm. */
   readonly firstAlarmMs?: (wakeAtMs: number) => number;
 }
@@ -21,7 +20,6 @@ const DEFAULTS: Required<ScheduleOptions> = {
   guard: (work) => work(),
   phaseMs: 0,
   hasPeers: () => false,
-  isFollower: () => false,
   firstAlarmMs: (wakeAtMs) => wakeAtMs,
 };
 
@@ -106,13 +104,8 @@ export class TaskSchedule {
 
   #watchdogMs(nowMs: number): number {
     if (this.#tasks.some((task) => task.isPending)) return limits.pendingWatchdogMs;
-    // Each alarm costs a row. Most lone members sleep again long before an eviction, and during a
-    // brief wake the alarm of the leader is enough to bring its peers up to date.
-    const { hasPeers, isFollower } = this.#options;
-    const withPeersMs = isFollower() ? limits.taskTickMs : 0;
-    // A clock that was set back must not postpone the alarm.
-    const awakeMs = Math.abs(nowMs - this.#awakeSinceMs);
-    const isNeeded = awakeMs >= (hasPeers() ? withPeersMs : limits.watchdogMs);
+    // Most lone members sleep again long before an eviction, and each alarm costs a row.
+    const isNeeded = this.#options.hasPeers() || nowMs >= this.#awakeSinceMs + limits.watchdogMs;
     return isNeeded ? limits.watchdogMs : Number.POSITIVE_INFINITY;
   }
 
