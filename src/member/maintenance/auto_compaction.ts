@@ -36,6 +36,8 @@ export class AutoCompactor implements TimedTask {
   }
 
   sleep(): number | null {
+    // A brief wake has no tick, and its revision must not count for the samples missed before it.
+    this.tick();
     const nowMs = this.#environment.nowMs();
     const atMs = this.#environment.wallClockMs();
     const dueMs = this.#schedule.sleep(nowMs, this.#node.machine.revision);
