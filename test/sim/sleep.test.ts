@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { V2ChangeSchema, V2Method } from '../../src/api/gen/command_pb.ts';
-import { Lease } from '../../src/api/gen/rpc_pb.ts';
+import { Lease, PutRequestSchema } from '../../src/api/gen/rpc_pb.ts';
 import { limits } from '../../src/config.ts';
 import { must } from '../../src/lib/assert.ts';
 import type { EtcdServer } from '../../src/member/server/etcd_server.ts';
@@ -123,6 +123,19 @@ it('a member that missed a wake catches up although the others were reset', asyn
   sleepers.cluster.network.healAll();
   await sleepers.run(limits.watchdogMs + ELECTION_MS);
   expect(serverOf(absent).machine.revision).toBe(revision + 1);
+});
+
+it('a wake without a write keeps the record by which reads leave the cluster asleep', async () => {
+  const sleepers = await Sleepers.of(3);
+  const [member] = sleepers.roles;
+  member.crash();
+  await sleepers.run(FALL_ASLEEP_MS);
+  const put = { case: 'put', value: create(PutRequestSchema, { key: new Uint8Array(1) }) } as const;
+  member.current?.step('writes', null, () => serverOf(member).node.propose(put, TTL_MS, () => {}));
+  await sleepers.run(FALL_ASLEEP_MS);
+  member.current?.step('wakes', null, () => serverOf(member).node.barrier(TTL_MS, () => {}));
+  await sleepers.run(FALL_ASLEEP_MS);
+  expect(serverOf(member).environment.disk.load().sleep).not.toBeNull();
 });
 
 describe('a sleeping member', () => {

@@ -79,7 +79,8 @@ export class Checkpoints {
     const { appliedIndex } = machine;
     const { isQuiescent: isAsleep } = group;
     // A member that sleeps under a leader has both in the record of its sleep.
-    if (!(isAsleep && this.#policy.recordsSleep)) this.#idleRecord.look(appliedIndex, soft, nowMs);
+    if (isAsleep && this.#policy.recordsSleep) this.#idleRecord.leaderRecorded(soft);
+    else this.#idleRecord.look(appliedIndex, soft, nowMs);
     // The platform may evict a member that sleeps, and every wake would read the same rows again.
     if (isAsleep) this.#disk.saveLogSize();
     if (this.#open.size > 0 && this.#isTransferOutgrown(machine)) this.#closeSnapshots();

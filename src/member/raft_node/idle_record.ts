@@ -28,6 +28,11 @@ export class IdleRecord {
       quiesceAfterMs > 0 ? Math.min(commitRecordMs, quiesceAfterMs / 2) : commitRecordMs;
   }
 
+  /** The record of a sleep has this leader. It is the same row, which must not be replaced. */
+  leaderRecorded({ leader, term }: SoftState): void {
+    if (leader !== null) this.#leaderTerm = term;
+  }
+
   /** Called in every turn, also in those of heartbeats. */
   look(applied: number, { leader, term }: SoftState, nowMs: number): void {
     const isNewLeader = leader !== null && term !== this.#leaderTerm;
