@@ -34,8 +34,8 @@ export function initialLevel({ config, disk }: Omit<DelayEnvironment, 'wallClock
  * object, and no object can tell whether a rollout is complete or will be rolled back. The member
  * therefore waits until it has run the release for a while, without an earlier one in between.
  *
- * Every release raises the epoch at each start, but an earlier one does not write this row, so a
- * gap reveals a rollback. Each instance that waits must call this once.
+ * Below its own level, every release raises the epoch at each start. An earlier one does not write
+ * this row, so a gap reveals a rollback. Each instance that waits must call this once.
  *
  * @returns the end of the delay, by the wall clock
  */

@@ -45,7 +45,7 @@ export function encodeStatus(member: RunningMember): Uint8Array {
 function ownStatus(member: RunningMember): StatusResponse {
   const { raft } = member.node.status;
   const { dbSizeBytes, dbSizeInUseBytes } = member.machine.status;
-  // The leader of a sleeping cluster may have been evicted, and leads again after the next request.
+  // The leader of a sleeping cluster may have been evicted, and leads again after the next write.
   const leader = raft.leader ?? (raft.quiescent ? raft.id : null);
   const errors = alarmsOf(member).map(({ memberID, alarm }) => {
     const name = memberID === 0n ? '' : `memberID:${memberID} `;
