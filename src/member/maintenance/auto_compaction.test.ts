@@ -141,6 +141,12 @@ describe('a cluster that sleeps, with evicted members', () => {
     expect(rig.compactor.sleep()).toBeNull();
   });
 
+  it('compacts by revision although each write has a new instance', async () => {
+    const rig = new SleepyRig('1', 'revision');
+    for (let minute = 2; minute <= 6; minute += 2) await rig.writeAndSleep(1, minute);
+    expect(rig.compacted).toEqual([[5, 3]]);
+  });
+
   it('leaves the compaction to the leader', () => {
     const rig = new SleepyRig('10', 'revision');
     rig.isLeader = false;

@@ -32,6 +32,7 @@ export interface SavedSchedule {
   readonly sampleAgeMs?: number;
   readonly compactionAgeMs?: number;
   readonly waitMs?: number;
+  readonly untilCheckMs?: number;
 }
 
 export function compactionSchedule(
@@ -139,7 +140,7 @@ class RevisionSchedule implements CompactionSchedule {
   #lastRevision: number;
 
   constructor(retention: number, nowMs: number, saved: SavedSchedule | null) {
-    this.nextSampleMs = nowMs + REVISION_MODE_INTERVAL_MS;
+    this.nextSampleMs = nowMs + (saved?.untilCheckMs ?? REVISION_MODE_INTERVAL_MS);
     this.#retention = retention;
     this.#lastRevision = saved?.lastRevision ?? 0;
   }
@@ -157,8 +158,8 @@ class RevisionSchedule implements CompactionSchedule {
     return this.#due(revision) === null ? null : this.nextSampleMs;
   }
 
-  save(): SavedSchedule {
-    return { lastRevision: this.#lastRevision };
+  save(nowMs: number): SavedSchedule {
+    return { lastRevision: this.#lastRevision, untilCheckMs: this.nextSampleMs - nowMs };
   }
 
   #due(revision: number): number | null {
