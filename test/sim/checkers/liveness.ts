@@ -165,7 +165,10 @@ export class LivenessChecker {
     const { slowest } = clockRatesOf(plan);
     const usualMs = ELECTIONS * plan.electionTimeoutMs + 2 * plan.requestTimeoutMs;
     const limitMs = (usualMs + extraMs) / slowest;
-    await this.#world.run(nowUs + limitMs * 1000, done);
+    const untilUs = nowUs + limitMs * 1000;
+    await this.#world.run(untilUs, done);
+    // A continuation that was already due may have begun more work.
+    if (!done()) await this.#world.run(untilUs, done);
     holds(done(), invariant, () => {
       const words = typeof goal === 'string' ? goal : goal();
       return `no ${words} within ${Math.ceil(limitMs)} ms of a healthy cluster`;
