@@ -48,6 +48,7 @@ export class LivenessChecker {
     this.#clients.stop();
     // A request would wake a sleeping cluster, and so hide an alarm that is missing.
     if (this.#world.plan.quiesceAfterMs > 0) await this.#attains(goals, limits.watchdogMs);
+    if (this.#world.plan.quiesceAfterMs > 0 && !isWhole(this.#world.plan)) this.#ringAlarms();
     await this.#reaches('V1', 'one leader that all follow', () => this.#hasOneLeader());
     await this.#reaches('V2', 'an answer for every request', () => this.#clients.openCount === 0);
     // A member that catches up by a snapshot cannot report the outcome of its clients' writes.
@@ -61,6 +62,14 @@ export class LivenessChecker {
       this.#checkers.state.deepCheck(`member ${member.number}`, machine, 'V5');
     }
     if (this.#world.plan.quiesceAfterMs > 0) await this.#sleeps();
+  }
+
+  /** A bare node sets no alarm, which would start a complete member that was reset while awake. */
+  #ringAlarms(): void {
+    const { requestTimeoutMs } = this.#world.plan;
+    for (const { current } of this.#members) {
+      current?.step('is woken', null, () => current.node.barrier(requestTimeoutMs, () => {}));
+    }
   }
 
   async #attains(goals: readonly Goal[], alarmMs: number): Promise<void> {
