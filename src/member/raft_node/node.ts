@@ -427,7 +427,9 @@ export class Node {
       // The core can learn this in the next turn: a follower's acknowledgement has already left
       // through the gate, and a leader needs its peers as well.
       const mayWait = this.#soft.role === 'follower' || this.#raft.needsPeers;
-      if (this.#hasProposals || !mayWait) this.#scheduler.schedule();
+      // A sleeping member has no next turn that would compact its log.
+      const compacts = this.#isQuiescent && this.#checkpoints.compactionDue(this.#raft) !== null;
+      if (this.#hasProposals || !mayWait || compacts) this.#scheduler.schedule();
     });
   }
 
