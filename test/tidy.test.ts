@@ -25,6 +25,7 @@ interface Layer {
 }
 
 const node = 'node:';
+const hashes = '@noble/hashes';
 const protobuf = '@bufbuild/protobuf';
 /** The parts around the Raft node may import each other's types, but values only as listed. */
 const parts = [
@@ -104,7 +105,7 @@ const layers: Readonly<Record<string, Layer>> = {
   testing: { values: ['client'], types: ['api', 'storage'] },
   gateway: {
     values: ['api', 'config', 'metrics', 'v2/gateway'],
-    packages: ['hono'],
+    packages: [hashes, 'hono'],
   },
   'v2/gateway': { values: ['api', 'config', 'gateway'] },
   'v2/server': {
@@ -118,7 +119,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'member/server': {
     values: ['api', 'config', 'member', 'metrics', 'raft', 'state', 'storage', 'transport', 'v2'],
     types: ['watch'],
-    packages: [protobuf, 'cloudflare:workers'],
+    packages: [protobuf, hashes, 'cloudflare:workers'],
   },
   'member/replica_pool': { values: ['api', 'config'], types: ['metrics'] },
   'member/clusters': {
@@ -187,7 +188,7 @@ const layers: Readonly<Record<string, Layer>> = {
   'member/maintenance': {
     ...member,
     values: ['api', 'config', 'state', 'member/identity', 'member/read_lease'],
-    packages: [protobuf],
+    packages: [protobuf, hashes],
   },
   'member/lease': { ...member, values: ['api', 'config'], packages: [protobuf] },
   'member/platform': { ...member, values: ['api', 'config', 'state', 'storage'] },
@@ -197,9 +198,9 @@ const layers: Readonly<Record<string, Layer>> = {
   transport: { values: ['config'], types: ['raft'], packages: ['cbor-x'] },
   storage: { values: ['config'], types: ['raft', 'state'] },
   metrics: { values: ['api', 'config'] },
-  state: { values: ['api', 'config'], packages: [protobuf] },
+  state: { values: ['api', 'config'], packages: [protobuf, hashes] },
   raft: { values: ['config'] },
-  api: { values: ['config'], packages: [protobuf, 'jose'] },
+  api: { values: ['config'], packages: [protobuf, hashes, 'jose'] },
   config: { values: [] },
   lib: { values: [] },
 };

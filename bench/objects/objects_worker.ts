@@ -1,5 +1,4 @@
 import { must } from '../../src/lib/assert.ts';
-import { provideToBase64 } from '../../src/node/common/to_base64.ts';
 import { type ObjectsSpec, runObjects } from './load_run.ts';
 import { Population } from './population.ts';
 
@@ -9,8 +8,6 @@ import { Population } from './population.ts';
  */
 const leases = must(process.argv[2], 'the leases').split(',').map(BigInt);
 const population = new Population(1, leases);
-
-provideToBase64();
 
 process.on('message', (spec: ObjectsSpec) => {
   void runObjects(spec, population).then((result) => process.send?.(result));

@@ -24,6 +24,13 @@ interface NativeBytes {
   toBase64?(): string;
 }
 
+/** Node has `toBase64` only from version 25 on. Its own encoder takes a tenth of a table's time. */
+const { Buffer: NodeBuffer } = globalThis as {
+  Buffer?: {
+    from(buffer: ArrayBufferLike, at: number, length: number): { toString(as: 'base64'): string };
+  };
+};
+
 /**
  * Reports the offset at which the text is not valid base64. The text before it is ASCII, so
  * characters and bytes have the same offsets.
@@ -157,7 +164,9 @@ function skipLineBreaks(text: string, start: number): number {
 
 export function encodeBase64(bytes: Uint8Array): string {
   const native = (bytes as NativeBytes).toBase64;
-  return native === undefined ? encodeByTable(bytes) : native.call(bytes);
+  if (native !== undefined) return native.call(bytes);
+  if (NodeBuffer === undefined) return encodeByTable(bytes);
+  return NodeBuffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
 export function encodeByTable(bytes: Uint8Array): string {

@@ -1,3 +1,4 @@
+import { sha256 } from '@noble/hashes/sha2.js';
 import type { CallContext, CallReply } from '../api/call.ts';
 import { TOO_MANY } from '../api/client_errors.ts';
 import { EtcdError } from '../api/error.ts';
@@ -14,7 +15,6 @@ import {
 import { limits } from '../config.ts';
 import { mapKey, utf8 } from '../lib/bytes.ts';
 import { Cache } from '../lib/lru_cache.ts';
-import { Sha256 } from '../lib/sha256.ts';
 
 /** What the cache needs from its platform. */
 export interface CacheHost {
@@ -60,7 +60,6 @@ export class ReadCache {
   readonly #entries = new Cache<Entry>(Number.POSITIVE_INFINITY, limits.readCacheBytesMax);
   readonly #clusters = new WeakMap<object, number>();
   #clusterCount = 0;
-  readonly #hash = new Sha256();
 
   constructor(host: CacheHost) {
     this.#host = host;
@@ -89,7 +88,7 @@ export class ReadCache {
 
   #keyOf({ cluster, path, body, context }: CachedCall): string {
     if (!this.#clusters.has(cluster)) this.#clusters.set(cluster, this.#clusterCount++);
-    const credential = mapKey(this.#hash.update(utf8(credentialOf(context))).digest());
+    const credential = mapKey(sha256(utf8(credentialOf(context))));
     const form = `${context.pieces} ${context.utf8}`;
     return `${this.#clusters.get(cluster)} ${credential} ${form} ${path} ${body}`;
   }

@@ -46,6 +46,8 @@ function install(name: string, spec: string): string {
   return directory;
 }
 
+const KEYV_SUITE = ['@keyv/test-suite@2.1.2', 'keyv@5.6.0'];
+
 /** The options by which TypeScript resolves packages. */
 const RESOLUTIONS = [
   ['--module', 'esnext', '--moduleResolution', 'bundler'],
@@ -105,6 +107,19 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
       readFileSync(join(directory, 'node_modules', 'edgetcd', 'dist', name), 'utf8');
     for (const name of ['client/index.js', 'index.js']) expect(built(name)).not.toContain('Keyv');
     for (const name of ['kv', 'keyv']) expect(built(`adapters/${name}.js`)).not.toMatch(/^import/m);
+  });
+
+  it("passes Keyv's own suite", () => {
+    const project = join(workshop, `keyv-${source.replaceAll(' ', '-')}`);
+    mkdirSync(project);
+    writeFileSync(join(project, 'package.json'), '{ "private": true }');
+    // The suite depends on a package that it never imports, and whose script compiles C.
+    run(project, 'npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', ...KEYV_SUITE);
+    const installed = join('node_modules', 'edgetcd');
+    cpSync(join(directory, installed), join(project, installed), { recursive: true });
+    cpSync(new URL('keyv_suite.mjs', import.meta.url), join(project, 'keyv.test.mjs'));
+    const output = run(project, 'npx', 'vitest', 'run', '--testTimeout', '60000');
+    expect(output).toMatch(/Tests +\d+ passed/);
   });
 
   it('starts a cluster that serves at each endpoint', async () => {

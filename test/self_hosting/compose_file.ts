@@ -1,4 +1,4 @@
-import { parse } from 'yaml';
+import { CORE_SCHEMA, load, mergeTag } from 'js-yaml';
 import { assert } from '../../src/lib/assert.ts';
 
 /** A service, with the keys that our file uses. */
@@ -36,7 +36,7 @@ export function readCompose(
   text: string,
   variables: Readonly<Record<string, string>>,
 ): ComposeFile {
-  const tree: unknown = parse(text, { merge: true, strict: true, uniqueKeys: true });
+  const tree = load(text, { schema: CORE_SCHEMA.withTags(mergeTag) });
   const entries = Object.entries(interpolated(tree, variables) as Record<string, unknown>);
   // Entries with the prefix x- are only templates.
   return Object.fromEntries(

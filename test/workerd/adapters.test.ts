@@ -1,14 +1,11 @@
 import { env } from 'cloudflare:workers';
-import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite';
 import fc from 'fast-check';
 import Keyv, { type KeyvStoreAdapter } from 'keyv';
-import * as vitest from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { KeyvEdgetcd } from '../../src/adapters/keyv.ts';
 import { EtcdKV } from '../../src/adapters/kv.ts';
 import { Etcd } from '../../src/client/index.ts';
 import { pause } from '../../src/lib/timers.ts';
-
-const { afterEach, beforeAll, describe, expect, it, vi } = vitest;
 
 /** A deployment in another isolate, because the tests change the clock of this one. */
 const etcd = new Etcd({ binding: env.DEPLOYMENT, timeoutMs: 30_000 });
@@ -152,48 +149,8 @@ describe('edgetcd/kv', () => {
   });
 });
 
-/** The writes that Keyv's suite has begun. It does not wait for all of them. */
-const writes: Promise<unknown>[] = [];
-
-function noted<T>(write: Promise<T>): Promise<T> {
-  writes.push(write);
-  return write;
-}
-
-/**
- * Keyv's suite reads a value within its TTL of one second, which a busy machine can miss. So a
- * write stops Keyv's clock until the suite moves it, and its lease outlasts the test.
- */
-class TimelessStore extends KeyvEdgetcd {
-  override set(key: string, value: string, ttlMs?: number) {
-    if (ttlMs) vi.setSystemTime(Date.now());
-    return noted(super.set(key, value, ttlMs && ttlMs + 600_000));
-  }
-
-  override delete(key: string) {
-    return noted(super.delete(key));
-  }
-
-  override clear() {
-    return noted(super.clear());
-  }
-}
-
 describe('edgetcd/keyv', () => {
   const store = (): KeyvStoreAdapter => new KeyvEdgetcd(etcd.namespace('keyv/'));
-
-  // The suite has the types of an earlier vitest.
-  const runner = vitest as never;
-
-  describe("Keyv's suite", () => {
-    afterEach(async () => {
-      // Keyv calls the store some microtasks later.
-      await pause(0);
-      await Promise.allSettled(writes.splice(0));
-    });
-    keyvTestSuite(runner, Keyv, () => new TimelessStore(etcd.namespace('keyv/')));
-  });
-  describe("Keyv's suite for iterators", () => keyvIteratorTests(runner, Keyv, store));
 
   it('gives an entry with a TTL a lease of that time', async () => {
     vi.setSystemTime(Date.now());

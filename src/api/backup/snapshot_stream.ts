@@ -1,6 +1,6 @@
+import { sha256 } from '@noble/hashes/sha2.js';
 import { limits } from '../../config.ts';
 import { concatBytes, EMPTY_BYTES, equalBytes } from '../../lib/bytes.ts';
-import { Sha256 } from '../../lib/sha256.ts';
 import {
   CHUNK_PREFIX_BYTES,
   chunkLength,
@@ -16,7 +16,7 @@ const CHUNK_BYTES_MAX = limits.snapshotChunkBytes + 2 * limits.rowBytesMax;
 
 /** Parses a snapshot file while it arrives. */
 export class SnapshotStream {
-  readonly #hash = new Sha256();
+  readonly #hash = sha256.create();
   #info: SnapshotInfo | null = null;
   /** Received bytes that are not parsed yet. */
   #rest: Uint8Array = EMPTY_BYTES;

@@ -1,7 +1,7 @@
+import { sha256 } from '@noble/hashes/sha2.js';
 import { errors, importSPKI, type JWTPayload, jwtVerify } from 'jose';
 import { toHex, utf8 } from '../../lib/bytes.ts';
 import { equalSecrets } from '../../lib/constant_time.ts';
-import { Sha256 } from '../../lib/sha256.ts';
 import { admitAs } from '../admission.ts';
 import type { Admission, Sponsor } from '../call.ts';
 
@@ -48,7 +48,7 @@ export async function accessOf(
 
 /** Names a secret. */
 export function digestOf(secret: string): string {
-  return toHex(new Sha256().update(utf8(secret)).digest(8));
+  return toHex(sha256(utf8(secret)).subarray(0, 8));
 }
 
 function isJwt(token: string): boolean {

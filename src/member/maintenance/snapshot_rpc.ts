@@ -1,10 +1,10 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { sha256 } from '@noble/hashes/sha2.js';
 import { framedChunk, type SnapshotInfo, snapshotHead } from '../../api/backup/snapshot_file.ts';
 import { Code, EtcdError } from '../../api/error.ts';
 import { type SnapshotResponse, SnapshotResponseSchema } from '../../api/gen/rpc_pb.ts';
 import { ETCD_MINOR_VERSION, ETCD_VERSION } from '../../config/etcd_version.ts';
 import { limits } from '../../config.ts';
-import { Sha256 } from '../../lib/sha256.ts';
 import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -92,7 +92,7 @@ export class SnapshotStream {
   readonly #machine: StateMachine;
   readonly #snapshot: OpenSnapshot;
   readonly #file: SnapshotFile;
-  readonly #hash = new Sha256();
+  readonly #hash = sha256.create();
   #pieces = 0;
   /** An estimate by the size of the tables, which are slightly larger than the file. */
   #remainingBytes: number;

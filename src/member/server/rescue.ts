@@ -1,3 +1,4 @@
+import { sha256 } from '@noble/hashes/sha2.js';
 import type { SnapshotReply } from '../../api/backup/restore_step.ts';
 import type { SnapshotInfo } from '../../api/backup/snapshot_file.ts';
 import { ETCD_VERSION } from '../../config/etcd_version.ts';
@@ -6,7 +7,6 @@ import { restartLimits } from '../../config/restart.ts';
 import { limits } from '../../config.ts';
 import { EMPTY_BYTES, equalBytes } from '../../lib/bytes.ts';
 import { messageOf } from '../../lib/error.ts';
-import { Sha256 } from '../../lib/sha256.ts';
 import { META_KEY } from '../../state/meta.ts';
 import { ScratchStore } from '../../state/scratch_store.ts';
 import { type OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
@@ -16,6 +16,8 @@ import { openSnapshotFile, SnapshotFile } from '../maintenance/snapshot_rpc.ts';
 import { recordedClusterId } from '../membership/readmission.ts';
 import { committedEntryOf } from '../raft_node/applier.ts';
 import type { EtcdServer } from './etcd_server.ts';
+
+type Hash = ReturnType<typeof sha256.create>;
 
 /** What a rescue needs of the object around the member. */
 export interface RescueEnvironment {
@@ -40,7 +42,7 @@ interface Source {
  * leader may have acknowledged entries whose commit this member has not heard of.
  */
 export async function rescueSnapshot(env: RescueEnvironment): Promise<SnapshotReply> {
-  const hash = new Sha256();
+  const hash = sha256.create();
   try {
     const server = await confirmedServer(env);
     const source = server === null ? wholeLog(env, hash) : appliedState(server, hash);
@@ -60,13 +62,13 @@ function confirmedServer(env: RescueEnvironment): Promise<EtcdServer | null> {
   });
 }
 
-function appliedState({ environment, node }: EtcdServer, hash: Sha256): Source {
+function appliedState({ environment, node }: EtcdServer, hash: Hash): Source {
   const { machine, snapshot, file } = openSnapshotFile(environment, node, hash);
   return { file, isIntact: () => node.machine === machine, close: () => snapshot.close() };
 }
 
 /** Applies the rest of the log in memory, because a later leader may still replace it. */
-function wholeLog(env: RescueEnvironment, hash: Sha256): Source {
+function wholeLog(env: RescueEnvironment, hash: Hash): Source {
   const { disk } = env;
   const { lastIndex, commit } = disk.load();
   // The smallest budget, because the member's own machine may be in memory too.
@@ -107,11 +109,7 @@ function infoOf(
 }
 
 /** Reads the file as fast as its receiver. The hash at the end shows that it is complete. */
-function streamOf(
-  source: Source,
-  hash: Sha256,
-  env: RescueEnvironment,
-): ReadableStream<Uint8Array> {
+function streamOf(source: Source, hash: Hash, env: RescueEnvironment): ReadableStream<Uint8Array> {
   let pieces = 0;
   let isOver = false;
   const end = (): void => {

@@ -1,4 +1,5 @@
 import type { Message } from '@bufbuild/protobuf';
+import { sha256 } from '@noble/hashes/sha2.js';
 import type { Caller } from '../../api/caller.ts';
 import { EtcdError } from '../../api/error.ts';
 import type { Idempotency } from '../../api/gen/command_pb.ts';
@@ -8,7 +9,6 @@ import { setValue } from '../../api/protobuf/message_size.ts';
 import { KEY_CHARS_MAX } from '../../config/idempotency.ts';
 import { BinaryWriter } from '../../lib/binary.ts';
 import { crc32c } from '../../lib/crc32c.ts';
-import { Sha256 } from '../../lib/sha256.ts';
 import { DIGEST_BYTES } from './packed_log.ts';
 import { FINGERPRINT_BYTES } from './record.ts';
 
@@ -22,7 +22,6 @@ const SCRATCH_BYTES = 1_024;
  */
 export class IdempotencyDigests {
   readonly #bytesMax: number;
-  readonly #sha = new Sha256();
   #writer = new BinaryWriter(SCRATCH_BYTES);
 
   /** @param bytesMax of the record */
@@ -58,7 +57,7 @@ export class IdempotencyDigests {
   }
 
   #digest(length: number): Uint8Array {
-    const digest = this.#sha.update(this.#writer.written).digest(length);
+    const digest = sha256(this.#writer.written).slice(0, length);
     if (this.#writer.capacity > SCRATCH_BYTES) this.#writer = new BinaryWriter(SCRATCH_BYTES);
     else this.#writer.rewind(0);
     return digest;

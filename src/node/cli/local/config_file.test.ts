@@ -71,6 +71,9 @@ test.each([
   'snapshot-count: 0x1388',
   'snapshot-count: 011610',
   'snapshot-count: !!int 5000',
+  'snapshot-count: !own 5000',
+  'log-outputs: [\n  stderr\n]\nsnapshot-count: 5000',
+  '# first\n---\nsnapshot-count: 5000\n--- [',
   'Snapshot-Count: 5000',
   'snapshot-count: 1\nsnapshot-count: 5000',
   '%YAML 1.1\n---\nsnapshot-count: 5000\n...\n',
@@ -115,6 +118,7 @@ test('the variable names a file like the flag, also for npm start', () => {
 
 test.each([
   ['a: [', 'must be a YAML file'],
+  ['name: a\nb: c: d', 'at line 2, column 5)'],
   ['- a', 'must be a YAML file of "key: value" lines'],
   ['name: {a: b}', 'in which "name" has a plain value'],
   ['snapshot-count: 1.5', 'snapshot-count in'],

@@ -119,27 +119,37 @@ function parse(path: string): unknown {
     throw new Wanted(`a file that can be read (${systemCode(error) ?? messageOf(error)})`);
   }
   // Loaded on demand: few starts have a file, and the import takes longer than all other parsing.
-  const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
+  const yaml = createRequire(import.meta.url)('js-yaml') as typeof import('js-yaml');
+  // Every scalar but null stays as written, including `007`, whatever its tag says.
+  const anyTag = { matchByTagPrefix: true };
+  const schema = yaml.FAILSAFE_SCHEMA.withTags(
+    yaml.nullCoreTag,
+    yaml.mergeTag,
+    ...[yaml.strTag, yaml.seqTag, yaml.mapTag].map((tag) => ({ ...tag, ...anyTag, tagName: '' })),
+  );
+  // With `json`, the last of equal keys wins.
+  const load = (document: string) => yaml.loadAll(document, { schema, json: true })[0] ?? null;
+  const first = firstDocument(text);
   try {
-    // Every scalar stays as written, including `007`.
-    const [document] = yaml.parseAllDocuments(text, {
-      schema: 'failsafe',
-      merge: true,
-      uniqueKeys: false,
-    });
-    if (document === undefined) return null;
-    if (document.errors[0] !== undefined) throw document.errors[0];
-    yaml.visit(document, {
-      Scalar: (_, node) => {
-        const isNull = node.type === 'PLAIN' && /^(~|null|Null|NULL|)$/.test(node.source ?? '');
-        if (isNull && !node.tag?.endsWith(':str')) node.value = null;
-      },
-    });
-    return document.toJS();
+    try {
+      return load(first);
+    } catch {
+      // etcd accepts a closing bracket that stands below its key. The library wants it indented.
+      return load(first.replace(/^(?= *[\]}])/gm, ' '));
+    }
   } catch (error) {
-    const [reason = ''] = messageOf(error).split(':\n');
-    throw new Wanted(`a YAML file (${reason})`);
+    if (!(error instanceof yaml.YAMLException)) throw error;
+    const { reason, mark } = error;
+    const place = mark ? ` at line ${mark.line + 1}, column ${mark.column + 1}` : '';
+    throw new Wanted(`a YAML file (${reason}${place})`);
   }
+}
+
+/** etcd does not read the later documents, so their errors do not count. */
+function firstDocument(text: string): string {
+  const start = /^(?:(?:[ \t]*(?:#.*)?|%.*)\r?\n)*(?:---)?/.exec(text)?.[0].length ?? 0;
+  const length = text.slice(start).search(/\n(?:---|\.\.\.)(?!\S)/);
+  return length < 0 ? text : text.slice(0, start + length + 1);
 }
 
 function entriesOf(value: unknown): [key: string, value: unknown][] {

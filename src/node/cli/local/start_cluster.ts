@@ -1,7 +1,6 @@
 import { Console } from '../../common/console.ts';
 import { countBuffersAsObjects } from '../../common/external_memory.ts';
 import { StartError } from '../../common/start_error.ts';
-import { provideToBase64 } from '../../common/to_base64.ts';
 import { recoverMember } from '../../snapshot/recover_member.ts';
 import { planJoiningMember } from '../../supervisor/join_member.ts';
 import { LocalCluster } from '../../supervisor/local_cluster.ts';
@@ -22,7 +21,6 @@ export async function startCluster(
   }
   for (const note of options.notes) console.warning(note);
   countBuffersAsObjects();
-  provideToBase64();
   const open = () =>
     LocalCluster.open(options, console, async (directory, lock, tls) => {
       if ('size' in options) return planCluster(options, directory, console);
