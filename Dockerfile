@@ -6,7 +6,7 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 RUN npm ci --include=dev --no-audit --no-fund
 COPY . .
-RUN node src/package/build.mjs && node src/package/image.mjs /image
+RUN node src/build/build.mjs && node src/build/image.mjs /image
 
 # Only the built package and workerd, without the sources and the development tools.
 FROM node:24-bookworm-slim

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { LoadConnection } from './connection.ts';
 import { Latencies } from './latencies.ts';
 import { type LoadSpec, sharesOf } from './load.ts';

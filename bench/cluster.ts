@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { must } from '../src/lib/assert.ts';
 import { urlOf } from '../src/node/common/listen_url.ts';
 import { HOST, planPeerPorts, planPorts } from '../src/node/supervisor/ports.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { type BenchMember, findFirstPort, leaderFirst, type System } from './system.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { must } from '../src/lib/assert.ts';
 import { urlOf } from '../src/node/common/listen_url.ts';
 import { HOST } from '../src/node/supervisor/ports.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { findFirstPort, leaderFirst, type System } from './system.ts';
 
 interface Address {

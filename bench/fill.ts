@@ -1,4 +1,4 @@
-import { assert } from '../src/lib/assert.ts';
+import { assert } from '../src/shared/lib/assert.ts';
 import type { LoadSpec } from './load.ts';
 import { encodedKey, encodedValue } from './requests.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import WebSocket from 'ws';
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { startCluster } from './cluster.ts';
 import { Latencies } from './latencies.ts';
 import { encodedKey } from './requests.ts';

@@ -1,4 +1,4 @@
-import { assert } from '../src/lib/assert.ts';
+import { assert } from '../src/shared/lib/assert.ts';
 
 /**
  * Buckets per octave: a bucket is at most 1/64 wide, so a percentile is accurate to 1.6 percent.

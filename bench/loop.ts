@@ -1,4 +1,4 @@
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import type { Latencies } from './latencies.ts';
 
 /** The counters that the connections of a run share. */

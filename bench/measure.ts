@@ -1,4 +1,4 @@
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { cpuGrowth, readCpuSeconds } from './cpu.ts';
 import { fill } from './fill.ts';
 import { Latencies } from './latencies.ts';

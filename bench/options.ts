@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
-import { messageOf } from '../src/lib/error.ts';
-import { nearest } from '../src/lib/flags.ts';
+import { messageOf } from '../src/shared/lib/error.ts';
+import { nearest } from '../src/shared/lib/flags.ts';
 
 /** The kinds of request: a put, a linearizable get, or a serializable get. */
 export const kinds = ['put', 'get', 'ser'] as const;
@@ -167,7 +167,7 @@ npm run bench -- --cold [--against DIR]  sends lone requests to deployments of o
                                          latency and their bill; it takes five minutes
 
 npm run bench -- --regions [flags]    measures clients in six continents and members in one or
-                                      three, at the distances of src/node/conditions, and prints
+                                      three, at the distances of src/cli/conditions, and prints
                                       median and 99th percentile as markdown; --seconds 60 gives
                                       each continent at least a hundred requests
 

@@ -1,4 +1,4 @@
-import { intBetween, seededPrng } from '../src/lib/prng.ts';
+import { intBetween, seededPrng } from '../src/shared/lib/prng.ts';
 import type { LoadSpec } from './load.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { assert } from '../src/lib/assert.ts';
+import { assert } from '../src/shared/lib/assert.ts';
 
 const headEnd = Buffer.from('\r\n\r\n');
 

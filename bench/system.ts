@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../src/lib/assert.ts';
 import { portIsFree } from '../src/node/supervisor/ports.ts';
 import { type Probe, probeMember } from '../src/node/supervisor/probe.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { dial } from './dial.ts';
 
 const readyWithinMs = 60_000;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 import { Latencies } from './latencies.ts';
 import { type LoadGenerator, type LoadResult, type Share, sharesOf } from './load.ts';
 import { pathBelow, prepareRequests } from './requests.ts';

@@ -1,14 +1,14 @@
 /**
  * edgetcd as a library for Workers. `export { EtcdMember, default } from 'edgetcd'` is a whole
  * Worker; `createGateway` serves the cluster from a Worker of one's own. The published types are in
- * package/index.d.ts.
+ * build/index.d.ts.
  */
 export {
   type BindingOptions,
   createGateway,
   type Gateway,
   type GatewayOptions,
-} from './gateway/app.ts';
-export type { ClusterTarget } from './gateway/clusters/cluster_router.ts';
-export type { GatewayEnv as Env, MemberNamespace } from './gateway/gateway_config.ts';
+} from './server/gateway/app.ts';
+export type { ClusterTarget } from './server/gateway/clusters/cluster_router.ts';
+export type { GatewayEnv as Env, MemberNamespace } from './server/gateway/gateway_config.ts';
 export { default, EtcdMember } from './worker.ts';

@@ -1,5 +1,5 @@
-import { createGateway } from './gateway/app.ts';
+import { createGateway } from './server/gateway/app.ts';
 
-export { EtcdMember } from './member/server/durable_object.ts';
+export { EtcdMember } from './server/member/server/durable_object.ts';
 
 export default createGateway();

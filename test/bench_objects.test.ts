@@ -7,10 +7,10 @@ import { renderObjects } from '../bench/objects/objects_table.ts';
 import { type Call, Population } from '../bench/objects/population.ts';
 import { WatchFrames } from '../bench/objects/transport.ts';
 import { readOptions, UsageError } from '../bench/options.ts';
-import { encodeBinary } from '../src/client/binary.ts';
-import { responseSchema } from '../src/client/schema.ts';
-import { must } from '../src/lib/assert.ts';
-import { textOf } from '../src/lib/bytes.ts';
+import { encodeBinary } from '../src/client/transport/binary.ts';
+import { responseSchema } from '../src/client/transport/schema.ts';
+import { must } from '../src/shared/lib/assert.ts';
+import { textOf } from '../src/shared/lib/bytes.ts';
 
 describe('the population of objects', () => {
   interface Txn {

@@ -23,7 +23,7 @@ async function bundle(define: Record<string, string>) {
 it('the build omits the v2 API if EDGETCD_V2 is false', async () => {
   const whole = await bundle({});
   const without = await bundle({ EDGETCD_V2: 'false' });
-  const ofV2 = /src\/v2\/(gateway|server)\//;
+  const ofV2 = /src\/server\/v2\/(gateway|server)\//;
   expect(whole.files.filter((path) => ofV2.test(path)).length).toBeGreaterThan(10);
   expect(without.files.filter((path) => ofV2.test(path))).toEqual([]);
   expect(without.bytes).toBeLessThan(whole.bytes - 30_000);

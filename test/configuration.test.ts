@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { memberConfig, SettingsError } from '../src/member/config/member_config.ts';
-import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/member/config/unsupported_vars.ts';
+import { memberConfig, SettingsError } from '../src/server/member/config/member_config.ts';
+import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/server/member/config/unsupported_vars.ts';
 
 /** docs/reference/configuration.md describes every variable correctly. */
 
@@ -31,8 +31,8 @@ function byVariable(rows: readonly (readonly string[])[]): string[][] {
 /** The variables in the interfaces of the code. */
 function declared(): string[] {
   const folders = [
-    ...['src/member/config', 'src/member/auth'],
-    ...['src/gateway', 'src/gateway/clusters'],
+    ...['src/server/member/config', 'src/server/member/auth'],
+    ...['src/server/gateway', 'src/server/gateway/clusters'],
   ];
   const sources = folders.flatMap((folder) =>
     readdirSync(join(root, folder))

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 
-const script = join(import.meta.dirname, '..', 'src', 'console', 'build.mjs');
+const script = join(import.meta.dirname, '..', 'src', 'build', 'build_console.mjs');
 
 it('the console shows its first screen after at most 73 kB', () => {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-console-'));

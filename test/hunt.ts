@@ -11,9 +11,11 @@ const root = new URL('..', import.meta.url).pathname;
 const minutes = Number(process.argv[2] ?? 10);
 if (!(minutes > 0)) throw new Error(`not a number of minutes: ${process.argv[2]}`);
 
-const files = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
-  .filter((name) => name.endsWith('.test.ts'))
-  .map((name) => join('src', name))
+const files = ['src', 'test/integration']
+  .flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true }).map((name) => `${folder}/${name}`),
+  )
+  .filter((path) => path.endsWith('.test.ts'))
   .filter((path) => readFileSync(join(root, path), 'utf8').includes('fc.assert'));
 
 async function round(seed: number): Promise<number> {

@@ -25,7 +25,15 @@ describe('docs/internals/development.md', () => {
   });
 
   it('defines every cited code', () => {
-    const codes = new Set(['src/raft', 'src/watch', 'test/sim'].flatMap(cited));
+    const codes = new Set(
+      [
+        'src/server/raft',
+        'src/server/watch',
+        'test/sim',
+        'test/support/raft',
+        'test/support/watch',
+      ].flatMap(cited),
+    );
     expect(codes.size).toBeGreaterThan(0);
     expect([...codes].filter((code) => !defined.includes(code)).sort()).toEqual([]);
   });

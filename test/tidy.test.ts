@@ -3,7 +3,7 @@ import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
-import { must } from '../src/lib/assert.ts';
+import { must } from '../src/shared/lib/assert.ts';
 
 /** The project's own rules, which no linter checks. A failure lists every violation. */
 
@@ -11,6 +11,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const columnsMax = 100;
 const functionLinesMax = 60;
 const fileLinesMax = 600;
+const folderFilesMax = 32;
 
 /**
  * The allowed imports of each layer of src, as in docs/ARCHITECTURE.md: dependencies only point
@@ -33,27 +34,29 @@ const parts = [
   ...['member/lease', 'member/maintenance', 'member/membership', 'member/platform'],
   ...['member/raft_node', 'member/read_lease'],
 ];
+/** These folders of src/cli are layers of their own, below the commands. */
+const besideCommands = ['cli/conditions', 'cli/init', 'cli/snapshot'];
 const member = { types: [...parts, 'raft', 'state', 'storage', 'transport', 'watch'] };
 const layers: Readonly<Record<string, Layer>> = {
   index: { values: ['gateway', 'worker'] },
-  package: {
-    values: ['console', 'index', 'node/tools', 'testing'],
-    packages: [node, 'cloudflare:workers'],
-  },
+  build: { values: ['index', 'node/tools', 'testing'], packages: [node, 'cloudflare:workers'] },
   worker: { values: ['gateway', 'member/server'], packages: ['cloudflare:workers'] },
   'node/bootstrap': { values: ['node/run_program', 'node/toolchain'], packages: [node] },
   'node/worker_bundle': { values: [] },
   'node/run_program': { values: [], packages: [node] },
-  'node/cli': {
+  cli: {
     // The commands read their configuration with the code of the members and the gateway.
-    values: ['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
+    values: [
+      ...['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
+      ...besideCommands,
+    ],
     packages: [node, 'ws'],
   },
-  'node/conditions': { values: ['api', 'config'], types: ['gateway', 'worker'] },
-  'node/init': { values: ['config', 'node/common'], packages: [node, 'jsonc-parser', 'smol-toml'] },
+  'cli/conditions': { values: ['api', 'config'], types: ['gateway', 'worker'] },
+  'cli/init': { values: ['config', 'node/common'], packages: [node, 'jsonc-parser', 'smol-toml'] },
   'node/tools': { values: ['node/toolchain'], packages: [node] },
   'node/toolchain': { values: [], packages: [node] },
-  'node/snapshot': {
+  'cli/snapshot': {
     values: ['api', 'config', 'node/backend', 'node/bbolt', 'node/common', 'node/supervisor'],
     packages: [node],
   },
@@ -62,7 +65,7 @@ const layers: Readonly<Record<string, Layer>> = {
       ...['api', 'config', 'gateway', 'member/bootstrap', 'metrics'],
       ...['node/common', 'node/console', 'node/front', 'node/supervisor', 'node/tls'],
     ],
-    types: ['node/cli'],
+    types: ['cli'],
     packages: [node],
   },
   'node/supervisor': {
@@ -71,7 +74,7 @@ const layers: Readonly<Record<string, Layer>> = {
       ...['node/common', 'node/console', 'node/front', 'node/grpc'],
       ...['node/tls', 'node/tools', 'node/worker_bundle'],
     ],
-    types: ['node/cli'],
+    types: ['cli'],
     packages: [node, 'esbuild'],
   },
   'node/front': {
@@ -100,7 +103,7 @@ const layers: Readonly<Record<string, Layer>> = {
   browse: { values: ['api', 'client', 'config', 'metrics'], packages: ['js-yaml'] },
   client: { values: ['api'] },
   // The app brings the client.
-  adapters: { values: ['api', 'config'], types: ['client'] },
+  'client/adapters': { values: ['api', 'config'], types: ['client'] },
   // The build adds the Worker.
   testing: { values: ['client'], types: ['api', 'storage'] },
   gateway: {
@@ -212,15 +215,15 @@ const divided = ['member', 'node', 'v2'];
 const timedLayers = [
   'member',
   'node',
+  'cli',
   'browse',
   'console',
   'client',
-  'adapters',
   'testing',
   'gateway',
   'v2/gateway',
 ];
-const timedFile = /^src\/lib\/(clock|timer)[\w.-]*$/;
+const timedFile = /^src\/shared\/lib\/(clock|timer)[\w.-]*$/;
 const clocks = ['Date.now', 'Math.random', 'performance.now', 'crypto.getRandomValues'];
 const timers = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'];
 
@@ -228,7 +231,7 @@ const timers = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'];
 const foreign = new Set(['node_modules', '.git', '.wrangler', '.build', 'dist']);
 /** Data directories of clusters and members. */
 const dataDirectory = /^\.edgetcd/;
-const generated = /^src\/api\/gen\//;
+const generated = /^src\/shared\/api\/gen\//;
 const self = 'test/tidy.test.ts';
 
 function walk(directory: string): string[] {
@@ -244,12 +247,7 @@ const files = walk('.');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const isCode = (path: string): boolean =>
   /(?<!\.d)\.(tsx?|mjs)$/.test(path) && !generated.test(path);
-/**
- * Tests, and their shared code, which may also be beside the product's code. `src/testing` is part
- * of the product.
- */
-const isTest = (path: string): boolean =>
-  /\.test\.ts$|\.test-util\.ts$|(?<!^src)\/testing\/|\/fake_\w+\.ts$/.test(path);
+const isTest = (path: string): boolean => path.endsWith('.test.ts');
 const code = files.filter((path) => isCode(path) && /^(src|test|bench|examples)\//.test(path));
 /** The product's code: src without its tests. */
 const product = code.filter((path) => path.startsWith('src/') && !isTest(path));
@@ -335,6 +333,12 @@ describe('sizes', () => {
       .map((path) => [path, read(path).trimEnd().split('\n').length] as const)
       .filter(([, lines]) => lines > fileLinesMax);
     expect(found).toEqual([]);
+  });
+
+  it(`keeps folders within ${folderFilesMax} source files`, () => {
+    const folders = product.map((path) => posix.dirname(path));
+    const count = (folder: string) => folders.filter((each) => each === folder).length;
+    expect([...new Set(folders)].filter((folder) => count(folder) > folderFilesMax)).toEqual([]);
   });
 });
 
@@ -424,8 +428,10 @@ function cycles(paths: readonly string[]): string[][] {
 }
 
 function layerOf(path: string): string {
-  const [, name = '', room = ''] = path.replace(/\.(tsx?|mjs)$/, '').split('/');
-  return divided.includes(name) ? `${name}/${room}` : name;
+  const inGroup = path.replace(/^src\/(server\/|shared\/)?|\.(tsx?|mjs)$/g, '');
+  const [name = '', folder = ''] = inGroup.split('/');
+  const inner = `${name}/${folder}`;
+  return divided.includes(name) || inner in layers ? inner : name;
 }
 
 /** Whether the layer is one of the folders, or in one of them. */
@@ -493,7 +499,8 @@ describe('determinism', () => {
 
   it('sets the timers of an object in one place, which can tell whether they hold the clock', () => {
     const inObject = product.filter(
-      (path) => /^src\/(member|transport|v2\/server)\//.test(path) && !path.endsWith('/timers.ts'),
+      (path) =>
+        /^src\/server\/(member|transport|v2\/server)\//.test(path) && !path.endsWith('/timers.ts'),
     );
     const timer =
       /\b(set(Timeout|Interval|Immediate)|AbortSignal\.timeout|scheduler\.wait)\(|lib\/timers/;

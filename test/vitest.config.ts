@@ -2,19 +2,19 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, parseCLI, type TestSpecification } from 'vitest/node';
-import { ALL_CASES } from '../src/lib/cases.test-util.ts';
+import { ALL_CASES } from './support/cases.ts';
 
 const root = new URL('..', import.meta.url).pathname;
-const setupFiles = ['test/property_seed.ts', 'test/restore_globals.ts'];
+const setupFiles = ['test/support/property_seed.ts', 'test/support/restore_globals.ts'];
 export const shared = { root, testTimeout: 60_000, setupFiles };
 
 const IN_NODE =
-  /^(src\/.*|test\/((self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
+  /^(src\/.*|test\/((integration|self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
 /** These files run the compiler or a build in another process, and check what is published. */
 const BUILDS = /^(src\/(client|testing)\/package|test\/(console_)?build)\.test\.ts$/;
 /** These files run whole clusters for hours of their clock, and take ten seconds each. */
 const LONG =
-  /^src\/testing\/(cluster|deadlines|full_store|lease_checkpoints|move|named_clusters|replicas)\./;
+  /\/(testing\/cluster|integration\/(deadlines|full_store|lease_checkpoints|move|named_clusters|replicas))\./;
 /** restore_globals.ts undoes spies, stubs and fake timers, but it cannot undo these. */
 const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files mostly wait for real timers, during which other files can use the CPU. */

@@ -3,25 +3,25 @@ import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { WebSocketServer } from 'ws';
-import {
-  type WatchCreateRequest,
-  WatchRequestSchema,
-  WatchResponseSchema,
-} from '../src/api/gen/rpc_pb.ts';
-import { decodeJson, encodeJson } from '../src/api/json/json.ts';
 import { Etcd } from '../src/client/index.ts';
-import { limits } from '../src/config.ts';
-import { utf8 } from '../src/lib/bytes.ts';
-import { ALL_CASES } from '../src/lib/cases.test-util.ts';
 import { FixedEndpoints } from '../src/node/front/endpoints.ts';
 import { HttpServer } from '../src/node/front/http_server.ts';
 import { Port } from '../src/node/front/port.ts';
 import { SessionPool } from '../src/node/front/session_pool.ts';
 import { GrpcProxy } from '../src/node/grpc/grpc_proxy.ts';
 import { HOST } from '../src/node/supervisor/ports.ts';
-import { NamedClusterSite } from '../src/testing/named_clusters.test-util.ts';
+import {
+  type WatchCreateRequest,
+  WatchRequestSchema,
+  WatchResponseSchema,
+} from '../src/shared/api/gen/rpc_pb.ts';
+import { decodeJson, encodeJson } from '../src/shared/api/json/json.ts';
+import { limits } from '../src/shared/config.ts';
+import { utf8 } from '../src/shared/lib/bytes.ts';
 import type { SocketEnd } from '../src/testing/platform/web_socket.ts';
-import { quietWatches, watches } from './client/watch_suite.ts';
+import { ALL_CASES } from './support/cases.ts';
+import { quietWatches, watches } from './support/client/watch_suite.ts';
+import { NamedClusterSite } from './support/testing/named_clusters.ts';
 import type { Target } from './system/doors/door.ts';
 import { watchByGrpc } from './system/doors/grpc.ts';
 

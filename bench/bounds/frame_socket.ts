@@ -1,5 +1,5 @@
 import WebSocket from 'ws';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import type { Tally } from '../loop.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { grpcProxyLimits } from '../../src/config/bridge.ts';
-import { assert } from '../../src/lib/assert.ts';
-import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
+import { grpcProxyLimits } from '../../src/shared/config/node/bridge.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { cpuGrowth, readCpuSeconds } from '../cpu.ts';
 import { Latencies } from '../latencies.ts';
 import { sharesOf } from '../load.ts';

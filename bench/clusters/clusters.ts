@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { type OwnSystem, startCluster } from '../cluster.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { ClustersOptions } from '../options.ts';

@@ -2,8 +2,8 @@ import { copyFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { must } from '../../src/lib/assert.ts';
 import { DATABASES } from '../../src/node/supervisor/data_directory.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { Client } from '../scale/http.ts';
 import type { Row } from '../table.ts';
 import type { ClustersBench } from './clusters.ts';

@@ -1,4 +1,4 @@
-import { costBeyondIncluded, costOf, KINDS, type Usage } from '../../src/metrics/usage.ts';
+import { costBeyondIncluded, costOf, KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import type { Row } from '../table.ts';
 import type { ClustersBench } from './clusters.ts';
 import { type ClusterUsage, measureUse, usageBy } from './use.ts';

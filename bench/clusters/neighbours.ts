@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../src/lib/assert.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import {
@@ -11,6 +10,7 @@ import {
   memberUrl,
 } from '../../src/node/supervisor/worker_bindings.ts';
 import { startWorkerd } from '../../src/node/supervisor/workerd.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { Latencies } from '../latencies.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { ClustersOptions } from '../options.ts';

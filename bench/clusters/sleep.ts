@@ -1,6 +1,6 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 
 const pollMs = 1_000;
 /** The runtime evicts an object after ten idle seconds. Before that, its member falls asleep. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import WebSocket from 'ws';
-import { prices } from '../../src/config/prices.ts';
-import { assert } from '../../src/lib/assert.ts';
-import { KINDS, type Usage } from '../../src/metrics/usage.ts';
+import { prices } from '../../src/shared/config/prices.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
+import { KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import { Client } from '../scale/http.ts';
 import type { ClustersBench } from './clusters.ts';
 import { clusterPath, readBack, writeFirst } from './named_cluster.ts';

@@ -1,4 +1,4 @@
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Latencies } from '../latencies.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import type { Row } from '../table.ts';

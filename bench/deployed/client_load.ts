@@ -1,7 +1,7 @@
+import { fetchWith } from '../../src/cli/http_fetch.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
-import { fetchWith } from '../../src/node/cli/http_fetch.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Latencies } from '../latencies.ts';
 import { type LoadGenerator, sharesOf } from '../load.ts';
 import { encodedKey } from '../requests.ts';

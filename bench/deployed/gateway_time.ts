@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
-import { fetchWith } from '../../src/node/cli/http_fetch.ts';
+import { fetchWith } from '../../src/cli/http_fetch.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';

@@ -1,5 +1,5 @@
-import type { MemberRpc } from '../../src/api/call.ts';
 import { createGateway } from '../../src/index.ts';
+import type { MemberRpc } from '../../src/shared/api/call.ts';
 
 const reply = { status: 200, body: '{}', leader: 'm1', retry: false };
 const member = { call: async () => reply } as unknown as MemberRpc;

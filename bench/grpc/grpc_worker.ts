@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create, toBinary } from '@bufbuild/protobuf';
-import { PutRequestSchema } from '../../src/api/gen/rpc_pb.ts';
-import { must } from '../../src/lib/assert.ts';
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
+import { PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Latencies } from '../latencies.ts';
 import { type LoadSpec, sharesOf } from '../load.ts';
 import { PreparedLoop, type Tally } from '../loop.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { encodedKey, encodedValue } from '../requests.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import { type Row, renderRows } from '../table.ts';

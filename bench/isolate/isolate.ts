@@ -1,4 +1,4 @@
-import { assert, must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { IsolateOptions } from '../options.ts';
 import { Tally } from '../scale/tally.ts';

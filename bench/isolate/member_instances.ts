@@ -1,4 +1,4 @@
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import type { MemberName } from './shared_isolate.ts';
 
 /** When the current instance of the member started, in seconds since 1970. */

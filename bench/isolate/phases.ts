@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd } from '../../src/client/index.ts';
-import { assert, must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { IsolateOptions } from '../options.ts';
 import { encodedKey, encodedValue } from '../requests.ts';

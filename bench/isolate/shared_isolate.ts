@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert } from '../../src/lib/assert.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { describeExit, startWorkerd } from '../../src/node/supervisor/workerd.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { findFirstPort } from '../system.ts';
 import { Inspector } from './inspector.ts';
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert, must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { Latencies } from '../latencies.ts';
 import { sharesOf } from '../load.ts';
 import { Tally } from '../scale/tally.ts';

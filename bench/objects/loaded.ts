@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { Client } from '../scale/http.ts';
 import type { System } from '../system.ts';
 import type { ObjectsResult } from './load_run.ts';

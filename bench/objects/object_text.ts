@@ -1,5 +1,5 @@
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 
 /** The length of the text from which all values are cut: 2^20 places to start. */
 const textBytes = 2 ** 20;

@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { type ObjectsSpec, runObjects } from './load_run.ts';
 import { Population } from './population.ts';
 

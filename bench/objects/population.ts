@@ -1,7 +1,7 @@
-import type { Fields, Methods } from '../../src/client/schema.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
+import type { Fields, Methods } from '../../src/client/transport/schema.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { ObjectText } from './object_text.ts';
 
 /** The requests that an API server sends to etcd. */

@@ -1,7 +1,7 @@
-import { decodeBinary, encodeBinary } from '../../src/client/binary.ts';
-import { encodeJson } from '../../src/client/json.ts';
-import { type Methods, requestSchema, responseSchema } from '../../src/client/schema.ts';
-import { must } from '../../src/lib/assert.ts';
+import { decodeBinary, encodeBinary } from '../../src/client/transport/binary.ts';
+import { encodeJson } from '../../src/client/transport/json.ts';
+import { type Methods, requestSchema, responseSchema } from '../../src/client/transport/schema.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { LoadConnection } from '../connection.ts';
 import { GrpcConnection } from '../grpc/grpc_connection.ts';
 import { type GrpcRequest, GrpcSocket, prefixed, requestHeaders } from '../grpc/grpc_socket.ts';

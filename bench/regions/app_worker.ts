@@ -1,7 +1,7 @@
+import { withConditions } from '../../src/cli/conditions/with_conditions.ts';
 import { Etcd, type EtcdOptions, type View } from '../../src/client/index.ts';
-import { usageLimits } from '../../src/config/prices.ts';
 import { createGateway, type Env, type Gateway, EtcdMember as Member } from '../../src/index.ts';
-import { withConditions } from '../../src/node/conditions/with_conditions.ts';
+import { usageLimits } from '../../src/shared/config/prices.ts';
 
 /** Reads for the app to make, each by a client of its own, as each request of an app would. */
 export interface Reads {

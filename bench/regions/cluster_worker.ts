@@ -1,4 +1,4 @@
-import { withConditions } from '../../src/node/conditions/with_conditions.ts';
+import { withConditions } from '../../src/cli/conditions/with_conditions.ts';
 import * as worker from '../../src/worker.ts';
 
 const { default: gateway, EtcdMember } = withConditions(worker);

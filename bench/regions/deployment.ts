@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { HOST_LOCATIONS, type HostLocation } from '../../src/api/placement/location.ts';
-import { PLACES, type Place, roundTripMs } from '../../src/api/placement/round_trips.ts';
-import { type Conditions, readConditions } from '../../src/node/conditions/conditions.ts';
+import { type Conditions, readConditions } from '../../src/cli/conditions/conditions.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { startWorkerd } from '../../src/node/supervisor/workerd.ts';
+import { HOST_LOCATIONS, type HostLocation } from '../../src/shared/api/placement/location.ts';
+import { PLACES, type Place, roundTripMs } from '../../src/shared/api/placement/round_trips.ts';
 import { findFirstPort } from '../system.ts';
 
 /** Where the objects of a deployment are. The first one leads. */

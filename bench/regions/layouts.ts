@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Continent } from '../../src/api/placement/round_trips.ts';
+import type { Continent } from '../../src/shared/api/placement/round_trips.ts';
 import { LoadConnection } from '../connection.ts';
 import { Latencies } from '../latencies.ts';
 import { PreparedLoop, type Tally } from '../loop.ts';

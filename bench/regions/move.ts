@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { nearestLocation, roundTripMs } from '../../src/api/placement/round_trips.ts';
-import { readConditions } from '../../src/node/conditions/conditions.ts';
+import { readConditions } from '../../src/cli/conditions/conditions.ts';
+import { nearestLocation, roundTripMs } from '../../src/shared/api/placement/round_trips.ts';
 import { type Layout, startDeployment } from './deployment.ts';
 import { continents, measure, slowdown } from './layouts.ts';
 

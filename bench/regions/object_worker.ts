@@ -1,5 +1,5 @@
 import { DurableObject } from 'cloudflare:workers';
-import { withConditions } from '../../src/node/conditions/with_conditions.ts';
+import { withConditions } from '../../src/cli/conditions/with_conditions.ts';
 
 /**
  * The simplest alternative to a cluster: one Durable Object that keeps its keys in SQLite. It takes

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { billing, prices } from '../../src/config/prices.ts';
-import { seededPrng } from '../../src/lib/prng.ts';
+import { billing, prices } from '../../src/shared/config/prices.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { App, FLAG_COUNT, FLAGS, markdown } from './app.ts';
 import { continents } from './layouts.ts';
 

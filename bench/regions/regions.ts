@@ -21,7 +21,10 @@ const measures: Readonly<Record<RegionPart, Measure>> = {
   watchers: measureWatchers,
 };
 
-/** Measures at the distances of src/api/placement/round_trips.ts. @returns tables, as markdown */
+/**
+ * Measures at the distances of src/shared/api/placement/round_trips.ts. @returns tables, as
+ * markdown
+ */
 export async function measureRegions(
   parts: readonly RegionPart[],
   ...args: Parameters<Measure>

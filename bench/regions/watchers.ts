@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HOST_LOCATIONS } from '../../src/api/placement/location.ts';
-import { readCost } from '../../src/browse/cost.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { billing, prices } from '../../src/config/prices.ts';
-import { poolLimits } from '../../src/config/replica_pool.ts';
-import { replicaLimits } from '../../src/config/replicas.ts';
+import { HOST_LOCATIONS } from '../../src/shared/api/placement/location.ts';
+import { readCost } from '../../src/shared/browse/cost.ts';
+import { billing, prices } from '../../src/shared/config/prices.ts';
+import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
+import { replicaLimits } from '../../src/shared/config/reads/replicas.ts';
 import { type Layout, startDeployment } from './deployment.ts';
 import { type Audience, BENCH_PATH, KEY, type Tally } from './watchers_tally.ts';
 

@@ -1,4 +1,4 @@
-import { replicaOf } from '../../src/api/placement/replicas.ts';
+import { replicaOf } from '../../src/shared/api/placement/replicas.ts';
 import * as worker from '../../src/worker.ts';
 import { type Audience, BENCH_PATH, KEY, noTally } from './watchers_tally.ts';
 

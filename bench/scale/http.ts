@@ -1,5 +1,5 @@
 import { Agent, request } from 'node:http';
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 
 type Json = Record<string, unknown>;
 

@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { startCluster } from '../cluster.ts';
 import type { Kind } from '../options.ts';
 import { encodedKey, encodedValue } from '../requests.ts';

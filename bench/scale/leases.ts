@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert, must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { type Finding, memoryFindings } from './finding.ts';
 import { Client, inParallel } from './http.ts';
 import { readMemory } from './memory.ts';

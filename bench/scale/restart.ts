@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert, must } from '../../src/lib/assert.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { encodedKey } from '../requests.ts';
 import type { BenchMember } from '../system.ts';
 import type { Finding } from './finding.ts';

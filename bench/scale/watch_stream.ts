@@ -1,5 +1,5 @@
 import { type ClientRequest, request } from 'node:http';
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 
 /** The texts by which the client counts the frames of a watch. */
 const CREATED = '"created":true';

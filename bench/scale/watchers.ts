@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { encodedKey } from '../requests.ts';
 import { type Finding, memoryFindings } from './finding.ts';
 import { Client, inParallel } from './http.ts';

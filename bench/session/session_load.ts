@@ -1,10 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { methodNumber, SESSION_PATH, SESSION_VERSION } from '../../src/api/session/methods.ts';
-import { encodeBinary } from '../../src/client/binary.ts';
-import { requestSchema } from '../../src/client/schema.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
+import { encodeBinary } from '../../src/client/transport/binary.ts';
+import { requestSchema } from '../../src/client/transport/schema.ts';
+import {
+  methodNumber,
+  SESSION_PATH,
+  SESSION_VERSION,
+} from '../../src/shared/api/session/methods.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Latencies } from '../latencies.ts';
 import type { LoadResult, LoadSpec } from '../load.ts';
 import type { Kind } from '../options.ts';

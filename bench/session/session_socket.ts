@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import WebSocket from 'ws';
-import { Action, ClientFrameWriter } from '../../src/api/session/request.ts';
-import { decodeServerFrame } from '../../src/api/session/response.ts';
-import { must } from '../../src/lib/assert.ts';
+import { Action, ClientFrameWriter } from '../../src/shared/api/session/request.ts';
+import { decodeServerFrame } from '../../src/shared/api/session/response.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { UNVERIFIED } from '../dial.ts';
 import type { Latencies } from '../latencies.ts';
 

@@ -1,8 +1,8 @@
-import type { Calls } from './calls.ts';
 import type { Bytes, EncodedRange, KeyRange } from './key_space.ts';
 import { KeySpace } from './key_space.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
+import type { Calls } from './transport/calls.ts';
 
 /** The operations that a permission allows. */
 export type PermissionKind = 'Read' | 'Write' | 'Readwrite';

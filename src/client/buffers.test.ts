@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { textOf } from '../lib/bytes.ts';
+import { textOf } from '../shared/lib/bytes.ts';
 import { Etcd } from './index.ts';
 
 /** A client that records its requests. Each gets etcd's response to a put. */

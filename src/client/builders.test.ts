@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { header, Servers } from './fake_servers.ts';
+import { header, Servers } from '../../test/support/client/fake_servers.ts';
 import type { Etcd } from './index.ts';
 import { type EncodedRange, KeySpace, narrowed } from './key_space.ts';
 

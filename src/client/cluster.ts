@@ -1,7 +1,7 @@
-import type { Member } from '../api/gen/messages.ts';
-import type { Calls } from './calls.ts';
+import type { Member } from '../shared/api/gen/messages.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
+import type { Calls } from './transport/calls.ts';
 
 /** The membership of the cluster. */
 export class Cluster {

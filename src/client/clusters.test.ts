@@ -1,7 +1,14 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { failure, header, type Serve, Servers, stopped, well } from './fake_servers.ts';
+import {
+  failure,
+  header,
+  type Serve,
+  Servers,
+  stopped,
+  well,
+} from '../../test/support/client/fake_servers.ts';
 import { Cluster, Code, Etcd, type NamedCluster, type SocketLike } from './index.ts';
 
 describe('a client of a named cluster', () => {

@@ -1,9 +1,9 @@
-import { encodeBase64 } from '../api/base64.ts';
-import { nameProblem } from '../api/clusters/definition.ts';
-import { clusterUrl } from '../api/clusters/url.ts';
+import { encodeBase64 } from '../shared/api/base64.ts';
+import { nameProblem } from '../shared/api/clusters/definition.ts';
+import { clusterUrl } from '../shared/api/clusters/url.ts';
 import { type PermissionKind, type PermissionScope, permissionOf } from './auth.ts';
-import type { Calls } from './calls.ts';
 import type { CallOptions } from './options.ts';
+import type { Calls } from './transport/calls.ts';
 
 /** The limits of one named cluster. Without a value those of the deployment apply. */
 export interface ClusterLimits {

@@ -1,15 +1,15 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyMessage } from '../api/arbitrary.test-util.ts';
-import { decodeJson as decodeAny, encodeJson as encodeAny } from '../api/json/json.ts';
-import { METHODS } from '../api/methods.ts';
-import { methodPath, SESSION_METHODS } from '../api/session/methods.ts';
-import { MalformedFrame } from '../api/session/wire.ts';
-import { cases } from '../lib/cases.test-util.ts';
-import { decodeBinary, encodeBinary } from './binary.ts';
-import { encodeJson, fromJson } from './json.ts';
-import { methodNumber, requestSchema, responseSchema } from './schema.ts';
+import { anyMessage } from '../../test/support/api/arbitrary.ts';
+import { cases } from '../../test/support/cases.ts';
+import { decodeJson as decodeAny, encodeJson as encodeAny } from '../shared/api/json/json.ts';
+import { METHODS } from '../shared/api/methods.ts';
+import { methodPath, SESSION_METHODS } from '../shared/api/session/methods.ts';
+import { MalformedFrame } from '../shared/api/session/wire.ts';
+import { decodeBinary, encodeBinary } from './transport/binary.ts';
+import { encodeJson, fromJson } from './transport/json.ts';
+import { methodNumber, requestSchema, responseSchema } from './transport/schema.ts';
 
 const methods = SESSION_METHODS.flatMap((_, number) => {
   const path = methodPath(number);

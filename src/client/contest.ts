@@ -1,6 +1,5 @@
-import type { KeyValue } from '../api/gen/messages.ts';
-import { concatBytes, textOf, utf8 } from '../lib/bytes.ts';
-import { Calls } from './calls.ts';
+import type { KeyValue } from '../shared/api/gen/messages.ts';
+import { concatBytes, textOf, utf8 } from '../shared/lib/bytes.ts';
 import {
   Code,
   EtcdError,
@@ -12,6 +11,7 @@ import { endOfPrefix, type KeySpace } from './key_space.ts';
 import { Lease } from './lease.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
+import { Calls } from './transport/calls.ts';
 
 /** After this long in a queue, the client checks once that the queue can move. */
 const SUSPICIOUS_MS = 1_000;

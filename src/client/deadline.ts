@@ -1,13 +1,18 @@
-import { Code } from '../api/client_errors.ts';
-import { DEADLINE_REQUIRED, LEASE_PROVIDED } from '../api/deadline.ts';
-import type { PutRequest, RequestOp, TxnRequest, UnaryMethods } from '../api/gen/messages.ts';
-import { keyOfLease } from '../api/idempotency.ts';
-import type { Calls } from './calls.ts';
-import type { Init, UnaryPath } from './channel.ts';
+import { DEADLINE_REQUIRED, LEASE_PROVIDED } from '../shared/api/deadline.ts';
+import { Code } from '../shared/api/errors/client_errors.ts';
+import type {
+  PutRequest,
+  RequestOp,
+  TxnRequest,
+  UnaryMethods,
+} from '../shared/api/gen/messages.ts';
+import { keyOfLease } from '../shared/api/idempotency.ts';
 import { EtcdError } from './error.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { within } from './limits.ts';
 import type { WriteOptions } from './options.ts';
+import type { Calls } from './transport/calls.ts';
+import type { Init, UnaryPath } from './transport/channel.ts';
 
 type Put = Init<PutRequest>;
 

@@ -1,13 +1,13 @@
-import type * as api from '../api/gen/messages.ts';
-import { Calls } from './calls.ts';
+import type * as api from '../shared/api/gen/messages.ts';
 import { contend, unlessBlocked } from './contest.ts';
 import { EtcdNoLeaderError, isResumable } from './error.ts';
 import { bytesOf, type KeySpace, type Value } from './key_space.ts';
-import { KeyValue } from './key_value.ts';
+import { KeyValue } from './kv/key_value.ts';
+import { type Comparison, comparison } from './kv/txn.ts';
 import type { Lease } from './lease.ts';
 import { type Limits, nowMs, sleep } from './limits.ts';
 import type { CallOptions } from './options.ts';
-import { type Comparison, comparison } from './txn.ts';
+import { Calls } from './transport/calls.ts';
 
 /** A named election. At most one candidate leads at a time. */
 export class Election {

@@ -1,8 +1,13 @@
-import { CLIENT_ERRORS, Code } from '../api/client_errors.ts';
-import { isRefusal, type Outcome, outcomeOfError, outcomeOfLoss } from '../api/outcome.ts';
+import { CLIENT_ERRORS, Code } from '../shared/api/errors/client_errors.ts';
+import {
+  isRefusal,
+  type Outcome,
+  outcomeOfError,
+  outcomeOfLoss,
+} from '../shared/api/errors/outcome.ts';
 
-export { Code } from '../api/client_errors.ts';
-export type { Outcome } from '../api/outcome.ts';
+export { Code } from '../shared/api/errors/client_errors.ts';
+export type { Outcome } from '../shared/api/errors/outcome.ts';
 
 /** The error of a failed call, with etcd's code and message. */
 export class EtcdError extends Error {

@@ -1,4 +1,4 @@
-import { type ClusterRevision, parseRevision } from '../api/freshness.ts';
+import { type ClusterRevision, parseRevision } from '../shared/api/freshness.ts';
 
 /** How many named clusters of one client keep their floors. */
 const NAMED_FLOORS_MAX = 10_000;

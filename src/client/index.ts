@@ -1,5 +1,5 @@
 /** The client of edgetcd: `import { Etcd } from 'edgetcd/client'`. */
-export type * as messages from '../api/gen/messages.ts';
+export type * as messages from '../shared/api/gen/messages.ts';
 export {
   Auth,
   type PermissionKind,
@@ -8,7 +8,6 @@ export {
   type RolePermission,
   User,
 } from './auth.ts';
-export type { Fetcher, Init } from './channel.ts';
 export type { Clock } from './clock.ts';
 export { Cluster } from './cluster.ts';
 export {
@@ -17,7 +16,6 @@ export {
   Clusters,
   type NamedCluster,
 } from './clusters.ts';
-export { DeleteBuilder } from './delete.ts';
 export { Campaign, Election } from './election.ts';
 export {
   Code,
@@ -32,9 +30,28 @@ export {
   type Outcome,
 } from './error.ts';
 export { Etcd } from './etcd.ts';
-export { Increment, type IncrementOptions } from './increment.ts';
 export type { Bytes, KeyRange, Value } from './key_space.ts';
-export { KeyValue, type KeyValueJson } from './key_value.ts';
+export { DeleteBuilder } from './kv/delete.ts';
+export { Increment, type IncrementOptions } from './kv/increment.ts';
+export { KeyValue, type KeyValueJson } from './kv/key_value.ts';
+export { PutBuilder } from './kv/put.ts';
+export type { PutOptions } from './kv/put_now.ts';
+export {
+  MultiRangeBuilder,
+  SingleRangeBuilder,
+  type SortOrder,
+  type SortTarget,
+} from './kv/range.ts';
+export {
+  type CompareColumn,
+  type CompareOperator,
+  type Comparison,
+  type Operation,
+  Txn,
+} from './kv/txn.ts';
+export { EtcdValueError, type Validator, type ValueIssue } from './kv/typed_value.ts';
+export type { Updater } from './kv/update.ts';
+export { View, type ViewOptions } from './kv/view.ts';
 export { Lease, type LeaseOptions } from './lease.ts';
 export type { LeaseId } from './lease_id.ts';
 export { Lock, LockBuilder } from './lock.ts';
@@ -49,9 +66,6 @@ export type {
   WriteOptions,
 } from './options.ts';
 export { Presence, type PresenceOptions } from './presence.ts';
-export { PutBuilder } from './put.ts';
-export type { PutOptions } from './put_now.ts';
-export { MultiRangeBuilder, SingleRangeBuilder, type SortOrder, type SortTarget } from './range.ts';
 export type {
   DeleteResult,
   IncrementResult,
@@ -63,17 +77,8 @@ export type {
   ReadSource,
   TxnResult,
 } from './result.ts';
-export type { OpenSocket, SocketEvent, SocketLike } from './socket.ts';
-export {
-  type CompareColumn,
-  type CompareOperator,
-  type Comparison,
-  type Operation,
-  Txn,
-} from './txn.ts';
-export { EtcdValueError, type Validator, type ValueIssue } from './typed_value.ts';
-export type { Updater } from './update.ts';
-export { View, type ViewOptions } from './view.ts';
+export type { Fetcher, Init } from './transport/channel.ts';
+export type { OpenSocket, SocketEvent, SocketLike } from './transport/socket.ts';
 export {
   type JsonWatchEvent,
   type WatchBatch,

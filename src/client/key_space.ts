@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, equalBytes, textOf, utf8 } from '../lib/bytes.ts';
+import { compareBytes, concatBytes, equalBytes, textOf, utf8 } from '../shared/lib/bytes.ts';
 
 /** A key or a value. Text is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Servers, stopped, well } from './fake_servers.ts';
+import { Servers, stopped, well } from '../../test/support/client/fake_servers.ts';
 import { type Clock, EtcdLeaseInvalidError } from './index.ts';
 
 /** A clock that a test moves. */

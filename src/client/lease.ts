@@ -1,12 +1,12 @@
-import { CLIENT_ERRORS } from '../api/client_errors.ts';
-import { Calls } from './calls.ts';
+import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
 import { EtcdError, EtcdLeaseInvalidError } from './error.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
+import { PutBuilder } from './kv/put.ts';
 import { type LeaseId, leaseIdOf, randomLeaseId } from './lease_id.ts';
 import { type Limits, nowMs, Shared, sleepBy } from './limits.ts';
 import type { CallOptions } from './options.ts';
-import { PutBuilder } from './put.ts';
 import type { PutResult } from './result.ts';
+import { Calls } from './transport/calls.ts';
 
 /** Renewals per time to live. The lease survives two failures in a row. */
 const RENEWALS_PER_TTL = 3;

@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { failure, header, type Serve, Servers, well } from './fake_servers.ts';
+import {
+  failure,
+  header,
+  type Serve,
+  Servers,
+  well,
+} from '../../test/support/client/fake_servers.ts';
 import { EtcdLockHeldError } from './index.ts';
 
 /** The oldest key below the name of the lock. */

@@ -1,14 +1,14 @@
-import type { KeyValue, RangeRequest } from '../api/gen/messages.ts';
-import type { Calls } from './calls.ts';
-import type { Init } from './channel.ts';
+import type { KeyValue, RangeRequest } from '../shared/api/gen/messages.ts';
 import { blockedBy, contend, type Enter, unlessBlocked } from './contest.ts';
 import { EtcdLockFailedError, EtcdLockHeldError } from './error.ts';
 import type { EncodedRange, KeySpace } from './key_space.ts';
+import { type Comparison, comparison } from './kv/txn.ts';
 import { Lease } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { type Limits, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
-import { type Comparison, comparison } from './txn.ts';
+import type { Calls } from './transport/calls.ts';
+import type { Init } from './transport/channel.ts';
 
 /** How long a lock survives a holder that has crashed, in seconds. */
 const TTL_SECONDS = 30;

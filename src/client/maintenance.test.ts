@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Servers } from './fake_servers.ts';
+import { Servers } from '../../test/support/client/fake_servers.ts';
 
 it.each(['fetch', 'session'])('metrics are text, read with a login, by %s', async (transport) => {
   const tokens: unknown[] = [];

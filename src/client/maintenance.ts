@@ -4,11 +4,11 @@ import type {
   HashKVResponse,
   ReadLeasesResponse,
   StatusResponse,
-} from '../api/gen/messages.ts';
-import type { Calls } from './calls.ts';
+} from '../shared/api/gen/messages.ts';
 import { type Bytes, bytesOf } from './key_space.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
+import type { Calls } from './transport/calls.ts';
 
 /** A change of the prefixes with read leases. They are whole keys, also in a namespace. */
 export interface ReadLeaseChange {

@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { failure, refused, type Serve, Servers, well } from './fake_servers.ts';
+import {
+  failure,
+  refused,
+  type Serve,
+  Servers,
+  well,
+} from '../../test/support/client/fake_servers.ts';
 import { Code, Etcd } from './index.ts';
 
 const html =

@@ -1,23 +1,23 @@
-import { must } from '../lib/assert.ts';
-import type { Calls } from './calls.ts';
-import { DeleteBuilder } from './delete.ts';
+import { must } from '../shared/lib/assert.ts';
 import { Election } from './election.ts';
-import { Increment, type IncrementOptions } from './increment.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
-import type { KeyValue } from './key_value.ts';
+import { DeleteBuilder } from './kv/delete.ts';
+import { Increment, type IncrementOptions } from './kv/increment.ts';
+import type { KeyValue } from './kv/key_value.ts';
+import { Mirror } from './kv/mirror.ts';
+import { PutBuilder } from './kv/put.ts';
+import { type PutOptions, putNow } from './kv/put_now.ts';
+import { MultiRangeBuilder, SingleRangeBuilder } from './kv/range.ts';
+import { type CompareColumn, type CompareOperator, Txn } from './kv/txn.ts';
+import { type Updater, update } from './kv/update.ts';
+import type { View, ViewOptions } from './kv/view.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
-import { Mirror } from './mirror.ts';
 import type { CallOptions } from './options.ts';
 import { Presence, type PresenceOptions } from './presence.ts';
-import { PutBuilder } from './put.ts';
-import { type PutOptions, putNow } from './put_now.ts';
-import { MultiRangeBuilder, SingleRangeBuilder } from './range.ts';
 import type { PutResult } from './result.ts';
-import { type CompareColumn, type CompareOperator, Txn } from './txn.ts';
-import { type Updater, update } from './update.ts';
-import type { View, ViewOptions } from './view.ts';
+import type { Calls } from './transport/calls.ts';
 import { WatchBuilder } from './watch.ts';
 
 /** The console has no views, and its build leaves them out. */

@@ -1,6 +1,6 @@
-import type { Fetcher } from './channel.ts';
 import type { Clock } from './clock.ts';
-import type { OpenSocket } from './socket.ts';
+import type { Fetcher } from './transport/channel.ts';
+import type { OpenSocket } from './transport/socket.ts';
 
 /** Credentials: a user with a password, or a token. */
 export interface AuthOptions {

@@ -16,7 +16,7 @@ describe('the published client', () => {
   const bundle = join(directory, 'client', 'index.js');
 
   beforeAll(() => {
-    const { status, stdout, stderr } = run('src/client/build.mjs', join(directory, 'client'));
+    const { status, stdout, stderr } = run('src/build/build_client.mjs', join(directory, 'client'));
     expect([status, stdout, stderr]).toEqual([0, '', '']);
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
@@ -79,7 +79,7 @@ describe('the published client', () => {
   }, 60_000);
 
   it('has complete, current documentation', () => {
-    const { status, stderr } = run('src/client/document.mjs', '--check');
+    const { status, stderr } = run('src/build/document_client.mjs', '--check');
     expect([stderr, status]).toEqual(['', 0]);
   }, 60_000);
 });

@@ -1,4 +1,3 @@
-import { Calls } from './calls.ts';
 import {
   Code,
   EtcdClusterReplacedError,
@@ -12,6 +11,7 @@ import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
 import { Lease } from './lease.ts';
 import { HangUp, onAbort, sleep, sleepBy, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
+import { Calls } from './transport/calls.ts';
 import { WatchBuilder } from './watch.ts';
 
 /** A browser runs the timers of a hidden page only once a minute. */

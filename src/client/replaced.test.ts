@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { failure, type Serve, Servers } from './fake_servers.ts';
+import { failure, type Serve, Servers } from '../../test/support/client/fake_servers.ts';
 import { type Etcd, EtcdClusterReplacedError } from './index.ts';
 
 interface State {

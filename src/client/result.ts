@@ -1,7 +1,7 @@
-import type { Source } from '../api/freshness.ts';
-import type * as api from '../api/gen/messages.ts';
+import type { Source } from '../shared/api/freshness.ts';
+import type * as api from '../shared/api/gen/messages.ts';
 import type { KeySpace } from './key_space.ts';
-import { KeyValue } from './key_value.ts';
+import { KeyValue } from './kv/key_value.ts';
 
 /** The result of a put. */
 export interface PutResult {

@@ -8,7 +8,7 @@ import {
   Servers,
   stopped,
   well,
-} from './fake_servers.ts';
+} from '../../test/support/client/fake_servers.ts';
 import { type CallOptions, Code, type Etcd, EtcdLeaseInvalidError } from './index.ts';
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { header, Servers } from './fake_servers.ts';
+import { header, Servers } from '../../test/support/client/fake_servers.ts';
 
 const ID = '9007199254740993';
 const kvs = [

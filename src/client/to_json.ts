@@ -1,4 +1,4 @@
-import { encodeBase64 } from '../api/base64.ts';
+import { encodeBase64 } from '../shared/api/base64.ts';
 
 /**
  * Lets `JSON.stringify` and `Response.json` take a message and each message in it. As in etcd's

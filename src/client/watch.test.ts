@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { header, type Serve, Servers } from './fake_servers.ts';
+import { header, type Serve, Servers } from '../../test/support/client/fake_servers.ts';
 
 it('joins fragments, and asks again if the connection ends between them', async () => {
   const requests: unknown[] = [];

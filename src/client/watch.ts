@@ -1,7 +1,5 @@
-import { CLIENT_ERRORS } from '../api/client_errors.ts';
-import type * as api from '../api/gen/messages.ts';
-import { Calls } from './calls.ts';
-import type { Init } from './channel.ts';
+import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import type * as api from '../shared/api/gen/messages.ts';
 import {
   Code,
   connectionLost,
@@ -20,11 +18,13 @@ import {
   type KeySpace,
   narrowed,
 } from './key_space.ts';
-import { KeyValue } from './key_value.ts';
+import { KeyValue } from './kv/key_value.ts';
+import type { Validator } from './kv/typed_value.ts';
 import { HangUp, sleep, within } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { withToJson } from './to_json.ts';
-import type { Validator } from './typed_value.ts';
+import { Calls } from './transport/calls.ts';
+import type { Init } from './transport/channel.ts';
 
 /** A change of one key. */
 export interface WatchEvent {

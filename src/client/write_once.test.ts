@@ -1,6 +1,13 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { REPEAT_MS_MAX } from '../api/idempotency.ts';
-import { failure, hang, header, type Serve, Servers, well } from './fake_servers.ts';
+import {
+  failure,
+  hang,
+  header,
+  type Serve,
+  Servers,
+  well,
+} from '../../test/support/client/fake_servers.ts';
+import { REPEAT_MS_MAX } from '../shared/api/idempotency.ts';
 
 const lost: Serve = () => {
   throw new TypeError('terminated');

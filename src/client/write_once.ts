@@ -1,7 +1,5 @@
-import { Code } from '../api/client_errors.ts';
-import { isDefinite, REPEAT_MS_MAX, revisionBefore } from '../api/idempotency.ts';
-import type { CallContext } from './channel.ts';
-import type { Endpoint } from './endpoints.ts';
+import { Code } from '../shared/api/errors/client_errors.ts';
+import { isDefinite, REPEAT_MS_MAX, revisionBefore } from '../shared/api/idempotency.ts';
 import {
   afterUnknownOutcome,
   deadlineExceeded,
@@ -10,7 +8,9 @@ import {
   isUnsupported,
 } from './error.ts';
 import { HangUp, nowMs, within } from './limits.ts';
-import type { Tokens } from './tokens.ts';
+import type { CallContext } from './transport/channel.ts';
+import type { Endpoint } from './transport/endpoints.ts';
+import type { Tokens } from './transport/tokens.ts';
 
 /** What a client knows about its cluster. */
 interface Seen {

@@ -1,7 +1,7 @@
 import { computed, effect, signal } from '@preact/signals';
-import type { ResponseHeader, UnaryMethods } from '../api/gen/messages.ts';
-import type { Init, UnaryPath } from '../client/channel.ts';
 import { type CallOptions, Code, Etcd, EtcdError } from '../client/index.ts';
+import type { Init, UnaryPath } from '../client/transport/channel.ts';
+import type { ResponseHeader, UnaryMethods } from '../shared/api/gen/messages.ts';
 import { followVisibility, isActive } from './activity.ts';
 import { observedConnections } from './reach.ts';
 

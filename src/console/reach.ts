@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { EtcdOptions } from '../client/index.ts';
-import { openPlatformSocket } from '../client/socket.ts';
+import { openPlatformSocket } from '../client/transport/socket.ts';
 
 /**
  * The client repeats what fails, so the screens just stay as they are while the cluster is down.

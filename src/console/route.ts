@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import { concatBytes, EMPTY_BYTES, textOf, utf8 } from '../lib/bytes.ts';
+import { concatBytes, EMPTY_BYTES, textOf, utf8 } from '../shared/lib/bytes.ts';
 import { SCREENS, type ScreenName } from './screens.ts';
 
 /** The part of the URL behind `#`, so that a link leads to a key, and the server never sees it. */

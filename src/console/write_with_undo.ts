@@ -1,4 +1,4 @@
-import { type Change, KeysChangedError, Writer } from '../browse/changes.ts';
+import { type Change, KeysChangedError, Writer } from '../shared/browse/changes.ts';
 import { withoutPause } from './activity.ts';
 import { problemOf, usedClient } from './connection.ts';
 import { notify } from './ui/notices.tsx';

@@ -16,7 +16,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
  * the command's signals and exit code. All other commands are those of the program `edgetcd`.
  */
 const commands = {
-  edgetcd: { typescript: 'src/node/cli/edgetcd.ts' },
+  edgetcd: { typescript: 'src/cli/edgetcd.ts' },
   bench: { typescript: 'bench/main.ts' },
   sim: { typescript: 'test/sim/main.ts' },
   year: { typescript: 'test/year/main.ts' },
@@ -125,7 +125,7 @@ if (node !== process.execPath) {
   await install();
   const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
   if (command === undefined) {
-    await runTypescript('src/node/cli/edgetcd.ts', [name, ...args]);
+    await runTypescript('src/cli/edgetcd.ts', [name, ...args]);
   } else if (command.typescript !== undefined) {
     await runTypescript(command.typescript, args);
   } else {

@@ -8,7 +8,7 @@ type Tool = 'workerd' | 'wrangler';
 /** Why each tool is needed, for the user. */
 const REASONS = { workerd: 'it runs the members', wrangler: 'it builds and deploys Workers' };
 
-/** The version of each tool, defined by the build of the package: see package/build.mjs. */
+/** The version of each tool, defined by the build of the package: see build/build.mjs. */
 declare const EDGETCD_TOOLS: Readonly<Record<Tool, string>> | undefined;
 
 const isCheckout = typeof EDGETCD_TOOLS === 'undefined';
@@ -24,7 +24,7 @@ const template = isCheckout ? 'examples/starter' : 'template';
 /** The directory with the files of a new project. */
 export const templateDirectory = join(rootDirectory, template);
 
-const conditions = isCheckout ? 'src/node/conditions/with_conditions.ts' : 'conditions.js';
+const conditions = isCheckout ? 'src/cli/conditions/with_conditions.ts' : 'conditions.js';
 
 /** The module that runs a Worker under the conditions of the platform. */
 export const conditionsModule = join(rootDirectory, conditions);
@@ -35,10 +35,8 @@ export const consoleDirectory = join(rootDirectory, isCheckout ? 'dist/console' 
 /** How to build them. The package contains them. */
 export const consoleBuild = isCheckout
   ? {
-      script: join(rootDirectory, 'src/console/build.mjs'),
-      sources: ['api', 'browse', 'client', 'config', 'console', 'lib'].map((folder) =>
-        join(rootDirectory, 'src', folder),
-      ),
+      script: join(rootDirectory, 'src/build/build_console.mjs'),
+      sources: ['client', 'console', 'shared'].map((folder) => join(rootDirectory, 'src', folder)),
     }
   : null;
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { builtModule } from '../../test/support/testing/build.ts';
 import { Code, Etcd, EtcdError } from '../client/index.ts';
-import { builtModule } from './build.test-util.ts';
 import type { Cluster, ClusterOptions } from './index.ts';
 
 const { createCluster } = await builtModule();

@@ -1,5 +1,5 @@
-import type { CallContext, MemberRpc } from '../api/call.ts';
 import { Etcd, type EtcdOptions } from '../client/index.ts';
+import type { CallContext, MemberRpc } from '../shared/api/call.ts';
 import type { Cluster, ClusterBinding, ClusterEnv, ClusterOptions } from './api.ts';
 import { ClusterClock } from './clock.ts';
 import { Deployment } from './platform/deployment.ts';

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { buildPackage } from './build.test-util.ts';
+import { buildPackage } from '../../test/support/testing/build.ts';
 
 const path = await buildPackage(true);
 

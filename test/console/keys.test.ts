@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { EtcdKV } from '../../src/adapters/kv.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { allowEditing, keyPane, Site, write } from './site.ts';
 
 let site: Site;

@@ -6,9 +6,9 @@ import type { Browser, Page } from 'playwright-core';
 import { parse } from 'smol-toml';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
 import { workerBundle } from '../../src/node/worker_bundle.mjs';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { Workshop } from '../e2e/cluster.ts';
 import { launchBrowser } from './site.ts';
 

@@ -3,7 +3,7 @@ import { delimiter, join } from 'node:path';
 import axe from 'axe-core';
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from '../e2e/cluster.ts';
 
 interface Size {

@@ -1,9 +1,9 @@
 import { SmartRouter } from 'hono/router/smart-router';
 import { expect, it, vi } from 'vitest';
-import { METHODS } from '../../src/api/methods.ts';
-import { SESSION_METHODS } from '../../src/api/session/methods.ts';
-import { createGateway } from '../../src/gateway/app.ts';
-import { HEALTH_PATHS } from '../../src/metrics/health.ts';
+import { createGateway } from '../../src/server/gateway/app.ts';
+import { METHODS } from '../../src/shared/api/methods.ts';
+import { SESSION_METHODS } from '../../src/shared/api/session/methods.ts';
+import { HEALTH_PATHS } from '../../src/shared/metrics/health.ts';
 import { DOORS } from './doors.ts';
 import { BY_REQUEST } from './method_doors.ts';
 import { METHOD_CALLS } from './methods.ts';
@@ -37,9 +37,9 @@ const ROUTES: Record<string, readonly string[] | string> = {
   'ALL /restore': ['operator routes'],
   'ALL /clusters': ['operator routes'],
   'ALL /clusters/*': ['operator routes'],
-  'GET /raft': 'only for peers: gateway/peer_route.test.ts',
-  'POST /raft': 'only for peers: gateway/peer_route.test.ts',
-  'ALL /members': 'only for peers: gateway/members_page.test.ts',
+  'GET /raft': 'only for peers: gateway/routes/peer_route.test.ts',
+  'POST /raft': 'only for peers: gateway/routes/peer_route.test.ts',
+  'ALL /members': 'only for peers: gateway/routes/members_page.test.ts',
   'GET /metrics': 'has a secret of its own: workerd/metrics.test.ts',
   'POST /metrics': 'has a secret of its own: workerd/metrics.test.ts',
   'GET /openapi.json': 'reaches no member',

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { WatchCreateRequestSchema, type WatchResponse } from '../../src/api/gen/rpc_pb.ts';
+import { WatchCreateRequestSchema, type WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
 import { freeFirstPort } from '../e2e/cluster.ts';
 import type { WatchTransport } from '../system/doors/door.ts';
 import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';

@@ -1,10 +1,14 @@
 import { fromBinary, fromJson, type JsonObject, type Message, toBinary } from '@bufbuild/protobuf';
 import type { ServiceError } from '@grpc/grpc-js';
-import { Code } from '../../src/api/client_errors.ts';
-import type { WatchResponse } from '../../src/api/gen/rpc_pb.ts';
-import { METHODS, type Method } from '../../src/api/methods.ts';
-import { SESSION_METHODS, SESSION_PATH, type SessionPath } from '../../src/api/session/methods.ts';
-import { must } from '../../src/lib/assert.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import type { WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
+import { METHODS, type Method } from '../../src/shared/api/methods.ts';
+import {
+  SESSION_METHODS,
+  SESSION_PATH,
+  type SessionPath,
+} from '../../src/shared/api/session/methods.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { type CallError, clusterUrl, headersOf } from '../system/doors/door.ts';
 import { connect, metadataOf } from '../system/doors/grpc.ts';
 import { linesOf, openSocket } from '../system/doors/json.ts';

@@ -1,5 +1,5 @@
 import type { JsonObject } from '@bufbuild/protobuf';
-import type { SessionPath } from '../../src/api/session/methods.ts';
+import type { SessionPath } from '../../src/shared/api/session/methods.ts';
 import type { Input, Traits } from './call.ts';
 
 /** Every cluster of the test has this lease, and an election `app/election` with a leader. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Freshness } from '../../src/api/freshness.ts';
-import { limits } from '../../src/config.ts';
+import type { Freshness } from '../../src/shared/api/freshness.ts';
+import { limits } from '../../src/shared/config.ts';
 import type { Call, Input, Visitor } from './call.ts';
 import { type Site, sign } from './site.ts';
 

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 
 const workshop = new Workshop();

@@ -1,9 +1,9 @@
 import { Agent, request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Code } from '../../src/api/error.ts';
-import { METHODS, type Method } from '../../src/api/methods.ts';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
+import { Code } from '../../src/shared/api/errors/error.ts';
+import { METHODS, type Method } from '../../src/shared/api/methods.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { currentRevision, get, hashAgreement, put } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { type BadBody, badBodies } from './malformed.ts';

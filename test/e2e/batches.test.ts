@@ -3,7 +3,7 @@ import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
-import { bundledDeployment } from '../deployment.ts';
+import { bundledDeployment } from '../support/deployment.ts';
 
 let miniflare: Miniflare;
 let url = '';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { expect, it } from 'vitest';
-import { bundledDeployment } from '../deployment.ts';
+import { bundledDeployment } from '../support/deployment.ts';
 import { eventually } from './cluster.ts';
 
 /** Puts a value, and gives up after `ms` unless it is zero. */

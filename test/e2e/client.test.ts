@@ -7,8 +7,8 @@ import {
   type EtcdOptions,
   type WatchEvent,
 } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { clientSuite } from '../client/suite.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { clientSuite } from '../support/client/suite.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { openWebSocket } from './web_socket.ts';
 

@@ -1,4 +1,4 @@
-import { assert, must } from '../../src/lib/assert.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { eventually } from './cluster.ts';
 
 type Json = Record<string, unknown>;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { DIFFERENT, ONLY_OURS, READING, SAME } from './client_command_lines.ts';
 import { freeFirstPort, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';

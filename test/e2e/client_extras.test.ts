@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { currentRevision, put } from './client.ts';
 import { freeFirstPort, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { assert, must } from '../../src/lib/assert.ts';
 import { planPeerPorts, planPorts, portIsFree } from '../../src/node/supervisor/ports.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 
 const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
 

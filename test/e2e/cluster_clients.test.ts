@@ -2,9 +2,9 @@ import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
 import { freePort } from '../../src/node/supervisor/ports.ts';
-import { clientSuite } from '../client/suite.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { clientSuite } from '../support/client/suite.ts';
 import {
   eventually,
   freeFirstPort,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 
 const workshop = new Workshop();

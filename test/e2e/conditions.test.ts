@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { eventually, freeFirstPort, StartedCommand, Workshop } from './cluster.ts';
 import { openTextSocket } from './text_socket.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';
 import { v2 } from './v2_client.ts';

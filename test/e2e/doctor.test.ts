@@ -3,7 +3,7 @@ import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
-import { bundledDeployment } from '../deployment.ts';
+import { bundledDeployment } from '../support/deployment.ts';
 import { runEdgetcd } from './edgetcd.ts';
 
 const script = await bundleWorker(fileURLToPath(new URL('doctor_worker.ts', import.meta.url)));

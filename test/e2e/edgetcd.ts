@@ -1,4 +1,4 @@
-import { type RunOptions, runHere } from '../../src/node/cli/run.test-util.ts';
+import { type RunOptions, runHere } from '../support/cli/run.ts';
 import type { Ran } from './etcdctl.ts';
 
 /** Runs a command of `edgetcd` in this process, against this endpoint. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { eventually } from './cluster.ts';
 import { Etcdctl, followerId } from './etcdctl.ts';
 import { EtcdctlPair, hasPair, plain } from './etcdctl_pair.ts';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { startEtcd } from '../../bench/etcd.ts';
 import { leaderFirst, type System } from '../../bench/system.ts';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { caughtUp } from './client.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { Etcdctl, hasEtcd, hasEtcdctl, type Ran } from './etcdctl.ts';

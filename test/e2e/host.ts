@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { basename, delimiter, dirname } from 'node:path';
-import { assert, must } from '../../src/lib/assert.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { eventually } from './cluster.ts';
 
 export type Environment = Readonly<Record<string, string>>;

@@ -1,9 +1,9 @@
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { methodOf } from '../../src/api/methods.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { REQUEST_FORMS, statusesFor } from '../../src/node/front/request_forms.test-util.ts';
+import { methodOf } from '../../src/shared/api/methods.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { REQUEST_FORMS, statusesFor } from '../support/node/request_forms.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { badBodies } from './malformed.ts';
 

@@ -20,8 +20,8 @@ import {
   type TxnRequestSchema,
   Watch,
   type WatchResponse,
-} from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
 import { hasEtcd } from './etcdctl.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { CallFailed, call, encode, leaderAmong, scan } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 

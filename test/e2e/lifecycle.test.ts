@@ -2,8 +2,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
 import { findProcess } from '../../src/node/supervisor/process.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from './client.ts';
 import { freeFirstPort, Workshop } from './cluster.ts';
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { failure } from '../../src/client/fake_servers.ts';
 import { Etcd, EtcdLockFailedError } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { textOf, utf8 } from '../../src/lib/bytes.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
+import { failure } from '../support/client/fake_servers.ts';
 import { CallFailed, call, encode, scan } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 

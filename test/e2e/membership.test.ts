@@ -2,9 +2,9 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import {
   call,
   changeMembers,

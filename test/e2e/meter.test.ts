@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { billing } from '../../src/config/prices.ts';
-import { builtModule } from '../../src/testing/build.test-util.ts';
-import { bundledDeployment } from '../deployment.ts';
+import { billing } from '../../src/shared/config/prices.ts';
+import { bundledDeployment } from '../support/deployment.ts';
+import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { bundledDeployment } from '../deployment.ts';
+import { bundledDeployment } from '../support/deployment.ts';
 import { eventually, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
 

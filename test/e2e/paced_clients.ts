@@ -4,12 +4,12 @@ import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import WebSocket from 'ws';
-import { ClientFrameWriter } from '../../src/api/session/request.ts';
-import { decodeServerFrame } from '../../src/api/session/response.ts';
-import { decodeBinary, encodeBinary } from '../../src/client/binary.ts';
-import { type Fields, requestSchema, responseSchema } from '../../src/client/schema.ts';
-import { must } from '../../src/lib/assert.ts';
-import { textOf } from '../../src/lib/bytes.ts';
+import { decodeBinary, encodeBinary } from '../../src/client/transport/binary.ts';
+import { type Fields, requestSchema, responseSchema } from '../../src/client/transport/schema.ts';
+import { ClientFrameWriter } from '../../src/shared/api/session/request.ts';
+import { decodeServerFrame } from '../../src/shared/api/session/response.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { textOf } from '../../src/shared/lib/bytes.ts';
 import { hello, operation } from './raw_session.ts';
 
 /** How a client reads a response: at once, slowly, or not before a promise resolves. */

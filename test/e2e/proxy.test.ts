@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
-import { clientSuite } from '../client/suite.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { clientSuite } from '../support/client/suite.ts';
 import { CallFailed, call, currentRevision, encode, get, put } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { freePorts, RealEtcd, withoutEtcd } from './real_etcd.ts';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import WebSocket from 'ws';
-import { methodNumber, type SessionPath } from '../../src/api/session/methods.ts';
-import { ClientFrameWriter, type Operation } from '../../src/api/session/request.ts';
-import { decodeServerFrame } from '../../src/api/session/response.ts';
-import { encodeBinary } from '../../src/client/binary.ts';
-import { type Fields, requestSchema } from '../../src/client/schema.ts';
+import { encodeBinary } from '../../src/client/transport/binary.ts';
+import { type Fields, requestSchema } from '../../src/client/transport/schema.ts';
+import { methodNumber, type SessionPath } from '../../src/shared/api/session/methods.ts';
+import { ClientFrameWriter, type Operation } from '../../src/shared/api/session/request.ts';
+import { decodeServerFrame } from '../../src/shared/api/session/response.ts';
 import { eventually } from './cluster.ts';
 
 /** A plain WebSocket to the session endpoint, and all messages that it receives. */

@@ -1,21 +1,21 @@
 import { join } from 'node:path';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { RESTORED_REVISION_MAX } from '../../src/config/restore.ts';
-import { must } from '../../src/lib/assert.ts';
-import { Console } from '../../src/node/common/console.ts';
-import { StartError } from '../../src/node/common/start_error.ts';
-import { DeploymentClient } from '../../src/node/snapshot/deployment_client.ts';
-import { openSnapshot } from '../../src/node/snapshot/open_snapshot.ts';
+import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
+import { openSnapshot } from '../../src/cli/snapshot/open_snapshot.ts';
 import {
   cancelRestore,
   type RestoreSource,
   restoreDeployment,
-} from '../../src/node/snapshot/restore_deployment.ts';
-import { META_KEY } from '../../src/state/meta.ts';
-import { SnapshotWriter } from '../../src/state/snapshot.ts';
-import { Single } from '../../src/state/testing/single.ts';
-import { bundledDeployment } from '../deployment.ts';
+} from '../../src/cli/snapshot/restore_deployment.ts';
+import { Console } from '../../src/node/common/console.ts';
+import { StartError } from '../../src/node/common/start_error.ts';
+import { META_KEY } from '../../src/server/state/meta.ts';
+import { SnapshotWriter } from '../../src/server/state/snapshot.ts';
+import { RESTORED_REVISION_MAX } from '../../src/shared/config/restore.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { bundledDeployment } from '../support/deployment.ts';
+import { Single } from '../support/state/single.ts';
 import { encode } from './client.ts';
 import { eventually, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { readCompose } from '../self_hosting/compose_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from '../self_hosting/unit_file.ts';
 import { call, changeMembers, get, leaderAmong, put } from './client.ts';

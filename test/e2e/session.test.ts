@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SESSION_FRAME_BYTES_MAX } from '../../src/api/session/methods.ts';
-import { ClientFrameWriter } from '../../src/api/session/request.ts';
 import { Code, Etcd, type EtcdOptions } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
+import { SESSION_FRAME_BYTES_MAX } from '../../src/shared/api/session/methods.ts';
+import { ClientFrameWriter } from '../../src/shared/api/session/request.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { leaderAmong } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { hello, operation, RawSession } from './raw_session.ts';

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { call, currentRevision, encode, get, hashAgreement, put } from './client.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';

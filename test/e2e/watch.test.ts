@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { currentRevision } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { Watcher } from './watcher.ts';

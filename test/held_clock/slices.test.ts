@@ -7,9 +7,9 @@ import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import type { WorkerdProcess } from '../../src/node/supervisor/workerd.ts';
-import { quietBindings } from '../deployment.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
+import { quietBindings } from '../support/deployment.ts';
 import { startWithHeldClock } from './runtime.ts';
 
 const KEYS = 200;

@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path';
 
 import { build, transform } from 'esbuild';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { buildProgram } from '../../src/build/build_program.mjs';
+import { buildTesting } from '../../src/build/build_testing.mjs';
 import { Etcd } from '../../src/client/index.ts';
-import { assert, must } from '../../src/lib/assert.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { workerBundle } from '../../src/node/worker_bundle.mjs';
-import { buildProgram } from '../../src/package/build_program.mjs';
-import { buildTesting } from '../../src/testing/build.mjs';
-import { quietBindings } from '../deployment.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
+import { quietBindings } from '../support/deployment.ts';
 import { type Block, read, root } from './markdown.ts';
 
 export const LANGUAGES = ['sh', 'ts', 'js'];
@@ -25,8 +25,8 @@ const PACKAGES = ['@cloudflare', 'jose', 'keyv', 'miniflare', 'vitest', 'zod'];
 const BUNDLES = {
   index: 'src/index.ts',
   'client/index': 'src/client/index.ts',
-  'adapters/kv': 'src/adapters/kv.ts',
-  'adapters/keyv': 'src/adapters/keyv.ts',
+  'client/adapters/kv': 'src/client/adapters/kv.ts',
+  'client/adapters/keyv': 'src/client/adapters/keyv.ts',
 };
 
 /** Runs examples as a reader would: in a directory of its own, against a running cluster. */

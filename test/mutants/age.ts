@@ -8,7 +8,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a replica dates a proof by the response of its parent',
     edits: [
       {
-        file: 'src/member/replica/replica_node.ts',
+        file: 'src/server/member/replica/replica_node.ts',
         find: 'this.proofs.add(requestedMs',
         replace: 'this.proofs.add((MUTATED ? this.#environment.nowMs() : requestedMs)',
       },
@@ -20,7 +20,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an isolate dates an entry by the response',
     edits: [
       {
-        file: 'src/gateway/read_cache.ts',
+        file: 'src/server/gateway/read_cache.ts',
         find: 'provenMs: sentMs',
         replace: 'provenMs: (MUTATED ? this.#host.nowMs() : sentMs)',
       },
@@ -32,7 +32,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a replica ignores the age of the replica that feeds it',
     edits: [
       {
-        file: 'src/member/replica/replica_node.ts',
+        file: 'src/server/member/replica/replica_node.ts',
         find: ' - ageMs, batch.lastIndex',
         replace: ' - (MUTATED ? 0 : ageMs), batch.lastIndex',
       },
@@ -44,7 +44,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an isolate ignores the age of the response',
     edits: [
       {
-        file: 'src/gateway/read_cache.ts',
+        file: 'src/server/gateway/read_cache.ts',
         find: ' - provenance.ageMs',
         replace: ' - (MUTATED ? 0 : provenance.ageMs)',
       },
@@ -56,7 +56,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a proof counts before the copy has applied its index',
     edits: [
       {
-        file: 'src/member/raft_node/proofs.ts',
+        file: 'src/server/member/raft_node/proofs.ts',
         find: 'if (index <= appliedIndex) {',
         replace: 'if (index <= appliedIndex || MUTATED) {',
       },
@@ -68,7 +68,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a parent gives a replica its applied index as a proof',
     edits: [
       {
-        file: 'src/member/replica/feed.ts',
+        file: 'src/server/member/replica/feed.ts',
         find: 'if (!isProven) await',
         replace: 'if (!isProven && !MUTATED) await',
       },
@@ -80,7 +80,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a new instance of a replica keeps the proofs of the last one',
     edits: [
       {
-        file: 'src/member/replica/replica_node.ts',
+        file: 'src/server/member/replica/replica_node.ts',
         find: '    this.#observer = observer;',
         replace:
           '    this.#observer = observer;\n    if (MUTATED) this.proofs = environment.config.lastProofs ??= this.proofs;',
@@ -93,7 +93,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a copy states its age by a clock that an overdue timer holds',
     edits: [
       {
-        file: 'src/member/rpc/copy_reads.ts',
+        file: 'src/server/member/rpc/copy_reads.ts',
         find: 'environment.trustedNowMs();\n    if (trustedMs !== null) {',
         replace:
           'MUTATED ? environment.nowMs() : environment.trustedNowMs();\n    if (trustedMs !== null) {',
@@ -106,7 +106,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an object trusts its clock although a timer is due',
     edits: [
       {
-        file: 'src/member/platform/timers.ts',
+        file: 'src/server/member/platform/timers.ts',
         find: 'nowMs < this.#earliestMs ?',
         replace: '(nowMs < this.#earliestMs || MUTATED) ?',
       },
@@ -118,7 +118,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a read that asks for nothing is answered from a proof',
     edits: [
       {
-        file: 'src/member/rpc/kv_service.ts',
+        file: 'src/server/member/rpc/kv_service.ts',
         find: 'const wanted = call.context.freshness;',
         replace:
           'const wanted = call.context.freshness ?? (MUTATED ? { maxStalenessMs: 500 } : undefined);',
@@ -131,7 +131,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a copy answers below the floor of the request',
     edits: [
       {
-        file: 'src/api/freshness.ts',
+        file: 'src/shared/api/freshness.ts',
         find: 'floor.revision <= copy.revision',
         replace: '(floor.revision <= copy.revision || MUTATED)',
       },
@@ -143,7 +143,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an entry serves every user',
     edits: [
       {
-        file: 'src/gateway/read_cache.ts',
+        file: 'src/server/gateway/read_cache.ts',
         find: 'credentialOf(context)',
         replace: "MUTATED ? '' : credentialOf(context)",
       },
@@ -155,7 +155,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'an entry serves every cluster',
     edits: [
       {
-        file: 'src/gateway/read_cache.ts',
+        file: 'src/server/gateway/read_cache.ts',
         find: 'this.#clusterCount++',
         replace: 'MUTATED ? 0 : this.#clusterCount++',
       },
@@ -167,7 +167,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'the tag of a page is only its highest revision, which a deletion keeps',
     edits: [
       {
-        file: 'src/gateway/keys/entity_tag.ts',
+        file: 'src/server/gateway/keys/entity_tag.ts',
         find: 'Number(kv.mod_revision)), 0);',
         replace: 'Number(kv.mod_revision)), 0);\n  if (MUTATED) return String(highest);',
       },

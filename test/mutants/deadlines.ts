@@ -8,7 +8,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a linearizable read does not wait for the expiry of its keys',
     edits: [
       {
-        file: 'src/member/raft_node/key_expirer.ts',
+        file: 'src/server/member/raft_node/key_expirer.ts',
         find: 'if (this.#node.machine.deadlines.count === 0)',
         replace: 'if (MUTATED || this.#node.machine.deadlines.count === 0)',
       },
@@ -20,7 +20,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a copy with a young proof answers without a check of the deadlines',
     edits: [
       {
-        file: 'src/member/rpc/copy_reads.ts',
+        file: 'src/server/member/rpc/copy_reads.ts',
         find: 'if (this.#reader.meetsOverdue(read.request))',
         replace: 'if (!MUTATED && this.#reader.meetsOverdue(read.request))',
       },
@@ -32,7 +32,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'the state machine applies a command that meets an overdue key',
     edits: [
       {
-        file: 'src/state/commands.ts',
+        file: 'src/server/state/commands.ts',
         find: 'if (overdueFor(',
         replace: 'if (!MUTATED && overdueFor(',
       },
@@ -44,7 +44,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'the deadline of a replaced version deletes the key',
     edits: [
       {
-        file: 'src/state/lease.ts',
+        file: 'src/server/state/lease.ts',
         find: 'if (from !== 0n) this.detach(',
         replace:
           'if (from !== 0n && !(MUTATED && to !== 0n && this.deadlines.get(from))) this.detach(',
@@ -57,7 +57,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a snapshot has the deadlines of a later state than its keys',
     edits: [
       {
-        file: 'src/state/deadlines/deadline_index.ts',
+        file: 'src/server/state/deadlines/deadline_index.ts',
         find: 'this.overlays.keep(this.table);',
         replace: 'if (!MUTATED) this.overlays.keep(this.table);',
       },
@@ -69,7 +69,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a sleeping cluster sets no alarm for overdue keys',
     edits: [
       {
-        file: 'src/member/rpc/expiry_task.ts',
+        file: 'src/server/member/rpc/expiry_task.ts',
         find: 'if (sweepMs === Infinity) return null;',
         replace: 'if (MUTATED || sweepMs === Infinity) return null;',
       },

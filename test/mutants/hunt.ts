@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import type { Profile } from '../sim/plan.ts';
 import { reportOf } from '../sim/report.ts';
 import { runSeeds, type SeedRange } from '../sim/run.ts';

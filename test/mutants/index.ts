@@ -1,4 +1,4 @@
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { AGE_MUTANTS } from './age.ts';
 import { DEADLINE_MUTANTS } from './deadlines.ts';
 import type { Edit, Mutant } from './mutant.ts';

@@ -9,37 +9,37 @@ export interface NamedTest {
 export const NAMED_TESTS: readonly NamedTest[] = [
   {
     mutant: 'held-clock-trusted',
-    file: 'src/member/platform/timers.test.ts',
+    file: 'src/server/member/platform/timers.test.ts',
     title: 'is trusted only before the earliest pending timer',
   },
   {
     mutant: 'replica-age-not-passed-on',
-    file: 'src/member/server/replica_server.test.ts',
+    file: 'src/server/member/server/replica_server.test.ts',
     title: 'count the age of the first replica at the others',
   },
   {
     mutant: 'cache-key-without-cluster',
-    file: 'src/gateway/read_cache.test.ts',
+    file: 'src/server/gateway/read_cache.test.ts',
     title: 'serves no other credential, encoding, request or cluster',
   },
   {
     mutant: 'page-tag-without-count',
-    file: 'src/gateway/keys/entity_tag.test.ts',
+    file: 'src/server/gateway/keys/entity_tag.test.ts',
     title: 'the tag of a page changes when any key but the newest is deleted',
   },
   {
     mutant: 'restore-does-not-wait',
-    file: 'src/testing/read_leases.test.ts',
+    file: 'test/integration/read_leases.test.ts',
     title: 'a restore outlasts the read leases',
   },
   {
     mutant: 'deletion-does-not-wait',
-    file: 'src/testing/read_leases.test.ts',
+    file: 'test/integration/read_leases.test.ts',
     title: 'a deletion outlasts the read leases',
   },
   {
     mutant: 'no-hysteresis',
-    file: 'src/member/replica_pool/pool.test.ts',
+    file: 'src/server/member/replica_pool/pool.test.ts',
     title: 'rises with the calls up to the maximum, and falls a minute after them',
   },
 ];

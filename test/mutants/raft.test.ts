@@ -3,12 +3,12 @@
  * returns whether the rule held.
  */
 import { describe, expect, test } from 'vitest';
-import { InvariantError } from '../../src/lib/assert.ts';
-import { encodeConfChange } from '../../src/raft/conf_change_codec.ts';
-import { type ChangeType, votersOnly } from '../../src/raft/configuration.ts';
-import type { Input } from '../../src/raft/input.ts';
-import { EntryKind, type MemberId } from '../../src/raft/message.ts';
-import { entry, HEARTBEAT_MS } from '../../src/raft/testing.ts';
+import { encodeConfChange } from '../../src/server/raft/conf_change_codec.ts';
+import { type ChangeType, votersOnly } from '../../src/server/raft/configuration.ts';
+import type { Input } from '../../src/server/raft/input.ts';
+import { EntryKind, type MemberId } from '../../src/server/raft/message.ts';
+import { InvariantError } from '../../src/shared/lib/assert.ts';
+import { entry, HEARTBEAT_MS } from '../support/raft/cluster.ts';
 import {
   append,
   appendReply,
@@ -21,7 +21,7 @@ import {
   Solo,
   type SoloStart,
   voteRequest,
-} from '../../src/raft/testing_solo.ts';
+} from '../support/raft/solo.ts';
 import { withActive } from './index.ts';
 import { RAFT_MUTANTS } from './raft.ts';
 

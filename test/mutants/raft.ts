@@ -8,7 +8,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'the leader commits an entry of an earlier term by counting replicas',
     edits: [
       {
-        file: 'src/raft/replication.ts',
+        file: 'src/server/raft/replication.ts',
         find: 'if (log.term(index) !== state.term) return false;',
         replace: 'if (log.term(index) !== state.term && !MUTATED) return false;',
       },
@@ -20,7 +20,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'the leader counts its own log as durable at once',
     edits: [
       {
-        file: 'src/raft/replication.ts',
+        file: 'src/server/raft/replication.ts',
         find: 'quorumMatchIndex(state, log.durableIndex)',
         replace: 'quorumMatchIndex(state, MUTATED ? log.lastIndex : log.durableIndex)',
       },
@@ -32,7 +32,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a follower acknowledges an append before its rows are durable',
     edits: [
       {
-        file: 'src/raft/handle_append.ts',
+        file: 'src/server/raft/handle_append.ts',
         find: 'if (isDurable) ',
         replace: 'if (isDurable || MUTATED) ',
       },
@@ -44,17 +44,17 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'members request and grant votes before term and vote are durable',
     edits: [
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: 'else if (isHardStateDurable(state)) becomeLeader(state);',
         replace: 'else if (isHardStateDurable(state) || MUTATED) becomeLeader(state);',
       },
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: '  state.ready.sendAfterAppend(message);',
         replace: '  state.ready[MUTATED ? "send" : "sendAfterAppend"](message);',
       },
       {
-        file: 'src/raft/roles.ts',
+        file: 'src/server/raft/roles.ts',
         find: 'isHardStateDurable(state),',
         replace: 'isHardStateDurable(state) || MUTATED,',
       },
@@ -66,13 +66,13 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a voter grants its vote to every candidate of its term',
     edits: [
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: '  if (state.vote === null) return state.leader === null;',
         replace:
           '  if (MUTATED) return true;\n  if (state.vote === null) return state.leader === null;',
       },
       {
-        file: 'src/raft/roles.ts',
+        file: 'src/server/raft/roles.ts',
         find: 'state.vote === null || state.vote === candidate,',
         replace: 'state.vote === null || state.vote === candidate || MUTATED,',
       },
@@ -84,14 +84,14 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a candidate counts pre-votes that arrive after it has started the election',
     edits: [
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: "const polling = message.pre ? 'preCandidate' : 'candidate';",
         replace:
           "const isMixed = MUTATED && message.pre && state.role === 'candidate';\n" +
           "  const polling = message.pre && !isMixed ? 'preCandidate' : 'candidate';",
       },
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: 'const expectedTerm = message.pre && message.granted ?',
         replace: 'const expectedTerm = message.pre && message.granted && !isMixed ?',
       },
@@ -103,7 +103,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a member adopts the term of a pre-vote request',
     edits: [
       {
-        file: 'src/raft/step.ts',
+        file: 'src/server/raft/step.ts',
         find: 'if (message.pre) return true;',
         replace: 'if (message.pre && !MUTATED) return true;',
       },
@@ -115,7 +115,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a voter grants its vote to candidates whose log is behind its own',
     edits: [
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: 'return state.log.isUpToDate(',
         replace: 'return MUTATED || state.log.isUpToDate(',
       },
@@ -127,7 +127,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a leader answers reads without asking a quorum',
     edits: [
       {
-        file: 'src/raft/read_index.ts',
+        file: 'src/server/raft/read_index.ts',
         find: '  if (state.pendingReads.length === 0) return;\n  answerConfirmed(state);',
         replace:
           '  if (state.pendingReads.length === 0) return;\n' +
@@ -141,12 +141,12 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a leader answers reads before it has committed an entry of its term',
     edits: [
       {
-        file: 'src/raft/read_index.ts',
+        file: 'src/server/raft/read_index.ts',
         find: '  if (!hasCommittedInTerm(state)) return;\n  for (',
         replace: '  if (!hasCommittedInTerm(state) && !MUTATED) return;\n  for (',
       },
       {
-        file: 'src/raft/read_index.ts',
+        file: 'src/server/raft/read_index.ts',
         find: 'if (state.pendingReads.length === 0 || !hasCommittedInTerm(state)) return;',
         replace:
           'if (state.pendingReads.length === 0 || !(hasCommittedInTerm(state) || MUTATED)) return;',
@@ -159,7 +159,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'responses to any earlier round of heartbeats confirm a read',
     edits: [
       {
-        file: 'src/raft/read_index.ts',
+        file: 'src/server/raft/read_index.ts',
         find: 'read.round = state.round;',
         replace: 'read.round = MUTATED ? 0 : state.round;',
       },
@@ -171,7 +171,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a member takes messages of instances that were replaced',
     edits: [
       {
-        file: 'src/raft/step.ts',
+        file: 'src/server/raft/step.ts',
         find: '  const { from, epoch } = message;',
         replace: '  if (MUTATED) return true;\n  const { from, epoch } = message;',
       },
@@ -183,13 +183,13 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a follower takes any append that leaves no gap, and keeps the entries that it has',
     edits: [
       {
-        file: 'src/raft/handle_append.ts',
+        file: 'src/server/raft/handle_append.ts',
         find: '!log.matches(prevIndex, message.prevTerm)',
         replace:
           '!(MUTATED ? prevIndex <= log.lastIndex : log.matches(prevIndex, message.prevTerm))',
       },
       {
-        file: 'src/raft/handle_append.ts',
+        file: 'src/server/raft/handle_append.ts',
         find: 'if (!log.matches(index, term)) break;',
         replace: 'if (!(MUTATED ? index <= log.lastIndex : log.matches(index, term))) break;',
       },
@@ -201,7 +201,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'durability of replaced entries counts for the entries that replaced them',
     edits: [
       {
-        file: 'src/raft/log.ts',
+        file: 'src/server/raft/log.ts',
         find: '    for (const batch of this.#outstanding) batch.last = Math.min(batch.last, index - 1);',
         replace:
           '    if (!MUTATED) for (const batch of this.#outstanding)\n' +
@@ -215,7 +215,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a follower truncates its log on every append',
     edits: [
       {
-        file: 'src/raft/handle_append.ts',
+        file: 'src/server/raft/handle_append.ts',
         find: '  if (fresh[0] !== undefined) {',
         replace:
           '  if (MUTATED && prevIndex < log.lastIndex) {\n' +
@@ -230,17 +230,17 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a follower installs a snapshot that is behind its commit index',
     edits: [
       {
-        file: 'src/raft/snapshots.ts',
+        file: 'src/server/raft/snapshots.ts',
         find: 'if (meta.index <= log.commit) {',
         replace: 'if (meta.index <= log.commit && !MUTATED) {',
       },
       {
-        file: 'src/raft/snapshots.ts',
+        file: 'src/server/raft/snapshots.ts',
         find: 'if (log.matches(meta.index, meta.term)) {',
         replace: 'if (meta.index > log.commit && log.matches(meta.index, meta.term)) {',
       },
       {
-        file: 'src/raft/log.ts',
+        file: 'src/server/raft/log.ts',
         find: 'meta.index > this.#commit,',
         replace: 'meta.index > this.#commit || MUTATED,',
       },
@@ -252,7 +252,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a leader ignores higher terms in acknowledgements',
     edits: [
       {
-        file: 'src/raft/step.ts',
+        file: 'src/server/raft/step.ts',
         find: "    case 'append':\n    case 'commit':\n    case 'snapshot':\n      becomeFollower(",
         replace:
           "    case 'appendReply':\n      if (state.role !== 'leader' || !MUTATED) break;\n" +
@@ -269,7 +269,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a follower commits entries that the leader has not compared',
     edits: [
       {
-        file: 'src/raft/handle_append.ts',
+        file: 'src/server/raft/handle_append.ts',
         find: 'Math.min(message.commit, lastNew)',
         replace: 'Math.min(message.commit, MUTATED ? state.log.lastIndex : lastNew)',
       },
@@ -281,12 +281,12 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a leader proposes a change while another one is not applied',
     edits: [
       {
-        file: 'src/raft/conf_change.ts',
+        file: 'src/server/raft/conf_change.ts',
         find: 'if (state.pendingConfIndex > state.log.applying) return false;',
         replace: 'if (state.pendingConfIndex > state.log.applying && !MUTATED) return false;',
       },
       {
-        file: 'src/raft/conf_change.ts',
+        file: 'src/server/raft/conf_change.ts',
         find: 'state.pendingConfIndex <= state.log.applying,',
         replace: 'state.pendingConfIndex <= state.log.applying || MUTATED,',
       },
@@ -298,7 +298,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a new leader proposes a change before it has committed an entry of its term',
     edits: [
       {
-        file: 'src/raft/conf_change.ts',
+        file: 'src/server/raft/conf_change.ts',
         find: 'if (!hasCommittedInTerm(state)) return false;',
         replace: 'if (!hasCommittedInTerm(state) && !MUTATED) return false;',
       },
@@ -310,7 +310,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'a leader that was removed counts its own copy',
     edits: [
       {
-        file: 'src/raft/replication.ts',
+        file: 'src/server/raft/replication.ts',
         find: 'quorumIndex(state.config, ',
         replace:
           'quorumIndex(MUTATED && state.removed\n' +
@@ -324,7 +324,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     effect: 'the leader counts entries on learners as well',
     edits: [
       {
-        file: 'src/raft/replication.ts',
+        file: 'src/server/raft/replication.ts',
         find: 'function quorumMatchIndex(state: RaftState, own: number): number {',
         replace:
           'function quorumMatchIndex(state: RaftState, own: number): number {\n' +

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { InvariantError } from '../../src/lib/assert.ts';
-import { chaos, converge } from '../../src/raft/chaos.test-util.ts';
+import { InvariantError } from '../../src/shared/lib/assert.ts';
+import { chaos, converge } from '../support/raft/chaos.ts';
 import { withActive } from './index.ts';
 
 /**

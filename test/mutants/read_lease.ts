@@ -8,7 +8,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a response without a read lease renews that of the entry',
     edits: [
       {
-        file: 'src/gateway/read_cache.ts',
+        file: 'src/server/gateway/read_cache.ts',
         find: '    if (known === undefined || replaces(',
         replace:
           '    if (MUTATED) entry.readLeaseMs ||= known?.readLeaseMs ?? 0;\n    if (known === undefined || replaces(',
@@ -21,7 +21,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a write passes if it follows the seal so closely that its member saw it open',
     edits: [
       {
-        file: 'src/state/commands.ts',
+        file: 'src/server/state/commands.ts',
         find: 'if (parts.seal.record !== NO_SEAL) parts',
         replace:
           'if (parts.seal.record !== NO_SEAL && !(MUTATED && parts.seal.record.generation >= index - 2)) parts',
@@ -34,18 +34,18 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a member counts its wait from when the refused write was proposed',
     edits: [
       {
-        file: 'src/member/read_lease/seal_keeper.ts',
+        file: 'src/server/member/read_lease/seal_keeper.ts',
         find: 'else if (error && this.isPending) this.#beginWait();',
         replace:
           'else if (error && this.isPending) this.#beginWait(MUTATED ? this.#environment.wallClockMs() - Number(command.timeMs) : 0);',
       },
       {
-        file: 'src/member/read_lease/seal_keeper.ts',
+        file: 'src/server/member/read_lease/seal_keeper.ts',
         find: '#beginWait(): void {',
         replace: '#beginWait(pastMs = 0): void {',
       },
       {
-        file: 'src/member/read_lease/seal_keeper.ts',
+        file: 'src/server/member/read_lease/seal_keeper.ts',
         find: 'readLeaseWaitMs(durationMs), ',
         replace: 'readLeaseWaitMs(durationMs) - pastMs, ',
       },
@@ -57,7 +57,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a timer alone ends the wait for read leases',
     edits: [
       {
-        file: 'src/member/read_lease/lease_wait.ts',
+        file: 'src/server/member/read_lease/lease_wait.ts',
         find: 'if (nowMs - startMs >= ms)',
         replace: 'if (nowMs - startMs >= ms || MUTATED)',
       },
@@ -69,7 +69,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a restore replaces the keys while read leases last',
     edits: [
       {
-        file: 'src/member/server/in_place_restore.ts',
+        file: 'src/server/member/server/in_place_restore.ts',
         find: 'if (installs) await',
         replace: 'if (installs && !MUTATED) await',
       },
@@ -81,7 +81,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster is deleted while read leases last',
     edits: [
       {
-        file: 'src/member/clusters/named_cluster.ts',
+        file: 'src/server/member/clusters/named_cluster.ts',
         find: '    await readLeasesEnded;',
         replace: '    if (!MUTATED) await readLeasesEnded;',
       },
@@ -93,7 +93,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a member proposes a kept write twice when the seal opens',
     edits: [
       {
-        file: 'src/member/raft_node/raft_requests.ts',
+        file: 'src/server/member/raft_node/raft_requests.ts',
         find: '      else proposeAgain(',
         replace: '      else for (let i = MUTATED ? 2 : 1; i > 0; i--) proposeAgain(',
       },
@@ -105,7 +105,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster falls asleep without an alarm while its seal closes',
     edits: [
       {
-        file: 'src/member/read_lease/seal_keeper.ts',
+        file: 'src/server/member/read_lease/seal_keeper.ts',
         find: 'if (!this.isPending) return null;',
         replace: 'if (!this.isPending || MUTATED) return null;',
       },

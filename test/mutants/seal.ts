@@ -8,7 +8,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'a closing seal still gives read leases',
     edits: [
       {
-        file: 'src/state/seal.ts',
+        file: 'src/server/state/seal.ts',
         find: 'phase === SealPhase.SEALED && this.coversRange',
         replace:
           '(phase === SealPhase.SEALED || (MUTATED && phase === SealPhase.CLOSING)) && this.coversRange',
@@ -21,7 +21,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'a range gets a read lease if its first key is under a prefix',
     edits: [
       {
-        file: 'src/state/seal.ts',
+        file: 'src/server/state/seal.ts',
         find: 'isWithin(range, prefixRange(prefix))',
         replace: 'MUTATED ? hasPrefix(key, prefix) : isWithin(range, prefixRange(prefix))',
       },
@@ -33,7 +33,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'the wait for one seal opens a later one',
     edits: [
       {
-        file: 'src/state/seal.ts',
+        file: 'src/server/state/seal.ts',
         find: 'generation !== record.generation',
         replace: '(generation !== record.generation && !MUTATED)',
       },
@@ -45,7 +45,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'only the first key of a transaction or deletion is checked',
     edits: [
       {
-        file: 'src/state/seal.ts',
+        file: 'src/server/state/seal.ts',
         find: 'changes.filter(',
         replace: '(MUTATED ? changes.slice(0, 1) : changes).filter(',
       },
@@ -57,7 +57,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'a key under a prefix may get an etcd lease',
     edits: [
       {
-        file: 'src/state/seal.ts',
+        file: 'src/server/state/seal.ts',
         find: 'version.lease !== 0n',
         replace: 'version.lease !== 0n && !MUTATED',
       },
@@ -69,7 +69,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'a prefix is declared over a key with an etcd lease',
     edits: [
       {
-        file: 'src/state/seal_commands.ts',
+        file: 'src/server/state/seal_commands.ts',
         find: 'if (added.length > 0) checkNoLeases',
         replace: 'if (added.length > 0 && !MUTATED) checkNoLeases',
       },
@@ -81,7 +81,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'prefixes and duration change without a wait',
     edits: [
       {
-        file: 'src/state/seal_commands.ts',
+        file: 'src/server/state/seal_commands.ts',
         find: 'seal.checkOpen();',
         replace: 'if (!MUTATED) seal.checkOpen();',
       },
@@ -93,7 +93,7 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     effect: 'a snapshot lacks the seal',
     edits: [
       {
-        file: 'src/state/store.ts',
+        file: 'src/server/state/store/store.ts',
         find: 'this.smallTables.flatMap(',
         replace: "this.smallTables.filter(({ name }) => !MUTATED || name !== 'seal').flatMap(",
       },

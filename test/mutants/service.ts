@@ -8,7 +8,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a stream reports progress before its watchers have received every event',
     edits: [
       {
-        file: 'src/watch/watch_hub.ts',
+        file: 'src/server/watch/watch_hub.ts',
         find: 'return watcher.synced && watcher.startRevision <= this.#revision;',
         replace: 'return MUTATED || (watcher.synced && watcher.startRevision <= this.#revision);',
       },
@@ -20,7 +20,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a watcher whose stream is full loses the events that did not fit',
     edits: [
       {
-        file: 'src/watch/watch_hub.ts',
+        file: 'src/server/watch/watch_hub.ts',
         find: 'if (!this.#deliver(watcher, revision)) this.#desync(',
         replace: 'if (!this.#deliver(watcher, revision) && !MUTATED) this.#desync(',
       },
@@ -32,7 +32,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a member that has installed a snapshot sends events again',
     edits: [
       {
-        file: 'src/watch/watch_hub.ts',
+        file: 'src/server/watch/watch_hub.ts',
         find: 'const next = this.#next(watcher);',
         replace: 'const next = MUTATED ? Math.max(watcher.startRevision, 1) : this.#next(watcher);',
       },
@@ -44,7 +44,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a watch on a future revision receives what happens before it',
     edits: [
       {
-        file: 'src/watch/watch_hub.ts',
+        file: 'src/server/watch/watch_hub.ts',
         find: 'const next = startRevision === 0 ? now',
         replace: 'const next = startRevision === 0 || (MUTATED && startRevision > now) ? now',
       },
@@ -56,7 +56,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a watcher below the compact revision goes on with a gap',
     edits: [
       {
-        file: 'src/watch/watch_hub.ts',
+        file: 'src/server/watch/watch_hub.ts',
         find: '    this.remove(watcher);\n    watcher.sink.compacted(watcher, compactRevision);',
         replace:
           '    if (MUTATED) {\n      watcher.next = compactRevision;\n      return;\n    }\n' +
@@ -70,7 +70,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a response ends in the middle of a revision',
     edits: [
       {
-        file: 'src/watch/watch_stream.ts',
+        file: 'src/server/watch/watch_stream.ts',
         find: '    const revision = Math.max(hub.revision, watch.eventRevision)',
         replace:
           '    if (MUTATED && !watch.fragment && !isInParts && events.length > 1) {\n' +
@@ -88,7 +88,7 @@ export const V2_WATCH_MUTANTS: readonly Mutant[] = [
     effect: 'a wait does not hear of what a snapshot has brought',
     edits: [
       {
-        file: 'src/v2/server/v2_watch_hub.ts',
+        file: 'src/server/v2/server/v2_watch_hub.ts',
         find: 'this.#catchUp(watcher);',
         replace: 'if (!MUTATED) this.#catchUp(watcher);',
       },
@@ -104,7 +104,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a deposed leader renews a lease that its successor has ended',
     edits: [
       {
-        file: 'src/member/lease/lease_renewal.ts',
+        file: 'src/server/member/lease/lease_renewal.ts',
         find: '    await this.#confirm();',
         replace: '    if (!MUTATED) await this.#confirm();',
       },
@@ -116,7 +116,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a keepalive succeeds, and the lease ends all the same',
     edits: [
       {
-        file: 'src/member/lease/lessor.ts',
+        file: 'src/server/member/lease/lessor.ts',
         find: 'return isExpiring || deadlineMs <= this.#clock.nowMs();',
         replace:
           'return MUTATED && isExpiring ? false : isExpiring || deadlineMs <= this.#clock.nowMs();',
@@ -129,7 +129,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'leaders that change more often than its TTL keep a lease alive',
     edits: [
       {
-        file: 'src/member/lease/lessor.ts',
+        file: 'src/server/member/lease/lessor.ts',
         find: 'if (lease && deadlineMs < lease.deadlineMs)',
         replace: 'if (!MUTATED && lease && deadlineMs < lease.deadlineMs)',
       },
@@ -141,7 +141,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a new leader ends a lease that its predecessor has renewed',
     edits: [
       {
-        file: 'src/member/lease/lease_checkpoints.ts',
+        file: 'src/server/member/lease/lease_checkpoints.ts',
         find: 'if (passed.length === 0) return null;',
         replace: 'if (MUTATED || passed.length === 0) return null;',
       },
@@ -153,7 +153,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a TTL that begins right after a stall is short by the length of the stall',
     edits: [
       {
-        file: 'src/member/lease/lessor.ts',
+        file: 'src/server/member/lease/lessor.ts',
         find: 'new LeaseClock(() => environment.databaseClockMs())',
         replace:
           'new LeaseClock(() => (MUTATED ? environment.nowMs() : environment.databaseClockMs()))',
@@ -166,7 +166,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a watch that catches up stops the heartbeats',
     edits: [
       {
-        file: 'src/member/platform/slice_pause.ts',
+        file: 'src/server/member/platform/slice_pause.ts',
         find: 'Math.max(heldMs + restMs, limits.slicePauseMsMin)',
         replace: '(MUTATED ? restMs : Math.max(heldMs + restMs, limits.slicePauseMsMin))',
       },
@@ -178,7 +178,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a lock goes to the next in the queue although the lease of that client has ended',
     edits: [
       {
-        file: 'src/member/rpc/lock_queue.ts',
+        file: 'src/server/member/rpc/concurrency/lock_queue.ts',
         find: 'await this.#waitUntilDeleted(position.key, waitLimits);',
         replace:
           'await this.#waitUntilDeleted(position.key, waitLimits);\n' +
@@ -192,7 +192,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a restarted member answers before it has applied its log',
     edits: [
       {
-        file: 'src/member/raft_node/readiness.ts',
+        file: 'src/server/member/raft_node/readiness.ts',
         find: 'if (environment.config.quiesceAfterMs > 0 && this.#isLogCommitted)',
         replace:
           'if (MUTATED) this.#isReady = true;\n' +
@@ -206,7 +206,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     effect: 'a restarted member counts with the configuration of its compaction point',
     edits: [
       {
-        file: 'src/member/raft_node/boot.ts',
+        file: 'src/server/member/raft_node/boot.ts',
         find: 'const confState = confStateOf(membership.all);',
         replace:
           'const confState = MUTATED ? loaded.snapshot.confState : confStateOf(membership.all);',

@@ -8,7 +8,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a voter with a longer log confirms a quorum read',
     edits: [
       {
-        file: 'src/raft/quorum_read.ts',
+        file: 'src/server/raft/quorum_read.ts',
         find: 'if (message.lastIndex <= read.index)',
         replace: 'if (MUTATED || message.lastIndex <= read.index)',
       },
@@ -20,7 +20,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'any reply counts for the oldest quorum read',
     edits: [
       {
-        file: 'src/raft/quorum_read.ts',
+        file: 'src/server/raft/quorum_read.ts',
         find: 'wireId === message.id',
         replace: 'MUTATED || wireId === message.id',
       },
@@ -32,7 +32,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a superseded instance reports the end of its log without a check of its storage',
     edits: [
       {
-        file: 'src/member/raft_node/fencing.ts',
+        file: 'src/server/member/raft_node/fencing.ts',
         find: '    if (!this.needsCheck(ready, nowMs)) return;',
         replace: `    if (MUTATED && ready.messages.every(({ type }) => type === 'quorumReadReply')) return;
     if (!this.needsCheck(ready, nowMs)) return;`,
@@ -45,7 +45,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a member that wakes forwards a write before its epoch is durable',
     edits: [
       {
-        file: 'src/member/raft_node/epoch.ts',
+        file: 'src/server/member/raft_node/epoch.ts',
         find: "type === 'vote';",
         replace: "type === 'vote' || (MUTATED && type === 'propose');",
       },
@@ -57,7 +57,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster that its alarm wakes sleeps again before its tasks have run',
     edits: [
       {
-        file: 'src/member/server/task_schedule.ts',
+        file: 'src/server/member/server/task_schedule.ts',
         find: 'this.#untilTickMs = Math.max(',
         replace: 'if (!MUTATED) this.#untilTickMs = Math.max(',
       },
@@ -69,12 +69,12 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a former leader leads the next term without votes',
     edits: [
       {
-        file: 'src/raft/election.ts',
+        file: 'src/server/raft/election.ts',
         find: 'if (isAlone(state)) becomeLeader(state);',
         replace: 'if (MUTATED || isAlone(state)) becomeLeader(state);',
       },
       {
-        file: 'src/raft/roles.ts',
+        file: 'src/server/raft/roles.ts',
         find: 'isAlone(state) ||',
         replace: 'MUTATED || isAlone(state) ||',
       },

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Rig } from '../../src/state/testing/rig.ts';
-import { life, live, sealedLife } from '../../src/state/testing/steps.ts';
+import { Rig } from '../support/state/rig.ts';
+import { life, live, sealedLife } from '../support/state/steps.ts';
 import { SERVICE_HUNTS } from './hunts.ts';
 import { withActive } from './index.ts';
 import { SEAL_MUTANTS } from './seal.ts';

@@ -8,7 +8,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a flush leaves the row of the applied index to the next flush',
     edits: [
       {
-        file: 'src/state/state_machine.ts',
+        file: 'src/server/state/state_machine.ts',
         find: "    this.#store.put('meta', [{ key: META_KEY, value: encodeMeta(this.#meta) }]);",
         replace:
           '    const now = encodeMeta(this.#meta);\n' +
@@ -23,7 +23,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a command that was proposed twice is applied twice',
     edits: [
       {
-        file: 'src/state/state_machine.ts',
+        file: 'src/server/state/state_machine.ts',
         find: '!this.#origins.isNew(origin)',
         replace: '!(this.#origins.isNew(origin) || MUTATED)',
       },
@@ -35,7 +35,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a repeat is applied again',
     edits: [
       {
-        file: 'src/state/idempotency/execute_once.ts',
+        file: 'src/server/state/idempotency/execute_once.ts',
         find: 'if (first !== null) return first;',
         replace: 'if (first !== null && !MUTATED) return first;',
       },
@@ -47,7 +47,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a repeat whose key the record has dropped is applied again',
     edits: [
       {
-        file: 'src/state/idempotency/record.ts',
+        file: 'src/server/state/idempotency/record.ts',
         find: 'return isRecent && ',
         replace: 'return isRecent && !MUTATED && ',
       },
@@ -59,7 +59,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a member that restarts has lost the keys',
     edits: [
       {
-        file: 'src/state/store.ts',
+        file: 'src/server/state/store/store.ts',
         find: '    this.idempotency.flush();',
         replace: '    if (!MUTATED) this.idempotency.flush();',
       },
@@ -71,7 +71,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a member that installs a snapshot has lost the keys',
     edits: [
       {
-        file: 'src/state/idempotency/record.ts',
+        file: 'src/server/state/idempotency/record.ts',
         find: '  rows(): Row[] {',
         replace: '  rows(): Row[] {\n    if (MUTATED) return [];',
       },
@@ -83,7 +83,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'other writes displace the key of a repeat, and the first attempt is applied as well',
     edits: [
       {
-        file: 'src/state/idempotency/record.ts',
+        file: 'src/server/state/idempotency/record.ts',
         find: 'since === 0n ? [firsts',
         replace: 'since === 0n || MUTATED ? [firsts',
       },
@@ -95,7 +95,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'the response to a repeat has the current revision',
     edits: [
       {
-        file: 'src/member/rpc/kv_service.ts',
+        file: 'src/server/member/rpc/kv_service.ts',
         find: 'result.firstRevision ?? result.revision',
         replace: '(MUTATED ? null : result.firstRevision) ?? result.revision',
       },
@@ -107,7 +107,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'compaction drops the deletion at the compact revision, so that a watch misses it',
     edits: [
       {
-        file: 'src/state/mvcc/compaction.ts',
+        file: 'src/server/state/mvcc/compaction.ts',
         find: '    if (record.revision === revision) return true;',
         replace:
           '    if (MUTATED && deleted) return false;\n' +
@@ -121,7 +121,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'compaction drops the newest version of a key at or below the compact revision',
     edits: [
       {
-        file: 'src/state/mvcc/compaction.ts',
+        file: 'src/server/state/mvcc/compaction.ts',
         find: 'if (record.revision > revision) return true;\n    const { key, deleted } = decodeRecord(record);',
         replace:
           'if (record.revision > revision) return true;\n' +
@@ -136,12 +136,12 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a transaction that fails half-way leaves its first writes behind',
     edits: [
       {
-        file: 'src/state/mvcc/txn.ts',
+        file: 'src/server/state/mvcc/txn.ts',
         find: '  checkPath(run, path, keptBytesMax);',
         replace: '  if (!MUTATED) checkPath(run, path, keptBytesMax);',
       },
       {
-        file: 'src/state/commands.ts',
+        file: 'src/server/state/commands.ts',
         find: '    parts.rollback();\n    return failure(told);',
         replace:
           '    if (MUTATED) {\n      return { ...failure(told),\n' +
@@ -156,7 +156,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a range below the compact revision fails only where compaction has come that far',
     edits: [
       {
-        file: 'src/state/mvcc/mvcc.ts',
+        file: 'src/server/state/mvcc/mvcc.ts',
         find: 'if (revision < this.#compactRevision) throw',
         replace:
           'if (revision < (MUTATED ? this.#compactedRevision : this.#compactRevision)) throw',
@@ -169,7 +169,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: "a leader's command takes effect in a later term as well",
     edits: [
       {
-        file: 'src/state/state_machine.ts',
+        file: 'src/server/state/state_machine.ts',
         find: 'isStaleTerm(command, term, confChange, this.#parts.version)\n',
         replace: 'isStaleTerm(command, term, confChange, this.#parts.version) && !MUTATED\n',
       },
@@ -181,7 +181,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'the expiry of the first lease ends the second one of the same id',
     edits: [
       {
-        file: 'src/state/lease.ts',
+        file: 'src/server/state/lease.ts',
         find: 'if (leases.get(leaseId)?.generation !== Number(generation)) throw',
         replace: 'if (!MUTATED && leases.get(leaseId)?.generation !== Number(generation)) throw',
       },
@@ -193,7 +193,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'each key of a revoked lease is deleted in a revision of its own',
     edits: [
       {
-        file: 'src/state/lease.ts',
+        file: 'src/server/state/lease.ts',
         find: 'deleteKeys(leases, mvcc, [...leases.keysOf(ID)]);',
         replace:
           'for (const key of [...leases.keysOf(ID)]) {\n    deleteKeys(leases, mvcc, [key]);\n' +
@@ -207,7 +207,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a key stays attached to the lease that it had before',
     edits: [
       {
-        file: 'src/state/lease.ts',
+        file: 'src/server/state/lease.ts',
         find: 'this.table.set(rowKey(ATTACHMENT_ROWS, from, key)',
         replace: 'if (!MUTATED) this.table.set(rowKey(ATTACHMENT_ROWS, from, key)',
       },
@@ -219,7 +219,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a removed member comes back under its old id, and with its old promises',
     edits: [
       {
-        file: 'src/state/member_table.ts',
+        file: 'src/server/state/member_table.ts',
         find: 'if (this.table.get(keyOfMember(memberId)) !== null) throw',
         replace:
           'const known = this.table.get(keyOfMember(memberId));\n' +
@@ -233,7 +233,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'nested transactions do what their caller may not',
     edits: [
       {
-        file: 'src/state/auth/authorizer.ts',
+        file: 'src/server/state/auth/authorizer.ts',
         find: '        return this.checkTxn(caller, request.value);',
         replace: '        return MUTATED ? undefined : this.checkTxn(caller, request.value);',
       },
@@ -245,12 +245,12 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a user who may only write receives the previous value',
     edits: [
       {
-        file: 'src/state/auth/authorizer.ts',
+        file: 'src/server/state/auth/authorizer.ts',
         find: 'if (prevKv) this.checkRead(caller, key);',
         replace: 'if (prevKv && !MUTATED) this.checkRead(caller, key);',
       },
       {
-        file: 'src/state/auth/authorizer.ts',
+        file: 'src/server/state/auth/authorizer.ts',
         find: 'if (prevKv) this.checkRead(caller, key, rangeEnd);',
         replace: 'if (prevKv && !MUTATED) this.checkRead(caller, key, rangeEnd);',
       },
@@ -262,7 +262,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a request that was authenticated before a change of rights is carried out after it',
     edits: [
       {
-        file: 'src/state/auth/authorizer.ts',
+        file: 'src/server/state/auth/authorizer.ts',
         find: 'if (authRevision < BigInt(this.#auth.revision)) throw',
         replace: 'if (!MUTATED && authRevision < BigInt(this.#auth.revision)) throw',
       },
@@ -274,7 +274,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a snapshot has rows of the v2 tree that were changed after it was opened',
     edits: [
       {
-        file: 'src/state/v2/v2_store.ts',
+        file: 'src/server/state/v2/v2_store.ts',
         find: '    this.overlays.keep(this.table);',
         replace: '    if (!MUTATED) this.overlays.keep(this.table);',
       },

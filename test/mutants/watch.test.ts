@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import { Broken } from '../../src/watch/testing/checker.ts';
-import { life, live } from '../../src/watch/testing/life.ts';
+import { Broken } from '../support/watch/checker.ts';
+import { life, live } from '../support/watch/life.ts';
 import { withActive } from './index.ts';
 import { WATCH_MUTANTS } from './service.ts';
 
 // Batches so small that the test reaches every limit, and a cache so small that a put reads the
 // previous version only when a watch needs it.
-vi.mock('../../src/config.ts', async (original) => {
-  const config = await original<typeof import('../../src/config.ts')>();
+vi.mock('../../src/shared/config.ts', async (original) => {
+  const config = await original<typeof import('../../src/shared/config.ts')>();
   const limits = {
     ...config.limits,
     watchReplayRevisionsMax: 3,

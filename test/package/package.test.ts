@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
 
@@ -106,7 +106,8 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     const built = (name: string) =>
       readFileSync(join(directory, 'node_modules', 'edgetcd', 'dist', name), 'utf8');
     for (const name of ['client/index.js', 'index.js']) expect(built(name)).not.toContain('Keyv');
-    for (const name of ['kv', 'keyv']) expect(built(`adapters/${name}.js`)).not.toMatch(/^import/m);
+    for (const name of ['kv', 'keyv'])
+      expect(built(`client/adapters/${name}.js`)).not.toMatch(/^import/m);
   });
 
   it("passes Keyv's own suite", () => {

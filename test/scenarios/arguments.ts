@@ -1,12 +1,17 @@
-import { utf8 } from '../../src/lib/bytes.ts';
-import { encodeConfChange } from '../../src/raft/conf_change_codec.ts';
+import { encodeConfChange } from '../../src/server/raft/conf_change_codec.ts';
 import type {
   ChangeType,
   ConfChange,
   MemberChange,
   Transition,
-} from '../../src/raft/configuration.ts';
-import { type ConfState, type Entry, EntryKind, type MemberId } from '../../src/raft/message.ts';
+} from '../../src/server/raft/configuration.ts';
+import {
+  type ConfState,
+  type Entry,
+  EntryKind,
+  type MemberId,
+} from '../../src/server/raft/message.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import type { PacketFilter } from './network.ts';
 import { idOf } from './print.ts';
 import { ScriptError } from './script.ts';

@@ -1,5 +1,4 @@
-import { assert } from '../../src/lib/assert.ts';
-import { decodeConfChange, encodeConfChange } from '../../src/raft/conf_change_codec.ts';
+import { decodeConfChange, encodeConfChange } from '../../src/server/raft/conf_change_codec.ts';
 import {
   type ConfChange,
   ConfChangeError,
@@ -8,8 +7,9 @@ import {
   leaveJoint,
   simpleChange,
   validateConfState,
-} from '../../src/raft/configuration.ts';
-import type { ConfState, MemberId } from '../../src/raft/message.ts';
+} from '../../src/server/raft/configuration.ts';
+import type { ConfState, MemberId } from '../../src/server/raft/message.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { changeFrom, changesFrom, confKeys, confStateFrom, sectionsOf } from './arguments.ts';
 import { printConfState } from './print.ts';
 import { type Interpreter, ScriptError } from './script.ts';

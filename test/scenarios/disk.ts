@@ -1,8 +1,13 @@
-import { assert, must } from '../../src/lib/assert.ts';
-import { textOf, toHex } from '../../src/lib/bytes.ts';
-import type { InitialState, LogReader } from '../../src/raft/log_reader.ts';
-import { type ConfState, type Entry, EntryKind, type Message } from '../../src/raft/message.ts';
-import type { HardState, PersistBatch } from '../../src/raft/ready.ts';
+import type { InitialState, LogReader } from '../../src/server/raft/log_reader.ts';
+import {
+  type ConfState,
+  type Entry,
+  EntryKind,
+  type Message,
+} from '../../src/server/raft/message.ts';
+import type { HardState, PersistBatch } from '../../src/server/raft/ready.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
+import { textOf, toHex } from '../../src/shared/lib/bytes.ts';
 
 /** The state machine of a scenario: one line per applied entry, `term=data`. */
 export type AppliedState = readonly string[];

@@ -1,4 +1,4 @@
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { filterFrom, instanceFrom, numberFrom } from './arguments.ts';
 import type { Instance } from './instance.ts';
 import { matches } from './network.ts';

@@ -1,4 +1,4 @@
-import type { Message } from '../../src/raft/message.ts';
+import type { Message } from '../../src/server/raft/message.ts';
 import { kindOf, numberOf } from './print.ts';
 
 /**

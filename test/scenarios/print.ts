@@ -1,15 +1,15 @@
-import { unreachable } from '../../src/lib/assert.ts';
-import { textOf } from '../../src/lib/bytes.ts';
-import { decodeConfChange } from '../../src/raft/conf_change_codec.ts';
-import type { ConfChange } from '../../src/raft/configuration.ts';
+import { decodeConfChange } from '../../src/server/raft/conf_change_codec.ts';
+import type { ConfChange } from '../../src/server/raft/configuration.ts';
 import {
   type ConfState,
   type Entry,
   EntryKind,
   type MemberId,
   type Message,
-} from '../../src/raft/message.ts';
-import type { PersistBatch, SoftState } from '../../src/raft/ready.ts';
+} from '../../src/server/raft/message.ts';
+import type { PersistBatch, SoftState } from '../../src/server/raft/ready.ts';
+import { unreachable } from '../../src/shared/lib/assert.ts';
+import { textOf } from '../../src/shared/lib/bytes.ts';
 
 /** Formats the output of a scenario, with one line for each message. */
 

@@ -1,6 +1,6 @@
-import { assert, must } from '../../src/lib/assert.ts';
-import type { MemberId } from '../../src/raft/message.ts';
-import { quorumIndex, quorumVote, type VoteResult } from '../../src/raft/quorum.ts';
+import type { MemberId } from '../../src/server/raft/message.ts';
+import { quorumIndex, quorumVote, type VoteResult } from '../../src/server/raft/quorum.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { numberFrom } from './arguments.ts';
 import { idOf, numberOf } from './print.ts';
 import { type Interpreter, ScriptError } from './script.ts';

@@ -1,4 +1,4 @@
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { linkFrom, numberFrom } from './arguments.ts';
 import { idOf } from './print.ts';
 import type { World } from './world.ts';

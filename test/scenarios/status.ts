@@ -1,4 +1,4 @@
-import type { RaftStatus } from '../../src/raft/raft.ts';
+import type { RaftStatus } from '../../src/server/raft/raft.ts';
 import type { Instance } from './instance.ts';
 import { idOf, numberOf, printConfState, words } from './print.ts';
 

@@ -1,5 +1,5 @@
-import { assert } from '../../src/lib/assert.ts';
-import type { Entry, Message } from '../../src/raft/message.ts';
+import type { Entry, Message } from '../../src/server/raft/message.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 import { type AppliedState, stateLine } from './disk.ts';
 import type { Instance } from './instance.ts';
 import { idOf, printMessage } from './print.ts';

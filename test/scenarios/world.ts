@@ -1,6 +1,6 @@
-import { assert, must } from '../../src/lib/assert.ts';
-import type { ConfState } from '../../src/raft/message.ts';
-import type { RaftOptions } from '../../src/raft/options.ts';
+import type { ConfState } from '../../src/server/raft/message.ts';
+import type { RaftOptions } from '../../src/server/raft/options.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { Disk } from './disk.ts';
 import { Instance } from './instance.ts';
 import { everything, Network, type Packet, type PacketFilter } from './network.ts';

@@ -1,5 +1,5 @@
 import { CORE_SCHEMA, load, mergeTag } from 'js-yaml';
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 
 /** A service, with the keys that our file uses. */
 export interface Service {

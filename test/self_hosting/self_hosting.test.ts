@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { must } from '../../src/lib/assert.ts';
-import { memberConfig } from '../../src/member/config/member_config.ts';
-import { readMemberCommandLine } from '../../src/node/cli/local/member_options.ts';
-import { readProxyOptions } from '../../src/node/cli/local/proxy_options.ts';
+import { readMemberCommandLine } from '../../src/cli/local/member_options.ts';
+import { readProxyOptions } from '../../src/cli/local/proxy_options.ts';
+import { memberConfig } from '../../src/server/member/config/member_config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { readCompose } from './compose_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from './unit_file.ts';
 
@@ -105,7 +105,7 @@ describe('the Dockerfile', () => {
     const last = instructions.slice(instructions.findLastIndex(([name]) => name === 'FROM'));
     expect(last.filter(([name]) => name === 'COPY')).toEqual([['COPY', '--from=build /image .']]);
     expect(last.filter(([name, rest]) => name === 'RUN' && /\bnpm\b/.test(rest ?? ''))).toEqual([]);
-    expect(of('RUN')).toContain('node src/package/build.mjs && node src/package/image.mjs /image');
+    expect(of('RUN')).toContain('node src/build/build.mjs && node src/build/image.mjs /image');
   });
 
   test('exposes the ports on which the member listens', () => {

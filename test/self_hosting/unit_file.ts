@@ -1,4 +1,4 @@
-import { assert } from '../../src/lib/assert.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
 
 /** The sections of a unit. Each has its directives in order, and a directive may be repeated. */
 export type Unit = ReadonlyMap<string, readonly (readonly [directive: string, value: string])[]>;

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { KV, type PutRequestSchema } from '../../src/api/gen/rpc_pb.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { KV, type PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { Cluster } from './cluster.ts';
 import type { Plan } from './plan.ts';
 import { callMethod, contextOf } from './runtime.ts';

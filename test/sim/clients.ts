@@ -1,9 +1,9 @@
-import { type Caller, INTERNAL } from '../../src/api/caller.ts';
-import { EtcdError } from '../../src/api/error.ts';
-import type { RangeRequest } from '../../src/api/gen/rpc_pb.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
-import type { ProposalOutcome } from '../../src/member/raft_node/proposals.ts';
-import type { ApplyResult } from '../../src/state/apply_result.ts';
+import type { ProposalOutcome } from '../../src/server/member/raft_node/proposals.ts';
+import type { ApplyResult } from '../../src/server/state/apply_result.ts';
+import { type Caller, INTERNAL } from '../../src/shared/api/auth/caller.ts';
+import { EtcdError } from '../../src/shared/api/errors/error.ts';
+import type { RangeRequest } from '../../src/shared/api/gen/rpc_pb.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import type { Cluster } from './cluster.ts';
 import type { Instance } from './instance.ts';
 import { chance, exponential, pick } from './random.ts';

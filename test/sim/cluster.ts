@@ -1,5 +1,5 @@
-import type { MemberId } from '../../src/raft/message.ts';
-import type { MemberInfo } from '../../src/state/member_table.ts';
+import type { MemberId } from '../../src/server/raft/message.ts';
+import type { MemberInfo } from '../../src/server/state/member_table.ts';
 import { Checkers } from './checkers/checkers.ts';
 import type { DiskImage } from './disk_image.ts';
 import { Edge } from './edge/edge.ts';

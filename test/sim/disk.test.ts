@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { utf8 } from '../../src/lib/bytes.ts';
-import type { Entry } from '../../src/raft/message.ts';
-import type { PersistBatch } from '../../src/raft/ready.ts';
+import type { Entry } from '../../src/server/raft/message.ts';
+import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { InstanceDisk } from './disk.ts';
 import { type DiskChange, DiskImage } from './disk_image.ts';
 

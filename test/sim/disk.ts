@@ -1,12 +1,17 @@
-import { assert, must } from '../../src/lib/assert.ts';
-import { mapKey } from '../../src/lib/bytes.ts';
-import type { LoadedLog, MemberDisk } from '../../src/member/raft_node/node_environment.ts';
-import type { Entry, SnapshotMeta } from '../../src/raft/message.ts';
-import type { PersistBatch } from '../../src/raft/ready.ts';
-import { type Membership, MemberTable } from '../../src/state/member_table.ts';
-import type { KeyRange, Row, TableName, TableStore } from '../../src/state/table_store.ts';
-import { UndoLog } from '../../src/state/undo_log.ts';
-import type { KnownLeader, ValueName } from '../../src/storage/member_disk.ts';
+import type { LoadedLog, MemberDisk } from '../../src/server/member/raft_node/node_environment.ts';
+import type { Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
+import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import { type Membership, MemberTable } from '../../src/server/state/member_table.ts';
+import type {
+  KeyRange,
+  Row,
+  TableName,
+  TableStore,
+} from '../../src/server/state/store/table_store.ts';
+import { UndoLog } from '../../src/server/state/store/undo_log.ts';
+import type { KnownLeader, ValueName } from '../../src/server/storage/member_disk.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
+import { mapKey } from '../../src/shared/lib/bytes.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
 
 /** The simulator's hooks into an instance's storage calls. */

@@ -1,13 +1,13 @@
-import { assert, must } from '../../src/lib/assert.ts';
-import type { LoadedLog } from '../../src/member/raft_node/node_environment.ts';
-import type { ConfState, Entry, SnapshotMeta } from '../../src/raft/message.ts';
-import type { HardState, PersistBatch } from '../../src/raft/ready.ts';
-import { TABLES, type TableName } from '../../src/state/table_store.ts';
+import type { LoadedLog } from '../../src/server/member/raft_node/node_environment.ts';
+import type { ConfState, Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
+import type { HardState, PersistBatch } from '../../src/server/raft/ready.ts';
+import { TABLES, type TableName } from '../../src/server/state/store/table_store.ts';
 import {
   type KnownLeader,
   type ValueName,
   withKnownLeader,
-} from '../../src/storage/member_disk.ts';
+} from '../../src/server/storage/member_disk.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
 import { OrderedTable } from './ordered_table.ts';
 
 /** One change of a member's database. It is first written, and later becomes durable. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { EventQueue } from './event_queue.ts';
 
 test('runs events in order of time, and then of scheduling', () => {

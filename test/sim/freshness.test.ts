@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { CalmCluster } from './calm_cluster.ts';
 import type { Instance } from './instance.ts';
 

@@ -1,9 +1,9 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, onTestFinished, test } from 'vitest';
-import { DeleteRangeRequestSchema, KV } from '../../src/api/gen/rpc_pb.ts';
-import { longApplyLimits } from '../../src/config/long_apply.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { DeleteRangeRequestSchema, KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { longApplyLimits } from '../../src/shared/config/long_apply.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { CalmCluster } from './calm_cluster.ts';
 import { callMethod, contextOf } from './runtime.ts';
 

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { setImmediate as macrotask } from 'node:timers/promises';
-import { CommandError } from '../../src/lib/command.ts';
+import { CommandError } from '../../src/shared/lib/command.ts';
 import { withActive } from '../mutants/index.ts';
 import { importWithMutants } from '../mutants/load.ts';
 import { Coverage } from './coverage.ts';

@@ -1,8 +1,8 @@
-import { intBetween } from '../../src/lib/prng.ts';
-import type { MemberEnvironment } from '../../src/member/environment.ts';
-import type { SnapshotSource } from '../../src/member/raft_node/node_environment.ts';
-import type { MemberId, Message } from '../../src/raft/message.ts';
-import type { FrameBody, FrameReply } from '../../src/transport/frame.ts';
+import type { MemberEnvironment } from '../../src/server/member/environment.ts';
+import type { SnapshotSource } from '../../src/server/member/raft_node/node_environment.ts';
+import type { MemberId, Message } from '../../src/server/raft/message.ts';
+import type { FrameBody, FrameReply } from '../../src/server/transport/frame.ts';
+import { intBetween } from '../../src/shared/lib/prng.ts';
 import { membersIn } from './disk.ts';
 import type { Instance } from './instance.ts';
 import type { Member } from './member.ts';

@@ -1,8 +1,8 @@
-import { limits } from '../../src/config.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
-import { slicePauseMs } from '../../src/member/platform/slice_pause.ts';
-import type { PersistBatch } from '../../src/raft/ready.ts';
-import { StorageLossError } from '../../src/raft/storage_loss.ts';
+import { slicePauseMs } from '../../src/server/member/platform/slice_pause.ts';
+import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import { StorageLossError } from '../../src/server/raft/storage_loss.ts';
+import { limits } from '../../src/shared/config.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { InstanceDisk } from './disk.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
 import { type ClockPlan, localMs } from './plan.ts';

@@ -1,6 +1,6 @@
-import type { MemberId, Message } from '../../src/raft/message.ts';
-import type { PersistBatch } from '../../src/raft/ready.ts';
-import type { ApplyResult } from '../../src/state/apply_result.ts';
+import type { MemberId, Message } from '../../src/server/raft/message.ts';
+import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import type { ApplyResult } from '../../src/server/state/apply_result.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
 import type { Instance } from './instance.ts';
 

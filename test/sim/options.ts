@@ -1,5 +1,5 @@
-import { type Command, CommandLine, helpText, Wanted } from '../../src/lib/command.ts';
-import { nearest } from '../../src/lib/flags.ts';
+import { type Command, CommandLine, helpText, Wanted } from '../../src/shared/lib/command.ts';
+import { nearest } from '../../src/shared/lib/flags.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import { PROFILES, type Profile } from './plan.ts';
 

@@ -1,5 +1,5 @@
-import { bytesOfMapKey, mapKey } from '../../src/lib/bytes.ts';
-import type { KeyRange, Row } from '../../src/state/table_store.ts';
+import type { KeyRange, Row } from '../../src/server/state/store/table_store.ts';
+import { bytesOfMapKey, mapKey } from '../../src/shared/lib/bytes.ts';
 
 /**
  * One table of the simulated database: a map with ordered keys. The tables are small, so an

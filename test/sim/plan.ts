@@ -1,6 +1,6 @@
-import type { ReplicaPlace } from '../../src/api/placement/replicas.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
-import type { MemberId } from '../../src/raft/message.ts';
+import type { MemberId } from '../../src/server/raft/message.ts';
+import type { ReplicaPlace } from '../../src/shared/api/placement/replicas.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { chance, pick, pickWeighted, shuffled } from './random.ts';
 
 /** What the names of all objects begin with. */

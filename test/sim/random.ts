@@ -1,5 +1,5 @@
-import { must } from '../../src/lib/assert.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 
 /** True with the given probability. */
 export function chance(prng: Prng, probability: number): boolean {

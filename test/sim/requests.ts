@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { Command } from '../../src/api/gen/command_pb.ts';
+import type { Command } from '../../src/shared/api/gen/command_pb.ts';
 import {
   CompactionRequestSchema,
   type Compare,
@@ -20,9 +20,9 @@ import {
   Compare_CompareTarget as Target,
   type TxnRequest,
   TxnRequestSchema,
-} from '../../src/api/gen/rpc_pb.ts';
-import { EMPTY_BYTES, utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { EMPTY_BYTES, utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { chance, pick, pickWeighted, shuffled } from './random.ts';
 
 export type WriteRequest = Command['request'];

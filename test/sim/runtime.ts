@@ -1,13 +1,13 @@
 import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { create } from '@bufbuild/protobuf';
-import type { CallContext } from '../../src/api/call.ts';
-import { EtcdError } from '../../src/api/error.ts';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
-import { type MemberConfig, memberConfig } from '../../src/member/config/member_config.ts';
-import type { ClusterIdentity } from '../../src/member/identity.ts';
-import type { EtcdServer } from '../../src/member/server/etcd_server.ts';
-import type { MemberId } from '../../src/raft/message.ts';
+import { type MemberConfig, memberConfig } from '../../src/server/member/config/member_config.ts';
+import type { ClusterIdentity } from '../../src/server/member/identity.ts';
+import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
+import type { MemberId } from '../../src/server/raft/message.ts';
+import type { CallContext } from '../../src/shared/api/call.ts';
+import { EtcdError } from '../../src/shared/api/errors/error.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import type { Instance } from './instance.ts';
 import type { Plan } from './plan.ts';
 

@@ -1,6 +1,6 @@
-import { EtcdError } from '../../src/api/error.ts';
-import { Dispatcher, type Host, type ServingMember } from '../../src/member/rpc/dispatch.ts';
-import type { StateMachine } from '../../src/state/state_machine.ts';
+import { Dispatcher, type Host, type ServingMember } from '../../src/server/member/rpc/dispatch.ts';
+import type { StateMachine } from '../../src/server/state/state_machine.ts';
+import { EtcdError } from '../../src/shared/api/errors/error.ts';
 import type { ObjectInstance } from './object_instance.ts';
 import type { Detail } from './trace.ts';
 

@@ -1,4 +1,4 @@
-import { intBetween } from '../../src/lib/prng.ts';
+import { intBetween } from '../../src/shared/lib/prng.ts';
 import { type DiskChange, DiskImage } from './disk_image.ts';
 import type { InstanceOwner, ObjectInstance } from './object_instance.ts';
 import type { ClockPlan } from './plan.ts';

@@ -1,4 +1,4 @@
-import { limits } from '../../src/config.ts';
+import { limits } from '../../src/shared/config.ts';
 import { LivenessChecker } from './checkers/liveness.ts';
 import { Clients } from './clients.ts';
 import { Cluster } from './cluster.ts';

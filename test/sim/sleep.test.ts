@@ -1,10 +1,10 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { V2ChangeSchema, V2Method } from '../../src/api/gen/command_pb.ts';
-import { Lease, PutRequestSchema } from '../../src/api/gen/rpc_pb.ts';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
-import type { EtcdServer } from '../../src/member/server/etcd_server.ts';
+import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
+import { V2ChangeSchema, V2Method } from '../../src/shared/api/gen/command_pb.ts';
+import { Lease, PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { CalmCluster } from './calm_cluster.ts';
 import type { Member } from './member.ts';
 import { callMethod, contextOf } from './runtime.ts';

@@ -1,7 +1,7 @@
-import { readLeaseLimits } from '../../src/config/read_lease.ts';
-import { replicaLimits } from '../../src/config/replicas.ts';
-import { limits } from '../../src/config.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { readLeaseLimits } from '../../src/shared/config/reads/read_lease.ts';
+import { replicaLimits } from '../../src/shared/config/reads/replicas.ts';
+import { limits } from '../../src/shared/config.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { pick } from './random.ts';
 
 type Limits = { -readonly [name in keyof typeof limits]: number };

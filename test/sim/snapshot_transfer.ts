@@ -1,6 +1,6 @@
-import type { SnapshotSource } from '../../src/member/raft_node/node_environment.ts';
-import type { MemberId } from '../../src/raft/message.ts';
-import { SnapshotClosedError } from '../../src/state/open_snapshot.ts';
+import type { SnapshotSource } from '../../src/server/member/raft_node/node_environment.ts';
+import type { MemberId } from '../../src/server/raft/message.ts';
+import { SnapshotClosedError } from '../../src/server/state/open_snapshot.ts';
 import type { Instance } from './instance.ts';
 import type { World } from './world.ts';
 

@@ -1,6 +1,6 @@
-import { utf8 } from '../../src/lib/bytes.ts';
-import { crc32c } from '../../src/lib/crc32c.ts';
-import type { Message } from '../../src/raft/message.ts';
+import type { Message } from '../../src/server/raft/message.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { crc32c } from '../../src/shared/lib/crc32c.ts';
 
 /** The details of a trace line. They are formatted only when the line is printed. */
 export type Detail = string | number | readonly Message[] | null;

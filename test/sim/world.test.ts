@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { limits } from '../../src/config.ts';
+import { limits } from '../../src/shared/config.ts';
 import { simulate } from './simulation.ts';
 
 const OPTIONS = { size: 3, profile: null, print: null };

@@ -1,6 +1,6 @@
-import { EtcdError } from '../../src/api/error.ts';
-import { must } from '../../src/lib/assert.ts';
-import { type Prng, seededPrng } from '../../src/lib/prng.ts';
+import { EtcdError } from '../../src/shared/api/errors/error.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Coverage } from './coverage.ts';
 import { EventQueue } from './event_queue.ts';
 import { type Plan, type Profile, planOf } from './plan.ts';

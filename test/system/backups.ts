@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
-import { readSnapshotHead } from '../../src/api/backup/snapshot_file.ts';
-import { WatchCreateRequestSchema } from '../../src/api/gen/rpc_pb.ts';
+import { readSnapshotHead } from '../../src/shared/api/backup/snapshot_file.ts';
+import { WatchCreateRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
 import { pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { CallError } from './doors/door.ts';

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { diskBytesMax } from '../../src/config/disk.ts';
+import { diskBytesMax } from '../../src/shared/config/disk.ts';
 import { holds } from '../sim/violation.ts';
 import { MiB, type Plan } from './plan.ts';
 import type { Shape } from './shapes/shape.ts';

@@ -1,14 +1,14 @@
 import { create, type DescMethod, type MessageInitShape } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { Code } from '../../src/api/client_errors.ts';
-import { Event_EventType, type EventSchema } from '../../src/api/gen/kv_pb.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import { Event_EventType, type EventSchema } from '../../src/shared/api/gen/kv_pb.ts';
 import {
   KV,
   Lease,
   WatchCreateRequestSchema,
   WatchResponseSchema,
-} from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { checkHistory } from './check_history.ts';
 import { CallError } from './doors/door.ts';
 import { History, type WatchRecord } from './history.ts';

@@ -1,10 +1,10 @@
 import type { DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
-import { Code } from '../../src/api/client_errors.ts';
-import { type Event, Event_EventType, type KeyValue } from '../../src/api/gen/kv_pb.ts';
-import { Lock } from '../../src/api/gen/lock_pb.ts';
-import { KV, Lease, type PutRequest } from '../../src/api/gen/rpc_pb.ts';
-import { must } from '../../src/lib/assert.ts';
-import { concatBytes, mapKey, utf8 } from '../../src/lib/bytes.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import { type Event, Event_EventType, type KeyValue } from '../../src/shared/api/gen/kv_pb.ts';
+import { Lock } from '../../src/shared/api/gen/lock_pb.ts';
+import { KV, Lease, type PutRequest } from '../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { concatBytes, mapKey, utf8 } from '../../src/shared/lib/bytes.ts';
 import { LockChecker } from '../sim/checkers/locks.ts';
 import { WatchChecker, WatchedRange } from '../sim/checkers/watches.ts';
 import { Coverage } from '../sim/coverage.ts';

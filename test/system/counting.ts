@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import { REPEAT_MS_MAX } from '../../src/api/idempotency.ts';
 import { Etcd, EtcdError, type EtcdOptions, type SocketLike } from '../../src/client/index.ts';
-import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
+import { REPEAT_MS_MAX } from '../../src/shared/api/idempotency.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds, Violation } from '../sim/violation.ts';
 import { ALL } from './keys.ts';

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
-import { Code } from '../../src/api/client_errors.ts';
-import { DEADLINE_REQUIRED } from '../../src/api/deadline.ts';
-import { KV } from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { DEADLINE_REQUIRED } from '../../src/shared/api/deadline.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import { KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { holds } from '../sim/violation.ts';
 import { CallError, type Door } from './doors/door.ts';
 import { TIMED } from './keys.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { intBetween } from '../../src/lib/prng.ts';
+import { intBetween } from '../../src/shared/lib/prng.ts';
 import { pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { revisionOf } from './history.ts';

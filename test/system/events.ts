@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster, KV } from '../../src/api/gen/rpc_pb.ts';
-import { diskBytesMax } from '../../src/config/disk.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween } from '../../src/lib/prng.ts';
+import { Cluster, KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { diskBytesMax } from '../../src/shared/config/disk.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween } from '../../src/shared/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { deploy, rotateSecret } from './deploy_events.ts';

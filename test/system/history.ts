@@ -6,13 +6,13 @@ import {
   type MessageInitShape,
   type MessageShape,
 } from '@bufbuild/protobuf';
-import { type Event, Event_EventType } from '../../src/api/gen/kv_pb.ts';
+import { type Event, Event_EventType } from '../../src/shared/api/gen/kv_pb.ts';
 import type {
   ResponseHeader,
   WatchCreateRequest,
   WatchResponse,
-} from '../../src/api/gen/rpc_pb.ts';
-import { mapKey } from '../../src/lib/bytes.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { mapKey } from '../../src/shared/lib/bytes.ts';
 import { CallError, type Door } from './doors/door.ts';
 
 /** One call of a client, with fingerprints in the place of its values. */

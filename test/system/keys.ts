@@ -1,5 +1,5 @@
 import { randomFillSync } from 'node:crypto';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 
 /** All keys of the test begin with this. With authentication, its user has no others. */
 export const ALL = 's/';

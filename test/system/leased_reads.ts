@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ReadLeases } from '../../src/api/gen/read_lease_pb.ts';
-import { KV } from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, seededPrng } from '../../src/lib/prng.ts';
+import { ReadLeases } from '../../src/shared/api/gen/read_lease_pb.ts';
+import { KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { jsonDoor } from './doors/json.ts';
 import type { History } from './history.ts';

@@ -2,9 +2,9 @@ import './doors/native_base64.ts';
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Command, CommandError, CommandLine, helpText } from '../../src/lib/command.ts';
-import { seededPrng } from '../../src/lib/prng.ts';
 import { intIn } from '../../src/node/common/flag_values.ts';
+import { type Command, CommandError, CommandLine, helpText } from '../../src/shared/lib/command.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { describePlan, FIXED_SEEDS, planOf, withHeldClock } from './plan.ts';
 import { run } from './run.ts';
 

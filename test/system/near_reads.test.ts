@@ -1,8 +1,8 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
-import type { Freshness } from '../../src/api/freshness.ts';
-import { KV } from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import type { Freshness } from '../../src/shared/api/freshness.ts';
+import { KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { checkNearRead } from './near_reads.ts';
 import { Replay } from './replay.ts';
 

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
-import { Code } from '../../src/api/client_errors.ts';
-import type { Freshness, Provenance } from '../../src/api/freshness.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import type { Freshness, Provenance } from '../../src/shared/api/freshness.ts';
 import {
   KV,
   type RangeRequest,
   type RangeResponse,
   type ResponseHeader,
-} from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { differenceOf } from '../sim/model/answer.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';

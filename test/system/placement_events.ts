@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Code } from '../../src/api/client_errors.ts';
-import { Cluster, KV } from '../../src/api/gen/rpc_pb.ts';
-import { logBudget } from '../../src/config/disk.ts';
-import { intBetween } from '../../src/lib/prng.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import { Cluster, KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { logBudget } from '../../src/shared/config/disk.ts';
+import { intBetween } from '../../src/shared/lib/prng.ts';
 import { pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { CallError } from './doors/door.ts';

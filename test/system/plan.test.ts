@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seededPrng } from '../../src/lib/prng.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { DOORS, WATCH_TRANSPORTS } from './doors/doors.ts';
 import { EVENTS, FIXED_SEEDS, type Plan, planOf, SHAPES } from './plan.ts';
 

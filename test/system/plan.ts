@@ -1,4 +1,4 @@
-import { intBetween, type Prng, seededPrng } from '../../src/lib/prng.ts';
+import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { chance, pick, pickWeighted, shuffled } from '../sim/random.ts';
 import { DOORS, type DoorName, WATCH_TRANSPORTS, type WatchTransportName } from './doors/doors.ts';
 

@@ -1,6 +1,6 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { CommandSchema } from '../../src/api/gen/command_pb.ts';
-import { must } from '../../src/lib/assert.ts';
+import { CommandSchema } from '../../src/shared/api/gen/command_pb.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import type { ModelAnswer } from '../sim/model/answer.ts';
 import { ModelMachine } from '../sim/model/machine.ts';
 

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Code } from '../../src/api/client_errors.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
   KV,
   Lease,
   Maintenance,
-} from '../../src/api/gen/rpc_pb.ts';
-import { assert } from '../../src/lib/assert.ts';
-import { concatBytes } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
+import { concatBytes } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { checkHistory } from './check_history.ts';

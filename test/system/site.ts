@@ -5,11 +5,11 @@ import {
   type MessageShape,
 } from '@bufbuild/protobuf';
 import { SignJWT } from 'jose';
-import { Code } from '../../src/api/client_errors.ts';
-import { Permission_Type } from '../../src/api/gen/auth_pb.ts';
-import { Auth, Maintenance } from '../../src/api/gen/rpc_pb.ts';
-import { assert, must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { Code } from '../../src/shared/api/errors/client_errors.ts';
+import { Permission_Type } from '../../src/shared/api/gen/auth_pb.ts';
+import { Auth, Maintenance } from '../../src/shared/api/gen/rpc_pb.ts';
+import { assert, must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { CallError, clusterUrl, headersOf, type Target } from './doors/door.ts';
 import { jsonDoor } from './doors/json.ts';
 import { ALL, prefixRange } from './keys.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KV } from '../../src/api/gen/rpc_pb.ts';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { KV } from '../../src/shared/api/gen/rpc_pb.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds } from '../sim/violation.ts';
 import { revisionOf } from './history.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
-import { KV, type RangeResponse } from '../../src/api/gen/rpc_pb.ts';
 import { EtcdError, type View } from '../../src/client/index.ts';
-import { concatBytes, utf8 } from '../../src/lib/bytes.ts';
+import { KV, type RangeResponse } from '../../src/shared/api/gen/rpc_pb.ts';
+import { concatBytes, utf8 } from '../../src/shared/lib/bytes.ts';
 import { differenceOf } from '../sim/model/answer.ts';
 import { holds } from '../sim/violation.ts';
 import { connect, kvOf } from './doors/client.ts';

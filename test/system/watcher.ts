@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import type { Event } from '../../src/api/gen/kv_pb.ts';
-import { WatchCreateRequestSchema, type WatchResponse } from '../../src/api/gen/rpc_pb.ts';
+import type { Event } from '../../src/shared/api/gen/kv_pb.ts';
+import { WatchCreateRequestSchema, type WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
 import type { Target } from './doors/door.ts';
 import { WATCH_TRANSPORTS, type WatchTransportName } from './doors/doors.ts';
 import { type History, revisionOf, type WatchRecord } from './history.ts';

@@ -1,16 +1,16 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { Lock } from '../../src/api/gen/lock_pb.ts';
+import { Lock } from '../../src/shared/api/gen/lock_pb.ts';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   KV,
   Lease,
   type RequestOpSchema,
-} from '../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { chance, pick, pickWeighted } from '../sim/random.ts';
 import type { Door } from './doors/door.ts';
 import type { History } from './history.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { CallFailed, call, encode, get } from '../e2e/client.ts';
 
 /** The errors of a member that restarts, or that waits for the next leader. */

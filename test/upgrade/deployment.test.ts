@@ -1,17 +1,17 @@
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { ETCD_VERSION } from '../../src/config/etcd_version.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { freePort, HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
-import { clientSuite } from '../client/suite.ts';
-import { quietBindings } from '../deployment.ts';
+import { ETCD_VERSION } from '../../src/shared/config/etcd_version.ts';
 import { call, get } from '../e2e/client.ts';
 import { eventually } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
 import { openWebSocket } from '../e2e/web_socket.ts';
+import { clientSuite } from '../support/client/suite.ts';
+import { quietBindings } from '../support/deployment.ts';
 import { bundlePrevious, PREVIOUS_ETCD_VERSION } from './release.ts';
 
 const releases = {

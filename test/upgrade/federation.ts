@@ -1,9 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { must } from '../../src/lib/assert.ts';
-import { BinaryReader } from '../../src/lib/binary.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
 import { DATABASES } from '../../src/node/supervisor/data_directory.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import {
@@ -13,7 +10,10 @@ import {
   memberUrl,
 } from '../../src/node/supervisor/worker_bindings.ts';
 import { startWorkerd, type WorkerdProcess } from '../../src/node/supervisor/workerd.ts';
-import { decodeMeta, type Meta } from '../../src/state/meta.ts';
+import { decodeMeta, type Meta } from '../../src/server/state/meta.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { BinaryReader } from '../../src/shared/lib/binary.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { call } from '../e2e/client.ts';
 import { eventually } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';

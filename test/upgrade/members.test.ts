@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterEach, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../../src/config/features.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { freePort, HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
-import { quietBindings } from '../deployment.ts';
+import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
 import { call } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
+import { quietBindings } from '../support/deployment.ts';
 import { Clients } from './clients.ts';
 import { bundlePrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 

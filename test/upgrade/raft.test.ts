@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { seededPrng } from '../../src/lib/prng.ts';
-import { chaos, converge } from '../../src/raft/chaos.test-util.ts';
-import { Raft } from '../../src/raft/raft.ts';
-import { ELECTION_MS, MemoryDisk, memberId, TestNetwork } from '../../src/raft/testing.ts';
+import { Raft } from '../../src/server/raft/raft.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { chaos, converge } from '../support/raft/chaos.ts';
+import { ELECTION_MS, MemoryDisk, memberId, TestNetwork } from '../support/raft/cluster.ts';
 import { importPrevious } from './release.ts';
 
 const SEEDS = 150;

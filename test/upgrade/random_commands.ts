@@ -1,9 +1,9 @@
-import type { Command } from '../../src/api/gen/command_pb.ts';
-import type { zeroMessage } from '../../src/api/json/decode.ts';
-import type { FieldPlan, MessagePlan, planOf } from '../../src/api/protobuf/message_plan.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import type { Command } from '../../src/shared/api/gen/command_pb.ts';
+import type { zeroMessage } from '../../src/shared/api/json/decode.ts';
+import type { FieldPlan, MessagePlan, planOf } from '../../src/shared/api/protobuf/message_plan.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
 const TEXTS = [

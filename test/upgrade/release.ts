@@ -7,7 +7,7 @@ import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 
 /**
  * The commit of the previous release, whose members and gateway must work together with today's,
- * and its level in src/config/features.ts. `UPGRADE_FROM=59595c0:2` names another build.
+ * and its level in src/shared/config/features.ts. `UPGRADE_FROM=59595c0:2` names another build.
  */
 const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? '6641705:4').split(':');
 export const PREVIOUS_FEATURE_LEVEL = Number(level);

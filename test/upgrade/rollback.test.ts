@@ -5,14 +5,14 @@ import { fileURLToPath } from 'node:url';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
+import { DEPLOY_PATH } from '../../src/cli/conditions/with_conditions.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { ETCD_VERSION } from '../../src/config/etcd_version.ts';
-import { DEPLOY_PATH } from '../../src/node/conditions/with_conditions.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { conditionsModule } from '../../src/node/tools.ts';
-import { quietBindings } from '../deployment.ts';
+import { ETCD_VERSION } from '../../src/shared/config/etcd_version.ts';
 import { Workshop } from '../e2e/cluster.ts';
+import { quietBindings } from '../support/deployment.ts';
 import { NEXT_RELEASE } from '../system/shapes/releases.ts';
 import { bundlePrevious, PREVIOUS_ETCD_VERSION } from './release.ts';
 

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { encodeCommand } from '../../src/api/command.ts';
-import { LEVEL_MARK } from '../../src/api/protobuf/command_codec.ts';
-import { ETCD_CLUSTER_VERSION } from '../../src/config/etcd_version.ts';
-import { FEATURE_LEVEL } from '../../src/config/features.ts';
-import { seededPrng } from '../../src/lib/prng.ts';
-import { isMembershipChange } from '../../src/state/member_commands.ts';
-import { MemoryTableStore } from '../../src/state/memory_store.ts';
-import { StateMachine } from '../../src/state/state_machine.ts';
-import { put } from '../../src/state/testing/single.ts';
+import { isMembershipChange } from '../../src/server/state/member_commands.ts';
+import { StateMachine } from '../../src/server/state/state_machine.ts';
+import { MemoryTableStore } from '../../src/server/state/store/memory_store.ts';
+import { encodeCommand } from '../../src/shared/api/command.ts';
+import { LEVEL_MARK } from '../../src/shared/api/protobuf/command_codec.ts';
+import { ETCD_CLUSTER_VERSION } from '../../src/shared/config/etcd_version.ts';
+import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { put } from '../support/state/single.ts';
 import { RandomCommands, type Schema } from './random_commands.ts';
 import { importPrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { FEATURE_LEVEL, isEnabled, levelBefore } from '../../src/config/features.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
+import { FEATURE_LEVEL, isEnabled, levelBefore } from '../../src/shared/config/features.ts';
 import { call, currentRevision, hashAgreement, leaderAmong, scan } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
 import { readOwnStates } from '../e2e/own_state.ts';

@@ -1,9 +1,9 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { expect, it } from 'vitest';
-import type { RestoreStatus, RestoreStep } from '../../src/api/backup/restore_step.ts';
-import { framedChunk, snapshotHead } from '../../src/api/backup/snapshot_file.ts';
-import { concatBytes } from '../../src/lib/bytes.ts';
-import { Single } from '../../src/state/testing/single.ts';
+import type { RestoreStatus, RestoreStep } from '../../src/shared/api/backup/restore_step.ts';
+import { framedChunk, snapshotHead } from '../../src/shared/api/backup/snapshot_file.ts';
+import { concatBytes } from '../../src/shared/lib/bytes.ts';
+import { Single } from '../support/state/single.ts';
 import { memberObject, put, readValue, until, untilWritable } from './client.ts';
 
 const NAMES = ['m1', 'm2', 'm3'];

@@ -2,10 +2,10 @@ import { env } from 'cloudflare:workers';
 import fc from 'fast-check';
 import Keyv, { type KeyvStoreAdapter } from 'keyv';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { KeyvEdgetcd } from '../../src/adapters/keyv.ts';
-import { EtcdKV } from '../../src/adapters/kv.ts';
+import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { pause } from '../../src/lib/timers.ts';
+import { pause } from '../../src/shared/lib/timers.ts';
 
 /** A deployment in another isolate, because the tests change the clock of this one. */
 const etcd = new Etcd({ binding: env.DEPLOYMENT, timeoutMs: 30_000 });

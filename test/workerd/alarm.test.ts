@@ -1,9 +1,9 @@
 import { abortAllDurableObjects, runDurableObjectAlarm, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { expect, it } from 'vitest';
-import { limits } from '../../src/config.ts';
-import { databaseClock } from '../../src/member/platform/database_clock.ts';
-import { MemberAlarm } from '../../src/member/server/member_alarm.ts';
+import { databaseClock } from '../../src/server/member/platform/database_clock.ts';
+import { MemberAlarm } from '../../src/server/member/server/member_alarm.ts';
+import { limits } from '../../src/shared/config.ts';
 import { post, until, untilWritable } from './client.ts';
 import { Scratch } from './scratch.ts';
 

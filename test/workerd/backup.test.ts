@@ -1,13 +1,13 @@
 import { env } from 'cloudflare:workers';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { listBackups } from '../../src/api/backup/backup.ts';
-import { SnapshotStream } from '../../src/api/backup/snapshot_stream.ts';
-import type { ClusterDefinition } from '../../src/api/clusters/definition.ts';
-import { limits } from '../../src/config.ts';
-import { must } from '../../src/lib/assert.ts';
-import { BackupTask } from '../../src/member/maintenance/backup_task.ts';
-import { FakeMember } from '../../src/member/testing/fake_member.ts';
-import { installed, Single } from '../../src/state/testing/single.ts';
+import { BackupTask } from '../../src/server/member/maintenance/backup_task.ts';
+import { listBackups } from '../../src/shared/api/backup/backup.ts';
+import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
+import type { ClusterDefinition } from '../../src/shared/api/clusters/definition.ts';
+import { limits } from '../../src/shared/config.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { FakeMember } from '../support/member/fake_member.ts';
+import { installed, Single } from '../support/state/single.ts';
 
 const HOUR_MS = 3_600_000;
 const START_MS = Date.parse('2026-12-23T18:00:00Z');

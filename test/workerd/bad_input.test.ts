@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { limits } from '../../src/config.ts';
+import { limits } from '../../src/shared/config.ts';
 import { type Answer, post, put, readValue, untilWritable } from './client.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;

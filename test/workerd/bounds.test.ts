@@ -2,7 +2,7 @@ import { evictDurableObject, runInDurableObject } from 'cloudflare:test';
 import { env, exports } from 'cloudflare:workers';
 import { describe, expect, it } from 'vitest';
 import { type ClusterOptions, Etcd } from '../../src/client/index.ts';
-import { logBudget } from '../../src/config/disk.ts';
+import { logBudget } from '../../src/shared/config/disk.ts';
 
 const deployment = new Etcd({ binding: exports.default });
 

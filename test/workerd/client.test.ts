@@ -2,7 +2,7 @@ import { env, waitUntil } from 'cloudflare:workers';
 import { beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { createGateway } from '../../src/index.ts';
-import { clientSuite } from '../client/suite.ts';
+import { clientSuite } from '../support/client/suite.ts';
 import { until } from './client.ts';
 
 /** The deployment, as another Worker uses it. */

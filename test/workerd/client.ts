@@ -1,5 +1,5 @@
 import { env, exports } from 'cloudflare:workers';
-import { textOf, utf8 } from '../../src/lib/bytes.ts';
+import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
 
 export interface Answer {
   readonly status: number;

@@ -1,6 +1,6 @@
 import { abortAllDurableObjects, runInDurableObject } from 'cloudflare:test';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ETCD_MINOR_VERSION, ETCD_VERSION } from '../../src/config/etcd_version.ts';
+import { ETCD_MINOR_VERSION, ETCD_VERSION } from '../../src/shared/config/etcd_version.ts';
 import { base64, get, memberObject, post, put, readValue, until, untilWritable } from './client.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;

@@ -1,7 +1,7 @@
 import { abortAllDurableObjects, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { blobOf } from '../../src/storage/sql.ts';
+import { blobOf } from '../../src/server/storage/sql.ts';
 import { get, post, put, readValue, until, untilWritable } from './client.ts';
 
 beforeEach(async () => {

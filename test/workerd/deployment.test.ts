@@ -1,6 +1,6 @@
 import { env } from 'cloudflare:workers';
 import { describe, expect, it } from 'vitest';
-import { decodeReply, encodeFrame } from '../../src/transport/frame.ts';
+import { decodeReply, encodeFrame } from '../../src/server/transport/frame.ts';
 import worker from '../../src/worker.ts';
 import { type Answer, answerOf, until } from './client.ts';
 

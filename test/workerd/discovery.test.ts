@@ -1,7 +1,7 @@
 import { env, exports } from 'cloudflare:workers';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type KeysRequest, parseKeysRequest } from '../../src/api/v2/keys_request.ts';
-import { limits } from '../../src/config.ts';
+import { type KeysRequest, parseKeysRequest } from '../../src/shared/api/v2/keys_request.ts';
+import { limits } from '../../src/shared/config.ts';
 import { untilWritable } from './client.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;

@@ -1,11 +1,11 @@
 import { abortAllDurableObjects } from 'cloudflare:test';
 import { describe, expect, it, vi } from 'vitest';
-import { limits } from '../../src/config.ts';
-import { InvariantError } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import type { ConfState, Entry, SnapshotMeta } from '../../src/raft/message.ts';
-import type { PersistBatch } from '../../src/raft/ready.ts';
-import { blobOf, Sql } from '../../src/storage/sql.ts';
+import type { ConfState, Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
+import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import { blobOf, Sql } from '../../src/server/storage/sql.ts';
+import { limits } from '../../src/shared/config.ts';
+import { InvariantError } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 const CONFIG: ConfState = {

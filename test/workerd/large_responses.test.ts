@@ -1,9 +1,9 @@
 import { env } from 'cloudflare:workers';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { beforeAll, expect, it } from 'vitest';
-import { RangeRequestSchema, RangeResponseSchema } from '../../src/api/gen/rpc_pb.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
+import { RangeRequestSchema, RangeResponseSchema } from '../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { until } from './client.ts';
 
 /** Three members share an isolate here, so nine values do not fit in one piece. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../src/config.ts';
-import { InvariantError, must } from '../../src/lib/assert.ts';
-import { equalBytes } from '../../src/lib/bytes.ts';
-import type { Entry } from '../../src/raft/message.ts';
-import type { LogTable } from '../../src/storage/log_table.ts';
-import { blobOf } from '../../src/storage/sql.ts';
+import type { Entry } from '../../src/server/raft/message.ts';
+import type { LogTable } from '../../src/server/storage/log_table.ts';
+import { blobOf } from '../../src/server/storage/sql.ts';
+import { limits } from '../../src/shared/config.ts';
+import { InvariantError, must } from '../../src/shared/lib/assert.ts';
+import { equalBytes } from '../../src/shared/lib/bytes.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 /** The entries [first, last] of a term, with data that identifies them. */

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import type { Entry } from '../../src/raft/message.ts';
+import type { Entry } from '../../src/server/raft/message.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 // So small that a few steps cross every limit.
-vi.mock('../../src/config.ts', async (original) => {
-  const config = await original<typeof import('../../src/config.ts')>();
+vi.mock('../../src/shared/config.ts', async (original) => {
+  const config = await original<typeof import('../../src/shared/config.ts')>();
   const limits = { ...config.limits, logSegmentRows: 3, rowBytesMax: 150 };
   return { ...config, limits };
 });

@@ -1,10 +1,10 @@
 import { abortAllDurableObjects } from 'cloudflare:test';
 import { expect, it } from 'vitest';
-import type { Migration } from '../../src/lib/migration.ts';
-import { DatabaseMigration } from '../../src/member/server/database.ts';
-import { versionedState } from '../../src/state/migrations.ts';
-import { versionedStorage } from '../../src/storage/migrations.ts';
-import type { Sql } from '../../src/storage/sql.ts';
+import { DatabaseMigration } from '../../src/server/member/server/database.ts';
+import { versionedState } from '../../src/server/state/migrations.ts';
+import { versionedStorage } from '../../src/server/storage/migrations.ts';
+import type { Sql } from '../../src/server/storage/sql.ts';
+import type { Migration } from '../../src/shared/lib/migration.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 const KEYS = 1_000;

@@ -1,5 +1,5 @@
 import { beforeAll, expect, it } from 'vitest';
-import { undivided } from '../../src/config/memory.ts';
+import { undivided } from '../../src/shared/config/memory.ts';
 import { put, untilWritable } from './client.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;

@@ -2,11 +2,11 @@ import { runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { create } from '@bufbuild/protobuf';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type CommandFields, encodeCommand } from '../../src/api/command.ts';
-import { PutRequestSchema } from '../../src/api/gen/rpc_pb.ts';
-import { must } from '../../src/lib/assert.ts';
-import { utf8 } from '../../src/lib/bytes.ts';
-import { decodeReply, encodeFrame, type PeerIdentity } from '../../src/transport/frame.ts';
+import { decodeReply, encodeFrame, type PeerIdentity } from '../../src/server/transport/frame.ts';
+import { type CommandFields, encodeCommand } from '../../src/shared/api/command.ts';
+import { PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { post, put, readValue, until, untilWritable } from './client.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;

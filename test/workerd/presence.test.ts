@@ -2,7 +2,7 @@ import { evictDurableObject, runDurableObjectAlarm, runInDurableObject } from 'c
 import { env, exports } from 'cloudflare:workers';
 import { expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { until } from './client.ts';
 
 it('a socket holds its lease across evictions, and its pings start no member', async () => {

@@ -1,15 +1,15 @@
 import { evictDurableObject, runInDurableObject } from 'cloudflare:test';
 import { env, exports } from 'cloudflare:workers';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ANONYMOUS, type CallContext, type CallReply } from '../../src/api/call.ts';
-import type { Freshness } from '../../src/api/freshness.ts';
-import { encodeStreamCall } from '../../src/api/stream_call.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { must } from '../../src/lib/assert.ts';
-import { textOf } from '../../src/lib/bytes.ts';
-import { hasDatabase } from '../../src/member/platform/object_name.ts';
-import type { PoolSize } from '../../src/member/replica_pool/pool_size.ts';
-import { Sql, type SqlBackend } from '../../src/storage/sql.ts';
+import { hasDatabase } from '../../src/server/member/platform/object_name.ts';
+import type { PoolSize } from '../../src/server/member/replica_pool/pool_size.ts';
+import { Sql, type SqlBackend } from '../../src/server/storage/sql.ts';
+import { ANONYMOUS, type CallContext, type CallReply } from '../../src/shared/api/call.ts';
+import type { Freshness } from '../../src/shared/api/freshness.ts';
+import { encodeStreamCall } from '../../src/shared/api/stream_call.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { textOf } from '../../src/shared/lib/bytes.ts';
 import { base64, unbase64, until, untilWritable } from './client.ts';
 
 const deployment = new Etcd({ binding: exports.default });

@@ -1,13 +1,13 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
-import { logBudget } from '../../src/config/disk.ts';
-import { defaults } from '../../src/config.ts';
-import { TABLES } from '../../src/state/table_store.ts';
-import { LogTable } from '../../src/storage/log_table.ts';
-import { MetaTable } from '../../src/storage/meta_table.ts';
-import { Sql, type SqlBackend } from '../../src/storage/sql.ts';
-import { SqlDisk } from '../../src/storage/sql_disk.ts';
-import { SqlTableStore } from '../../src/storage/sql_table_store.ts';
+import { TABLES } from '../../src/server/state/store/table_store.ts';
+import { LogTable } from '../../src/server/storage/log_table.ts';
+import { MetaTable } from '../../src/server/storage/meta_table.ts';
+import { Sql, type SqlBackend } from '../../src/server/storage/sql.ts';
+import { SqlDisk } from '../../src/server/storage/sql_disk.ts';
+import { SqlTableStore } from '../../src/server/storage/sql_table_store.ts';
+import { logBudget } from '../../src/shared/config/disk.ts';
+import { defaults } from '../../src/shared/config.ts';
 
 const SEGMENT_BYTES = logBudget(defaults.quotaBackendBytes).segmentBytes;
 

@@ -1,12 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { EMPTY_BYTES, utf8 } from '../../src/lib/bytes.ts';
-import { MemoryTableStore } from '../../src/state/memory_store.ts';
-import { historyKey } from '../../src/state/mvcc/version_codec.ts';
-import { SnapshotReceiver } from '../../src/state/snapshot.ts';
-import { StateMachine } from '../../src/state/state_machine.ts';
-import { type KeyRange, type Row, TABLES, type TableStore } from '../../src/state/table_store.ts';
-import { Single } from '../../src/state/testing/single.ts';
+import { historyKey } from '../../src/server/state/mvcc/version_codec.ts';
+import { SnapshotReceiver } from '../../src/server/state/snapshot.ts';
+import { StateMachine } from '../../src/server/state/state_machine.ts';
+import { MemoryTableStore } from '../../src/server/state/store/memory_store.ts';
+import {
+  type KeyRange,
+  type Row,
+  TABLES,
+  type TableStore,
+} from '../../src/server/state/store/table_store.ts';
+import { EMPTY_BYTES, utf8 } from '../../src/shared/lib/bytes.ts';
+import { Single } from '../support/state/single.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 const ALL: KeyRange = { start: EMPTY_BYTES, end: null };

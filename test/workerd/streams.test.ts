@@ -1,6 +1,6 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { textOf } from '../../src/lib/bytes.ts';
+import { textOf } from '../../src/shared/lib/bytes.ts';
 import {
   base64,
   fetchEdge,

@@ -1,6 +1,6 @@
 import { cloudflareTest } from '@cloudflare/vitest-plugin';
 import { defineConfig } from 'vitest/config';
-import { bundledDeployment, quietBindings } from '../deployment.ts';
+import { bundledDeployment, quietBindings } from '../support/deployment.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
 
@@ -38,7 +38,7 @@ function project(name: string, include: readonly string[], bindings: Record<stri
       name,
       include: include.map(pathOf),
       exclude: include.includes('**/*') ? [...NAMED_ONLY, 'replicas'].map(pathOf) : [],
-      setupFiles: ['test/property_seed.ts'],
+      setupFiles: ['test/support/property_seed.ts'],
       testTimeout: 60_000,
       hookTimeout: 60_000,
     },

@@ -6,7 +6,10 @@ import {
   toBinary,
 } from '@bufbuild/protobuf';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { HistoryRequestSchema, HistoryResponseSchema } from '../../src/api/gen/history_pb.ts';
+import {
+  HistoryRequestSchema,
+  HistoryResponseSchema,
+} from '../../src/shared/api/gen/history_pb.ts';
 import {
   PutRequestSchema,
   PutResponseSchema,
@@ -14,8 +17,8 @@ import {
   RangeResponseSchema,
   TxnRequestSchema,
   TxnResponseSchema,
-} from '../../src/api/gen/rpc_pb.ts';
-import { textOf, utf8 } from '../../src/lib/bytes.ts';
+} from '../../src/shared/api/gen/rpc_pb.ts';
+import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
 import { fetchEdge, readValue, untilWritable } from './client.ts';
 
 beforeAll(() => untilWritable());

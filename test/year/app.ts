@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';
 import type { Etcd } from '../../src/client/index.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import { Deadlines, type Span } from './deadlines.ts';
 import type { Site } from './site.ts';
 

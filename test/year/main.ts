@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/lib/error.ts';
-import { seededPrng } from '../../src/lib/prng.ts';
-import { costOf, dollarsOf, KINDS } from '../../src/metrics/usage.ts';
+import { messageOf } from '../../src/shared/lib/error.ts';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { costOf, dollarsOf, KINDS } from '../../src/shared/metrics/usage.ts';
 import { loadProduct, SHAPES, Site } from './site.ts';
 import { COMPARED_MONTHS, FILLS, type Figures, runYear, type Year } from './year.ts';
 

@@ -1,12 +1,14 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runInThisContext } from 'node:vm';
 import type * as client from '../../src/client/index.ts';
-import { KINDS, type Usage } from '../../src/metrics/usage.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import { ClusterClock } from '../../src/testing/clock.ts';
 import { Deployment } from '../../src/testing/platform/deployment.ts';
 import type { MemberObject } from '../../src/testing/platform/member_object.ts';
-import { quietBindings } from '../deployment.ts';
+import { quietBindings } from '../support/deployment.ts';
 
 export const SHAPES = ['one', 'three', 'named'] as const;
 export type Shape = (typeof SHAPES)[number];
@@ -19,7 +21,10 @@ const STEP_MS_MAX = 120_000;
 /** Loads the Worker of a checkout into this process. @returns its client */
 export async function loadProduct(checkout: string): Promise<typeof client> {
   const load = (path: string) => import(pathToFileURL(resolve(checkout, path)).href);
-  const { workerLoader } = await load('src/testing/build.mjs');
+  // Releases up to 0.1.0 have the build in src/testing.
+  const builds = ['src/build/build_testing.mjs', 'src/testing/build.mjs'];
+  const build = builds.find((path) => existsSync(resolve(checkout, path)));
+  const { workerLoader } = await load(must(build, `${checkout} is a checkout of edgetcd`));
   runInThisContext(await workerLoader());
   return load('src/client/index.ts');
 }

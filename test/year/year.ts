@@ -1,7 +1,7 @@
-import { billing } from '../../src/config/prices.ts';
-import { messageOf } from '../../src/lib/error.ts';
-import { intBetween, type Prng } from '../../src/lib/prng.ts';
-import { KINDS, type Usage } from '../../src/metrics/usage.ts';
+import { billing } from '../../src/shared/config/prices.ts';
+import { messageOf } from '../../src/shared/lib/error.ts';
+import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
+import { KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import { pick } from '../sim/random.ts';
 import { App, CACHE_WRITES_PER_VISIT } from './app.ts';
 import { liveDataBytes } from './heap.ts';

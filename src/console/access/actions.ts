@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { Etcd } from '../../client/index.ts';
-import { utf8 } from '../../lib/bytes.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
 import { withoutPause } from '../activity.ts';
 import { problemOf, usedClient } from '../connection.ts';
 import { notify } from '../ui/notices.tsx';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { HistoryRequest, ReadHistory } from '../../browse/history_page.ts';
 import type { messages } from '../../client/index.ts';
-import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import type { HistoryRequest, ReadHistory } from '../../shared/browse/history_page.ts';
+import { EMPTY_BYTES, textOf, utf8 } from '../../shared/lib/bytes.ts';
 import { ChangeLog, NOW } from './change_log.ts';
 
 const signal = new AbortController().signal;

@@ -1,7 +1,7 @@
 import { History } from 'lucide-preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { type Keys, keysWith } from '../../browse/keys.ts';
-import { EMPTY_BYTES, equalBytes, mapKey } from '../../lib/bytes.ts';
+import { type Keys, keysWith } from '../../shared/browse/keys.ts';
+import { EMPTY_BYTES, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { route } from '../route.ts';
 import { Breadcrumb } from '../ui/breadcrumb.tsx';
 import { ReadableFolders } from '../ui/readable_folders.tsx';

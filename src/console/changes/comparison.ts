@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
-import { type KeyInBoth, sideBySide } from '../../browse/changes.ts';
-import { type Keys, keyAfter, keysAt } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
+import { type KeyInBoth, sideBySide } from '../../shared/browse/changes.ts';
+import { type Keys, keyAfter, keysAt } from '../../shared/browse/keys.ts';
 import { differenceOf, type KeyDifference } from './listed_change.ts';
 
 /** Rows read beyond the visible ones. */

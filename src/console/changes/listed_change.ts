@@ -1,5 +1,5 @@
 import type { messages } from '../../client/index.ts';
-import { EMPTY_BYTES, equalBytes, ownBytes } from '../../lib/bytes.ts';
+import { EMPTY_BYTES, equalBytes, ownBytes } from '../../shared/lib/bytes.ts';
 
 /** A longer value is read again when the user opens it. */
 const KEPT_BYTES = 1_024;

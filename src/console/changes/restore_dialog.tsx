@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
-import { type Change, sideBySide } from '../../browse/changes.ts';
-import { type Keys, keysAt } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
-import { equalBytes } from '../../lib/bytes.ts';
+import { type Change, sideBySide } from '../../shared/browse/changes.ts';
+import { type Keys, keysAt } from '../../shared/browse/keys.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Problem } from '../ui/screen.tsx';
 import { Bytes, counted, number } from '../ui/text.tsx';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../lib/bytes.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
 import { type Excerpt, excerptOf } from './listed_change.ts';
 import { changedPart, comparable, lineOf } from './value_text.ts';
 

@@ -1,4 +1,4 @@
-import { textOrNull } from '../../lib/bytes.ts';
+import { textOrNull } from '../../shared/lib/bytes.ts';
 import { hexLines, indentJson } from '../ui/format.ts';
 import { hexText, plainText } from '../ui/text.tsx';
 import { type Excerpt, isWhole } from './listed_change.ts';

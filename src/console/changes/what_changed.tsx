@@ -1,6 +1,6 @@
 import { FileText, History, RotateCcw } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import { equalBytes, mapKey } from '../../lib/bytes.ts';
+import { equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import { Bytes, counted } from '../ui/text.tsx';

@@ -1,5 +1,5 @@
-import type { Change } from '../../browse/changes.ts';
-import { type Keys, keysAt, keysWith } from '../../browse/keys.ts';
+import type { Change } from '../../shared/browse/changes.ts';
+import { type Keys, keysAt, keysWith } from '../../shared/browse/keys.ts';
 import { withoutPause } from '../activity.ts';
 import { client, problemOf } from '../connection.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';

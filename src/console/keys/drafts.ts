@@ -1,5 +1,5 @@
 import type { messages } from '../../client/index.ts';
-import { mapKey } from '../../lib/bytes.ts';
+import { mapKey } from '../../shared/lib/bytes.ts';
 
 /** What the user has typed and not saved. It stays while the user looks at other keys. */
 export interface Draft {

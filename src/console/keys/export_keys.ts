@@ -1,6 +1,6 @@
-import { describedKeys } from '../../browse/attributes.ts';
-import { keyLine } from '../../browse/key_lines.ts';
-import type { Keys } from '../../browse/keys.ts';
+import { describedKeys } from '../../shared/browse/attributes.ts';
+import { keyLine } from '../../shared/browse/key_lines.ts';
+import type { Keys } from '../../shared/browse/keys.ts';
 import { withoutPause } from '../activity.ts';
 import { problemOf, usedClient } from '../connection.ts';
 import { download } from '../ui/download.ts';

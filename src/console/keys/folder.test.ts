@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import type { Etcd, messages } from '../../client/index.ts';
-import { bytesOfMapKey, compareBytes, textOf, utf8 } from '../../lib/bytes.ts';
+import { bytesOfMapKey, compareBytes, textOf, utf8 } from '../../shared/lib/bytes.ts';
 import { Folder } from './folder.ts';
 
 // The real module needs a page.

@@ -1,9 +1,9 @@
 import { signal } from '@preact/signals';
-import { ownerOf } from '../../browse/attributes.ts';
-import { type Entry, entries, keyBehind, SLASH } from '../../browse/folders.ts';
-import { keysAt, keysWith, keyValueOf } from '../../browse/keys.ts';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
-import { compareBytes, EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
+import { ownerOf } from '../../shared/browse/attributes.ts';
+import { type Entry, entries, keyBehind, SLASH } from '../../shared/browse/folders.ts';
+import { keysAt, keysWith, keyValueOf } from '../../shared/browse/keys.ts';
+import { compareBytes, EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { noteHeader, problemOf } from '../connection.ts';
 import { keepPreview } from './preview.tsx';
 

@@ -1,9 +1,9 @@
 import { useEffect, useState } from 'preact/hooks';
-import { Writer } from '../../browse/changes.ts';
-import { type Planned, plan, planParts } from '../../browse/import/plan.ts';
-import { type KeyFile, readKeyFile } from '../../browse/import/read_file.ts';
-import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/source.ts';
 import type { Etcd } from '../../client/index.ts';
+import { Writer } from '../../shared/browse/changes.ts';
+import { type Planned, plan, planParts } from '../../shared/browse/import/plan.ts';
+import { type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
+import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
 import { withoutPause } from '../activity.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';
 import { notify } from '../ui/notices.tsx';

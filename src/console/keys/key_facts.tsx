@@ -1,5 +1,5 @@
-import type { Described } from '../../browse/attributes.ts';
 import type { messages } from '../../client/index.ts';
+import type { Described } from '../../shared/browse/attributes.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';
 import { Fact } from '../ui/fact.tsx';

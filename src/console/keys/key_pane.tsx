@@ -1,9 +1,9 @@
 import { ArrowLeft, Download, FolderOpen, History, Pencil, Trash2 } from 'lucide-preact';
 import type { RefObject } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { type Described, describeKey } from '../../browse/attributes.ts';
 import type { messages } from '../../client/index.ts';
-import { textOrNull } from '../../lib/bytes.ts';
+import { type Described, describeKey } from '../../shared/browse/attributes.ts';
+import { textOrNull } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { linkTo, route } from '../route.ts';
 import { download, fileNameOf } from '../ui/download.ts';

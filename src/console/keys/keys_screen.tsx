@@ -1,6 +1,6 @@
 import { FolderOpen, Search as SearchIcon } from 'lucide-preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
+import { EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { goTo, route, textParam } from '../route.ts';
 import { Breadcrumb } from '../ui/breadcrumb.tsx';

@@ -1,4 +1,4 @@
-import { concatBytes, utf8 } from '../../lib/bytes.ts';
+import { concatBytes, utf8 } from '../../shared/lib/bytes.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Bytes } from '../ui/text.tsx';
 

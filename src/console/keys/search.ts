@@ -1,8 +1,8 @@
 import { signal } from '@preact/signals';
-import { attributesIn } from '../../browse/attributes.ts';
-import { keysAt, keysWith } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
-import { ownBytes, textOf } from '../../lib/bytes.ts';
+import { attributesIn } from '../../shared/browse/attributes.ts';
+import { keysAt, keysWith } from '../../shared/browse/keys.ts';
+import { ownBytes, textOf } from '../../shared/lib/bytes.ts';
 import { withoutPause } from '../activity.ts';
 import { problemOf } from '../connection.ts';
 

@@ -1,6 +1,6 @@
 import { SearchX } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import { equalBytes } from '../../lib/bytes.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
 import { client } from '../connection.ts';
 import { goTo } from '../route.ts';
 import { Empty, Problem } from '../ui/screen.tsx';

@@ -1,6 +1,6 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import type { messages } from '../../client/index.ts';
-import { textOf, utf8 } from '../../lib/bytes.ts';
+import { textOf, utf8 } from '../../shared/lib/bytes.ts';
 import type { TextEditor } from '../editor/editor.ts';
 import { TextPane } from '../editor/text_pane.tsx';
 import { brokenJson, indentJson, jsonFault } from '../ui/format.ts';

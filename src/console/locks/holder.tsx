@@ -1,4 +1,4 @@
-import { textOrNull } from '../../lib/bytes.ts';
+import { textOrNull } from '../../shared/lib/bytes.ts';
 import { hexText, Text } from '../ui/text.tsx';
 import type { Place } from './lease_book.ts';
 

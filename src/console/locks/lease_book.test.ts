@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { EMPTY_BYTES, textOf, utf8 } from '../../lib/bytes.ts';
+import { EMPTY_BYTES, textOf, utf8 } from '../../shared/lib/bytes.ts';
 import { LeaseBook, lockNameOf } from './lease_book.ts';
 
 const NOW_MS = 1_000_000;

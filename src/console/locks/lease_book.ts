@@ -1,5 +1,5 @@
 import type { messages } from '../../client/index.ts';
-import { compareBytes, equalBytes, mapKey, utf8 } from '../../lib/bytes.ts';
+import { compareBytes, equalBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import type { LeaseTime } from '../ui/lease_time.tsx';
 
 /** A place in the queue for a lock or for the leadership of an election. */

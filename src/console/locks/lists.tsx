@@ -1,5 +1,5 @@
 import { Clock3, Crown, Lock } from 'lucide-preact';
-import { equalBytes } from '../../lib/bytes.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
 import { goTo } from '../route.ts';
 import { TimeLeft } from '../ui/lease_time.tsx';
 import { Empty } from '../ui/screen.tsx';

@@ -1,6 +1,6 @@
 import { ArrowLeft, FolderTree, X } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import { concatBytes, mapKey, utf8 } from '../../lib/bytes.ts';
+import { concatBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';

@@ -1,5 +1,5 @@
 import { Lock, RotateCw, ShieldX } from 'lucide-preact';
-import { mapKey } from '../../lib/bytes.ts';
+import { mapKey } from '../../shared/lib/bytes.ts';
 import { client } from '../connection.ts';
 import { linkTo, route, textParam } from '../route.ts';
 import { Empty, Problem } from '../ui/screen.tsx';

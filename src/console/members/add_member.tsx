@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { LOCATIONS } from '../../api/placement/location.ts';
+import { LOCATIONS } from '../../shared/api/placement/location.ts';
 import { ActionDialog, textIn } from '../ui/action_dialog.tsx';
 import { Dialog } from '../ui/dialog.tsx';
 import { type ClusterView, describeQuorum, quorumOf } from './cluster_view.ts';

@@ -1,6 +1,6 @@
-import { locationInUrl } from '../../api/placement/peer_url.ts';
-import type { ReplicaState } from '../../browse/cost.ts';
 import type { messages } from '../../client/index.ts';
+import { locationInUrl } from '../../shared/api/placement/peer_url.ts';
+import type { ReplicaState } from '../../shared/browse/cost.ts';
 
 /** `silent`: it does not respond. `hidden`: this server tells only its own status, as etcd does. */
 export type Status = messages.StatusResponse | 'silent' | 'hidden';

@@ -1,5 +1,5 @@
-import { nameInUrl } from '../../api/placement/peer_url.ts';
 import type { messages } from '../../client/index.ts';
+import { nameInUrl } from '../../shared/api/placement/peer_url.ts';
 
 /** Where the members of a cluster run, which decides how another one is added. */
 export type Kind = 'objects' | 'processes';

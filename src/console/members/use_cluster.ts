@@ -1,6 +1,6 @@
 import { useCallback, useState } from 'preact/hooks';
-import { type ReplicaState, readCost } from '../../browse/cost.ts';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
+import { type ReplicaState, readCost } from '../../shared/browse/cost.ts';
 import { problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
 import { type ClusterView, type Status, viewOf } from './cluster_view.ts';

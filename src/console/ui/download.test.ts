@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../lib/bytes.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
 import { fileNameOf } from './download.ts';
 
 it.each([

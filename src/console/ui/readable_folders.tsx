@@ -1,6 +1,6 @@
 import type { Etcd } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
-import { equalBytes } from '../../lib/bytes.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
 import { userName } from '../connection.ts';
 import { linkTo } from '../route.ts';
 import type { ScreenName } from '../screens.ts';

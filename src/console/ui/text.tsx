@@ -1,4 +1,4 @@
-import { textOrNull, toHex } from '../../lib/bytes.ts';
+import { textOrNull, toHex } from '../../shared/lib/bytes.ts';
 
 /**
  * Characters that a reader would not see, or that change what stands around them: control

@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks';
-import { textOrNull } from '../../lib/bytes.ts';
+import { textOrNull } from '../../shared/lib/bytes.ts';
 import { hexLines, indentJson } from './format.ts';
 import { size, Text } from './text.tsx';
 

@@ -1,11 +1,5 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import { RoleSchema, UserSchema } from '../../api/gen/auth_pb.ts';
-import { LeaseSchema } from '../../api/gen/backend_pb.ts';
-import { KeyValueSchema } from '../../api/gen/kv_pb.ts';
-import { AlarmMemberSchema } from '../../api/gen/rpc_pb.ts';
-import { assert, must } from '../../lib/assert.ts';
-import { compareBytes, EMPTY_BYTES, utf8 } from '../../lib/bytes.ts';
-import { alarmOfKey } from '../../state/alarm.ts';
+import { alarmOfKey } from '../../server/state/alarm.ts';
 import {
   CONFIG_KEY,
   decodeConfig,
@@ -13,16 +7,22 @@ import {
   decodeUser,
   roleKey,
   userKey,
-} from '../../state/auth/auth_records.ts';
-import { deadlinesOfRow } from '../../state/deadlines/deadline_index.ts';
-import type { Deadline } from '../../state/deadlines/deadline_page.ts';
-import { type Lease, leaseOfRow, secondsUntil } from '../../state/lease.ts';
-import { decodeMeta, type Meta } from '../../state/meta.ts';
-import { recordsOf } from '../../state/mvcc/history.ts';
-import { toKeyValue } from '../../state/mvcc/key_version.ts';
-import { decodeRecord } from '../../state/mvcc/version_codec.ts';
-import { SnapshotReceiver } from '../../state/snapshot.ts';
-import type { Row, TableName } from '../../state/table_store.ts';
+} from '../../server/state/auth/auth_records.ts';
+import { deadlinesOfRow } from '../../server/state/deadlines/deadline_index.ts';
+import type { Deadline } from '../../server/state/deadlines/deadline_page.ts';
+import { type Lease, leaseOfRow, secondsUntil } from '../../server/state/lease.ts';
+import { decodeMeta, type Meta } from '../../server/state/meta.ts';
+import { recordsOf } from '../../server/state/mvcc/history.ts';
+import { toKeyValue } from '../../server/state/mvcc/key_version.ts';
+import { decodeRecord } from '../../server/state/mvcc/version_codec.ts';
+import { SnapshotReceiver } from '../../server/state/snapshot.ts';
+import type { Row, TableName } from '../../server/state/store/table_store.ts';
+import { RoleSchema, UserSchema } from '../../shared/api/gen/auth_pb.ts';
+import { LeaseSchema } from '../../shared/api/gen/backend_pb.ts';
+import { KeyValueSchema } from '../../shared/api/gen/kv_pb.ts';
+import { AlarmMemberSchema } from '../../shared/api/gen/rpc_pb.ts';
+import { assert, must } from '../../shared/lib/assert.ts';
+import { compareBytes, EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
 import { BboltWriter, type FileSink } from '../bbolt/bbolt_writer.ts';
 import { AuthKey, Bucket, bigEndian64, MetaKey, revisionKey } from './buckets.ts';
 

@@ -1,8 +1,4 @@
-import { type AlarmMember, AlarmMemberSchema, AlarmType } from '../../api/gen/rpc_pb.ts';
-import { IMPORTED_KEYS_AT_ONCE } from '../../config/bridge.ts';
-import { limits } from '../../config.ts';
-import { EMPTY_BYTES, mapKey } from '../../lib/bytes.ts';
-import { keyOfAlarm } from '../../state/alarm.ts';
+import { keyOfAlarm } from '../../server/state/alarm.ts';
 import {
   type AuthConfig,
   CONFIG_KEY,
@@ -14,16 +10,20 @@ import {
   roleKey,
   type User,
   userKey,
-} from '../../state/auth/auth_records.ts';
-import { ROOT } from '../../state/auth/permissions.ts';
-import { attachmentRow, leaseRow, leaseTotalsRow } from '../../state/lease.ts';
-import { encodeMeta, META_KEY, NO_CHAIN } from '../../state/meta.ts';
-import { packRows } from '../../state/mvcc/history.ts';
-import type { HistoryRecord, KeyVersion } from '../../state/mvcc/key_version.ts';
-import { encodeRecord, encodeVersion } from '../../state/mvcc/version_codec.ts';
-import { ProposalDedup } from '../../state/proposal_dedup.ts';
-import { SnapshotWriter } from '../../state/snapshot.ts';
-import type { Row, TableName } from '../../state/table_store.ts';
+} from '../../server/state/auth/auth_records.ts';
+import { ROOT } from '../../server/state/auth/permissions.ts';
+import { attachmentRow, leaseRow, leaseTotalsRow } from '../../server/state/lease.ts';
+import { encodeMeta, META_KEY, NO_CHAIN } from '../../server/state/meta.ts';
+import { packRows } from '../../server/state/mvcc/history.ts';
+import type { HistoryRecord, KeyVersion } from '../../server/state/mvcc/key_version.ts';
+import { encodeRecord, encodeVersion } from '../../server/state/mvcc/version_codec.ts';
+import { ProposalDedup } from '../../server/state/proposal_dedup.ts';
+import { SnapshotWriter } from '../../server/state/snapshot.ts';
+import type { Row, TableName } from '../../server/state/store/table_store.ts';
+import { type AlarmMember, AlarmMemberSchema, AlarmType } from '../../shared/api/gen/rpc_pb.ts';
+import { IMPORTED_KEYS_AT_ONCE } from '../../shared/config/node/bridge.ts';
+import { limits } from '../../shared/config.ts';
+import { EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { BboltReader, type FileSource } from '../bbolt/bbolt_reader.ts';
 import { AuthKey, Bucket, MetaKey, readRevisionKey } from './buckets.ts';
 import { damaged, decoded, readLease, readRole, readUser } from './records.ts';

@@ -1,6 +1,6 @@
-import { RESTORED_REVISION_MAX } from '../../config/restore.ts';
-import { utf8 } from '../../lib/bytes.ts';
-import type { Revision } from '../../state/mvcc/key_version.ts';
+import type { Revision } from '../../server/state/mvcc/key_version.ts';
+import { RESTORED_REVISION_MAX } from '../../shared/config/restore.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
 import { BboltError } from '../bbolt/layout.ts';
 
 /** The names of etcd's buckets. */

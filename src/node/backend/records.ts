@@ -1,12 +1,12 @@
 import { type DescMessage, fromBinary, type MessageShape } from '@bufbuild/protobuf';
-import { Permission_Type, RoleSchema, UserSchema } from '../../api/gen/auth_pb.ts';
-import { LeaseSchema } from '../../api/gen/backend_pb.ts';
-import { KeyValueSchema } from '../../api/gen/kv_pb.ts';
-import { limits } from '../../config.ts';
-import { textOf, textOrNull } from '../../lib/bytes.ts';
-import { byKey, type Role, type User } from '../../state/auth/auth_records.ts';
-import type { Revision } from '../../state/mvcc/key_version.ts';
-import { recordBytesMax } from '../../state/mvcc/version_codec.ts';
+import { byKey, type Role, type User } from '../../server/state/auth/auth_records.ts';
+import type { Revision } from '../../server/state/mvcc/key_version.ts';
+import { recordBytesMax } from '../../server/state/mvcc/version_codec.ts';
+import { Permission_Type, RoleSchema, UserSchema } from '../../shared/api/gen/auth_pb.ts';
+import { LeaseSchema } from '../../shared/api/gen/backend_pb.ts';
+import { KeyValueSchema } from '../../shared/api/gen/kv_pb.ts';
+import { limits } from '../../shared/config.ts';
+import { textOf, textOrNull } from '../../shared/lib/bytes.ts';
 import { BboltError } from '../bbolt/layout.ts';
 
 /**

@@ -1,13 +1,13 @@
 import { fromBinary } from '@bufbuild/protobuf';
-import { KeyValueSchema } from '../../api/gen/kv_pb.ts';
-import { bytesOfMapKey, mapKey } from '../../lib/bytes.ts';
-import { crc32c } from '../../lib/crc32c.ts';
 import {
   compareRevisions,
   type KeyVersion,
   type Revision,
   tombstone,
-} from '../../state/mvcc/key_version.ts';
+} from '../../server/state/mvcc/key_version.ts';
+import { KeyValueSchema } from '../../shared/api/gen/kv_pb.ts';
+import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
+import { crc32c } from '../../shared/lib/crc32c.ts';
 import type { BboltReader } from '../bbolt/bbolt_reader.ts';
 import { Bucket, readRevisionKey } from './buckets.ts';
 import { checkVersion, damaged } from './records.ts';

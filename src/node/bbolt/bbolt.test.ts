@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { must } from '../../lib/assert.ts';
-import { compareBytes, mapKey, utf8 } from '../../lib/bytes.ts';
-import { cases } from '../../lib/cases.test-util.ts';
+import { cases } from '../../../test/support/cases.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { compareBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import { BboltReader, type FileSource } from './bbolt_reader.ts';
 import { BboltWriter } from './bbolt_writer.ts';
 import { BboltError, fnv1a, Meta, PAGE_BYTES, PAGE_HEADER_BYTES, viewOf } from './layout.ts';

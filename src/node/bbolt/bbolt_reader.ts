@@ -1,4 +1,4 @@
-import { textOf } from '../../lib/bytes.ts';
+import { textOf } from '../../shared/lib/bytes.ts';
 import {
   BboltError,
   BUCKET_ELEMENT,

@@ -1,5 +1,5 @@
-import { assert } from '../../lib/assert.ts';
-import { compareBytes, utf8 } from '../../lib/bytes.ts';
+import { assert } from '../../shared/lib/assert.ts';
+import { compareBytes, utf8 } from '../../shared/lib/bytes.ts';
 import {
   BUCKET_HEADER_BYTES,
   fnv1a,

@@ -1,5 +1,5 @@
-import { assert, must } from '../../lib/assert.ts';
-import { compareBytes, EMPTY_BYTES } from '../../lib/bytes.ts';
+import { assert, must } from '../../shared/lib/assert.ts';
+import { compareBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import {
   BUCKET_ELEMENT,
   ELEMENT_BYTES,

@@ -1,6 +1,6 @@
 import { styleText } from 'node:util';
-import { LOG_LEVELS, type LogLevel } from '../../lib/log_level.ts';
-import { asTyped } from '../../lib/typed_command.ts';
+import { LOG_LEVELS, type LogLevel } from '../../shared/lib/log_level.ts';
+import { asTyped } from '../../shared/lib/typed_command.ts';
 
 type Style = 'bold' | 'dim' | 'red' | 'yellow' | 'green';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CommandLine } from '../../lib/command.ts';
+import { CommandLine } from '../../shared/lib/command.ts';
 import { CLUSTER_FLAG, endpointOf, readCluster } from './endpoint_flags.ts';
 
 test.each([

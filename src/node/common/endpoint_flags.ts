@@ -1,7 +1,7 @@
-import { nameProblem } from '../../api/clusters/definition.ts';
-import { clusterUrl } from '../../api/clusters/url.ts';
-import { type CommandLine, Wanted } from '../../lib/command.ts';
-import type { Flag } from '../../lib/flags.ts';
+import { nameProblem } from '../../shared/api/clusters/definition.ts';
+import { clusterUrl } from '../../shared/api/clusters/url.ts';
+import { type CommandLine, Wanted } from '../../shared/lib/command.ts';
+import type { Flag } from '../../shared/lib/flags.ts';
 
 /** The flag of the proxies, which reach a cluster by the URL of its deployment. */
 export const CLUSTER_FLAG: Flag = {

@@ -1,6 +1,6 @@
-import { Wanted } from '../../lib/command.ts';
-import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../../lib/log_level.ts';
-import { isQuoted } from '../../lib/values.ts';
+import { Wanted } from '../../shared/lib/command.ts';
+import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../../shared/lib/log_level.ts';
+import { isQuoted } from '../../shared/lib/values.ts';
 
 /** Parsers for the values of flags. Each one throws {@link Wanted} if the text is invalid. */
 

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { Wanted } from '../../lib/command.ts';
+import { Wanted } from '../../shared/lib/command.ts';
 
 /** An address on which a process listens. */
 export interface Listener {

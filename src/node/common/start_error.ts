@@ -9,4 +9,4 @@ export function systemCode(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
-export { messageOf } from '../../lib/error.ts';
+export { messageOf } from '../../shared/lib/error.ts';

@@ -1,4 +1,4 @@
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 
 /** The headers of the paths that match. `*` stands for any text. */
 interface Rule {

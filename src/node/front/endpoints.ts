@@ -3,8 +3,8 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { connect, isIP, type Socket, type SocketConstructorOpts } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
-import { httpLimits } from '../../config/http.ts';
-import { must } from '../../lib/assert.ts';
+import { httpLimits } from '../../shared/config/http.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
 
 type SocketOptions = Pick<SocketConstructorOpts, 'onread' | 'allowHalfOpen'>;

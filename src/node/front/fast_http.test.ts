@@ -2,15 +2,15 @@ import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { create, toBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { Code } from '../../api/error.ts';
+import { Code } from '../../shared/api/errors/error.ts';
 import {
   LeaseKeepAliveResponseSchema,
   PutRequestSchema,
   PutResponseSchema,
   RangeResponseSchema,
-} from '../../api/gen/rpc_pb.ts';
-import { decodeBinary } from '../../api/protobuf/protobuf.ts';
-import { textOf } from '../../lib/bytes.ts';
+} from '../../shared/api/gen/rpc_pb.ts';
+import { decodeBinary } from '../../shared/api/protobuf/protobuf.ts';
+import { textOf } from '../../shared/lib/bytes.ts';
 import { FastConnection, type FastPath } from './fast_http.ts';
 import type { Operation } from './session_client.ts';
 

@@ -1,24 +1,24 @@
 import { STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { EtcdError } from '../../api/error.ts';
-import { encodeError } from '../../api/error_body.ts';
-import type { Provenance } from '../../api/freshness.ts';
+import { exposedProvenance } from '../../server/gateway/http/cors.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import type { Provenance } from '../../shared/api/freshness.ts';
 import type {
   DeleteRangeRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../api/gen/rpc_pb.ts';
-import { decodeJson, encodeJson } from '../../api/json/json.ts';
-import type { Method } from '../../api/methods.ts';
-import { decodeBinary, encodeBinary } from '../../api/protobuf/protobuf.ts';
-import { clearSerializable } from '../../api/serializable.ts';
-import { methodNumber, type SessionPath } from '../../api/session/methods.ts';
-import { Action } from '../../api/session/request.ts';
-import type { Answer } from '../../api/session/response.ts';
-import { exposedProvenance } from '../../gateway/cors.ts';
-import { must } from '../../lib/assert.ts';
-import { EMPTY_BYTES } from '../../lib/bytes.ts';
+} from '../../shared/api/gen/rpc_pb.ts';
+import { decodeJson, encodeJson } from '../../shared/api/json/json.ts';
+import type { Method } from '../../shared/api/methods.ts';
+import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
+import { clearSerializable } from '../../shared/api/serializable.ts';
+import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
+import { Action } from '../../shared/api/session/request.ts';
+import type { Answer } from '../../shared/api/session/response.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { credentials } from './connection.ts';
 import { HeadReader } from './http_head.ts';
 import type { Operation } from './session_client.ts';

@@ -1,9 +1,9 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
-import { CERTIFICATE_HEADER } from '../../api/certificate_token.ts';
-import { mayRepeat, outcomeOfLoss } from '../../api/outcome.ts';
-import { isRead } from '../../api/read_methods.ts';
-import { NOTHING_DONE } from '../../api/stream_call.ts';
+import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
+import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
+import { isRead } from '../../shared/api/read_methods.ts';
+import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
 import { closeSoon, credentials, reset } from './connection.ts';
 import type { Endpoint, Endpoints, RequestInFlight } from './endpoints.ts';
 import { endToEndHeaders, requestHeaders } from './http_headers.ts';

@@ -1,11 +1,11 @@
-import type { CallContext } from '../../api/call.ts';
-import { MAX_STALENESS, MIN_REVISION, READ } from '../../api/freshness.ts';
-import { IDEMPOTENCY_KEY } from '../../api/idempotency.ts';
-import { isCallMethod } from '../../api/idempotency_headers.ts';
-import { type Method, methodOf } from '../../api/methods.ts';
-import { httpLimits } from '../../config/http.ts';
-import { callContext } from '../../gateway/call_context.ts';
-import { isRebindable } from '../../lib/host_name.ts';
+import { callContext } from '../../server/gateway/call_context.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { MAX_STALENESS, MIN_REVISION, READ } from '../../shared/api/freshness.ts';
+import { IDEMPOTENCY_KEY } from '../../shared/api/idempotency.ts';
+import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
+import { type Method, methodOf } from '../../shared/api/methods.ts';
+import { httpLimits } from '../../shared/config/http.ts';
+import { isRebindable } from '../../shared/lib/host_name.ts';
 import { isForConsole } from '../console/console_path.ts';
 
 /** The head of a request that ends after the stated length of its body. */

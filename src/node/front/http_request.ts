@@ -1,4 +1,4 @@
-import { CERTIFICATE_HEADER } from '../../api/certificate_token.ts';
+import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { HeadReader } from './http_head.ts';
 import type { Passage } from './splice.ts';
 

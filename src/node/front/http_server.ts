@@ -7,8 +7,8 @@ import {
 } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { httpLimits } from '../../config/http.ts';
-import { messageOf } from '../../lib/error.ts';
+import { httpLimits } from '../../shared/config/http.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import { hostInUrl } from '../common/listen_url.ts';
 import { closeSoon } from './connection.ts';
 import { pairs, values, without } from './http_headers.ts';

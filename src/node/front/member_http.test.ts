@@ -4,12 +4,12 @@ import { duplexPair } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { FakeMember } from '../proxy/fake_member.ts';
+import { FakeMember } from '../../../test/support/node/fake_member.ts';
+import { REQUEST_FORMS, statusesFor } from '../../../test/support/node/request_forms.ts';
 import { FixedEndpoints } from './endpoints.ts';
 import type { FastPath } from './fast_http.ts';
 import { MemberHttp } from './member_http.ts';
 import { Port } from './port.ts';
-import { REQUEST_FORMS, statusesFor } from './request_forms.test-util.ts';
 
 let member: FakeMember;
 let front: Port;

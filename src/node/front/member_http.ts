@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { httpLimits } from '../../config/http.ts';
+import { httpLimits } from '../../shared/config/http.ts';
 import { ConsoleFiles } from '../console/console_files.ts';
 import { isForConsole } from '../console/console_path.ts';
 import { credentials, reset } from './connection.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { httpLimits } from '../../config/http.ts';
+import { httpLimits } from '../../shared/config/http.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
 import { credentials } from './connection.ts';

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
-import { isClusterUrl } from '../../api/clusters/url.ts';
-import { Code, EtcdError } from '../../api/error.ts';
-import { SESSION_PATH } from '../../api/session/methods.ts';
 import {
   SessionConnection,
   type SessionIdentity,
   type SessionSocket,
-} from '../../client/session_connection.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
-import { httpLimits } from '../../config/http.ts';
+} from '../../client/transport/session_connection.ts';
+import { isClusterUrl } from '../../shared/api/clusters/url.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { SESSION_PATH } from '../../shared/api/session/methods.ts';
+import { httpLimits } from '../../shared/config/http.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { Endpoint } from './endpoints.ts';
 
-export type { Operation } from '../../client/session_connection.ts';
+export type { Operation } from '../../client/transport/session_connection.ts';
 
 /** A session with a member, for one identity. */
 export class SessionClient extends SessionConnection {

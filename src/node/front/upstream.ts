@@ -1,7 +1,7 @@
-import type { CallContext } from '../../api/call.ts';
-import type { EtcdError } from '../../api/error.ts';
-import type { Provenance } from '../../api/freshness.ts';
-import type { Method } from '../../api/methods.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import type { EtcdError } from '../../shared/api/errors/error.ts';
+import type { Provenance } from '../../shared/api/freshness.ts';
+import type { Method } from '../../shared/api/methods.ts';
 
 /** Receives the responses of a call, but nothing after its end or its cancellation. */
 export interface CallListener {

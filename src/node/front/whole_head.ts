@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { httpLimits } from '../../config/http.ts';
+import { httpLimits } from '../../shared/config/http.ts';
 
 /** A line may end with a line feed alone: RFC 9112 allows it, and Go's server accepts it. */
 const HEAD_END = /\r?\n\r?\n/;

@@ -1,4 +1,4 @@
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 
 /** The size of the messages that wait for a client. */
 export class Backlog {

@@ -1,5 +1,5 @@
-import { EtcdError } from '../../api/error.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import { Backlog, lengthOf } from './backlog.ts';
 import type { ServerCall } from './server_call.ts';
 

@@ -1,8 +1,8 @@
-import { bareToken } from '../../api/bearer.ts';
-import type { CallContext } from '../../api/call.ts';
-import { freshnessOf } from '../../api/freshness_headers.ts';
-import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../api/idempotency.ts';
-import { idempotencyOf } from '../../api/idempotency_headers.ts';
+import { bareToken } from '../../shared/api/auth/bearer.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { freshnessOf } from '../../shared/api/freshness_headers.ts';
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../shared/api/idempotency.ts';
+import { idempotencyOf } from '../../shared/api/idempotency_headers.ts';
 import type { ServerCall } from './server_call.ts';
 
 /** Reads a call's metadata, by the names that etcd's clients use. @throws EtcdError */

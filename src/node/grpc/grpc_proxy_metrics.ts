@@ -1,8 +1,8 @@
-import type { Code } from '../../api/error.ts';
-import type { Method } from '../../api/methods.ts';
-import { codeName } from '../../metrics/calls.ts';
-import type { Counter, Gauge } from '../../metrics/metric.ts';
-import { type Family, Registry } from '../../metrics/registry.ts';
+import type { Code } from '../../shared/api/errors/error.ts';
+import type { Method } from '../../shared/api/methods.ts';
+import { codeName } from '../../shared/metrics/calls.ts';
+import type { Counter, Gauge } from '../../shared/metrics/metric.ts';
+import { type Family, Registry } from '../../shared/metrics/registry.ts';
 
 const LABELS = ['grpc_service', 'grpc_method', 'grpc_code'] as const;
 

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
-import { Code, EtcdError } from '../../api/error.ts';
-import { messageOf } from '../../lib/error.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import { credentials } from '../front/connection.ts';
 import type { Adapter } from '../front/port.ts';
 import { relayToHttp1 } from './http1_relay.ts';

@@ -1,12 +1,12 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { CallContext } from '../../api/call.ts';
-import { EtcdError } from '../../api/error.ts';
-import { WatchRequestSchema } from '../../api/gen/rpc_pb.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
-import { limits } from '../../config.ts';
-import { utf8 } from '../../lib/bytes.ts';
-import { FakeClient, FakeUpstream } from './fake_upstream.ts';
+import { FakeClient, FakeUpstream } from '../../../test/support/node/fake_upstream.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { WatchRequestSchema } from '../../shared/api/gen/rpc_pb.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { limits } from '../../shared/config.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
 import { WatchStream } from './grpc_watch_stream.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 

@@ -1,16 +1,16 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import type { CallContext } from '../../api/call.ts';
-import { EtcdError } from '../../api/error.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
 import {
   type ResponseHeader,
   type WatchCreateRequest,
   type WatchRequest,
   WatchRequestSchema,
-} from '../../api/gen/rpc_pb.ts';
-import { methodOf } from '../../api/methods.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
-import { limits } from '../../config.ts';
-import { must } from '../../lib/assert.ts';
+} from '../../shared/api/gen/rpc_pb.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { limits } from '../../shared/config.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { Upstream, UpstreamCall } from '../front/upstream.ts';
 import type { ClientStream } from './client_stream.ts';
 import type { Subscriber, WatchBroadcast } from './watch_broadcast.ts';

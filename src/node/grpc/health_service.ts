@@ -1,11 +1,11 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { Code, EtcdError } from '../../api/error.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import {
   HealthCheckRequestSchema,
   HealthCheckResponseSchema,
   HealthCheckResponse_ServingStatus as Status,
-} from '../../api/gen/health_pb.ts';
-import { METHODS } from '../../api/methods.ts';
+} from '../../shared/api/gen/health_pb.ts';
+import { METHODS } from '../../shared/api/methods.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import type { ServerCall, Service } from './server_call.ts';
 

@@ -1,7 +1,7 @@
-import { Code, EtcdError } from '../../api/error.ts';
-import { encodeError } from '../../api/error_body.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
-import { messageOf } from '../../lib/error.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import type { Endpoints } from '../front/endpoints.ts';
 import { forward } from '../front/forwarder.ts';
 import { type HttpHandler, pathOf } from '../front/http_server.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Code } from '../../api/error.ts';
-import { FakeCluster } from './fake_cluster.ts';
+import { FakeCluster } from '../../../test/support/node/fake_cluster.ts';
+import { Code } from '../../shared/api/errors/error.ts';
 import { NamedClusters } from './named_clusters.ts';
 
 function fakeClusters(clustersMax: number) {

@@ -1,6 +1,6 @@
-import { nameProblem } from '../../api/clusters/definition.ts';
-import { Code, EtcdError } from '../../api/error.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import { nameProblem } from '../../shared/api/clusters/definition.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { Upstream } from '../front/upstream.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { Code, EtcdError } from '../../api/error.ts';
-import { methodOf } from '../../api/methods.ts';
-import { must } from '../../lib/assert.ts';
-import { FakeCluster } from './fake_cluster.ts';
+import { FakeCluster } from '../../../test/support/node/fake_cluster.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { NamedUpstream } from './named_upstream.ts';
 
 const CONTEXT = { token: null, timeoutMs: null, requireLeader: false };

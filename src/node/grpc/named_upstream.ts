@@ -1,7 +1,7 @@
-import type { CallContext } from '../../api/call.ts';
-import { clusterUrl } from '../../api/clusters/url.ts';
-import { Code } from '../../api/error.ts';
-import type { Method } from '../../api/methods.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { clusterUrl } from '../../shared/api/clusters/url.ts';
+import { Code } from '../../shared/api/errors/error.ts';
+import type { Method } from '../../shared/api/methods.ts';
 import { type Dial, FixedEndpoints } from '../front/endpoints.ts';
 import { SessionPool } from '../front/session_pool.ts';
 import type { CallListener, Upstream, UpstreamCall } from '../front/upstream.ts';

@@ -7,21 +7,21 @@ import {
   toBinary,
 } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import { Code, EtcdError } from '../../api/error.ts';
-import { file_counter } from '../../api/gen/counter_pb.ts';
-import { file_election } from '../../api/gen/election_pb.ts';
-import { file_health } from '../../api/gen/health_pb.ts';
-import { file_history } from '../../api/gen/history_pb.ts';
-import { file_lock } from '../../api/gen/lock_pb.ts';
-import { file_presence } from '../../api/gen/presence_pb.ts';
-import { file_read_lease } from '../../api/gen/read_lease_pb.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { file_counter } from '../../shared/api/gen/counter_pb.ts';
+import { file_election } from '../../shared/api/gen/election_pb.ts';
+import { file_health } from '../../shared/api/gen/health_pb.ts';
+import { file_history } from '../../shared/api/gen/history_pb.ts';
+import { file_lock } from '../../shared/api/gen/lock_pb.ts';
+import { file_presence } from '../../shared/api/gen/presence_pb.ts';
+import { file_read_lease } from '../../shared/api/gen/read_lease_pb.ts';
 import {
   file_reflection,
   type ServerReflectionRequest,
   ServerReflectionRequestSchema,
   ServerReflectionResponseSchema,
-} from '../../api/gen/reflection_pb.ts';
-import { file_rpc } from '../../api/gen/rpc_pb.ts';
+} from '../../shared/api/gen/reflection_pb.ts';
+import { file_rpc } from '../../shared/api/gen/rpc_pb.ts';
 import { GrpcClientStream } from './client_stream.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import type { Service } from './server_call.ts';

@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { EtcdError } from '../../api/error.ts';
-import { limits } from '../../config.ts';
+import { RawClient, until } from '../../../test/support/node/raw_client.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { limits } from '../../shared/config.ts';
 import { GrpcServer } from './grpc_server.ts';
 import { encodeHeaders, type Headers, HpackDecoder } from './http2/hpack.ts';
 import { Flag, FrameType } from './http2/http2_frame.ts';
-import { RawClient, until } from './http2/raw_client.test-util.ts';
 import type { ServerCall } from './server_call.ts';
 
 const POST = { ':method': 'POST', ':scheme': 'http' };

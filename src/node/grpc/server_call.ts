@@ -1,10 +1,10 @@
 import { gunzipSync, inflateSync } from 'node:zlib';
-import { Code, ERRORS, EtcdError } from '../../api/error.ts';
-import { messageTooLarge } from '../../api/error_body.ts';
-import { grpcTimeoutMs } from '../../api/grpc_timeout.ts';
-import { limits } from '../../config.ts';
-import { concatBytes } from '../../lib/bytes.ts';
-import { messageOf } from '../../lib/error.ts';
+import { Code, ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
+import { messageTooLarge } from '../../shared/api/errors/error_body.ts';
+import { grpcTimeoutMs } from '../../shared/api/grpc_timeout.ts';
+import { limits } from '../../shared/config.ts';
+import { concatBytes } from '../../shared/lib/bytes.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import { lengthOf } from './backlog.ts';
 import { encodeHeaders, type Headers } from './http2/hpack.ts';
 import type { ServerStream, StreamReceiver } from './http2/http2_stream.ts';

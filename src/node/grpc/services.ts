@@ -1,8 +1,8 @@
-import type { CallContext } from '../../api/call.ts';
-import { Code, EtcdError } from '../../api/error.ts';
-import { provenanceHeaders } from '../../api/freshness.ts';
-import { METHODS, type Method } from '../../api/methods.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { provenanceHeaders } from '../../shared/api/freshness.ts';
+import { METHODS, type Method } from '../../shared/api/methods.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
 import { GrpcClientStream } from './client_stream.ts';
 import { callContext } from './grpc_context.ts';

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Code, type EtcdError } from '../../api/error.ts';
-import { methodOf } from '../../api/methods.ts';
-import { must } from '../../lib/assert.ts';
+import { Code, type EtcdError } from '../../shared/api/errors/error.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { FixedEndpoints } from '../front/endpoints.ts';
 import { SessionPool } from '../front/session_pool.ts';
 

@@ -10,20 +10,20 @@ import {
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Code } from '../../api/error.ts';
+import { FakeCluster } from '../../../test/support/node/fake_cluster.ts';
+import { Code } from '../../shared/api/errors/error.ts';
 import {
   HealthCheckRequestSchema,
   HealthCheckResponseSchema,
   HealthCheckResponse_ServingStatus as Status,
-} from '../../api/gen/health_pb.ts';
+} from '../../shared/api/gen/health_pb.ts';
 import {
   ServerReflectionRequestSchema,
   ServerReflectionResponseSchema,
-} from '../../api/gen/reflection_pb.ts';
-import { METHODS } from '../../api/methods.ts';
+} from '../../shared/api/gen/reflection_pb.ts';
+import { METHODS } from '../../shared/api/methods.ts';
 import { Port } from '../front/port.ts';
 import { HOST } from '../supervisor/ports.ts';
-import { FakeCluster } from './fake_cluster.ts';
 import { GrpcProxy } from './grpc_proxy.ts';
 
 /** What tools request from any gRPC server: its health, and a description of its services. */

@@ -1,17 +1,17 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import type { CallContext } from '../../api/call.ts';
-import type { EtcdError } from '../../api/error.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import type { EtcdError } from '../../shared/api/errors/error.ts';
 import {
   type ResponseHeader,
   type WatchCreateRequest,
   WatchCreateRequestSchema,
   WatchRequestSchema,
   type WatchResponse,
-} from '../../api/gen/rpc_pb.ts';
-import { methodOf } from '../../api/methods.ts';
-import { limits } from '../../config.ts';
-import { must } from '../../lib/assert.ts';
-import { mapKey } from '../../lib/bytes.ts';
+} from '../../shared/api/gen/rpc_pb.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { limits } from '../../shared/config.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { mapKey } from '../../shared/lib/bytes.ts';
 import type { Upstream, UpstreamCall } from '../front/upstream.ts';
 import {
   type Chunks,

@@ -1,5 +1,5 @@
-import type { CallContext } from '../../api/call.ts';
-import type { WatchCreateRequest } from '../../api/gen/rpc_pb.ts';
+import type { CallContext } from '../../shared/api/call.ts';
+import type { WatchCreateRequest } from '../../shared/api/gen/rpc_pb.ts';
 import type { Upstream } from '../front/upstream.ts';
 import type { WatchHost } from './grpc_watch_stream.ts';
 import { identityOf, WatchBroadcast } from './watch_broadcast.ts';

@@ -1,14 +1,14 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { EtcdError } from '../../api/error.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
 import {
   type ResponseHeader,
   type WatchRequest,
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from '../../api/gen/rpc_pb.ts';
-import { varint64Size, WireReader, WireWriter } from '../../api/protobuf/wire.ts';
-import { ownBytes } from '../../lib/bytes.ts';
+} from '../../shared/api/gen/rpc_pb.ts';
+import { varint64Size, WireReader, WireWriter } from '../../shared/api/protobuf/wire.ts';
+import { ownBytes } from '../../shared/lib/bytes.ts';
 
 /** The id in responses that concern no watch, or one that was not created. */
 export const NO_WATCH = -1n;

@@ -1,4 +1,4 @@
-import { EtcdError } from '../../api/error.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
 import { Backlog, lengthOf } from './backlog.ts';
 import type { ClientStream } from './client_stream.ts';
 import type { Chunks } from './watch_message.ts';

@@ -1,7 +1,7 @@
 import { fromBinary } from '@bufbuild/protobuf';
-import { type ResponseHeader, WatchResponseSchema } from '../../api/gen/rpc_pb.ts';
-import { grpcProxyLimits } from '../../config/bridge.ts';
-import { concatBytes } from '../../lib/bytes.ts';
+import { type ResponseHeader, WatchResponseSchema } from '../../shared/api/gen/rpc_pb.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { concatBytes } from '../../shared/lib/bytes.ts';
 import { Backlog, lengthOf } from './backlog.ts';
 import { type Chunks, encodeWatchResponse, NO_WATCH } from './watch_message.ts';
 import type { WatchOutbox } from './watch_outbox.ts';

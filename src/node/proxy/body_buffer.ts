@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { proxyLimits } from '../../config/proxy.ts';
-import { limits } from '../../config.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
+import { limits } from '../../shared/config.ts';
 import { hasBody } from '../front/forwarder.ts';
 
 /** Why a body was rejected. */

@@ -3,9 +3,9 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { FakeMember } from '../../../test/support/node/fake_member.ts';
 import { ConsoleFiles } from '../console/console_files.ts';
 import { ConsoleServer } from './console_server.ts';
-import { FakeMember } from './fake_member.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'edgetcd-console-'));
 const files = new ConsoleFiles({ directory, build: null });

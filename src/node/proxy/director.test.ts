@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { proxyLimits } from '../../config/proxy.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import { Director, type ProbeResult } from './director.ts';
 import { inOrder, ProbedEndpoint } from './probed_endpoint.ts';
 

@@ -1,4 +1,4 @@
-import { proxyLimits } from '../../config/proxy.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import type { Console } from '../common/console.ts';
 import type { Dial, Endpoint, Endpoints } from '../front/endpoints.ts';
 import { inOrder, ProbedEndpoint } from './probed_endpoint.ts';

@@ -1,7 +1,7 @@
-import { Code, EtcdError } from '../../api/error.ts';
-import { encodeError } from '../../api/error_body.ts';
-import { NOTHING_DONE } from '../../api/stream_call.ts';
-import { CORS_HEADERS } from '../../gateway/cors.ts';
+import { CORS_HEADERS } from '../../server/gateway/http/cors.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
 
 /** A response that the proxy creates itself. */
 export interface ErrorResponse {

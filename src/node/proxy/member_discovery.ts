@@ -1,5 +1,5 @@
-import { proxyLimits } from '../../config/proxy.ts';
-import { V2Registry } from '../../member/bootstrap/v2_registry.ts';
+import { V2Registry } from '../../server/member/bootstrap/v2_registry.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import type { Lookup } from '../supervisor/system_resolver.ts';
 import { type MemberList, originOf, type Search } from './member_list.ts';
 

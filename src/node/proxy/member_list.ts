@@ -1,4 +1,4 @@
-import { proxyLimits } from '../../config/proxy.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import type { Dial } from '../front/endpoints.ts';
 import { type MemberRequest, requestMember } from '../supervisor/member_request.ts';
 

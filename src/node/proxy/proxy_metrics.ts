@@ -1,5 +1,5 @@
-import { doubling } from '../../metrics/buckets.ts';
-import { Registry } from '../../metrics/registry.ts';
+import { doubling } from '../../shared/metrics/buckets.ts';
+import { Registry } from '../../shared/metrics/registry.ts';
 
 /** A client may send any text as the method, so only known ones get a series of their own. */
 const METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS']);

@@ -4,12 +4,12 @@ import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
-import { NOTHING_DONE } from '../../api/stream_call.ts';
-import { limits } from '../../config.ts';
-import type { ProxyOptions } from '../cli/local/proxy_options.ts';
-import { REQUEST_FORMS, statusesFor } from '../front/request_forms.test-util.ts';
+import { FakeMember } from '../../../test/support/node/fake_member.ts';
+import { REQUEST_FORMS, statusesFor } from '../../../test/support/node/request_forms.ts';
+import type { ProxyOptions } from '../../cli/local/proxy_options.ts';
+import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
+import { limits } from '../../shared/config.ts';
 import { freePort } from '../supervisor/ports.ts';
-import { FakeMember } from './fake_member.ts';
 import { startProxy } from './proxy_server.ts';
 
 const open: { stop(): Promise<void> }[] = [];

@@ -1,6 +1,6 @@
-import { proxyLimits } from '../../config/proxy.ts';
-import { limits } from '../../config.ts';
-import type { ProxyOptions } from '../cli/local/proxy_options.ts';
+import type { ProxyOptions } from '../../cli/local/proxy_options.ts';
+import { proxyLimits } from '../../shared/config/node/proxy.ts';
+import { limits } from '../../shared/config.ts';
 import { bothFamilies, claimSocket } from '../common/bind.ts';
 import type { Console } from '../common/console.ts';
 import { reachableHost } from '../common/listen_url.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { finished } from 'node:stream/promises';
-import { limits } from '../../config.ts';
-import { within } from '../../lib/timers.ts';
+import { limits } from '../../shared/config.ts';
+import { within } from '../../shared/lib/timers.ts';
 import { changesNothing, forward, hasBody, type Route } from '../front/forwarder.ts';
 import { isUpgrade, pathOf } from '../front/http_server.ts';
 import { BodyBuffer, type BodyFailure } from './body_buffer.ts';

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import { workerBundle } from '../worker_bundle.mjs';
 

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { RestoredMember } from '../../api/backup/restore_step.ts';
+import type { RestoredMember } from '../../shared/api/backup/restore_step.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 
 /**

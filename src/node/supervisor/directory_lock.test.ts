@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { DirectoryLock } from './directory_lock.ts';
 import { findProcess, isAlive, killNow, type ProcessId } from './process.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { Console } from '../common/console.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
 import { findProcess, isAlive, killNow, type ProcessId } from './process.ts';

@@ -1,5 +1,5 @@
-import { encodeFrame } from '../../transport/frame.ts';
-import { PEER_PATH } from '../../transport/peer_link.ts';
+import { encodeFrame } from '../../server/transport/frame.ts';
+import { PEER_PATH } from '../../server/transport/peer_link.ts';
 import type { Dial } from '../front/endpoints.ts';
 import { requestMember } from './member_request.ts';
 

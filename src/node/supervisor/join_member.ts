@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isPeerUrl } from '../../api/placement/peer_url.ts';
+import type { JoinOptions } from '../../cli/local/join_options.ts';
 import { Etcd, EtcdError, type EtcdOptions, type messages } from '../../client/index.ts';
-import { defaults } from '../../config.ts';
-import type { JoinOptions } from '../cli/local/join_options.ts';
+import { isPeerUrl } from '../../shared/api/placement/peer_url.ts';
+import { defaults } from '../../shared/config.ts';
 import type { Console } from '../common/console.ts';
 import { urlOf } from '../common/listen_url.ts';
 import { StartError } from '../common/start_error.ts';

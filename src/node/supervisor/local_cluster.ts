@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { grpcProxyLimits } from '../../config/bridge.ts';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { Console } from '../common/console.ts';
 import { messageOf, StartError } from '../common/start_error.ts';
 import type { MemberTls } from '../tls/tls_settings.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
-import { PORT_HEADER, type RestrictedPort } from '../../api/member_port.ts';
-import { must } from '../../lib/assert.ts';
+import { PORT_HEADER, type RestrictedPort } from '../../shared/api/member_port.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { bothFamilies } from '../common/bind.ts';
 import {
   type Address,

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { ERRORS } from '../../api/error.ts';
+import { ERRORS } from '../../shared/api/errors/error.ts';
 import { Console } from '../common/console.ts';
 import { backoff, nextBackoffMs, SupervisedMember } from './member_process.ts';
 

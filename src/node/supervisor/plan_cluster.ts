@@ -1,4 +1,4 @@
-import type { StartOptions } from '../cli/local/start_options.ts';
+import type { StartOptions } from '../../cli/local/start_options.ts';
 import type { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
 import { type ClusterRecord, checkRecord, type DataDirectory } from './data_directory.ts';

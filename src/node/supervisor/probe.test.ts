@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { ERRORS } from '../../api/error.ts';
-import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
+import { ERRORS } from '../../shared/api/errors/error.ts';
+import { MEMBER_STATE_HEADER, type MemberState } from '../../shared/api/member_state.ts';
 import { portIsFree } from './ports.ts';
 import { probeMember } from './probe.ts';
 

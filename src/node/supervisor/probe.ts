@@ -1,5 +1,5 @@
-import { ERRORS } from '../../api/error.ts';
-import { MEMBER_STATE_HEADER, memberStateIn } from '../../api/member_state.ts';
+import { ERRORS } from '../../shared/api/errors/error.ts';
+import { MEMBER_STATE_HEADER, memberStateIn } from '../../shared/api/member_state.ts';
 import { messageOf } from '../common/start_error.ts';
 import type { Dial } from '../front/endpoints.ts';
 import { requestMember } from './member_request.ts';

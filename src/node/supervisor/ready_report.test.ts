@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ERRORS } from '../../api/error.ts';
+import { ERRORS } from '../../shared/api/errors/error.ts';
 import { firstSteps } from './ready_report.ts';
 
 const url = 'http://127.0.0.1:2379';

@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { Console } from '../common/console.ts';
 import { StartError } from '../common/start_error.ts';
 import { CONSOLE_PATH } from '../console/console_path.ts';

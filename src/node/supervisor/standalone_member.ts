@@ -1,5 +1,5 @@
-import { defaults } from '../../config.ts';
-import type { MemberOptions } from '../cli/local/member_options.ts';
+import type { MemberOptions } from '../../cli/local/member_options.ts';
+import { defaults } from '../../shared/config.ts';
 import { bothFamilies, claimSocket } from '../common/bind.ts';
 import { distinctListeners, nameOf } from '../common/listen_url.ts';
 import { StartError } from '../common/start_error.ts';

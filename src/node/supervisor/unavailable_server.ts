@@ -1,8 +1,8 @@
-import { Code, EtcdError } from '../../api/error.ts';
-import { encodeError } from '../../api/error_body.ts';
-import { MEMBER_STATE_HEADER, type MemberState } from '../../api/member_state.ts';
-import { NOTHING_DONE } from '../../api/stream_call.ts';
-import { healthReply, isProbePath } from '../../metrics/health.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import { MEMBER_STATE_HEADER, type MemberState } from '../../shared/api/member_state.ts';
+import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
+import { healthReply, isProbePath } from '../../shared/metrics/health.ts';
 import type { Address } from '../common/listen_url.ts';
 import { HttpServer, pathOf } from '../front/http_server.ts';
 import { Port } from '../front/port.ts';

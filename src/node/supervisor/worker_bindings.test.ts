@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { joiningMemberBindings, memberAddresses, memberBindings } from './worker_bindings.ts';
 
 const members = memberAddresses([4001, 4002, 4003]);

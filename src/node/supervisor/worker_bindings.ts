@@ -1,4 +1,4 @@
-import type { JoinOptions } from '../cli/local/join_options.ts';
+import type { JoinOptions } from '../../cli/local/join_options.ts';
 import { hostInUrl, type Listener, urlOf } from '../common/listen_url.ts';
 import { hasCertificate, type MemberTls, type TlsSettings } from '../tls/tls_settings.ts';
 import type { MemberRecord } from './data_directory.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { must } from '../../lib/assert.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { Address } from '../common/listen_url.ts';
 import { freeSockets, HOST } from './ports.ts';
 import { type Lookup, ResolverServer } from './system_resolver.ts';

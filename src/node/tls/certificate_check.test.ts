@@ -14,7 +14,7 @@ import {
   hasOpenssl,
   type Issued,
 } from '../../../test/e2e/certificates.ts';
-import { fetchWith } from '../cli/http_fetch.ts';
+import { fetchWith } from '../../cli/http_fetch.ts';
 import { namesAddress } from './host_names.ts';
 import { TlsContext } from './tls_context.ts';
 import { DEFAULT_TLS, type TlsSettings } from './tls_settings.ts';

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { tlsLimits } from '../../config/tls.ts';
+import { tlsLimits } from '../../shared/config/node/tls.ts';
 import { anchorFault, chainFault, issuersOf, isUnfitAnchor, type Role } from './chain.ts';
 import { namesHost } from './host_names.ts';
 import type { RevocationList } from './revocation_list.ts';

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
-import { tlsLimits } from '../../config/tls.ts';
-import { must } from '../../lib/assert.ts';
+import { tlsLimits } from '../../shared/config/node/tls.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { certificateFields, elementsOf, fieldsOf, Tag } from './der.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { getCiphers } from 'node:tls';
-import { Wanted } from '../../lib/command.ts';
+import { Wanted } from '../../shared/lib/command.ts';
 
 /** The names of Go and IANA for TLS 1.2: key exchange, cipher and hash. */
 const SUITE = /^TLS_(?:RSA|(ECDHE_RSA|ECDHE_ECDSA))_WITH_(\w+)$/;

@@ -12,7 +12,7 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls';
-import { tlsLimits } from '../../config/tls.ts';
+import { tlsLimits } from '../../shared/config/node/tls.ts';
 import { messageOf, systemCode } from '../common/start_error.ts';
 import { CertificateError, checkCertificate, commonName, type Trust } from './certificate_check.ts';
 import { namesAddress, plainAddress } from './host_names.ts';

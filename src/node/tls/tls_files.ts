@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { tlsLimits } from '../../config/tls.ts';
+import { tlsLimits } from '../../shared/config/node/tls.ts';
 import { messageOf, StartError, systemCode } from '../common/start_error.ts';
 import { isIntermediate } from './chain.ts';
 import { RevocationList } from './revocation_list.ts';

@@ -1,4 +1,4 @@
-import type { MemberRpc } from '../../api/call.ts';
+import type { MemberRpc } from '../../shared/api/call.ts';
 import type { ClusterEnv } from '../api.ts';
 import type { ClusterClock } from '../clock.ts';
 import { GATEWAY, type LinkedGateway } from '../gateway_link.ts';

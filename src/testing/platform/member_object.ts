@@ -1,6 +1,6 @@
-import type { MemberRpc } from '../../api/call.ts';
-import type { FeedRpc } from '../../api/feed.ts';
-import { messageOf } from '../../lib/error.ts';
+import type { MemberRpc } from '../../shared/api/call.ts';
+import type { FeedRpc } from '../../shared/api/feed.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import type { ClusterClock } from '../clock.ts';
 import { Database } from '../sql/database.ts';
 import { cuttable, WorkerRequest, WorkerResponse } from './http.ts';

@@ -1,4 +1,4 @@
-import type { SqlBackend } from '../../storage/sql.ts';
+import type { SqlBackend } from '../../server/storage/sql.ts';
 import type { Database } from '../sql/database.ts';
 import type { Isolate } from './isolate.ts';
 import type { SocketEnd } from './web_socket.ts';

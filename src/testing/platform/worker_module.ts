@@ -1,5 +1,5 @@
-import type { MemberRpc } from '../../api/call.ts';
-import type { FeedRpc } from '../../api/feed.ts';
+import type { MemberRpc } from '../../shared/api/call.ts';
+import type { FeedRpc } from '../../shared/api/feed.ts';
 
 /** What the product's entry exports, as far as a cluster of a test uses it. */
 export interface WorkerModule {

@@ -1,4 +1,4 @@
-import type { SqlBackend, SqlCursor, SqlValue } from '../../storage/sql.ts';
+import type { SqlBackend, SqlCursor, SqlValue } from '../../server/storage/sql.ts';
 import type { Key, SqlTable } from './sql_table.ts';
 import { compile, type Result, type Statement, type Tables } from './statements.ts';
 

@@ -1,5 +1,5 @@
-import { bytesOfMapKey, mapKey } from '../../lib/bytes.ts';
-import type { SqlValue } from '../../storage/sql.ts';
+import type { SqlValue } from '../../server/storage/sql.ts';
+import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
 
 /** A key in the form that JavaScript compares in SQLite's order: BLOBs are strings of bytes. */
 export type Key = string | number;

@@ -1,4 +1,4 @@
-import type { SqlValue } from '../../storage/sql.ts';
+import type { SqlValue } from '../../server/storage/sql.ts';
 import { copyOf, type Key, lengthOf, SqlTable } from './sql_table.ts';
 
 export interface Result {

@@ -1,11 +1,11 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { INTERNAL } from '../../../src/api/caller.ts';
-import { RangeRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { textOf } from '../../../src/lib/bytes.ts';
-import { ALL_CASES } from '../../../src/lib/cases.test-util.ts';
-import { confStateOf } from '../../../src/member/raft_node/conf_state.ts';
-import type { MemberInfo } from '../../../src/state/member_table.ts';
+import { confStateOf } from '../../../src/server/member/raft_node/conf_state.ts';
+import type { MemberInfo } from '../../../src/server/state/member_table.ts';
+import { INTERNAL } from '../../../src/shared/api/auth/caller.ts';
+import { RangeRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { textOf } from '../../../src/shared/lib/bytes.ts';
+import { ALL_CASES } from '../../support/cases.ts';
 import { changes, idOf, Rig } from './rig.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { InitialAuth } from '../../../src/api/clusters/definition.ts';
+import type { InitialAuth } from '../../../src/shared/api/clusters/definition.ts';
 import { changes, Rig } from './rig.ts';
 
 const AUTH: InitialAuth = {

@@ -1,24 +1,24 @@
 import { create } from '@bufbuild/protobuf';
-import type { InitialAuth } from '../../../src/api/clusters/definition.ts';
+import { idFromUint64 } from '../../../src/server/member/identity.ts';
+import { Node } from '../../../src/server/member/raft_node/node.ts';
+import type {
+  NodeEnvironment,
+  SnapshotSource,
+} from '../../../src/server/member/raft_node/node_environment.ts';
+import type { ProposalOutcome } from '../../../src/server/member/raft_node/proposals.ts';
+import type { MemberId, Message } from '../../../src/server/raft/message.ts';
+import type { MembershipChange } from '../../../src/server/state/member_commands.ts';
+import type { MemberInfo } from '../../../src/server/state/member_table.ts';
+import type { InitialAuth } from '../../../src/shared/api/clusters/definition.ts';
 import {
   MemberAddSchema,
   MemberPromoteSchema,
   MemberRemoveSchema,
-} from '../../../src/api/gen/command_pb.ts';
-import { PutRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { assert, must } from '../../../src/lib/assert.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
-import { seededPrng } from '../../../src/lib/prng.ts';
-import { idFromUint64 } from '../../../src/member/identity.ts';
-import { Node } from '../../../src/member/raft_node/node.ts';
-import type {
-  NodeEnvironment,
-  SnapshotSource,
-} from '../../../src/member/raft_node/node_environment.ts';
-import type { ProposalOutcome } from '../../../src/member/raft_node/proposals.ts';
-import type { MemberId, Message } from '../../../src/raft/message.ts';
-import type { MembershipChange } from '../../../src/state/member_commands.ts';
-import type { MemberInfo } from '../../../src/state/member_table.ts';
+} from '../../../src/shared/api/gen/command_pb.ts';
+import { PutRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { assert, must } from '../../../src/shared/lib/assert.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
+import { seededPrng } from '../../../src/shared/lib/prng.ts';
 import { InstanceDisk } from '../../sim/disk.ts';
 import { DiskImage } from '../../sim/disk_image.ts';
 

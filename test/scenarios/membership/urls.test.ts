@@ -1,8 +1,8 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
-import { MemberUpdateSchema } from '../../../src/api/gen/command_pb.ts';
-import { confStateOf } from '../../../src/member/raft_node/conf_state.ts';
-import type { ProposalOutcome } from '../../../src/member/raft_node/proposals.ts';
+import { confStateOf } from '../../../src/server/member/raft_node/conf_state.ts';
+import type { ProposalOutcome } from '../../../src/server/member/raft_node/proposals.ts';
+import { MemberUpdateSchema } from '../../../src/shared/api/gen/command_pb.ts';
 import { changes, Rig } from './rig.ts';
 
 const TIMEOUT_MS = 3_000;

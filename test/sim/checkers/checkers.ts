@@ -1,8 +1,8 @@
-import { must } from '../../../src/lib/assert.ts';
-import type { Entry, MemberId, Message } from '../../../src/raft/message.ts';
-import type { RaftStatus } from '../../../src/raft/raft.ts';
-import type { PersistBatch } from '../../../src/raft/ready.ts';
-import type { ApplyResult } from '../../../src/state/apply_result.ts';
+import type { Entry, MemberId, Message } from '../../../src/server/raft/message.ts';
+import type { RaftStatus } from '../../../src/server/raft/raft.ts';
+import type { PersistBatch } from '../../../src/server/raft/ready.ts';
+import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import type { DiskChange, DiskImage } from '../disk_image.ts';
 import type { ReplicaInstance } from '../edge/replica.ts';
 import type { Instance } from '../instance.ts';

@@ -1,9 +1,9 @@
 import { fromBinary } from '@bufbuild/protobuf';
-import { type Command, CommandSchema } from '../../../src/api/gen/command_pb.ts';
-import { must } from '../../../src/lib/assert.ts';
-import { EMPTY_BYTES, equalBytes, mapKey } from '../../../src/lib/bytes.ts';
-import { contextOf } from '../../../src/raft/conf_change_codec.ts';
-import { type Entry, EntryKind, type MemberId } from '../../../src/raft/message.ts';
+import { contextOf } from '../../../src/server/raft/conf_change_codec.ts';
+import { type Entry, EntryKind, type MemberId } from '../../../src/server/raft/message.ts';
+import { type Command, CommandSchema } from '../../../src/shared/api/gen/command_pb.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
+import { EMPTY_BYTES, equalBytes, mapKey } from '../../../src/shared/lib/bytes.ts';
 import type { Coverage } from '../coverage.ts';
 import type { ModelAnswer } from '../model/answer.ts';
 import { type ModelRights, NO_RIGHTS } from '../model/auth.ts';

@@ -1,6 +1,6 @@
-import { type ConfState, type Entry, EntryKind } from '../../../src/raft/message.ts';
-import type { RaftStatus } from '../../../src/raft/raft.ts';
-import type { PersistBatch } from '../../../src/raft/ready.ts';
+import { type ConfState, type Entry, EntryKind } from '../../../src/server/raft/message.ts';
+import type { RaftStatus } from '../../../src/server/raft/raft.ts';
+import type { PersistBatch } from '../../../src/server/raft/ready.ts';
 import type { Coverage } from '../coverage.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';

@@ -1,6 +1,6 @@
-import { limits } from '../../../src/config.ts';
-import type { MemberId, Message } from '../../../src/raft/message.ts';
-import type { RaftStatus } from '../../../src/raft/raft.ts';
+import type { MemberId, Message } from '../../../src/server/raft/message.ts';
+import type { RaftStatus } from '../../../src/server/raft/raft.ts';
+import { limits } from '../../../src/shared/config.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';

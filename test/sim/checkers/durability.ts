@@ -1,4 +1,4 @@
-import type { AppendReply, MemberId, Message } from '../../../src/raft/message.ts';
+import type { AppendReply, MemberId, Message } from '../../../src/server/raft/message.ts';
 import type { Coverage } from '../coverage.ts';
 import type { DiskImage } from '../disk_image.ts';
 import type { Instance } from '../instance.ts';

@@ -1,6 +1,6 @@
-import { membersOf } from '../../../src/raft/configuration.ts';
-import type { MemberId } from '../../../src/raft/message.ts';
-import type { HardState } from '../../../src/raft/ready.ts';
+import { membersOf } from '../../../src/server/raft/configuration.ts';
+import type { MemberId } from '../../../src/server/raft/message.ts';
+import type { HardState } from '../../../src/server/raft/ready.ts';
 import type { Coverage } from '../coverage.ts';
 import type { DiskChange } from '../disk_image.ts';
 import type { Instance } from '../instance.ts';

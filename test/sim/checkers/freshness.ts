@@ -1,7 +1,11 @@
-import type { Caller } from '../../../src/api/caller.ts';
-import { FLOOR_STALENESS_MS, type Freshness, type Provenance } from '../../../src/api/freshness.ts';
-import type { RangeRequest, RangeResponse } from '../../../src/api/gen/rpc_pb.ts';
-import { readLeaseWaitMs } from '../../../src/config/read_lease.ts';
+import type { Caller } from '../../../src/shared/api/auth/caller.ts';
+import {
+  FLOOR_STALENESS_MS,
+  type Freshness,
+  type Provenance,
+} from '../../../src/shared/api/freshness.ts';
+import type { RangeRequest, RangeResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { readLeaseWaitMs } from '../../../src/shared/config/reads/read_lease.ts';
 import { readRefusal } from '../model/auth.ts';
 import { type ModelSeal, NO_PREFIXES } from '../model/seal.ts';
 import { clockRatesOf } from '../plan.ts';

@@ -1,6 +1,6 @@
-import { INTERNAL } from '../../../src/api/caller.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
-import type { StateMachine } from '../../../src/state/state_machine.ts';
+import type { StateMachine } from '../../../src/server/state/state_machine.ts';
+import { INTERNAL } from '../../../src/shared/api/auth/caller.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import type { Begun } from '../clients.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';

@@ -1,8 +1,8 @@
 import { create } from '@bufbuild/protobuf';
-import type { EtcdError } from '../../../src/api/error.ts';
-import { RangeRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { limits } from '../../../src/config.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
+import type { EtcdError } from '../../../src/shared/api/errors/error.ts';
+import { RangeRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { limits } from '../../../src/shared/config.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import type { Clients } from '../clients.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';

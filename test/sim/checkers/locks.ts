@@ -1,4 +1,4 @@
-import { mapKey } from '../../../src/lib/bytes.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import type { Begun } from '../clients.ts';
 import type { ModelVersion } from '../model/store.ts';
 import { holds } from '../violation.ts';

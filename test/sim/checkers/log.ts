@@ -1,6 +1,6 @@
-import { type Entry, EntryKind, type MemberId } from '../../../src/raft/message.ts';
-import type { RaftStatus } from '../../../src/raft/raft.ts';
-import type { PersistBatch } from '../../../src/raft/ready.ts';
+import { type Entry, EntryKind, type MemberId } from '../../../src/server/raft/message.ts';
+import type { RaftStatus } from '../../../src/server/raft/raft.ts';
+import type { PersistBatch } from '../../../src/server/raft/ready.ts';
 import type { Coverage } from '../coverage.ts';
 import type { DiskImage } from '../disk_image.ts';
 import type { Instance } from '../instance.ts';

@@ -1,4 +1,4 @@
-import type { ConfState, MemberId } from '../../../src/raft/message.ts';
+import type { ConfState, MemberId } from '../../../src/server/raft/message.ts';
 
 /** Whether `has` is true for more than half of the members. */
 export function isMajority(members: readonly MemberId[], has: (id: MemberId) => boolean): boolean {
@@ -7,7 +7,7 @@ export function isMajority(members: readonly MemberId[], has: (id: MemberId) => 
 
 /**
  * Whether the members are a quorum: a majority of each half in a joint configuration. Independent
- * of src/raft/quorum.ts, which it verifies.
+ * of src/server/raft/quorum.ts, which it verifies.
  */
 export function isQuorum(
   { voters, votersOutgoing }: ConfState,

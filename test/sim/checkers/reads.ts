@@ -1,10 +1,10 @@
 import { create, toBinary } from '@bufbuild/protobuf';
-import type { Caller } from '../../../src/api/caller.ts';
-import type { EtcdError } from '../../../src/api/error.ts';
-import { type Command, CommandSchema } from '../../../src/api/gen/command_pb.ts';
-import type { RangeRequest } from '../../../src/api/gen/rpc_pb.ts';
-import { equalBytes } from '../../../src/lib/bytes.ts';
-import type { ApplyResult } from '../../../src/state/apply_result.ts';
+import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
+import type { Caller } from '../../../src/shared/api/auth/caller.ts';
+import type { EtcdError } from '../../../src/shared/api/errors/error.ts';
+import { type Command, CommandSchema } from '../../../src/shared/api/gen/command_pb.ts';
+import type { RangeRequest } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { equalBytes } from '../../../src/shared/lib/bytes.ts';
 import type { Begun, OperationObserver } from '../clients.ts';
 import type { Instance } from '../instance.ts';
 import type { ModelAnswer } from '../model/answer.ts';

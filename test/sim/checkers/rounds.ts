@@ -1,4 +1,4 @@
-import type { MemberId, Message } from '../../../src/raft/message.ts';
+import type { MemberId, Message } from '../../../src/server/raft/message.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';

@@ -1,7 +1,7 @@
-import type { V2Event } from '../../../src/api/v2/v2_event.ts';
-import type { StateMachine } from '../../../src/state/state_machine.ts';
-import type { PastEvent } from '../../../src/state/v2/event_history.ts';
-import type { ModelEvent, ModelNode } from '../../../src/state/v2/testing/model_tree.ts';
+import type { StateMachine } from '../../../src/server/state/state_machine.ts';
+import type { PastEvent } from '../../../src/server/state/v2/event_history.ts';
+import type { V2Event } from '../../../src/shared/api/v2/v2_event.ts';
+import type { ModelEvent, ModelNode } from '../../support/state/model_tree.ts';
 import type { Begun } from '../clients.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';

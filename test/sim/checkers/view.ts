@@ -1,7 +1,7 @@
-import type { ConfState, Entry, MemberId } from '../../../src/raft/message.ts';
-import type { Role } from '../../../src/raft/ready.ts';
-import type { ApplyResult } from '../../../src/state/apply_result.ts';
-import type { StateMachine } from '../../../src/state/state_machine.ts';
+import type { ConfState, Entry, MemberId } from '../../../src/server/raft/message.ts';
+import type { Role } from '../../../src/server/raft/ready.ts';
+import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
+import type { StateMachine } from '../../../src/server/state/state_machine.ts';
 
 /** The state of one instance after the last step, by which the checkers detect changes. */
 export interface View {

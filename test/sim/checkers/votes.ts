@@ -1,5 +1,5 @@
-import type { ConfState, MemberId, Message } from '../../../src/raft/message.ts';
-import type { PersistBatch } from '../../../src/raft/ready.ts';
+import type { ConfState, MemberId, Message } from '../../../src/server/raft/message.ts';
+import type { PersistBatch } from '../../../src/server/raft/ready.ts';
 import type { Instance } from '../instance.ts';
 import { holds } from '../violation.ts';
 import { isQuorum } from './quorum.ts';

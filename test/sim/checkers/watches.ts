@@ -1,10 +1,10 @@
-import type { Event } from '../../../src/api/gen/kv_pb.ts';
+import type { Event } from '../../../src/shared/api/gen/kv_pb.ts';
 import {
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
   type WatchResponse,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { must } from '../../../src/lib/assert.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import { differenceOfWatched } from '../model/events.ts';
 import { type ModelChange, rangeTest } from '../model/store.ts';
 import type { ServingInstance } from '../serving.ts';

@@ -1,5 +1,5 @@
-import type { FeedReply, FeedRequest, Push, PushReply } from '../../../src/api/feed.ts';
-import { must } from '../../../src/lib/assert.ts';
+import type { FeedReply, FeedRequest, Push, PushReply } from '../../../src/shared/api/feed.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import type { Checkers } from '../checkers/checkers.ts';
 import type { Member } from '../member.ts';
 import type { Network } from '../network.ts';

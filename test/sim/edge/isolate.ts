@@ -1,6 +1,6 @@
-import type { CallContext, CallReply } from '../../../src/api/call.ts';
-import { Code, EtcdError } from '../../../src/api/error.ts';
-import { ReadCache } from '../../../src/gateway/read_cache.ts';
+import { ReadCache } from '../../../src/server/gateway/read_cache.ts';
+import type { CallContext, CallReply } from '../../../src/shared/api/call.ts';
+import { Code, EtcdError } from '../../../src/shared/api/errors/error.ts';
 import { type ClockPlan, localMs } from '../plan.ts';
 import type { Detail } from '../trace.ts';
 import type { World } from '../world.ts';

@@ -1,4 +1,4 @@
-import { intBetween, type Prng } from '../../../src/lib/prng.ts';
+import { intBetween, type Prng } from '../../../src/shared/lib/prng.ts';
 import type { Cluster } from '../cluster.ts';
 import { exponential, pick, pickWeighted } from '../random.ts';
 import type { World } from '../world.ts';

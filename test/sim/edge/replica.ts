@@ -1,17 +1,17 @@
-import { EtcdError } from '../../../src/api/error.ts';
+import type { MemberConfig } from '../../../src/server/member/config/member_config.ts';
+import type { ReplicaEnvironment } from '../../../src/server/member/replica/environment.ts';
+import type { Dispatcher } from '../../../src/server/member/rpc/dispatch.ts';
+import { ReplicaServer } from '../../../src/server/member/server/replica_server.ts';
+import { EtcdError } from '../../../src/shared/api/errors/error.ts';
 import type {
   FeedOutcome,
   FeedReply,
   FeedRequest,
   Push,
   PushReply,
-} from '../../../src/api/feed.ts';
-import { type ReplicaPlace, replicaObject } from '../../../src/api/placement/replicas.ts';
-import { must } from '../../../src/lib/assert.ts';
-import type { MemberConfig } from '../../../src/member/config/member_config.ts';
-import type { ReplicaEnvironment } from '../../../src/member/replica/environment.ts';
-import type { Dispatcher } from '../../../src/member/rpc/dispatch.ts';
-import { ReplicaServer } from '../../../src/member/server/replica_server.ts';
+} from '../../../src/shared/api/feed.ts';
+import { type ReplicaPlace, replicaObject } from '../../../src/shared/api/placement/replicas.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import type { DiskImage } from '../disk_image.ts';
 import { ObjectInstance } from '../object_instance.ts';
 import type { ReplicaPlan } from '../plan.ts';

@@ -1,6 +1,6 @@
-import type { ErrorName } from '../../../src/api/error.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
-import type { ModelOutcome } from '../../../src/state/v2/testing/model_tree.ts';
+import type { ErrorName } from '../../../src/shared/api/errors/error.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
+import type { ModelOutcome } from '../../support/state/model_tree.ts';
 import type { ModelVersion } from './store.ts';
 
 /** The response to a request that the model expects. */

@@ -1,9 +1,9 @@
-import type { Caller } from '../../../src/api/caller.ts';
-import type { ErrorName } from '../../../src/api/error.ts';
-import { type Permission, Permission_Type } from '../../../src/api/gen/auth_pb.ts';
-import type { Command } from '../../../src/api/gen/command_pb.ts';
-import type { RequestOp, TxnRequest } from '../../../src/api/gen/rpc_pb.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
+import type { Caller } from '../../../src/shared/api/auth/caller.ts';
+import type { ErrorName } from '../../../src/shared/api/errors/error.ts';
+import { type Permission, Permission_Type } from '../../../src/shared/api/gen/auth_pb.ts';
+import type { Command } from '../../../src/shared/api/gen/command_pb.ts';
+import type { RequestOp, TxnRequest } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 
 type Access = 'read' | 'write';
 const ROOT = 'root';

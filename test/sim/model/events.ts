@@ -1,5 +1,5 @@
-import { type Event, Event_EventType } from '../../../src/api/gen/kv_pb.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
+import { type Event, Event_EventType } from '../../../src/shared/api/gen/kv_pb.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import { differenceOfKvs, type Kv } from './answer.ts';
 import type { ModelChange, ModelVersion } from './store.ts';
 

@@ -1,5 +1,5 @@
-import type { ErrorName } from '../../../src/api/error.ts';
-import type { Command, LeaseExpire } from '../../../src/api/gen/command_pb.ts';
+import type { ErrorName } from '../../../src/shared/api/errors/error.ts';
+import type { Command, LeaseExpire } from '../../../src/shared/api/gen/command_pb.ts';
 import {
   type CompactionRequest,
   type Compare,
@@ -12,10 +12,10 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
   type TxnRequest,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { LEVEL_MARK } from '../../../src/api/protobuf/command_codec.ts';
-import { mapKey, utf8 } from '../../../src/lib/bytes.ts';
-import { ModelTree } from '../../../src/state/v2/testing/model_tree.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { LEVEL_MARK } from '../../../src/shared/api/protobuf/command_codec.ts';
+import { mapKey, utf8 } from '../../../src/shared/lib/bytes.ts';
+import { ModelTree } from '../../support/state/model_tree.ts';
 import type { ModelAnswer } from './answer.ts';
 import { type ModelRights, NO_RIGHTS, refusal, withChange } from './auth.ts';
 import { ModelMembers } from './members.ts';

@@ -1,6 +1,6 @@
-import type { ErrorName } from '../../../src/api/error.ts';
-import type { Command } from '../../../src/api/gen/command_pb.ts';
-import type { ConfState } from '../../../src/raft/message.ts';
+import type { ConfState } from '../../../src/server/raft/message.ts';
+import type { ErrorName } from '../../../src/shared/api/errors/error.ts';
+import type { Command } from '../../../src/shared/api/gen/command_pb.ts';
 
 /** The members of the cluster, according to the commands in the log. */
 export class ModelMembers {

@@ -1,6 +1,6 @@
-import type { ReadLeasesRequest } from '../../../src/api/gen/read_lease_pb.ts';
-import { readLeaseLimits } from '../../../src/config/read_lease.ts';
-import { mapKey } from '../../../src/lib/bytes.ts';
+import type { ReadLeasesRequest } from '../../../src/shared/api/gen/read_lease_pb.ts';
+import { readLeaseLimits } from '../../../src/shared/config/reads/read_lease.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 
 /** The agreement on read leases at one time. Immutable: a change creates a new object. */
 export interface ModelSeal {

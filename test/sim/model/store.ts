@@ -1,4 +1,4 @@
-import { mapKey } from '../../../src/lib/bytes.ts';
+import { mapKey } from '../../../src/shared/lib/bytes.ts';
 
 /** One version of a key; `value` is null when the key was deleted. */
 export interface ModelVersion {

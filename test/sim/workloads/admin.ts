@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
-import { Permission_Type } from '../../../src/api/gen/auth_pb.ts';
-import { AuthBootstrapSchema, type Command } from '../../../src/api/gen/command_pb.ts';
+import { Permission_Type } from '../../../src/shared/api/gen/auth_pb.ts';
+import { AuthBootstrapSchema, type Command } from '../../../src/shared/api/gen/command_pb.ts';
 import {
   AuthDisableRequestSchema,
   AuthEnableRequestSchema,
@@ -11,9 +11,9 @@ import {
   AuthUserDeleteRequestSchema,
   AuthUserGrantRoleRequestSchema,
   AuthUserRevokeRoleRequestSchema,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { EMPTY_BYTES, utf8 } from '../../../src/lib/bytes.ts';
-import { intBetween } from '../../../src/lib/prng.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { EMPTY_BYTES, utf8 } from '../../../src/shared/lib/bytes.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import type { Clients } from '../clients.ts';
 import { chance, pick } from '../random.ts';
 import { GUEST, USERS } from '../users.ts';

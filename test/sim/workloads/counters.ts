@@ -1,8 +1,12 @@
 import { create } from '@bufbuild/protobuf';
-import { Code } from '../../../src/api/error.ts';
-import { Counter } from '../../../src/api/gen/counter_pb.ts';
-import { IncrementRequestSchema, KV, type ResponseHeader } from '../../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
+import { Code } from '../../../src/shared/api/errors/error.ts';
+import { Counter } from '../../../src/shared/api/gen/counter_pb.ts';
+import {
+  IncrementRequestSchema,
+  KV,
+  type ResponseHeader,
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import { chance, pick } from '../random.ts';
 import { callMethod, type Outcome } from '../runtime.ts';
 import { holds } from '../violation.ts';

@@ -1,7 +1,7 @@
-import type { KeyValue } from '../../../src/api/gen/kv_pb.ts';
-import { KV, Lease } from '../../../src/api/gen/rpc_pb.ts';
-import { mapKey, utf8 } from '../../../src/lib/bytes.ts';
-import { intBetween } from '../../../src/lib/prng.ts';
+import type { KeyValue } from '../../../src/shared/api/gen/kv_pb.ts';
+import { KV, Lease } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { mapKey, utf8 } from '../../../src/shared/lib/bytes.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';
 import { chance, pick } from '../random.ts';

@@ -1,8 +1,8 @@
 import { create } from '@bufbuild/protobuf';
-import { SealOpenSchema } from '../../../src/api/gen/command_pb.ts';
-import { AuthUserDeleteRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { replicaLimits } from '../../../src/config/replicas.ts';
-import { limits } from '../../../src/config.ts';
+import { SealOpenSchema } from '../../../src/shared/api/gen/command_pb.ts';
+import { AuthUserDeleteRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { replicaLimits } from '../../../src/shared/config/reads/replicas.ts';
+import { limits } from '../../../src/shared/config.ts';
 import type { Clients } from '../clients.ts';
 import type { Cluster } from '../cluster.ts';
 import { EdgeNemesis } from '../edge/nemesis.ts';

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
-import { admitAs } from '../../../src/api/admission.ts';
-import { Watch, WatchRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
+import { admitAs } from '../../../src/shared/api/auth/admission.ts';
+import { Watch, WatchRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import { callerOf } from '../checkers/freshness.ts';
 import type { Cluster } from '../cluster.ts';
 import { readRefusal } from '../model/auth.ts';

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
-import { Lease, PutRequestSchema } from '../../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
-import { intBetween } from '../../../src/lib/prng.ts';
+import { Lease, PutRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import type { LeaseChecker } from '../checkers/leases.ts';
 import type { OperationChecker } from '../checkers/reads.ts';
 import type { Instance } from '../instance.ts';

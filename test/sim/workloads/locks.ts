@@ -1,7 +1,7 @@
-import { Election } from '../../../src/api/gen/election_pb.ts';
-import { Lock } from '../../../src/api/gen/lock_pb.ts';
-import { Lease } from '../../../src/api/gen/rpc_pb.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
+import { Election } from '../../../src/shared/api/gen/election_pb.ts';
+import { Lock } from '../../../src/shared/api/gen/lock_pb.ts';
+import { Lease } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import type { LockChecker } from '../checkers/locks.ts';
 import type { OperationChecker } from '../checkers/reads.ts';
 import type { Instance } from '../instance.ts';

@@ -1,11 +1,11 @@
 import { create } from '@bufbuild/protobuf';
+import type { MemberId } from '../../../src/server/raft/message.ts';
+import type { MembershipChange } from '../../../src/server/state/member_commands.ts';
 import {
   MemberAddSchema,
   MemberPromoteSchema,
   MemberRemoveSchema,
-} from '../../../src/api/gen/command_pb.ts';
-import type { MemberId } from '../../../src/raft/message.ts';
-import type { MembershipChange } from '../../../src/state/member_commands.ts';
+} from '../../../src/shared/api/gen/command_pb.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';
 import type { Member } from '../member.ts';

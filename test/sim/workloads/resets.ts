@@ -1,4 +1,4 @@
-import { intBetween } from '../../../src/lib/prng.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import type { LeaseChecker } from '../checkers/leases.ts';
 import type { Cluster } from '../cluster.ts';
 import { chance } from '../random.ts';

@@ -1,5 +1,5 @@
-import type { CallContext } from '../../../src/api/call.ts';
-import type { Prng } from '../../../src/lib/prng.ts';
+import type { CallContext } from '../../../src/shared/api/call.ts';
+import type { Prng } from '../../../src/shared/lib/prng.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Instance } from '../instance.ts';
 import { chance, exponential, pick } from '../random.ts';

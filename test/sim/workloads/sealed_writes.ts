@@ -1,14 +1,14 @@
 import { create, type DescMessage, type Message } from '@bufbuild/protobuf';
-import { admitAs } from '../../../src/api/admission.ts';
-import { ReadLeasesRequestSchema } from '../../../src/api/gen/read_lease_pb.ts';
+import { admitAs } from '../../../src/shared/api/auth/admission.ts';
+import { ReadLeasesRequestSchema } from '../../../src/shared/api/gen/read_lease_pb.ts';
 import {
   DeleteRangeRequestSchema,
   PutRequestSchema,
   TxnRequestSchema,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { encodeJson } from '../../../src/api/json/json.ts';
-import { must } from '../../../src/lib/assert.ts';
-import { utf8 } from '../../../src/lib/bytes.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { encodeJson } from '../../../src/shared/api/json/json.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
+import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import type { Cluster } from '../cluster.ts';
 import { chance, pick } from '../random.ts';
 import { Requests } from '../requests.ts';

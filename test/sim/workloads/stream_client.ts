@@ -1,11 +1,11 @@
 import type { DescMessage, DescMethod, MessageShape } from '@bufbuild/protobuf';
 import { toBinary } from '@bufbuild/protobuf';
-import { ANONYMOUS, type CallContext } from '../../../src/api/call.ts';
-import { EtcdError } from '../../../src/api/error.ts';
-import type { Event } from '../../../src/api/gen/kv_pb.ts';
-import type { WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
-import { must } from '../../../src/lib/assert.ts';
-import type { ResponseSink, StreamSession } from '../../../src/member/rpc/service.ts';
+import type { ResponseSink, StreamSession } from '../../../src/server/member/rpc/service.ts';
+import { ANONYMOUS, type CallContext } from '../../../src/shared/api/call.ts';
+import { EtcdError } from '../../../src/shared/api/errors/error.ts';
+import type { Event } from '../../../src/shared/api/gen/kv_pb.ts';
+import type { WatchResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import { ReplicaInstance } from '../edge/replica.ts';
 import { exponential } from '../random.ts';
 import type { ServingInstance } from '../serving.ts';

@@ -1,11 +1,11 @@
 import { create } from '@bufbuild/protobuf';
-import { EtcdError } from '../../../src/api/error.ts';
-import { type V2Change, V2ChangeSchema, V2Method } from '../../../src/api/gen/command_pb.ts';
-import type { KeysRequest } from '../../../src/api/v2/keys_request.ts';
-import { V2Error } from '../../../src/api/v2/v2_error.ts';
-import { must } from '../../../src/lib/assert.ts';
-import { intBetween } from '../../../src/lib/prng.ts';
-import type { V2Service } from '../../../src/v2/server/v2_service.ts';
+import type { V2Service } from '../../../src/server/v2/server/v2_service.ts';
+import { EtcdError } from '../../../src/shared/api/errors/error.ts';
+import { type V2Change, V2ChangeSchema, V2Method } from '../../../src/shared/api/gen/command_pb.ts';
+import type { KeysRequest } from '../../../src/shared/api/v2/keys_request.ts';
+import { V2Error } from '../../../src/shared/api/v2/v2_error.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import type { OperationChecker } from '../checkers/reads.ts';
 import type { V2Checker } from '../checkers/v2.ts';
 import type { Clients } from '../clients.ts';

@@ -1,6 +1,6 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { admitAs } from '../../../src/api/admission.ts';
-import { ANONYMOUS } from '../../../src/api/call.ts';
+import { admitAs } from '../../../src/shared/api/auth/admission.ts';
+import { ANONYMOUS } from '../../../src/shared/api/call.ts';
 import {
   WatchCreateRequest_FilterType as Filter,
   Watch,
@@ -8,9 +8,9 @@ import {
   WatchCreateRequestSchema,
   WatchRequestSchema,
   type WatchResponse,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { EMPTY_BYTES, utf8 } from '../../../src/lib/bytes.ts';
-import { intBetween } from '../../../src/lib/prng.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { EMPTY_BYTES, utf8 } from '../../../src/shared/lib/bytes.ts';
+import { intBetween } from '../../../src/shared/lib/prng.ts';
 import { type WatchChecker, WatchedRange } from '../checkers/watches.ts';
 import { chance, pick } from '../random.ts';
 import type { ServingInstance } from '../serving.ts';

@@ -1,12 +1,4 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { Event_EventType } from '../../../src/api/gen/kv_pb.ts';
-import {
-  Lease,
-  type LeaseKeepAliveRequest,
-  WatchResponseSchema,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { decodeBinary, encodeBinary } from '../../../src/client/binary.ts';
-import type { UnaryPath } from '../../../src/client/channel.ts';
 import {
   Etcd,
   EtcdError,
@@ -15,7 +7,19 @@ import {
   EtcdWatchCompactedError,
   type KeyValue,
 } from '../../../src/client/index.ts';
-import { type Fields, requestSchema, responseSchema } from '../../../src/client/schema.ts';
+import { decodeBinary, encodeBinary } from '../../../src/client/transport/binary.ts';
+import type { UnaryPath } from '../../../src/client/transport/channel.ts';
+import {
+  type Fields,
+  requestSchema,
+  responseSchema,
+} from '../../../src/client/transport/schema.ts';
+import { Event_EventType } from '../../../src/shared/api/gen/kv_pb.ts';
+import {
+  Lease,
+  type LeaseKeepAliveRequest,
+  WatchResponseSchema,
+} from '../../../src/shared/api/gen/rpc_pb.ts';
 import { CallError, type Door, pathOf, type Target, type WatchTransport } from './door.ts';
 
 type Transport = EtcdOptions['transport'];

@@ -1,10 +1,14 @@
 import type { DescMethod, Message } from '@bufbuild/protobuf';
-import { Code } from '../../../src/api/client_errors.ts';
-import { type Freshness, freshnessHeaders, type Provenance } from '../../../src/api/freshness.ts';
-import type { WatchCreateRequest, WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
-import { METHODS } from '../../../src/api/methods.ts';
-import type { SessionPath } from '../../../src/api/session/methods.ts';
-import { must } from '../../../src/lib/assert.ts';
+import { Code } from '../../../src/shared/api/errors/client_errors.ts';
+import {
+  type Freshness,
+  freshnessHeaders,
+  type Provenance,
+} from '../../../src/shared/api/freshness.ts';
+import type { WatchCreateRequest, WatchResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { METHODS } from '../../../src/shared/api/methods.ts';
+import type { SessionPath } from '../../../src/shared/api/session/methods.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 
 /** Where a client connects. */
 export interface Target {

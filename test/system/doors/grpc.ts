@@ -1,8 +1,8 @@
 import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bufbuild/protobuf';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
-import { freshnessHeaders, provenanceOf } from '../../../src/api/freshness.ts';
-import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
-import { must } from '../../../src/lib/assert.ts';
+import { freshnessHeaders, provenanceOf } from '../../../src/shared/api/freshness.ts';
+import { Watch, type WatchResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
 import { tlsOptionsFor } from '../tls.ts';
 import { CallError, type Door, type Target, type WatchTransport } from './door.ts';
 

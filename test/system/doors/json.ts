@@ -8,8 +8,11 @@ import {
   toJson,
 } from '@bufbuild/protobuf';
 import WebSocket from 'ws';
-import { provenanceOf } from '../../../src/api/freshness.ts';
-import { WatchCreateRequestSchema, WatchResponseSchema } from '../../../src/api/gen/rpc_pb.ts';
+import { provenanceOf } from '../../../src/shared/api/freshness.ts';
+import {
+  WatchCreateRequestSchema,
+  WatchResponseSchema,
+} from '../../../src/shared/api/gen/rpc_pb.ts';
 import { tlsOptionsFor } from '../tls.ts';
 import {
   CallError,

@@ -5,8 +5,8 @@ import {
   KV,
   type PutRequest,
   PutResponseSchema,
-} from '../../../src/api/gen/rpc_pb.ts';
-import { toHex } from '../../../src/lib/bytes.ts';
+} from '../../../src/shared/api/gen/rpc_pb.ts';
+import { toHex } from '../../../src/shared/lib/bytes.ts';
 import { CallError, clusterUrl, type Door, headersOf, type Target } from './door.ts';
 
 /** Sends every second put or deletion that /v3/keys can express there, and the rest to a door. */

@@ -1,16 +1,16 @@
 import { EventEmitter, on, once } from 'node:events';
 import { create, type DescMethod, fromBinary, type Message, toBinary } from '@bufbuild/protobuf';
 import type WebSocket from 'ws';
-import { formatRevision, parseRevision, type Source } from '../../../src/api/freshness.ts';
-import { Watch, type WatchResponse } from '../../../src/api/gen/rpc_pb.ts';
+import { formatRevision, parseRevision, type Source } from '../../../src/shared/api/freshness.ts';
+import { Watch, type WatchResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
 import {
   Action,
   type Answer,
   ClientFrameSchema,
   FreshnessSchema,
   ServerFrameSchema,
-} from '../../../src/api/gen/session_pb.ts';
-import { methodNumber } from '../../../src/api/session/methods.ts';
+} from '../../../src/shared/api/gen/session_pb.ts';
+import { methodNumber } from '../../../src/shared/api/session/methods.ts';
 import { CallError, type Door, pathOf, type Target, type WatchTransport } from './door.ts';
 import { openSocket } from './json.ts';
 

@@ -2,12 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { HOST_LOCATIONS } from '../../../src/api/placement/location.ts';
-import { PLACES } from '../../../src/api/placement/round_trips.ts';
-import { FEATURE_LEVEL } from '../../../src/config/features.ts';
-import { assert } from '../../../src/lib/assert.ts';
-import type { Conditions, Deploy } from '../../../src/node/conditions/conditions.ts';
-import { DEPLOY_PATH } from '../../../src/node/conditions/with_conditions.ts';
+import type { Conditions, Deploy } from '../../../src/cli/conditions/conditions.ts';
+import { DEPLOY_PATH } from '../../../src/cli/conditions/with_conditions.ts';
 import { bundleWorker } from '../../../src/node/supervisor/bundle.ts';
 import {
   compatibilityDate,
@@ -15,6 +11,10 @@ import {
 } from '../../../src/node/supervisor/workerd_config.ts';
 import { conditionsModule } from '../../../src/node/tools.ts';
 import { workerBundle } from '../../../src/node/worker_bundle.mjs';
+import { HOST_LOCATIONS } from '../../../src/shared/api/placement/location.ts';
+import { PLACES } from '../../../src/shared/api/placement/round_trips.ts';
+import { FEATURE_LEVEL } from '../../../src/shared/config/features.ts';
+import { assert } from '../../../src/shared/lib/assert.ts';
 import { FAULTS_PATH, type Faults } from './faulty_platform.ts';
 import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
 

@@ -1,5 +1,5 @@
-import { BATCH_PATH, type CallContext } from '../../../src/api/call.ts';
-import { type Delay, delaySocket, pass, sleep } from '../../../src/node/conditions/delivery.ts';
+import { type Delay, delaySocket, pass, sleep } from '../../../src/cli/conditions/delivery.ts';
+import { BATCH_PATH, type CallContext } from '../../../src/shared/api/call.ts';
 import type { LinkFault } from './shape.ts';
 
 /** Runs in workerd, around the unchanged Worker. The test posts faults here, and gets the last. */

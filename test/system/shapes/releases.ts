@@ -1,6 +1,6 @@
-import { CALLS } from '../../../src/node/conditions/distant_namespace.ts';
-import { RUNTIME_EVENTS } from '../../../src/node/conditions/object_conditions.ts';
-import { override } from '../../../src/node/conditions/override.ts';
+import { CALLS } from '../../../src/cli/conditions/distant_namespace.ts';
+import { RUNTIME_EVENTS } from '../../../src/cli/conditions/object_conditions.ts';
+import { override } from '../../../src/cli/conditions/override.ts';
 
 type WorkerModule = Pick<typeof import('../../../src/worker.ts'), 'default' | 'EtcdMember'>;
 type Member = InstanceType<WorkerModule['EtcdMember']>;

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Deploy } from '../../../src/node/conditions/conditions.ts';
+import type { Deploy } from '../../../src/cli/conditions/conditions.ts';
 import type { Issued } from '../../e2e/certificates.ts';
 import type { Plan } from '../plan.ts';
 import { authority } from '../tls.ts';

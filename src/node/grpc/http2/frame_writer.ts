@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { grpcProxyLimits } from '../../../config/bridge.ts';
+import { grpcProxyLimits } from '../../../shared/config/node/bridge.ts';
 import {
   ConnectionError,
   ErrorCode,

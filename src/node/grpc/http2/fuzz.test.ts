@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { cases } from '../../../lib/cases.test-util.ts';
-import { intBetween, seededPrng } from '../../../lib/prng.ts';
-import { FakeSocket } from './fake_socket.test-util.ts';
+import { cases } from '../../../../test/support/cases.ts';
+import { FakeSocket } from '../../../../test/support/node/fake_socket.ts';
+import { ModelClient, patternOf } from '../../../../test/support/node/model_client.ts';
+import { intBetween, seededPrng } from '../../../shared/lib/prng.ts';
 import {
   encodeHeaders,
   type Headers,
@@ -11,7 +12,6 @@ import {
 } from './hpack.ts';
 import { Http2Connection } from './http2_connection.ts';
 import type { ServerStream, StreamReceiver } from './http2_stream.ts';
-import { ModelClient, patternOf } from './model_client.test-util.ts';
 
 const HEAD = encodeHeaders([[':status', '200']]);
 

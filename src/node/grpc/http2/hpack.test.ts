@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { must } from '../../../lib/assert.ts';
+import { must } from '../../../shared/lib/assert.ts';
 import { encodeHeaders, HpackDecoder, HpackError } from './hpack.ts';
 import { decodeHuffman } from './huffman.ts';
 

@@ -2,8 +2,18 @@ import { once } from 'node:events';
 import { connect as connectHttp2, constants } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { grpcProxyLimits } from '../../../config/bridge.ts';
-import { must } from '../../../lib/assert.ts';
+import { type RawClient, until } from '../../../../test/support/node/raw_client.ts';
+import {
+  HEAD,
+  OPEN,
+  RawServer,
+  REQUEST,
+  type Taken,
+  TRAILERS,
+  WHOLE,
+} from '../../../../test/support/node/raw_server.ts';
+import { grpcProxyLimits } from '../../../shared/config/node/bridge.ts';
+import { must } from '../../../shared/lib/assert.ts';
 import { encodeHeaders } from './hpack.ts';
 import {
   ErrorCode,
@@ -14,16 +24,6 @@ import {
   PREFACE,
   uint32,
 } from './http2_frame.ts';
-import { type RawClient, until } from './raw_client.test-util.ts';
-import {
-  HEAD,
-  OPEN,
-  RawServer,
-  REQUEST,
-  type Taken,
-  TRAILERS,
-  WHOLE,
-} from './raw_server.test-util.ts';
 
 let server: RawServer;
 let client: RawClient;

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { grpcProxyLimits } from '../../../config/bridge.ts';
+import { grpcProxyLimits } from '../../../shared/config/node/bridge.ts';
 import { closeSoon } from '../../front/connection.ts';
 import { FrameReader, type TakeFrame } from './frame_reader.ts';
 import { FrameWriter, StreamOutlet } from './frame_writer.ts';

@@ -1,0 +1,95 @@
+#!/usr/bin/env node
+// Builds the npm package in dist: the Worker, the client, the test cluster and the program
+// `edgetcd`, as JavaScript with declarations. npm runs it before it packs or installs the project.
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { workerBundle } from '../node/worker_bundle.mjs';
+import { buildConsole } from './build_console.mjs';
+import { buildProgram } from './build_program.mjs';
+import { buildTesting } from './build_testing.mjs';
+import { writeDeclarations } from './declarations.mjs';
+import { noticesOf } from './notices.mjs';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const dist = join(root, 'dist');
+const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+rmSync(dist, { recursive: true, force: true });
+const { status } = spawnSync(process.execPath, [join(root, 'src/build/build_client.mjs')], {
+  cwd: root,
+  stdio: 'inherit',
+});
+if (status !== 0) process.exit(1);
+
+const { metafile } = await build({
+  ...workerBundle,
+  entryPoints: [join(root, 'src', 'index.ts')],
+  outfile: join(dist, 'index.js'),
+  metafile: true,
+  minify: true,
+  legalComments: 'none',
+});
+copyFileSync(join(root, 'src', 'build', 'index.d.ts'), join(dist, 'index.d.ts'));
+const builtWorker = () => ({ path: './index.js', external: true });
+await build({
+  ...workerBundle,
+  entryPoints: [join(root, 'src', 'build', 'node_entry.ts')],
+  outfile: join(dist, 'node.js'),
+  plugins: [
+    { name: 'worker', setup: (at) => at.onResolve({ filter: /^\.\.\/index\.ts$/ }, builtWorker) },
+  ],
+});
+await build({
+  ...workerBundle,
+  entryPoints: [join(root, 'src', 'cli', 'conditions', 'with_conditions.ts')],
+  outfile: join(dist, 'conditions.js'),
+  minify: true,
+});
+
+await buildTesting(join(dist, 'testing'));
+const adapters = ['kv', 'keyv'].map((name) => join(root, 'src/client/adapters', `${name}.ts`));
+await build({
+  entryPoints: adapters,
+  bundle: true,
+  format: 'esm',
+  platform: 'neutral',
+  target: 'es2022',
+  outdir: join(dist, 'client', 'adapters'),
+});
+
+const declarations = join(dist, 'declarations');
+writeDeclarations([join(root, 'src', 'testing', 'index.ts'), ...adapters], declarations);
+// Those of the client are the client's own, so that all exports have the same types.
+for (const name of ['index', 'api', 'clock', 'cluster']) {
+  const file = `${name}.d.ts`;
+  copyFileSync(join(declarations, 'testing', file), join(dist, 'testing', file));
+}
+// The adapters' declarations import the second one.
+for (const path of ['client/adapters', 'shared/api/attributes.d.ts']) {
+  cpSync(join(declarations, path), join(dist, path), { recursive: true });
+}
+rmSync(declarations, { recursive: true });
+
+const page = await buildConsole(join(dist, 'console'));
+const { workerd, wrangler } = manifest.devDependencies;
+const program = await buildProgram(root, join(dist, 'cli'), { workerd, wrangler });
+const configuration = readFileSync(join(root, 'wrangler.toml'), 'utf8')
+  .replace('src/worker.ts', 'index.js')
+  .replace('dist/console', 'console')
+  // The console is built already.
+  .replace(/^# Builds the console.*\n\[build\]\n(?:.+\n)+\n/m, '');
+writeFileSync(join(dist, 'wrangler.toml'), configuration);
+
+// npm leaves files named .gitignore out of packages.
+const template = join(dist, 'template');
+cpSync(join(root, 'examples', 'starter'), template, {
+  recursive: true,
+  filter: (path) => !/node_modules|README/.test(basename(path)),
+});
+renameSync(join(template, '.gitignore'), join(template, 'gitignore'));
+
+const notices = noticesOf(root, [...Object.keys(metafile.inputs), ...program, ...page]);
+writeFileSync(join(dist, 'THIRD-PARTY-NOTICES'), notices);

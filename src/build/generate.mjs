@@ -1,0 +1,83 @@
+#!/usr/bin/env node
+// Generates src/shared/api/gen from proto/. With --check it writes nothing and fails if the files
+// in the repository differ.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+const protoDir = join(root, 'proto');
+const generatedDir = join(root, 'src', 'shared', 'api', 'gen');
+const plugin = join(root, 'node_modules', '.bin', 'protoc-gen-es');
+
+function generate(outDir) {
+  const protos = readdirSync(protoDir).filter((name) => name.endsWith('.proto'));
+  const { error, status } = spawnSync(
+    'protoc',
+    [
+      `--plugin=protoc-gen-es=${plugin}`,
+      `--proto_path=${protoDir}`,
+      `--es_out=${outDir}`,
+      '--es_opt=target=ts,import_extension=ts',
+      ...protos,
+    ],
+    { stdio: 'inherit' },
+  );
+  if (error?.code === 'ENOENT') {
+    fail('protoc is not on the PATH: install protobuf-compiler (apt) or protobuf (brew)');
+  }
+  if (error) fail(error.message);
+  if (status !== 0) fail(`protoc ended with status ${status}`);
+  for (const name of readdirSync(outDir)) if (name.endsWith('_pb.ts')) keepText(join(outDir, name));
+  // It reads the generated files in the repository, which --check compares as well.
+  const messages = join(root, 'src', 'build', 'generate_messages.mjs');
+  const args = ['--import', 'tsx', messages, outDir];
+  const made = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
+  if (made.status !== 0) fail('messages.ts could not be generated');
+}
+
+/** Makes every message decode its strings unchanged: see text_encoding.ts. */
+function keepText(path) {
+  const source = readFileSync(path, 'utf8');
+  writeFileSync(
+    path,
+    source.replace(/^import /m, 'import "../protobuf/text_encoding.ts";\nimport '),
+  );
+}
+
+function check() {
+  const freshDir = mkdtempSync(join(tmpdir(), 'edgetcd-proto-'));
+  try {
+    generate(freshDir);
+    const names = new Set([...readdirSync(freshDir), ...readdirSync(generatedDir)]);
+    const stale = [...names].filter((name) => read(freshDir, name) !== read(generatedDir, name));
+    if (stale.length > 0) {
+      fail(`out of date with proto/: ${stale.join(', ')}; run node src/build/generate.mjs`);
+    }
+  } finally {
+    rmSync(freshDir, { recursive: true });
+  }
+}
+
+function read(dir, name) {
+  try {
+    return readFileSync(join(dir, name), 'utf8');
+  } catch {
+    return undefined;
+  }
+}
+
+/** Sets the exit status and unwinds, so that the scratch directory is removed. */
+function fail(message) {
+  throw new Error(message);
+}
+
+try {
+  if (process.argv.includes('--check')) check();
+  else generate(generatedDir);
+} catch (error) {
+  console.error(`generate: ${error.message}`);
+  process.exitCode = 1;
+}

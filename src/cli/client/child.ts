@@ -1,0 +1,72 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { duplicateSignalMs } from '../../node/common/service.ts';
+
+/** Signals that end a command, and that its child gets, too. */
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+
+/** How long a child may take to end after SIGTERM. Another client may hold the lock by then. */
+const GRACE_MS = 3_000;
+
+/** The exit code of a shell for a program that a signal has ended. */
+export function signalCode(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal];
+}
+
+/**
+ * Runs a program in a process group of its own, passes signals on to the group, and ends the group
+ * when `lost` fires. @returns the exit code
+ */
+export async function runChild(
+  [file = '', ...args]: readonly string[],
+  env: Readonly<Record<string, string>>,
+  lost: AbortSignal,
+): Promise<number> {
+  const isGroup = process.platform !== 'win32';
+  const child = spawn(file, args, {
+    env: { ...process.env, ...env },
+    stdio: 'inherit',
+    detached: isGroup,
+  });
+  const exited = once(child, 'exit') as Promise<[code: number | null, signal: NodeJS.Signals]>;
+  const pass = (signal: NodeJS.Signals): void => sendTo(child, signal, isGroup);
+  let late: ReturnType<typeof setTimeout> | undefined;
+  const end = (): void => {
+    pass('SIGTERM');
+    late = setTimeout(() => pass('SIGKILL'), GRACE_MS);
+  };
+  for (const signal of SIGNALS) process.on(signal, pass);
+  lost.addEventListener('abort', end);
+  try {
+    if (lost.aborted) end();
+    const [code, signal] = await exited;
+    // Programs that the child has started may still run.
+    if (lost.aborted) pass('SIGKILL');
+    return code ?? signalCode(signal);
+  } finally {
+    clearTimeout(late);
+    lost.removeEventListener('abort', end);
+    for (const signal of SIGNALS) process.off(signal, pass);
+  }
+}
+
+function sendTo(child: ChildProcess, signal: NodeJS.Signals, isGroup: boolean): void {
+  if (child.pid === undefined) return;
+  try {
+    process.kill(isGroup ? -child.pid : child.pid, signal);
+  } catch {
+    // The child has ended.
+  }
+}
+
+/** Resolves with the first signal that asks the program to end. A second Ctrl-C ends it at once. */
+export function firstSignal(): Promise<NodeJS.Signals> {
+  return new Promise((resolve) => {
+    const onSignal = (signal: NodeJS.Signals): void => {
+      setTimeout(() => process.off(signal, onSignal), duplicateSignalMs).unref();
+      resolve(signal);
+    };
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
+  });
+}

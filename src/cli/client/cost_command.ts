@@ -1,0 +1,129 @@
+import {
+  describeReason,
+  type MemberCost,
+  PLAN_DOLLARS,
+  readCost,
+} from '../../shared/browse/cost.ts';
+import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../shared/browse/named_cost.ts';
+import type { Commands } from '../command.ts';
+import { Failure } from '../failure.ts';
+import type { Task } from '../task.ts';
+import { counted } from './go_text.ts';
+
+export const commands: Commands = {
+  cost: {
+    about: 'Shows what the deployment costs on Cloudflare, and what keeps it awake.',
+    usage: '[flags]',
+    formats: ['simple', 'json'],
+    flags: [
+      { flag: 'all', meaning: `Add up all named clusters, not only the first ${NAMED_MAX}` },
+      {
+        flag: 'metrics-token',
+        value: '<secret>',
+        meaning: 'The secret EDGETCD_METRICS_TOKEN of the deployment, instead of a login',
+        fallback: '$EDGETCD_METRICS_TOKEN',
+      },
+    ],
+    notes: [
+      'The figures are those of /metrics: docs/operation/metrics.md explains them.',
+      'The sums include the named clusters, which need a credential such as EDGETCD_OPERATOR_TOKEN.',
+      'Where clients log in, the user needs the role root.',
+    ],
+    examples: ['cost'],
+    run: cost,
+  },
+};
+
+async function cost(task: Task): Promise<void> {
+  const { environment, out, format } = task;
+  const secret = task.text('metrics-token') ?? environment['EDGETCD_METRICS_TOKEN'] ?? null;
+  const own = readCost(await metricsOf(task, secret));
+  if (own.monthSoFar === null) {
+    throw new Failure(
+      `${task.target.endpoints} has no figures of cost: it is no edgetcd, or a member or a replica does not respond`,
+    );
+  }
+  const named = await namedOf(task);
+  const found = withNamed(own, named);
+  const { leases, watches } = found;
+  if (format === 'json') {
+    const sums = {
+      so_far: found.monthSoFar,
+      month: found.month,
+      month_asleep: found.monthAsleep,
+      month_bill: found.monthBill === null ? null : found.monthBill - PLAN_DOLLARS,
+      ...(named && {
+        named_clusters: { count: named.count, so_far: named.monthSoFar, complete: !named.lacking },
+      }),
+    };
+    const members = found.members.map(({ name, isAwake, reasons, wakesAtMs }) => ({
+      name,
+      awake: isAwake,
+      reasons: Object.fromEntries(reasons.map(({ reason, count }) => [reason, count])),
+      wakes: wakesAtMs === null ? null : new Date(wakesAtMs).toISOString(),
+    }));
+    const replicas = found.replicas.map(({ name, isAwake, monthSoFar }) => ({
+      name,
+      awake: isAwake,
+      so_far: monthSoFar,
+    }));
+    const listed = replicas.length > 0 && { replicas };
+    out.line(JSON.stringify({ ...sums, leases, watches, members, ...listed }));
+    return;
+  }
+  const dollars = (value: number | null): string => {
+    return value === null ? 'not known yet' : `$${value.toFixed(value < 0.1 ? 4 : 2)}`;
+  };
+  out.line(`this month so far            ${dollars(found.monthSoFar)}`);
+  out.line(`a month like the last hour   ${dollars(found.month)}`);
+  out.line(`a month asleep               ${dollars(found.monthAsleep)}`);
+  out.line(`the bill, with the $${PLAN_DOLLARS} plan   ${dollars(found.monthBill)}`);
+  if (named?.count) {
+    const share = `${dollars(named.monthSoFar)} so far`;
+    out.line(`these sums include ${counted(named.count, 'named cluster')}, with ${share}`);
+  }
+  for (const member of found.members) out.line(`${member.name} ${stateOf(member)}`);
+  for (const { name, isAwake, monthSoFar } of found.replicas) {
+    out.line(`${name} ${isAwake ? 'is awake' : 'sleeps'}, and has cost ${dollars(monthSoFar)}`);
+  }
+  if (leases === null) return;
+  out.line(`open now: ${counted(leases, 'lease')}, ${watches} watches at this member`);
+}
+
+/** null: there are none, or the command is about one of them. */
+async function namedOf(task: Task): Promise<NamedCost | null> {
+  if (task.target.access.cluster !== undefined) return null;
+  // Without the operator's token, the same target does not ask for a password again.
+  const target = task.environment['EDGETCD_OPERATOR_TOKEN'] ? task.asOperator() : task.target;
+  const countMax = task.line.isOn('all') ? Number.POSITIVE_INFINITY : NAMED_MAX;
+  const named = await namedCost(await target.etcd(), countMax);
+  if (named?.lacking) task.err.line(`the sums lack named clusters: ${named.lacking}`);
+  return named;
+}
+
+function stateOf({ isAwake, reasons, wakesAtMs }: MemberCost): string {
+  if (isAwake === null) return 'does not say whether it is awake';
+  if (!isAwake) {
+    return wakesAtMs === null ? 'sleeps' : `sleeps until ${new Date(wakesAtMs).toISOString()}`;
+  }
+  // It gets messages of a member that has a reason, or the cluster has just become idle.
+  if (reasons.length === 0) return 'is awake, with no reason of its own';
+  return `is awake: ${reasons.map(describeReason).join(', ')}`;
+}
+
+/** @param token the secret of the deployment for its metrics, which counts instead of the login */
+export async function metricsOf(
+  { target, timeoutMs }: Task,
+  token: string | null,
+): Promise<string> {
+  const isLoggedIn = (await target.auth()) !== null && token === null;
+  // Without a login the client would repeat a refusal until its timeout.
+  if (isLoggedIn || target.access.cluster) return (await target.etcd()).maintenance.metrics();
+  const url = `${target.urls[0]}/metrics`;
+  const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+  const response = await target.fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
+  if (response.ok) return response.text();
+  const isClosed = response.status === 401 || response.status === 503;
+  const advice = isClosed ? ': log in as root, or set EDGETCD_METRICS_TOKEN' : '';
+  throw new Failure(`${url} responds with ${response.status}${advice}`);
+}

@@ -1,0 +1,72 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { write } from '../../shared/browse/changes.ts';
+import { equalBytes } from '../../shared/lib/bytes.ts';
+import type { Commands } from '../command.ts';
+import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
+import type { Task } from '../task.ts';
+import { argumentBytes } from './go_text.ts';
+
+export const commands: Commands = {
+  edit: {
+    about: 'Opens the value of a key in an editor, and saves it if nobody has changed the key.',
+    usage: '<key> [flags]',
+    notes: ['The editor is $VISUAL, $EDITOR or vi. The key keeps its lease.'],
+    examples: ['edit config/page', 'EDITOR="code --wait" edgetcd edit config/page'],
+    run: edit,
+  },
+};
+
+async function edit(task: Task): Promise<void> {
+  const [name, ...more] = task.args;
+  if (name === undefined || more.length > 0) throw badArguments('edit needs one key');
+  const key = argumentBytes(name);
+  const etcd = await task.etcd();
+  const [before = null] = (await etcd.call('/v3/kv/range', { key })).kvs;
+  const old = before?.value ?? new Uint8Array(0);
+  const directory = mkdtempSync(join(tmpdir(), 'edgetcd-edit-'));
+  // The ending of the name tells the editor the format.
+  const file = join(
+    directory,
+    name
+      .split('/')
+      .at(-1)
+      ?.replace(/[^\w.-]/g, '_') || 'value',
+  );
+  writeFileSync(file, old, { mode: 0o600 });
+  try {
+    await runEditor(task, file);
+    const after = withoutAddedLineEnd(old, readFileSync(file));
+    if (equalBytes(old, after)) {
+      task.err.line('nothing changed');
+    } else {
+      const revision = await write(etcd, [{ key, before, after }]);
+      task.err.line(`saved at revision ${revision}`);
+    }
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    const exit = asFailure(error)?.exit ?? Exit.error;
+    throw new Failure(`${text}\nthe edited value is in ${file}`, exit);
+  }
+  rmSync(directory, { recursive: true });
+}
+
+async function runEditor({ environment }: Task, file: string): Promise<void> {
+  const editor = environment['VISUAL'] || environment['EDITOR'] || 'vi';
+  // The variable may contain arguments, which a shell divides.
+  const child = spawn('/bin/sh', ['-c', `${editor} "$1"`, 'edgetcd', file], {
+    stdio: 'inherit',
+    env: environment as NodeJS.ProcessEnv,
+  });
+  const [code] = await once(child, 'exit');
+  if (code !== 0) throw new Failure(`the editor ${editor} ended with ${code}; nothing was saved`);
+}
+
+/** Editors end the last line, also where the value does not. */
+function withoutAddedLineEnd(old: Uint8Array, edited: Uint8Array): Uint8Array {
+  const isAdded = edited.at(-1) === 0x0a && old.at(-1) !== 0x0a;
+  return isAdded ? edited.subarray(0, -1) : edited;
+}

@@ -1,0 +1,35 @@
+import { describedKeys } from '../../shared/browse/attributes.ts';
+import { keyLine } from '../../shared/browse/key_lines.ts';
+import type { Commands } from '../command.ts';
+import { badArguments } from '../failure.ts';
+import { wholeNumber } from '../parsed.ts';
+import type { Task } from '../task.ts';
+import { selectedKeys } from './key_requests.ts';
+
+export const commands: Commands = {
+  export: {
+    about: 'Prints keys and values as lines of JSON.',
+    usage: '[key] [range end] [flags]',
+    flags: [
+      { flag: 'prefix', meaning: 'All keys with the prefix' },
+      { flag: 'from-key', meaning: 'All keys from this one on' },
+      { flag: 'rev', value: '<revision>', meaning: 'As of this revision' },
+    ],
+    notes: [
+      'Without a key it prints all of them. Bytes that are not text are in base64. A line also has',
+      'the deadline of its key, and its metadata from edgetcd/kv.',
+    ],
+    examples: ['export > all.jsonl', 'export --prefix config/ > config.jsonl'],
+    run: exportKeys,
+  },
+};
+
+async function exportKeys(task: Task): Promise<void> {
+  if (task.args.length > 2) throw badArguments('export accepts a key and a range end');
+  const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+  const keys = task.args.length === 0 ? all : selectedKeys(task);
+  for await (const key of describedKeys(await task.etcd(), keys, wholeNumber(task, 'rev'))) {
+    task.out.line(keyLine(key));
+    await task.out.drained();
+  }
+}

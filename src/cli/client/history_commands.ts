@@ -1,0 +1,133 @@
+import type { messages } from '../../client/index.ts';
+import { differences } from '../../shared/browse/changes.ts';
+import { pagesOf } from '../../shared/browse/history.ts';
+import type { HistoryPage } from '../../shared/browse/history_page.ts';
+import { jsonField } from '../../shared/browse/key_lines.ts';
+import { type Keys, keysAt } from '../../shared/browse/keys.ts';
+import type { Commands } from '../command.ts';
+import { badArguments } from '../failure.ts';
+import { wholeNumber } from '../parsed.ts';
+import type { ClientFlag } from '../spelling.ts';
+import type { Task } from '../task.ts';
+import { brief, printChanges } from './changes.ts';
+import { selectedKeys } from './key_requests.ts';
+import { isAgreed, writeAll } from './write_changes.ts';
+
+const KEYS: readonly ClientFlag[] = [
+  { flag: 'prefix', meaning: 'All keys with the prefix' },
+  { flag: 'from-key', meaning: 'All keys from this one on' },
+];
+
+export const commands: Commands = {
+  log: {
+    about: 'Lists the changes of keys that the history still has.',
+    usage: '<key> [range end] [flags]',
+    formats: ['simple', 'json'],
+    flags: [...KEYS, { flag: 'rev', value: '<revision>', meaning: 'Begin with this revision' }],
+    examples: ['log config/color', 'log --prefix config/ --rev 1000'],
+    run: log,
+  },
+  diff: {
+    about: 'Shows how keys differ between two revisions.',
+    usage: '<key> [range end] --rev <from>[..<to>] [flags]',
+    flags: [...KEYS, { flag: 'rev', value: '<from>[..<to>]', meaning: 'Without <to>: until now' }],
+    examples: ['diff --prefix config/ --rev 41..44'],
+    run: diff,
+  },
+  'restore --rev': {
+    about: 'Gives keys the values that they had at a revision.',
+    usage: '<revision> <key> [range end] [flags]',
+    flags: [
+      ...KEYS,
+      { flag: 'rev', value: '<revision>', meaning: 'The revision to return to' },
+      { flag: 'dry-run', meaning: 'Only show what would change' },
+      { flag: 'yes', short: 'y', meaning: 'Do not ask' },
+    ],
+    notes: [
+      'It deletes keys that did not exist then, and overwrites nothing that changes meanwhile.',
+      'Without --rev, restore creates a cluster from a snapshot: see restore --help.',
+    ],
+    examples: ['restore config/color --rev 41', 'restore --prefix config/ --rev 41 --dry-run'],
+    run: restore,
+  },
+};
+
+/** @throws Failure */
+function keysOf(task: Task, command: string): Keys {
+  if (task.args.length > 0 && task.args.length < 3) return selectedKeys(task);
+  throw badArguments(`${command} needs a key, and accepts a range end`);
+}
+
+/** The oldest change comes first, so the list is read to its end before it is printed. */
+async function log(task: Task): Promise<void> {
+  const keys = keysOf(task, 'log');
+  const etcd = await task.etcd();
+  const minRevision = Math.max(1, wholeNumber(task, 'rev'));
+  const pages: HistoryPage[] = [];
+  for await (const page of pagesOf(etcd, keys, minRevision)) pages.push(page);
+  const begin = Math.max(...pages.map(({ compactRevision }) => compactRevision));
+  if (begin > minRevision) {
+    task.err.line(`earlier changes were compacted: the history begins at ${begin}`);
+  }
+  const print = task.format === 'json' ? printJson : printChange;
+  for (const { changes } of pages.reverse()) {
+    for (const change of changes.toReversed()) print(task, change, keys);
+  }
+}
+
+function printJson({ out }: Task, { type, kv, prevKv, timeMs, user }: messages.KeyChange): void {
+  if (kv === undefined) return;
+  const fields = {
+    revision: kv.modRevision,
+    ...(timeMs > 0 && { time: new Date(timeMs).toISOString() }),
+    ...(user !== '' && { user }),
+    type: type === 'PUT' ? 'put' : 'delete',
+    ...jsonField('key', kv.key),
+    ...(type === 'PUT' && jsonField('value', kv.value)),
+    ...(prevKv && jsonField('previous', prevKv.value)),
+  };
+  out.line(JSON.stringify(fields));
+}
+
+function printChange({ out }: Task, change: messages.KeyChange, { rangeEnd }: Keys): void {
+  const { type, kv, prevKv, timeMs, user } = change;
+  if (kv === undefined) return;
+  // A file is read at another time.
+  const date = out.isTerminal ? ago(timeMs) : new Date(timeMs).toISOString();
+  const head = [kv.modRevision, timeMs > 0 ? date : '', user].filter((part) => part !== '');
+  const name = rangeEnd === undefined ? [] : [kv.key, '  '];
+  const old = prevKv === undefined ? [] : [brief(prevKv.value), ' -> '];
+  const now = type === 'PUT' ? brief(kv.value) : '(deleted)';
+  out.line(`${head.join('  ')}  `, ...name, ...old, now);
+}
+
+const UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const;
+
+/** `2 min ago` */
+function ago(timeMs: number): string {
+  const ms = Math.max(0, Date.now() - timeMs);
+  const [unit, size] = UNITS.find(([, each]) => ms >= each) ?? ['s', 1_000];
+  return `${Math.floor(ms / size)} ${unit} ago`;
+}
+
+async function diff(task: Task): Promise<void> {
+  const [, from, to = '0'] = /^(\d+)(?:\.\.(\d+))?$/.exec(task.text('rev') ?? '') ?? [];
+  if (from === undefined) throw badArguments('diff needs --rev with one or two revisions: 41..44');
+  const keys = keysOf(task, 'diff');
+  const etcd = await task.etcd();
+  const [before, after] = [from, to].map((revision) => keysAt(etcd, keys, Number(revision)));
+  if (before && after) printChanges(task.out, await differences(before, after));
+}
+
+async function restore(task: Task): Promise<void> {
+  const revision = wholeNumber(task, 'rev');
+  if (revision < 1) throw badArguments('restore needs --rev with the revision to return to');
+  const keys = keysOf(task, 'restore');
+  const etcd = await task.etcd();
+  const changes = await differences(keysAt(etcd, keys), keysAt(etcd, keys, revision));
+  if (await isAgreed(task, changes, 'Restore')) await writeAll(task, [changes], changes.length);
+}

@@ -1,0 +1,100 @@
+import { setFlagsFromString } from 'node:v8';
+import { type Planned, plan, planParts } from '../../shared/browse/import/plan.ts';
+import { bytesIn, type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
+import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
+import { importLimits } from '../../shared/config/import.ts';
+import { limits } from '../../shared/config.ts';
+import type { Commands } from '../command.ts';
+import { badArguments, Exit, Failure } from '../failure.ts';
+import type { Task } from '../task.ts';
+import { printChanges } from './changes.ts';
+import { argumentBytes, counted, sizeText } from './go_text.ts';
+import { openInput } from './import_input.ts';
+import { asks, confirm, isAgreed, progressOf, writeAll } from './write_changes.ts';
+
+export const commands: Commands = {
+  import: {
+    about: 'Writes the keys of a file.',
+    usage: '[file] [flags]',
+    flags: [
+      { flag: 'prefix', value: '<text>', meaning: 'Put this in front of each key' },
+      { flag: 'format', value: '<name>', meaning: Object.keys(OPTIONS.format).join(', ') },
+      {
+        flag: 'nested',
+        value: '<way>',
+        meaning: 'A map in a map: keys makes keys such as a/b, json makes one value',
+      },
+      { flag: 'variables', value: '<way>', meaning: '$NAME in a .env file: keep or expand' },
+      { flag: 'dry-run', meaning: 'Only show what would change' },
+      { flag: 'yes', short: 'y', meaning: 'Do not ask' },
+    ],
+    notes: [
+      'It reads an export, the output of etcdctl get -w json or consul kv export, a bulk file of',
+      'Workers KV, a JSON or YAML map, or a .env file. It finds the format, or names the flag that',
+      'decides. Without a file it reads the standard input. It writes only keys that differ, deletes',
+      'none, and overwrites nothing that changes meanwhile. An export may have any size; a list, a',
+      `map or a .env file at most ${importLimits.wholeBytesMax / 2 ** 20} MiB, and YAML ${importLimits.yamlBytesMax / 2 ** 20} MiB.`,
+    ],
+    examples: ['import config.jsonl --dry-run', 'import .env --prefix config/'],
+    run: importKeys,
+  },
+};
+
+async function importKeys(task: Task): Promise<void> {
+  const [name = '-', ...more] = task.args;
+  if (more.length > 0) throw badArguments('import accepts one file');
+  const options = optionsOf(task);
+  // V8 lets garbage pile up while the data grows: the peak would be over 100 MB higher.
+  setFlagsFromString('--semi-space-growth-factor=1 --heap-growing-percent=20');
+  using input = await openInput(task, name);
+  const file = await readKeyFile(input.read, name, options).catch((error: unknown) => {
+    throw error instanceof ImportError ? refusal(error) : error;
+  });
+  const { format, notes, count, largest } = file;
+  task.err.line(`read ${counted(count, 'key')} from ${OPTIONS.format[format]}`);
+  for (const note of notes) task.err.line(`note: ${note}`);
+  if (largest !== undefined && bytesIn(largest) > limits.requestBytesMax) {
+    const size = sizeText(bytesIn(largest));
+    task.err.line(`note: line ${largest.line}: ${size} are above the usual limit of a request`);
+  }
+  await writeFile(task, file);
+}
+
+async function writeFile(task: Task, file: KeyFile): Promise<void> {
+  const etcd = await task.etcd();
+  const placeOf = ({ wanted }: Planned): string => ` in line ${wanted.line}`;
+  if (file.whole !== null) {
+    const planned = await plan(etcd, file.whole, progressOf(task, file.count, 'compared'));
+    if (!(await isAgreed(task, planned, 'Write'))) return;
+    await writeAll(task, [planned], planned.length, placeOf);
+  } else if (task.line.isOn('dry-run')) {
+    for await (const keys of file.parts()) {
+      printChanges(task.out, await plan(etcd, keys));
+      await task.out.drained();
+    }
+  } else {
+    // A list of all changes would be too long to read, and outdated before the last part.
+    if (asks(task)) await confirm(task, `Write up to ${counted(file.count, 'key')}`);
+    await writeAll(task, planParts(etcd, file), file.count, placeOf);
+  }
+}
+
+function refusal({ message, choices }: ImportError): Failure {
+  const ways = choices.map((way) => `  --${way.option} ${way.value}: ${way.meaning}`);
+  const question = ways.length === 0 ? [] : ['Say how to read it:', ...ways];
+  return new Failure([`${message}; nothing was written`, ...question].join('\n'), Exit.input);
+}
+
+function optionsOf(task: Task): ImportOptions {
+  const chosen = Object.entries(OPTIONS).flatMap(([option, values]) => {
+    const value = task.text(option);
+    if (value === null) return [];
+    if (Object.hasOwn(values, value)) return [[option, value]];
+    throw badArguments(`--${option} is one of ${Object.keys(values).join(', ')}, not "${value}"`);
+  });
+  const prefix = task.text('prefix');
+  return {
+    ...Object.fromEntries(chosen),
+    ...(prefix !== null && { prefix: argumentBytes(prefix) }),
+  };
+}

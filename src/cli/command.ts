@@ -1,0 +1,72 @@
+import { allFlags, type Command, CommandLine, type Environment } from '../shared/lib/command.ts';
+import { type Format, GLOBAL_FLAGS, IGNORED_FLAGS, variablesOf } from './global_flags.ts';
+import type { Parsed } from './parsed.ts';
+import { type ClientFlag, spelled } from './spelling.ts';
+import type { Task } from './task.ts';
+
+/** A command that speaks to a cluster. */
+export interface ClientCommand {
+  readonly about: string;
+  /** The arguments. */
+  readonly usage: string;
+  readonly flags?: readonly ClientFlag[];
+  readonly notes?: readonly string[];
+  /** Without the name of the program. */
+  readonly examples: readonly string[];
+  /** The formats of its output; `simple` if not set. */
+  readonly formats?: readonly Format[];
+  /** @returns the exit code, 0 if none. */
+  readonly run: (task: Task) => Promise<number | void>;
+}
+
+/** A command that runs something on this machine. It reads its flags by the rules of etcd. */
+export interface LocalCommand extends Command {
+  /** @returns the exit code, 0 if none. */
+  readonly run: (argv: readonly string[]) => Promise<number | void>;
+}
+
+/** The commands of a module, by their names. */
+export type Commands<C = ClientCommand> = Readonly<Record<string, C>>;
+
+export function isLocal(command: ClientCommand | LocalCommand): command is LocalCommand {
+  return 'name' in command;
+}
+
+/** The description for the help text and for errors. */
+export function describedAs(name: string, command: ClientCommand | LocalCommand): Command {
+  if (isLocal(command)) return command;
+  const { about, usage, flags = [], notes, examples } = command;
+  // A flag of the command replaces a global one.
+  const others = GLOBAL_FLAGS.filter((each) => !flags.some(({ flag }) => flag === each.flag));
+  return {
+    name: `edgetcd ${name}`,
+    about,
+    usage,
+    flags:
+      flags.length === 0
+        ? [['Flags', others]]
+        : [
+            ['Flags', flags],
+            ['For every command', others],
+          ],
+    others: IGNORED_FLAGS,
+    ...(notes !== undefined && { notes }),
+    examples: examples.map((example) => `edgetcd ${example}`),
+  };
+}
+
+/** Reads a command line by the rules of etcdctl. @throws CommandError */
+export function parse(
+  name: string,
+  command: ClientCommand,
+  argv: readonly string[],
+  environment: Environment = {},
+): Parsed {
+  const described = describedAs(name, command);
+  const { values, args, rest } = spelled(argv, allFlags(described));
+  const all = new Map([...variablesOf(environment), ...values]);
+  const flags = [...all].map(([flag, value]) => `--${flag}=${value}`);
+  const line = new CommandLine(described, [...flags, ...args]);
+  if (!line.help) line.check(Number.POSITIVE_INFINITY);
+  return { line, args: [...line.args, ...(rest ?? [])], rest, typed: new Set(values.keys()) };
+}

@@ -1,0 +1,54 @@
+import { type Plan, platformLimits } from '../../shared/config/platform.ts';
+
+/** One request to the Worker, or the newest event of an object, to which its calls belong. */
+export class Invocation {
+  readonly #plan: Plan | null;
+  readonly #depth: number;
+  #subrequests = 0;
+
+  constructor(plan: Plan | null, depth = 1) {
+    this.#plan = plan;
+    this.#depth = depth;
+  }
+
+  /** Counts a call. @returns its depth @throws Error as the platform does */
+  call(): number {
+    const depth = this.#depth + 1;
+    if (this.#plan === null) return depth;
+    if (depth > platformLimits.depthMax) {
+      throw refused(
+        'Subrequest depth limit exceeded. This request recursed through Workers too many times.',
+      );
+    }
+    if (++this.#subrequests > platformLimits.subrequestsMax[this.#plan]) {
+      throw refused('Too many subrequests.');
+    }
+    return depth;
+  }
+}
+
+/** What the line in the log begins with, because the caller may hide the error. */
+export const REFUSAL = 'the platform refuses a call:';
+
+export function refused(message: string): Error {
+  console.warn(`${REFUSAL} ${message}`);
+  return new Error(message);
+}
+
+/** Node's `AsyncLocalStorage`. */
+export interface Scope<T> {
+  run<R>(store: T, work: () => R): R;
+  getStore(): T | undefined;
+}
+
+interface Runtime {
+  readonly process?: {
+    getBuiltinModule?(name: string): { AsyncLocalStorage?: new <T>() => Scope<T> } | undefined;
+  };
+}
+
+/** Null in a Worker without Node's modules, whose build an import would break. */
+export function createScope<T>(): Scope<T> | null {
+  const hooks = (globalThis as Runtime).process?.getBuiltinModule?.('node:async_hooks');
+  return hooks?.AsyncLocalStorage ? new hooks.AsyncLocalStorage<T>() : null;
+}

@@ -1,0 +1,98 @@
+import { CONTINENTS } from '../../shared/api/placement/round_trips.ts';
+import { ConditionsError, readDeploy } from './conditions.ts';
+import { CALLS } from './distant_namespace.ts';
+import { atTheEdge, withEndOfWaitUntil } from './edge.ts';
+import { LocalPlatform } from './local_platform.ts';
+import { ObjectConditions, RUNTIME_EVENTS } from './object_conditions.ts';
+import { override } from './override.ts';
+
+/** The exports of a Worker with a cluster. */
+type WorkerModule = Pick<typeof import('../../worker.ts'), 'default' | 'EtcdMember'>;
+type MemberEnv = ConstructorParameters<WorkerModule['EtcdMember']>[1];
+type Method = (...args: unknown[]) => Promise<unknown>;
+
+/** Names the continent of a client, like the header that Cloudflare can add to requests. */
+const CONTINENT_HEADER = 'cf-ipcontinent';
+
+/** Shows what the platform would bill for each object. */
+export const BILL_PATH = '/edgetcd-conditions/bill';
+
+/** Takes a deploy that changes variables. */
+export const DEPLOY_PATH = '/edgetcd-conditions/deploy';
+
+/**
+ * The Worker under the conditions of the platform: the gateway runs near its client, each member at
+ * its location, what one sends to the other takes the time of the way, and the platform's limits
+ * apply. The Worker itself is unchanged, and gets another `ctx` and `env`.
+ */
+export function withConditions(worker: WorkerModule): WorkerModule {
+  let known: LocalPlatform | null = null;
+  const platformOf = (env: object): LocalPlatform => {
+    known ??= new LocalPlatform(env as ConstructorParameters<typeof LocalPlatform>[0]);
+    return known;
+  };
+
+  const serve: WorkerModule['default']['fetch'] = async (request, env, context) => {
+    const platform = platformOf(env);
+    if (request.url.endsWith(BILL_PATH)) return Response.json(platform.bills);
+    if (request.url.endsWith(DEPLOY_PATH)) return deploy(request, platform);
+    const { client, placement } = platform.conditions;
+    const given = request.headers.get(CONTINENT_HEADER) ?? client;
+    const continent = CONTINENTS.find((each) => each === given);
+    if (continent === undefined) {
+      const text = `${CONTINENT_HEADER} must be one of ${CONTINENTS.join(', ')}\n`;
+      return new Response(text, { status: 400 });
+    }
+    const arrived = atTheEdge(request, continent, placement);
+    const own = platform.gatewayEnv(env, placement ?? continent);
+    const respond = () => platform.serve(() => worker.default.fetch(arrived, own, context));
+    return context && 'waitUntil' in context ? withEndOfWaitUntil(context, respond) : respond();
+  };
+
+  const objects = new WeakMap<object, ObjectConditions>();
+
+  class EtcdMember extends worker.EtcdMember {
+    constructor(ctx: DurableObjectState, env: MemberEnv) {
+      const platform = platformOf(env);
+      const object = new ObjectConditions(platform, ctx);
+      super(ctx, platform.memberEnv(env, object));
+      objects.set(this, object);
+    }
+  }
+
+  const around = (
+    name: string,
+    run: (object: ObjectConditions, work: () => Promise<never>) => unknown,
+  ) => {
+    const method: Method | undefined = Reflect.get(worker.EtcdMember.prototype, name);
+    if (method === undefined) return;
+    override(EtcdMember.prototype, {
+      [name](this: EtcdMember, ...args: unknown[]) {
+        return run(
+          objects.get(this) as ObjectConditions,
+          () => method.apply(this, args) as Promise<never>,
+        );
+      },
+    });
+  };
+  for (const name of CALLS) around(name, (object, work) => object.call(work));
+  around('fetch', (object, work) => object.fetch(work));
+  for (const kind of Object.keys(RUNTIME_EVENTS) as (keyof typeof RUNTIME_EVENTS)[]) {
+    around(kind, (object, work) => object.event(kind, work));
+  }
+
+  return { default: { ...worker.default, fetch: serve }, EtcdMember };
+}
+
+async function deploy(request: Request, platform: LocalPlatform): Promise<Response> {
+  // Any page in the developer's browser can reach this port.
+  if (request.method !== 'POST' || request.headers.has('origin'))
+    return new Response('a deploy is a POST, and not from a web page\n', { status: 403 });
+  try {
+    platform.deploy(readDeploy(await request.text()));
+    return new Response(null, { status: 204 });
+  } catch (error) {
+    if (!(error instanceof ConditionsError)) throw error;
+    return new Response(`${error.message}\n`, { status: 400 });
+  }
+}

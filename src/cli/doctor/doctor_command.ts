@@ -1,0 +1,168 @@
+import { EtcdError, type messages } from '../../client/index.ts';
+import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
+import { counted, durationText, sizeText } from '../client/go_text.ts';
+import type { Commands } from '../command.ts';
+import { asFailure, Exit, reasonOf } from '../failure.ts';
+import { commandFor } from '../shell_word.ts';
+import type { Task } from '../task.ts';
+import { checkClocks } from './clock_check.ts';
+import { Report } from './report.ts';
+
+const PREFIX = '/edgetcd-doctor/';
+
+export const commands: Commands = {
+  doctor: {
+    about: 'Checks a cluster: reach, leader, lag, space, alarms, equal data, access, clocks.',
+    usage: '[flags]',
+    flags: [
+      { flag: 'thorough', meaning: 'Also try writes, watches, locks, leases, sleep and limits' },
+      { flag: 'prefix', value: '<prefix>', meaning: 'Of the keys of --thorough', fallback: PREFIX },
+    ],
+    notes: [
+      'Name all members by --endpoints to compare them. It exits with 1 if something fails.',
+      '--thorough takes about a minute, writes up to 2,100 times, and removes its keys.',
+      'It tries the limits of the platform by 1,000 further calls between objects.',
+    ],
+    examples: ['doctor', 'doctor --thorough --endpoints https://etcd.example.com'],
+    run: doctor,
+  },
+};
+
+/** A member further behind than this, in entries of the log, serves stale reads. */
+const LAG_MAX = 1_000;
+
+/** The part of the quota from which on the store is nearly full. */
+const FULL = 0.8;
+
+async function doctor(task: Task): Promise<number> {
+  const isThorough = task.line.isOn('thorough');
+  if (isThorough) task.target.checkWritable();
+  const report = new Report(task.out);
+  const found = await reach(task, report);
+  if (found.length === 0) return Exit.error;
+  const hasLeader = checkMembers(found, report);
+  // Each further request would wait for a leader until its timeout.
+  if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
+  await checkCluster(task, report);
+  if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
+  if (isThorough) {
+    const { checkThoroughly } = await import('./thorough_check.ts');
+    await checkThoroughly(task, report, task.line.value('prefix', String));
+  } else {
+    await report.optional('clocks', async () => {
+      await checkClocks(task, report, readLeaseLimits.defaultMs);
+    });
+  }
+  return report.hasFailed ? Exit.error : 0;
+}
+
+async function reach(task: Task, report: Report): Promise<messages.StatusResponse[]> {
+  const found: messages.StatusResponse[] = [];
+  for (const endpoint of task.target.endpoints) {
+    const etcd = await task.target.clientOf([endpoint]);
+    try {
+      // A read waits for an election, and starts one in a cluster that has slept.
+      if ((await etcd.maintenance.status()).leader === 0n) await etcd.get('\0').catch(() => null);
+      const startMs = performance.now();
+      const status = await etcd.maintenance.status();
+      const tookMs = performance.now() - startMs;
+      const id = status.header?.memberId.toString(16);
+      report.line(
+        'ok',
+        `${endpoint} responds in ${durationText(tookMs)}: member ${id}, ${status.version}`,
+      );
+      found.push(status);
+    } catch (error) {
+      const failure = asFailure(error);
+      if (failure === null) throw error;
+      report.line('FAIL', `${endpoint} does not respond: ${failure.message}`);
+    }
+  }
+  return found;
+}
+
+/** @returns whether any member knows a leader */
+function checkMembers(found: readonly messages.StatusResponse[], report: Report): boolean {
+  const leaders = new Set(found.map(({ leader }) => leader));
+  const [leader = 0n] = leaders;
+  if (leaders.has(0n))
+    report.line('FAIL', 'there is no leader: a quorum, the majority of the members, must run');
+  else if (leaders.size > 1)
+    report.line('note', 'the members name different leaders: an election runs');
+  else report.line('ok', `the leader is ${leader.toString(16)}`);
+  const last = Math.max(...found.map(({ raftIndex }) => raftIndex));
+  for (const { header, raftAppliedIndex, dbSize, dbSizeQuota, errors } of found) {
+    const id = header?.memberId.toString(16);
+    const lag = last - raftAppliedIndex;
+    if (lag > LAG_MAX) report.line('note', `${id} is ${lag} entries behind`);
+    const isFull = dbSizeQuota > 0 && dbSize > dbSizeQuota * FULL;
+    const space = dbSizeQuota > 0 ? ` of ${sizeText(dbSizeQuota)}` : '';
+    const advice = isFull ? ': compact the history, then run defrag' : '';
+    report.line(isFull ? 'note' : 'ok', `${id} stores ${sizeText(dbSize)}${space}${advice}`);
+    for (const error of errors) report.line('FAIL', `${id}: ${error}`);
+  }
+  return found.some((status) => status.leader !== 0n);
+}
+
+/** A member names its last leader for a while, and for good while it sleeps. */
+async function checkQuorum(task: Task, report: Report): Promise<boolean> {
+  const etcd = await task.etcd();
+  const serves = (serializable: boolean) =>
+    etcd.call('/v3/kv/range', { key: Uint8Array.of(0), serializable }).then(
+      () => true,
+      (error) => asFailure(error)?.exit === Exit.denied,
+    );
+  if ((await serves(false)) || !(await serves(true))) return true;
+  const way = 'start a majority of the members, or see docs/operation/backup.md';
+  report.line('FAIL', `a member responds, but no quorum confirms its reads: ${way}`);
+  return false;
+}
+
+async function checkCluster(task: Task, report: Report): Promise<void> {
+  const etcd = await task.etcd();
+  await report.optional('alarms', async () => {
+    const alarms = await etcd.maintenance.alarms();
+    for (const { memberID, alarm } of alarms) {
+      report.line(
+        'FAIL',
+        `${memberID.toString(16)} has the alarm ${alarm}: see docs/operation/maintenance.md`,
+      );
+    }
+    if (alarms.length === 0) report.line('ok', 'there are no alarms');
+  });
+  await report.optional('access', async () => {
+    if (await etcd.auth.enabled()) report.line('ok', 'users must log in');
+    else {
+      const command = commandFor(task, ['auth', 'enable'], []);
+      report.line('note', `everybody who reaches the cluster may write: see ${command}`);
+    }
+  });
+  await report.optional('leases', async () => {
+    const { leases } = await etcd.call('/v3/lease/leases', {});
+    if (leases.length > 0) {
+      report.line(
+        'note',
+        `${counted(leases.length, 'lease')}: each renewal wakes a sleeping cluster`,
+      );
+    }
+  });
+}
+
+/** All members must have the same keys at one revision. */
+async function compareData(task: Task, report: Report): Promise<void> {
+  const etcd = await task.etcd();
+  const { header } = await etcd.call('/v3/kv/range', { key: Uint8Array.of(0), countOnly: true });
+  const hashes = new Set<number>();
+  for (const endpoint of task.target.endpoints) {
+    const member = await task.target.clientOf([endpoint]);
+    try {
+      hashes.add((await member.maintenance.hashKV(header?.revision ?? 0)).hash);
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      report.line('note', `${endpoint} cannot be compared: ${reasonOf(error)}`);
+      return;
+    }
+  }
+  if (hashes.size === 1) report.line('ok', `all members have the same data at ${header?.revision}`);
+  else report.line('FAIL', 'the members have different data: see docs/operation/maintenance.md');
+}

@@ -1,0 +1,66 @@
+import {
+  isOutOfSubrequests,
+  LIMITS_QUERY,
+  type ProbedLimits,
+} from '../../shared/api/limit_probes.ts';
+import { platformLimits } from '../../shared/config/platform.ts';
+import { sizeText } from '../client/go_text.ts';
+import type { Task } from '../task.ts';
+import type { Report } from './report.ts';
+
+/** The probes make a thousand calls between objects. */
+const PROBES_MS = 60_000;
+
+/** Lets the deployment try the depth of calls, their number, and the size of a row. */
+export async function checkLimits(task: Task, report: Report): Promise<void> {
+  const init = { headers: await loginOf(task), signal: AbortSignal.timeout(PROBES_MS) };
+  const { limits, message }: Partial<ProbedLimits> & { message?: string } = await task.target
+    .fetch(`${task.target.urls[0]}/version?${LIMITS_QUERY}`, init)
+    .then(async (response) => JSON.parse(await response.text()))
+    .catch((error: Error) => error);
+  if (limits !== undefined) {
+    for (const line of describeLimits(limits)) report.line(...line);
+  } else {
+    const reason = message ?? 'this server has no probes for them';
+    report.line('note', `the limits of the platform were not tried: ${reason}`);
+  }
+}
+
+/** The client has no method for the probes, so it cannot add its token. */
+async function loginOf(task: Task): Promise<Record<string, string>> {
+  const { username: name, password = '', token: given } = (await task.target.auth()) ?? {};
+  const etcd = await task.etcd();
+  // A cluster without authentication refuses a login, and needs none.
+  const login =
+    name && (await etcd.call('/v3/auth/authenticate', { name, password }).catch(() => null));
+  const token = login ? login.token : given;
+  return typeof token === 'string' ? { authorization: `Bearer ${token}` } : {};
+}
+
+/** Compares the results with what edgetcd assumes. */
+export function describeLimits({
+  depth,
+  subrequests,
+  rowBytes,
+}: ProbedLimits['limits']): Parameters<Report['line']>[] {
+  const { depthMax, subrequestsMax, rowBytesMax } = platformLimits;
+  const found = ({ allowed, refusal }: typeof depth, unit: string) =>
+    refusal === null ? `${allowed} ${unit} or more` : `${allowed} ${unit}, then "${refusal}"`;
+  const chain = `a chain of calls may have ${found(depth, 'levels')}`;
+  const calls = `a request may make ${found(subrequests, 'calls')}`;
+  const isKnown =
+    subrequests.refusal === null ||
+    (subrequests.allowed >= subrequestsMax.free && isOutOfSubrequests(subrequests.refusal));
+  const row = `a row of ${sizeText(rowBytesMax)}`;
+  return [
+    depth.allowed >= depthMax
+      ? ['ok', chain]
+      : ['note', `${chain}; edgetcd assumes ${depthMax}, so replicas may lag`],
+    isKnown
+      ? ['ok', calls]
+      : ['note', `${calls}; edgetcd assumes "Too many subrequests" after ${subrequestsMax.free}`],
+    rowBytes.refusal === null
+      ? ['ok', `${row} is stored`]
+      : ['FAIL', `${row} is refused, so large values may fail: ${rowBytes.refusal}`],
+  ];
+}

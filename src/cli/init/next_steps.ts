@@ -1,0 +1,49 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+
+/** The commands with which a project goes on after `edgetcd init`. */
+
+const MANAGERS = [
+  { name: 'npm', lock: 'package-lock.json', exec: 'npx' },
+  { name: 'pnpm', lock: 'pnpm-lock.yaml', exec: 'pnpm exec' },
+  { name: 'yarn', lock: 'yarn.lock', exec: 'yarn run' },
+  { name: 'bun', lock: 'bun.lock', exec: 'bunx' },
+] as const;
+
+interface Manifest {
+  readonly packageManager?: string;
+  readonly scripts?: Readonly<Record<string, string>>;
+  readonly dependencies?: object;
+  readonly devDependencies?: object;
+}
+
+/** @param userAgent what the package manager that has started this program says about itself */
+export function nextSteps(directory: string, userAgent = ''): string[] {
+  const { packageManager = '', scripts } = manifestOf(directory);
+  const { name, exec } =
+    MANAGERS.find((each) => packageManager.startsWith(`${each.name}@`)) ??
+    MANAGERS.find(({ lock }) => existsSync(join(directory, lock))) ??
+    MANAGERS.find((each) => userAgent.startsWith(`${each.name}/`)) ??
+    MANAGERS[0];
+  const isTyped = existsSync(join(directory, TYPED_CONFIGURATION));
+  const tool = usesVite(directory) ? 'vite' : isTyped ? 'cf dev' : null;
+  const server = tool === null ? 'edgetcd dev' : (scripts?.['dev'] ?? tool);
+  return [`${name} install`, `${exec} vitest run`, `${exec} ${server}`];
+}
+
+/** Whether Vite builds the Worker. Wrangler alone then lacks its assets. */
+export function usesVite(directory: string): boolean {
+  const { dependencies, devDependencies } = manifestOf(directory);
+  const all = { ...dependencies, ...devDependencies };
+  return '@cloudflare/vite-plugin' in all || '@astrojs/cloudflare' in all;
+}
+
+/** Without a valid file, the usual commands apply. */
+function manifestOf(directory: string): Manifest {
+  try {
+    return Object(JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')));
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,277 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { parse as parseJson } from 'jsonc-parser';
+import { parse as parseToml } from 'smol-toml';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { templateDirectory } from '../../node/tools.ts';
+import { writeChange } from './change.ts';
+import { nextSteps } from './next_steps.ts';
+import { planProject } from './plan.ts';
+
+let directory = '';
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'edgetcd-init-'));
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const plan = () => planProject(directory, templateDirectory, '^1.2.3');
+
+function write(files: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text);
+  }
+}
+
+/** Carries out the plan. @returns the paths that were created, and those that were changed */
+function apply(): [created: string[], changed: string[]] {
+  const { changes } = plan();
+  for (const change of changes) writeChange(directory, change);
+  const paths = (isNew: boolean) =>
+    changes.flatMap(({ path, adds }) => ((adds === null) === isNew ? [path] : []));
+  return [paths(true), paths(false)];
+}
+
+const read = (path: string): string => readFileSync(join(directory, path), 'utf8');
+
+const members = {
+  durable_objects: { bindings: [{ name: 'MEMBER', class_name: 'EtcdMember' }] },
+  migrations: [{ tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] }],
+  vars: { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' },
+};
+
+describe('edgetcd init', () => {
+  it('creates a project in an empty directory, once', () => {
+    const [created, changed] = apply();
+    expect(created).toEqual([
+      ...['package.json', '.gitignore', 'tsconfig.json', 'wrangler.toml'],
+      ...['src/index.ts', 'src/visits.ts', 'test/visits.test.ts', 'test/worker.test.ts'],
+      'test/edgetcd.test.ts',
+    ]);
+    expect(changed).toEqual([]);
+    expect(parseToml(read('wrangler.toml'))).toMatchObject(members);
+    expect(read('wrangler.toml')).not.toContain('ALLOW_NONE_AUTHENTICATION');
+    const manifest = JSON.parse(read('package.json'));
+    expect(manifest.dependencies).toEqual({ edgetcd: '^1.2.3' });
+    expect(manifest.name).toMatch(/^edgetcd-init-/);
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it('makes modules of the files in a directory where only npm install has run', () => {
+    write({ 'package.json': '{ "dependencies": { "edgetcd": "file:edgetcd.tgz" } }' });
+    apply();
+    const { type, dependencies } = JSON.parse(read('package.json'));
+    expect([type, dependencies]).toEqual(['module', { edgetcd: 'file:edgetcd.tgz' }]);
+  });
+
+  it('keeps the files and dependencies that a directory has', () => {
+    const own = {
+      'src/visits.ts': 'mine',
+      'package.json': '{\n\t"scripts": { "test": "mocha" }\n}',
+    };
+    write(own);
+    const [created, changed] = apply();
+    expect(created).not.toContain('src/visits.ts');
+    expect(changed).toEqual(['package.json']);
+    expect(read('src/visits.ts')).toBe('mine');
+    expect(JSON.parse(read('package.json')).scripts).toEqual({
+      ...{ test: 'mocha', dev: 'edgetcd dev', deploy: 'edgetcd deploy', types: 'tsc' },
+    });
+  });
+
+  it('keeps a file whose change cannot be written', () => {
+    write({ 'wrangler.toml': 'main = "w.ts"', 'wrangler.toml.edgetcd-new/a': '', 'w.ts': '' });
+    expect(apply).toThrow(/cannot write .*wrangler\.toml: EISDIR/);
+    expect(read('wrangler.toml')).toBe('main = "w.ts"');
+  });
+
+  it('replaces the test script that npm init writes', () => {
+    const test = 'echo "Error: no test specified" && exit 1';
+    write({ 'package.json': JSON.stringify({ scripts: { test } }) });
+    apply();
+    expect(JSON.parse(read('package.json')).scripts.test).toBe('vitest run');
+  });
+
+  it('adds the export to a main module that the directory has', () => {
+    write({ 'src/index.ts': 'export default {};' });
+    apply();
+    expect(read('src/index.ts')).toContain("export { EtcdMember } from 'edgetcd';");
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it('changes the configuration that wrangler reads, if there are several', () => {
+    write({ 'wrangler.toml': 'main = "w.js"', 'wrangler.json': '{ "main": "w.js" }', 'w.js': '' });
+    expect(apply()[1]).toContain('wrangler.json');
+  });
+
+  it.each([
+    [
+      'wrangler.toml',
+      parseToml,
+      `# Mine
+main = "src/w.js"
+
+[vars]
+A = "1"
+
+[[durable_objects.bindings]]
+name = "R"
+class_name = "R"
+
+[[migrations]]
+tag = "v1"
+new_classes = ["R"]
+
+[observability]
+enabled = true
+`,
+    ],
+    [
+      'wrangler.jsonc',
+      parseJson,
+      `{
+  // Mine
+  "main": "src/w.js",
+  "vars": { "A": "1" },
+  "durable_objects": { "bindings": [{ "name": "R", "class_name": "R" }] },
+  "migrations": [{ "tag": "v1", "new_classes": ["R"] }],
+  "observability": { "enabled": true },
+}`,
+    ],
+  ])('adds the members to an existing Worker with %s', (path, parse, text) => {
+    write({ [path]: text, 'src/w.js': 'export default {};', 'package.json': '{}' });
+    const [created, changed] = apply();
+    expect([created, changed]).toEqual([
+      ['.gitignore', 'test/edgetcd.test.ts'],
+      ['package.json', path, 'src/w.js'],
+    ]);
+    expect(read(path)).toContain('Mine');
+    expect(parse(read(path))).toEqual({
+      main: 'src/w.js',
+      vars: { A: '1', ...members.vars },
+      durable_objects: {
+        bindings: [{ name: 'R', class_name: 'R' }, ...members.durable_objects.bindings],
+      },
+      migrations: [{ tag: 'v1', new_classes: ['R'] }, ...members.migrations],
+      observability: { enabled: true },
+    });
+    expect(read('src/w.js')).toBe("export default {};\n\nexport { EtcdMember } from 'edgetcd';\n");
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it.each(['', '{ "main": "w.js", '])('reports a wrangler.json that is broken: %s', (text) => {
+    write({ 'wrangler.json': text, 'package.json': '{}' });
+    expect(plan().manual).toEqual([expect.stringMatching(/^wrangler.json cannot be read/)]);
+  });
+
+  it.each([
+    ['compatibility_date = "2025-01-01"', [/^raise compatibility_date .* to 2026-11-17/]],
+    ['compatibility_date = "2026-12-01"', []],
+    ['compatibility_date = "2025-01-01"\ncompatibility_flags = ["enable_request_signal"]', []],
+    [
+      'compatibility_date = "2024-01-01"\ncompatibility_flags = ["enable_request_signal"]',
+      [/^raise compatibility_date .* or later$/],
+    ],
+    ['[env.staging]\nname = "s"', [/^add to env\.staging in wrangler\.toml, which inherits none/]],
+  ])('says what else an existing Worker needs: %s', (text, reasons) => {
+    write({ 'wrangler.toml': `main = "w.js"\n${text}`, 'w.js': '' });
+    expect(plan().manual).toEqual(reasons.map((reason) => expect.stringMatching(reason)));
+  });
+
+  it.each([
+    ['wrangler.toml', parseToml, 'main = "w.js"\n[exports.R]\ntype = "durable-object"'],
+    ['wrangler.json', parseJson, '{"main":"w.js","exports":{"R":{"type":"durable-object"}}}'],
+  ])('declares the class beside the others in the exports of %s', (path, parse, text) => {
+    write({ [path]: text, 'w.js': '' });
+    apply();
+    const { migrations, exports } = parse(read(path));
+    expect([migrations, Object.keys(exports)]).toEqual([undefined, ['R', 'EtcdMember']]);
+    expect(exports.EtcdMember).toEqual({ type: 'durable-object', storage: 'sqlite' });
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it('names the settings that it leaves to the user', () => {
+    write({ 'wrangler.toml': 'main = "w.js"\n[observability]\nenabled = true', 'w.js': '' });
+    const tips = plan().changes.flatMap((change) => change.tips ?? []);
+    expect(tips.join()).toMatch(/invocation_logs.*request_signal_passthrough/);
+  });
+
+  it.each([
+    [null, /^\.dev\.vars\*$/m],
+    ['dist\r\n# .dev.vars', /^dist\r\n# \.dev\.vars\r\n\.dev\.vars\*\r\n$/],
+    ['/.dev.vars\n', /^\/\.dev\.vars\n$/],
+  ])('keeps the local secrets out of git, with the .gitignore %j', (before, after) => {
+    if (before !== null) write({ '.gitignore': before });
+    apply();
+    expect(read('.gitignore')).toMatch(after);
+  });
+
+  it('names the next steps with the tools of the project', () => {
+    apply();
+    expect(nextSteps(directory).join()).toBe('npm install,npx vitest run,npx edgetcd dev');
+    expect(nextSteps(directory, 'yarn/4.1.0')[0]).toBe('yarn install');
+    const manifest = { devDependencies: { '@cloudflare/vite-plugin': '1' } };
+    write({ 'pnpm-lock.yaml': '', 'package.json': JSON.stringify(manifest) });
+    expect(nextSteps(directory, 'npm/11').join()).toBe(
+      'pnpm install,pnpm exec vitest run,pnpm exec vite',
+    );
+  });
+
+  it('gives a Worker whose main module is in a package one of its own', () => {
+    const entry = '@astrojs/cloudflare/entrypoints/server';
+    write({ 'wrangler.jsonc': JSON.stringify({ main: entry }) });
+    apply();
+    expect(parseJson(read('wrangler.jsonc'))).toEqual({ main: 'src/worker.ts', ...members });
+    expect(read('src/worker.ts')).toContain(`export { default } from '${entry}';`);
+    expect(plan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it.each([
+    ["import * as entrypoint from './w.ts' with { type: 'cf-worker' };", 'w.ts', 1],
+    ["const rest = { entrypoint: './w.ts' };", 'w.ts', 1],
+    ["import * as entrypoint from '@a/b/server' with { type: 'cf-worker' };", 'src/worker.ts', 2],
+  ])('prints what cloudflare.config.ts lacks, with %s', (head, main, steps) => {
+    const text = `${head}\nexport default defineConfig({ worker: { name: 'shop', ...rest } });`;
+    write({ 'cloudflare.config.ts': text, 'w.ts': '' });
+    const { manual } = plan();
+    expect(manual).toHaveLength(steps);
+    expect(manual[0]).toContain("worker: 'shop', exportName: 'EtcdMember'");
+    expect(apply().flat()).not.toContain('wrangler.toml');
+    expect(read(main)).toContain('EtcdMember');
+  });
+
+  it('keeps the plugins of Vite out of the tests', () => {
+    write({ 'wrangler.toml': 'main = "w.ts"', 'w.ts': '', 'vite.config.ts': '' });
+    expect(apply()[0]).toContain('vitest.config.ts');
+  });
+
+  it('keeps the line ends of a file', () => {
+    write({ 'wrangler.toml': 'name = "a"\r\nmain = "w.ts"\r\n', 'w.ts': 'export {};\r\n' });
+    apply();
+    for (const path of ['wrangler.toml', 'w.ts']) expect(read(path)).not.toMatch(/[^\r]\n/);
+  });
+
+  it('adds tables to a configuration without any', () => {
+    write({ 'wrangler.toml': 'main = "w.ts"', 'w.ts': '' });
+    apply();
+    expect(parseToml(read('wrangler.toml'))).toEqual({ main: 'w.ts', ...members });
+  });
+
+  it.each([
+    ['durable_objects = { bindings = [] }\nmain = "w.js"', /wrangler.toml has another form/],
+    ['main = ', /wrangler.toml cannot be read/],
+    ['main = ".svelte-kit/cloudflare/_worker.js"', /a build writes this Worker/],
+    ['pages_build_output_dir = "out"', /a build writes this Worker/],
+    ['name = "a"', /main module of the Worker/],
+    [
+      '[[durable_objects.bindings]]\nname = "MEMBER"\nclass_name = "Person"',
+      /binds MEMBER to the class Person/,
+    ],
+  ])('explains what it cannot change: %s', (text, reason) => {
+    write({ 'wrangler.toml': text, 'w.js': '', 'package.json': '{}' });
+    const { changes, manual } = plan();
+    expect(manual).toEqual([expect.stringMatching(reason)]);
+    expect(changes.find(({ path }) => path === 'w.js')).toBeUndefined();
+  });
+});

@@ -1,0 +1,189 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { applyEdits, modify } from 'jsonc-parser';
+import { CONFIGURATIONS, TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { type Change, ManualEdit } from './change.ts';
+import { exportMember } from './main_module.ts';
+import { readTypedConfiguration } from './typed_config.ts';
+import { configureWorker } from './wrangler_config.ts';
+
+/** The main module of a new project. */
+const MAIN = 'src/index.ts';
+
+/** The first test of a Worker that has its own code. */
+const FIRST_TEST = 'test/edgetcd.test.ts';
+
+/** The test of that module, which would fail with any other. */
+const WORKER_TEST = 'test/worker.test.ts';
+
+/** The files of a new project, besides package.json and .gitignore. */
+const FILES = [
+  'tsconfig.json',
+  'wrangler.toml',
+  MAIN,
+  'src/visits.ts',
+  'test/visits.test.ts',
+  WORKER_TEST,
+  FIRST_TEST,
+];
+
+/** The development dependencies of that test. The project of a Worker has all others. */
+const FOR_A_WORKER: readonly string[] = ['vitest'];
+
+/** What `npm init` writes as the script `test`. */
+const NO_TEST = 'echo "Error: no test specified" && exit 1';
+
+/** The fields of a package.json that `npm install` has created. */
+const FRESH: Manifest = { dependencies: {}, devDependencies: {} };
+
+interface Manifest {
+  readonly scripts?: Readonly<Record<string, string>>;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
+}
+
+/** What `edgetcd init` does in a directory. */
+export interface Plan {
+  readonly changes: readonly Change[];
+  /** What only the user can do. */
+  readonly manual: readonly string[];
+}
+
+/**
+ * Plans a new project, or what an existing one lacks: the members' class in its Worker, their
+ * binding and migration, and the package.
+ * @param template the directory with the files of a new project
+ * @param spec the dependency by which the project gets edgetcd
+ */
+export function planProject(directory: string, template: string, spec: string): Plan {
+  const changes: Change[] = [];
+  const manual: string[] = [];
+  const attempt = (plan: () => readonly (Change | null)[]): void => {
+    try {
+      changes.push(...plan().flatMap((change) => (change ? [withLineEnds(change)] : [])));
+    } catch (error) {
+      if (!(error instanceof ManualEdit)) throw error;
+      manual.push(error.message);
+    }
+  };
+  const read = (path: string): string | null => {
+    const whole = join(directory, path);
+    return existsSync(whole) ? readFileSync(whole, 'utf8') : null;
+  };
+  /** An existing file keeps its line ends, also where lines are added. */
+  const withLineEnds = (change: Change): Change => {
+    if (change.adds === null || !read(change.path)?.includes('\r\n')) return change;
+    return { ...change, content: change.content.replace(/\r?\n/g, '\r\n') };
+  };
+  const fromTemplate = (path: string): string => readFileSync(join(template, path), 'utf8');
+
+  const configuration = [...CONFIGURATIONS, TYPED_CONFIGURATION].find(
+    (path) => read(path) !== null,
+  );
+  const manifest = fromTemplate('package.json').replace('my-worker', nameOf(directory));
+  const only = configuration === undefined ? null : FOR_A_WORKER;
+  attempt(() => [planManifest(read('package.json'), manifest, only, spec)]);
+  // The package has it under another name, because npm leaves out files named .gitignore.
+  const ignored = existsSync(join(template, 'gitignore')) ? 'gitignore' : '.gitignore';
+  attempt(() => [planIgnored(read('.gitignore'), fromTemplate(ignored))]);
+  if (configuration === undefined) {
+    const own = read(MAIN);
+    for (const path of FILES.filter((each) => own === null || each !== WORKER_TEST)) {
+      const content = fromTemplate(path).replace('my-worker', nameOf(directory));
+      if (read(path) === null) changes.push({ path, content, adds: null });
+    }
+    if (own !== null) attempt(() => [exportMember(MAIN, read)]);
+    return { changes, manual };
+  }
+  attempt(() => {
+    const text = read(configuration) ?? '';
+    const { change, main, ...rest } =
+      configuration === TYPED_CONFIGURATION
+        ? readTypedConfiguration(text)
+        : configureWorker(configuration, text);
+    manual.push(...rest.manual);
+    if (change !== null) changes.push(withLineEnds(change));
+    const exported = exportMember(main, read);
+    return [exported, ...(exported === null ? [] : planFirstTest(read, fromTemplate(FIRST_TEST)))];
+  });
+  return { changes, manual };
+}
+
+function planFirstTest(read: (path: string) => string | null, content: string): Change[] {
+  if (read(FIRST_TEST) !== null) return [];
+  const test = { path: FIRST_TEST, content, adds: null };
+  const has = (name: string) =>
+    ['ts', 'mts', 'js', 'mjs'].some((end) => read(`${name}.config.${end}`) !== null);
+  if (has('vitest') || !has('vite')) return [test];
+  const own =
+    '// Tests run in Node, without the plugins that build the Worker.\nexport default {};\n';
+  return [test, { path: 'vitest.config.ts', content: own, adds: null }];
+}
+
+/** Keeps the file with the secrets for local development out of git. */
+function planIgnored(text: string | null, template: string): Change | null {
+  const path = '.gitignore';
+  if (text === null) return { path, content: template, adds: null };
+  if (/^(\*\*)?\/?(\.dev\.vars\*?|\.dev\.?\*|\*\.vars)\s*$/m.test(text)) return null;
+  return { path, content: `${text.trimEnd()}\n.dev.vars*\n`.trimStart(), adds: '.dev.vars' };
+}
+
+/** The name of a Worker: letters, digits and dashes. */
+function nameOf(directory: string): string {
+  const name = basename(directory)
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, '-');
+  return name.replace(/^-|-$/g, '') || 'my-worker';
+}
+
+/**
+ * Adds dependencies and scripts, and keeps everything that is there.
+ * @param only the development dependencies to add; null adds all, and the scripts
+ */
+function planManifest(
+  text: string | null,
+  template: string,
+  only: readonly string[] | null,
+  spec: string,
+): Change | null {
+  const before = text ?? template.replace('file:../..', spec);
+  const manifest = manifestIn(before);
+  const wanted = manifestIn(template);
+  const installed = { ...manifest.dependencies, ...manifest.devDependencies };
+  const missing = (
+    section: keyof Manifest,
+    entries: Readonly<Record<string, string>> = {},
+    known: Readonly<Record<string, string>> = {},
+  ) =>
+    Object.entries(entries).flatMap(([key, value]) =>
+      known[key] === undefined || known[key] === NO_TEST ? [[[section, key], value] as const] : [],
+    );
+  // A directory that only `npm install` has written to has no modules of another type.
+  const isBare = Object.keys(manifest).every((name) => name === 'private' || name in FRESH);
+  const added = [
+    ...(isBare && only === null ? [[['type'], 'module'] as const] : []),
+    ...(only === null ? missing('scripts', wanted.scripts, manifest.scripts) : []),
+    ...missing('dependencies', { edgetcd: spec }, installed),
+    ...missing('devDependencies', wanted.devDependencies, installed).filter(
+      ([[, name]]) => only === null || only.includes(name),
+    ),
+  ];
+  if (added.length === 0 && text !== null) return null;
+  const formattingOptions = { insertSpaces: !/^\t/m.test(before), tabSize: 2 };
+  const content = added.reduce(
+    (json, [path, value]) =>
+      applyEdits(json, modify(json, [...path], value, { formattingOptions })),
+    before,
+  );
+  const adds = added.map(([path]) => path.join('.')).join(', ');
+  return { path: 'package.json', content, adds: text === null ? null : adds };
+}
+
+/** @throws ManualEdit */
+function manifestIn(text: string): Manifest {
+  try {
+    return JSON.parse(text) as Manifest;
+  } catch {
+    throw new ManualEdit('package.json is not valid JSON: correct it, and run the command again');
+  }
+}

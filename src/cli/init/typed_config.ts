@@ -1,0 +1,38 @@
+import { TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { isPackageEntry, OWN_MAIN } from './main_module.ts';
+import { BINDING, DECLARATION, VARIABLES } from './wrangler_config.ts';
+
+/** The Worker's main module, as an import of the type `cf-worker` or as a path. */
+const ENTRYPOINT =
+  /from\s*['"]([^'"]+)['"]\s*with\s*\{\s*type:\s*['"]cf-worker|\bentrypoint"?:\s*['"]([^'"]+)/;
+const NAME = /\bworker"?:\s*(?:\w+\()?\{[^{}]*?\bname"?:\s*(['"][^'"]+['"])/;
+
+/**
+ * Reads `cloudflare.config.ts`. It is a program, so only its author can change it safely.
+ * @returns the main module, if the text names it, and the lines that the user must add
+ */
+export function readTypedConfiguration(text: string) {
+  const [, imported, named] = ENTRYPOINT.exec(text) ?? [];
+  const main = imported ?? named ?? null;
+  const name = NAME.exec(text)?.[1] ?? '<the name of this Worker>';
+  const { class_name: exported } = BINDING;
+  const lines = [
+    'exports: {',
+    `  ${exported}: { type: '${DECLARATION.type}', storage: '${DECLARATION.storage}' },`,
+    '},',
+    'env: {',
+    `  ${BINDING.name}: { type: 'durable-object', worker: ${name}, exportName: '${exported}' },`,
+    ...Object.entries(VARIABLES).map(
+      ([key, value]) => `  ${key}: { type: 'text', value: '${value}' },`,
+    ),
+    '},',
+  ];
+  const added = `add to the worker in ${TYPED_CONFIGURATION}:\n${lines.map((line) => `  ${line}`).join('\n')}`;
+  const manual = [
+    ...(text.includes(exported) ? [] : [added]),
+    ...(isPackageEntry(main)
+      ? [`replace ${main} in ${TYPED_CONFIGURATION} with ./${OWN_MAIN}`]
+      : []),
+  ];
+  return { change: null, main, manual };
+}

@@ -1,0 +1,248 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  applyEdits,
+  modify,
+  type ParseError,
+  parse as parseJson,
+  printParseErrorCode,
+} from 'jsonc-parser';
+import { parse as parseToml } from 'smol-toml';
+import { RPC_DATE, SIGNAL_DATE, SIGNAL_FLAG } from '../../shared/config/compatibility.ts';
+import { type Change, ManualEdit } from './change.ts';
+import { isBuilt, isPackageEntry, OWN_MAIN } from './main_module.ts';
+
+/** The part of a Worker's configuration that the members of the cluster need. */
+interface Configuration {
+  main?: string;
+  readonly pages_build_output_dir?: string;
+  durable_objects?: { bindings?: Binding[] };
+  migrations?: Migration[];
+  exports?: Record<string, { readonly type?: string }>;
+  vars?: Record<string, unknown>;
+  readonly observability?: {
+    readonly enabled?: boolean;
+    readonly logs?: { readonly enabled?: boolean; readonly invocation_logs?: boolean };
+  };
+  readonly compatibility_date?: string;
+  readonly compatibility_flags?: readonly string[];
+  readonly env?: Readonly<Record<string, Configuration>>;
+}
+
+interface Binding {
+  readonly name: string;
+  readonly class_name: string;
+}
+
+interface Migration {
+  readonly tag: string;
+  readonly new_sqlite_classes?: readonly string[];
+}
+
+export const BINDING: Binding = { name: 'MEMBER', class_name: 'EtcdMember' };
+const MIGRATION = { tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] };
+/** Instead of the migration: a Worker declares all its classes in one of the two ways. */
+export const DECLARATION = { type: 'durable-object', storage: 'sqlite' };
+export const VARIABLES: Readonly<Record<string, string>> = {
+  ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+};
+
+/** What the user adds to a configuration that this program cannot change. */
+function byHand(configuration: Configuration): string {
+  const json = JSON.stringify;
+  const made = declaresClasses(configuration)
+    ? `the export ${json({ EtcdMember: DECLARATION })}`
+    : `the migration ${json(MIGRATION)}`;
+  return `the binding ${json(BINDING)}, ${made} and the variables ${json(VARIABLES)}`;
+}
+
+function declaresClasses({ exports = {} }: Configuration): boolean {
+  return Object.values(exports).some(({ type }) => type === DECLARATION.type);
+}
+
+/** What a configuration lacks. */
+interface Missing {
+  /** The main module in a package, which the project must replace with its own. */
+  readonly packageEntry: string | null;
+  readonly binding: boolean;
+  readonly migration: boolean;
+  readonly declaration: boolean;
+  readonly variables: readonly [name: string, value: string][];
+}
+
+/**
+ * Adds the members to the configuration of an existing Worker.
+ * @returns the change, if one is needed, the path of the Worker's main module, and what only the
+ *   user can do
+ * @throws ManualEdit
+ */
+export function configureWorker(
+  path: string,
+  text: string,
+): { readonly change: Change | null; readonly main: string | null; readonly manual: string[] } {
+  const isToml = path.endsWith('.toml');
+  const read = (from: string): Configuration => readConfiguration(path, from);
+  const before = read(text);
+  const main = before.main ?? null;
+  if (before.pages_build_output_dir !== undefined || (main !== null && isBuilt(main))) {
+    throw new ManualEdit(
+      'a build writes this Worker, so it cannot export the members: run edgetcd as a Worker of its ' +
+        'own, as "Frameworks" in node_modules/edgetcd/docs/guide/embedding.md describes',
+    );
+  }
+  const manual = manualSteps(path, before);
+  const missing = missingIn(path, before);
+  const adds = [
+    ...(missing.packageEntry ? [`the main module ${OWN_MAIN}`] : []),
+    ...(missing.binding ? ['the binding MEMBER'] : []),
+    ...(missing.migration ? [`the migration ${MIGRATION.tag}`] : []),
+    ...(missing.declaration ? ['the export EtcdMember'] : []),
+    ...missing.variables.map(([name]) => `the variable ${name}`),
+  ].join(', ');
+  if (adds === '') return { change: null, main, manual };
+  const { packageEntry } = missing;
+  const start = packageEntry === null ? text : text.replace(packageEntry, OWN_MAIN);
+  const content = isToml ? extendToml(start, missing) : extendJson(start, before, missing);
+  if (!isDeepStrictEqual(plain(safely(read, content)), plain(extended(before, missing)))) {
+    throw new ManualEdit(
+      `${path} has another form than usual: add ${byHand(before)}, and export EtcdMember from the Worker`,
+    );
+  }
+  return { change: { path, content, adds, tips: tipsFor(before) }, main, manual };
+}
+
+function tipsFor({ observability, compatibility_flags: flags = [] }: Configuration): string[] {
+  const { enabled = observability?.enabled, invocation_logs } = observability?.logs ?? {};
+  const logs =
+    'set observability.logs.invocation_logs to false, or the platform logs and bills each message ' +
+    'between the members';
+  const signal =
+    'add request_signal_passthrough to compatibility_flags, so that a member learns at once that ' +
+    'the client of a stream has hung up';
+  return [
+    ...(enabled && invocation_logs !== false ? [logs] : []),
+    ...(flags.includes('request_signal_passthrough') ? [] : [signal]),
+  ];
+}
+
+/** The path of the Worker's main module, as the configuration has it. @throws ManualEdit */
+export function mainModule(path: string, text: string): string | null {
+  return readConfiguration(path, text).main ?? null;
+}
+
+/** @throws ManualEdit */
+function readConfiguration(path: string, text: string): Configuration {
+  try {
+    return path.endsWith('.toml') ? (parseToml(text) as Configuration) : readJson(text);
+  } catch (error) {
+    throw new ManualEdit(`${path} cannot be read (${String(error)})`);
+  }
+}
+
+function manualSteps(path: string, configuration: Configuration): string[] {
+  const { compatibility_date: date, compatibility_flags: flags = [], env = {} } = configuration;
+  const steps = Object.entries(env).flatMap(([name, { durable_objects }]) =>
+    durable_objects?.bindings?.some((binding) => binding.name === BINDING.name)
+      ? []
+      : [`add to env.${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
+  );
+  if (date === undefined || date >= SIGNAL_DATE) return steps;
+  const raise = `raise compatibility_date in ${path} to ${SIGNAL_DATE} or later`;
+  if (date < RPC_DATE) steps.push(raise);
+  else if (!flags.includes(SIGNAL_FLAG)) steps.push(`${raise}, or add the flag ${SIGNAL_FLAG}`);
+  return steps;
+}
+
+/** @throws SyntaxError */
+function readJson(text: string): Configuration {
+  const errors: ParseError[] = [];
+  const value = parseJson(text, errors, { allowTrailingComma: true }) as Configuration;
+  const [first] = errors;
+  if (first === undefined) return value;
+  throw new SyntaxError(`${printParseErrorCode(first.error)} at offset ${first.offset}`);
+}
+
+function missingIn(path: string, configuration: Configuration): Missing {
+  const { main = null, durable_objects, migrations, exports, vars } = configuration;
+  const bound = durable_objects?.bindings?.find(({ name }) => name === BINDING.name);
+  if (bound !== undefined && bound.class_name !== BINDING.class_name) {
+    throw new ManualEdit(
+      `${path} binds MEMBER to the class ${bound.class_name}: rename that binding, because the ` +
+        'members of the cluster need the name',
+    );
+  }
+  const isMigrated = migrations?.some((each) => each.new_sqlite_classes?.includes('EtcdMember'));
+  return {
+    packageEntry: isPackageEntry(main) ? main : null,
+    binding: bound === undefined,
+    migration: !declaresClasses(configuration) && isMigrated !== true,
+    declaration: declaresClasses(configuration) && exports?.['EtcdMember'] === undefined,
+    variables: Object.entries(VARIABLES).filter(([name]) => vars?.[name] === undefined),
+  };
+}
+
+/** The configuration as it should be read after the change. */
+function extended(before: Configuration, missing: Missing) {
+  const { packageEntry, binding, migration, declaration, variables } = missing;
+  const after = structuredClone(before);
+  if (packageEntry !== null) after.main = OWN_MAIN;
+  if (binding) {
+    after.durable_objects ??= {};
+    after.durable_objects.bindings = [...(after.durable_objects.bindings ?? []), BINDING];
+  }
+  if (migration) after.migrations = [...(after.migrations ?? []), MIGRATION];
+  if (declaration) after.exports = { ...after.exports, EtcdMember: DECLARATION };
+  if (variables.length > 0) after.vars = { ...after.vars, ...Object.fromEntries(variables) };
+  return after;
+}
+
+/** Adds tables at the end. TOML allows that unless the file has the same tables in another form. */
+function extendToml(text: string, { binding, migration, declaration, variables }: Missing): string {
+  const linesOf = (entries: object): string =>
+    Object.entries(entries)
+      .map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)
+      .join('');
+  const added = linesOf(Object.fromEntries(variables));
+  const heading = /^\[vars\][^\n]*\n/m;
+  const hasVars = heading.test(text);
+  const start = hasVars ? text.replace(heading, (found) => found + added) : text;
+  return [
+    `${start.trimEnd()}\n`,
+    ...(binding ? [`[[durable_objects.bindings]]\n${linesOf(BINDING)}`] : []),
+    ...(migration ? [`[[migrations]]\n${linesOf(MIGRATION)}`] : []),
+    ...(declaration ? [`[exports.EtcdMember]\n${linesOf(DECLARATION)}`] : []),
+    ...(hasVars || added === '' ? [] : [`[vars]\n${added}`]),
+  ].join('\n');
+}
+
+function extendJson(text: string, before: Configuration, missing: Missing): string {
+  const bindings = before.durable_objects?.bindings;
+  const append = (path: string[], list: readonly unknown[] | undefined, item: object): Edit =>
+    list === undefined ? [path, [item]] : [[...path, list.length], item];
+  const edits: Edit[] = [
+    ...(missing.binding ? [append(['durable_objects', 'bindings'], bindings, BINDING)] : []),
+    ...(missing.migration ? [append(['migrations'], before.migrations, MIGRATION)] : []),
+    ...(missing.declaration ? [[['exports', 'EtcdMember'], DECLARATION] as Edit] : []),
+    ...missing.variables.map(([name, value]): Edit => [['vars', name], value]),
+  ];
+  const formattingOptions = { insertSpaces: !/^\t/m.test(text), tabSize: 2 };
+  return edits.reduce((json, [path, value]) => {
+    const isArrayInsertion = typeof path.at(-1) === 'number';
+    return applyEdits(json, modify(json, path, value, { formattingOptions, isArrayInsertion }));
+  }, text);
+}
+
+/** A value for a place in the JSON text. A number at the end of the path inserts it into a list. */
+type Edit = [path: (string | number)[], value: unknown];
+
+/** Without the prototypes and order that differ between parsers. */
+function plain(value: unknown): unknown {
+  return value === null ? null : JSON.parse(JSON.stringify(value));
+}
+
+function safely(read: (text: string) => Configuration, text: string): Configuration | null {
+  try {
+    return read(text);
+  } catch {
+    return null;
+  }
+}

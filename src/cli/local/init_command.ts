@@ -1,0 +1,73 @@
+import { once } from 'node:events';
+import { relative, resolve } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import { Console } from '../../node/common/console.ts';
+import { StartError } from '../../node/common/start_error.ts';
+import { version } from '../../node/common/version.ts';
+import { packageDirectory, templateDirectory } from '../../node/tools.ts';
+import { type Command, CommandLine } from '../../shared/lib/command.ts';
+import type { Commands, LocalCommand } from '../command.ts';
+import { writeChange } from '../init/change.ts';
+import { nextSteps } from '../init/next_steps.ts';
+import { packageSpec } from '../init/package_spec.ts';
+import { type Plan, planProject } from '../init/plan.ts';
+
+const COMMAND: Command = {
+  name: 'npx edgetcd init',
+  about: 'Adds edgetcd to a project, or creates one: a Worker, its configuration and a test.',
+  usage: '[directory] [flags]',
+  flags: [
+    [
+      'Flags',
+      [
+        { flag: 'yes', meaning: 'Change existing files without asking' },
+        { flag: 'dry-run', meaning: 'Only show what would change' },
+      ],
+    ],
+  ],
+  notes: ['It never replaces a file. It shows each change, and asks before it changes a file.'],
+  examples: ['npx edgetcd init', 'npx edgetcd init my-worker'],
+};
+
+export const commands: Commands<LocalCommand> = { init: { ...COMMAND, run } };
+
+const console = new Console('info');
+
+async function run(argv: readonly string[]): Promise<void> {
+  const line = new CommandLine(COMMAND, argv);
+  line.check(1);
+  const directory = resolve(line.args[0] ?? '.');
+  const spec = packageSpec(packageDirectory, version, directory);
+  const plan = planProject(directory, templateDirectory, spec);
+  show(plan);
+  if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return;
+  for (const change of plan.changes) writeChange(directory, change);
+  const place = relative(process.cwd(), directory);
+  const steps = nextSteps(directory, process.env['npm_config_user_agent']);
+  console.line(`\nNext: ${[...(place === '' ? [] : [`cd ${place}`]), ...steps].join(', ')}`);
+}
+
+function show({ changes, manual }: Plan): void {
+  if (changes.length + manual.length === 0) console.line('The project has everything it needs.');
+  for (const { path, adds } of changes) {
+    console.line(adds === null ? `create  ${path}` : `change  ${path}: add ${adds}`);
+  }
+  for (const tip of changes.flatMap(({ tips = [] }) => tips)) console.line(`tip     ${tip}`);
+  for (const step of manual) console.warning(`by hand ${step}`);
+}
+
+/** Asks before existing files change. @throws StartError without a terminal to ask at */
+async function isAgreed({ changes }: Plan, isForced: boolean): Promise<boolean> {
+  if (changes.length === 0) return false;
+  if (isForced || changes.every(({ adds }) => adds === null)) return true;
+  if (!process.stdin.isTTY) {
+    throw new StartError('there is no terminal to ask at: --yes changes the existing files');
+  }
+  const terminal = createInterface({ input: process.stdin, output: process.stdout });
+  // Ctrl-C and Ctrl-D close the terminal, after which older versions of Node never answer.
+  const closed = once(terminal, 'close').then(() => '');
+  const question = terminal.question('Change the existing files? [y/N] ').catch(() => '');
+  const answer = await Promise.race([question, closed]);
+  terminal.close();
+  return /^y(es)?$/i.test(answer.trim());
+}

@@ -1,0 +1,53 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { StartError } from '../../node/common/start_error.ts';
+import { isInProject, TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { runProgram } from '../../node/run_program.mjs';
+import { rootDirectory, toolDirectory } from '../../node/tools.ts';
+import type { Flag } from '../../shared/lib/flags.ts';
+
+/** The flags of wrangler that its commands `dev` and `deploy` share. */
+export const WRANGLER_FLAGS: readonly Flag[] = [
+  {
+    flag: 'config',
+    value: '<file>',
+    meaning: 'The configuration of the Worker',
+    fallback: 'that of the project, or else edgetcd alone',
+  },
+  { flag: 'env', value: '<name>', meaning: 'The environment in the configuration' },
+  { flag: 'var', value: '<name:value>', meaning: 'Set a variable of the Worker; repeatable' },
+];
+
+export const WRANGLER_NOTES = ["All other flags are wrangler's own."];
+
+/**
+ * Runs a command of wrangler on the Worker of this project, or outside of one on edgetcd alone.
+ * @returns the exit code
+ */
+export async function runWrangler(
+  name: 'dev' | 'deploy',
+  args: readonly string[],
+): Promise<number> {
+  const directory = await toolDirectory('wrangler');
+  const program = join(directory, 'node_modules', 'wrangler', 'bin', 'wrangler.js');
+  return runProgram(process.execPath, [program, name, ...placeOf(name, args), ...args], {
+    env: { WRANGLER_SEND_METRICS: 'false', ...process.env },
+  });
+}
+
+/** The configuration of edgetcd alone. */
+export const ownConfiguration = join(rootDirectory, 'wrangler.toml');
+
+function placeOf(name: 'dev' | 'deploy', args: readonly string[]): string[] {
+  const has = (flag: RegExp): boolean => args.some((arg) => flag.test(arg));
+  if (isInProject(process.cwd()) || has(/^(--config|-c)(=|$)/)) return [];
+  if (existsSync(TYPED_CONFIGURATION)) {
+    throw new StartError(
+      `${TYPED_CONFIGURATION} configures this Worker: use \`cf ${name}\`, or the project's own script`,
+    );
+  }
+  const configuration = ['--config', ownConfiguration];
+  // By default wrangler keeps the data beside the configuration, which an update replaces.
+  const isKept = name === 'deploy' || has(/^--persist-to(=|$)/);
+  return isKept ? configuration : [...configuration, '--persist-to', join('.wrangler', 'state')];
+}

@@ -1,0 +1,269 @@
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Console } from '../../node/common/console.ts';
+import { messageOf, StartError } from '../../node/common/start_error.ts';
+import type { RestoredMember, RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import type { DeploymentClient } from './deployment_client.ts';
+import { snapshotBytes } from './snapshot_bytes.ts';
+import type { SnapshotSource } from './snapshot_source.ts';
+
+/** How often to ask a member that restarts, and how long. */
+const RETRY_MS = 250;
+const PATIENCE_MS = 60_000;
+/** How often a member may lose what it has received, by a restart. */
+const TRANSFERS_MAX = 5;
+/** A cluster with one of these alarms still serves. */
+const ALARMS = ['NOSPACE', 'CORRUPT'];
+
+const UNFINISHED =
+  'The restore is not complete, and the cluster serves no client: run the command again';
+
+/** A snapshot on this machine, or the name of a backup that the members can read themselves. */
+export type RestoreSource = Pick<SnapshotSource, 'chunks'> | { readonly backup: string };
+
+/** The requests that a restore needs. */
+export type RestoreClient = Pick<DeploymentClient, 'members' | 'status' | 'step' | 'illness'>;
+
+/** One run of the command. */
+interface Restore {
+  readonly client: RestoreClient;
+  readonly id: string;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Replaces the data of a running cluster: see member/server/in_place_restore.ts. Until all members
+ * have the whole backup and have tried it, a failure leaves the cluster with its data.
+ * @param signal cancels the restore. Once the members install the backup, it only ends the wait
+ * for their health
+ * @throws StartError
+ */
+export async function restoreDeployment(
+  client: RestoreClient,
+  source: RestoreSource,
+  bumpRevision: number,
+  console: Console,
+  signal?: AbortSignal,
+): Promise<void> {
+  const statuses = await client.members();
+  const unavailable = statuses.find(({ problem }) => problem !== null);
+  if (unavailable) throw new StartError(unavailable.problem ?? '');
+  const names = statuses.map(({ name }) => name);
+  const members = statuses[0]?.members ?? [];
+  const restore = { client, id: newRestoreId(), signal };
+  const earlier = statuses.flatMap(({ stoppedBy }) => stoppedBy);
+  let mayBeInstalled = earlier.length > 0;
+  try {
+    await stop(restore, names, members);
+    console.line(`${names.join(', ')} have stopped, and keep their data until all have the backup`);
+    await transfer(restore, names, source);
+    signal?.throwIfAborted();
+    console.line(`${names.join(', ')} have the backup`);
+    const seenRevision = Math.max(...statuses.map(({ revision }) => revision));
+    mayBeInstalled = true;
+    await install(restore, names, { bumpRevision, seenRevision });
+  } catch (error) {
+    const outcome = await undo(client, names, [restore.id, ...earlier], mayBeInstalled, signal);
+    throw new StartError(`${messageOf(error)}. ${outcome ?? UNFINISHED}`);
+  }
+  const illness = await untilServing(client, names, signal);
+  if (illness !== null) throw new StartError(`the data is restored, but ${illness}`);
+  const alarm = await client.illness(names);
+  if (alarm !== null) console.line(`the backup has an alarm, which stays: ${alarm}`);
+}
+
+/** The cluster that stopped members found with a snapshot. */
+export interface RestorePlan {
+  /** The ids of the cluster derive from it. */
+  readonly id: string;
+  readonly members: readonly RestoredMember[];
+  readonly bumpRevision: number;
+  /** The id of the old cluster, whose members stop when they reach these. */
+  readonly replaces?: string | undefined;
+}
+
+export function newRestoreId(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/**
+ * Takes the same steps at members that are started only for them (stopped_members.ts). After a
+ * failure they keep their data. @throws StartError
+ */
+export async function restoreStopped(
+  client: DeploymentClient,
+  names: readonly string[],
+  source: SnapshotSource,
+  plan: RestorePlan,
+): Promise<void> {
+  const { found, problems } = await client.survivors();
+  if (found.length < names.length) throw new StartError(problems.join('; '));
+  const restore = { client, id: plan.id, signal: undefined };
+  try {
+    await stop(restore, names, plan.members);
+    await transfer(restore, names, source);
+    await install(restore, names, { ...plan, seenRevision: 0 });
+  } catch (error) {
+    await Promise.allSettled(names.map((name) => resume(client, name, [plan.id])));
+    throw error;
+  }
+}
+
+async function stop(
+  { client, id, signal }: Restore,
+  names: readonly string[],
+  members: readonly RestoredMember[],
+): Promise<void> {
+  for (const name of names) {
+    signal?.throwIfAborted();
+    const step = () => client.step(name, { step: 'stop', id }, JSON.stringify(members));
+    await until(step, ({ stoppedBy }) => stoppedBy[0] === id);
+  }
+}
+
+async function install(
+  { client, id }: Restore,
+  names: readonly string[],
+  how: Pick<RestorePlan, 'bumpRevision' | 'replaces'> & { readonly seenRevision: number },
+): Promise<void> {
+  const query = {
+    step: 'install',
+    id,
+    'bump-revision': `${how.bumpRevision}`,
+    'seen-revision': `${how.seenRevision}`,
+    ...(how.replaces && { replaces: how.replaces }),
+  };
+  for (const name of names) {
+    // A member that another command has just cancelled ignores the step until it has restarted.
+    const step = () => client.step(name, query);
+    await until(step, ({ restoredBy }) => restoredBy === id);
+  }
+}
+
+/** Ends an interrupted restore. @throws StartError if a member has installed it already */
+export async function cancelRestore(client: RestoreClient): Promise<string> {
+  const statuses = await client.members();
+  const ids = statuses.flatMap(({ stoppedBy }) => stoppedBy);
+  if (ids.length === 0) throw new StartError('no member is stopped for a restore');
+  const names = statuses.map(({ name }) => name);
+  const outcome = await undo(client, names, ids, true);
+  if (outcome === null) throw new StartError(UNFINISHED);
+  return outcome;
+}
+
+/**
+ * Cancels these restores, unless a member has installed one: the others must not continue with the
+ * old data then.
+ * @param mayBeInstalled whether a member that does not respond may have done so
+ * @returns what that means for the cluster; null if it stays stopped
+ */
+async function undo(
+  client: RestoreClient,
+  names: readonly string[],
+  ids: readonly string[],
+  mayBeInstalled: boolean,
+  signal?: AbortSignal,
+): Promise<string | null> {
+  const isInstalled = ({ restoredBy }: RestoreStatus) => ids.includes(restoredBy ?? '');
+  const ask = (name: string) => client.status(name).catch(() => null);
+  const statuses = mayBeInstalled ? await Promise.all(names.map(ask)) : [];
+  if (statuses.some((status) => status?.problem !== null || isInstalled(status))) return null;
+  const silent: string[] = [];
+  // In the order of the installation, whose first step may still be on its way.
+  for (const name of names) {
+    const status = await resume(client, name, ids).catch(() => null);
+    if (status === null ? mayBeInstalled : isInstalled(status)) return null;
+    if (status === null) silent.push(name);
+  }
+  if (silent.length > 0) {
+    const way = `when ${silent.join(', ')} responds again, run the command with --cancel`;
+    return `The other members continue with the data that they had; ${way}`;
+  }
+  // After Ctrl-C the operator does not want to wait for an election.
+  const illness = signal?.aborted ? null : await untilServing(client, names, signal);
+  return `The members continue with the data that they had${illness ? `, but ${illness}` : ''}`;
+}
+
+/** Lets a member continue that one of these restores has stopped. */
+async function resume(client: RestoreClient, name: string, ids: readonly string[]) {
+  let [id = ''] = ids;
+  const cancel = async () => {
+    const status = await client.step(name, { step: 'cancel', id });
+    [id = ''] = status.stoppedBy;
+    return status;
+  };
+  return until(cancel, () => !ids.includes(id));
+}
+
+/** Repeats a step after which the member restarts, until its status shows the effect. */
+async function until(
+  step: () => Promise<RestoreStatus>,
+  isDone: (status: RestoreStatus) => boolean,
+): Promise<RestoreStatus> {
+  for (const end = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
+    const status = await step();
+    if (isDone(status)) return status;
+    if (Date.now() > end) throw new StartError(`${status.name} does not restart`);
+  }
+}
+
+/** Waits for the members to serve clients. @returns null, or why they do not */
+async function untilServing(client: RestoreClient, names: readonly string[], signal?: AbortSignal) {
+  for (const end = Date.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
+    const illness = await client.illness(names, ALARMS, signal);
+    if (illness === null) return null;
+    if (signal?.aborted) return `${messageOf(signal.reason)} before the members were healthy`;
+    if (Date.now() > end) return illness;
+  }
+}
+
+async function transfer(restore: Restore, names: readonly string[], source: RestoreSource) {
+  let missing = names;
+  for (let i = 0; i < TRANSFERS_MAX && missing.length > 0; i++) {
+    const complete =
+      'backup' in source
+        ? await Promise.all(missing.map((name) => copy(restore, name, source.backup)))
+        : await send(restore, missing, source);
+    missing = missing.filter((name) => !complete.includes(name));
+  }
+  if (missing.length === 0) return;
+  throw new StartError(`${missing[0]} restarts again and again while it receives the backup`);
+}
+
+/**
+ * The member reads the backup from the bucket.
+ * @returns its name; null if it has restarted and lost a part
+ */
+async function copy({ client, id, signal }: Restore, name: string, backup: string) {
+  for (let before = -1; ; ) {
+    signal?.throwIfAborted();
+    const { receivedBytes, isComplete } = await client.step(name, { step: 'copy', id, backup });
+    if (isComplete) return name;
+    if (receivedBytes <= before) return null;
+    before = receivedBytes;
+  }
+}
+
+/**
+ * Sends each piece of the snapshot to one member after the other, so that none waits for long.
+ * @returns the members that have all of it. The others have restarted and lost a part.
+ */
+async function send(
+  { client, id, signal }: Restore,
+  names: readonly string[],
+  source: Pick<SnapshotSource, 'chunks'>,
+): Promise<readonly (string | null)[]> {
+  const receivers = new Set(names);
+  let at = 0;
+  for (const { bytes, isLast } of snapshotBytes(source)) {
+    const query = { step: 'write', id, at: String(at), ...(isLast && { last: 'true' }) };
+    at += bytes.length;
+    for (const name of receivers) {
+      signal?.throwIfAborted();
+      const { receivedBytes, isComplete } = await client.step(name, query, bytes);
+      if (!isComplete && (isLast || receivedBytes !== at)) receivers.delete(name);
+    }
+    if (receivers.size === 0) break;
+  }
+  return [...receivers];
+}

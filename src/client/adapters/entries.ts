@@ -1,0 +1,190 @@
+import {
+  type Attributes,
+  areCurrent,
+  attributeKeyIn,
+  NOT_TEXT,
+} from '../../shared/api/attributes.ts';
+import { Code } from '../../shared/api/errors/client_errors.ts';
+import { compareBytes, concatBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
+import type {
+  EtcdError,
+  KeyValue,
+  Namespace,
+  Operation,
+  OperationResult,
+  PutBuilder,
+  ReadOptions,
+} from '../index.ts';
+
+/** What a write sets. The server counts `ttlMs` by its own clock. */
+export interface NewAttributes extends Attributes {
+  readonly ttlMs?: number | undefined;
+}
+
+export interface Entry extends Attributes {
+  readonly kv: KeyValue;
+}
+
+export interface EntryPage {
+  /** Without their values. */
+  readonly entries: readonly Entry[];
+  /** The next page begins after this key; null if there is none. */
+  readonly last: Uint8Array | null;
+}
+
+const ZERO = Uint8Array.of(0);
+
+/**
+ * Values with attributes. A value is stored as it is, so that every client of etcd can read it, and
+ * has the expiration as its deadline. Metadata is JSON at the same key with the byte 0xff in front,
+ * written in the same revision. It does not count once another client has replaced the value.
+ *
+ * On a server without deadlines, that JSON also has the expiration, and a lease deletes both keys.
+ * The lease may be late, so reads check the time as well.
+ */
+export class Entries {
+  readonly #etcd: Namespace;
+
+  constructor(etcd: Namespace) {
+    if (typeof etcd?.txn !== 'function') {
+      throw new TypeError("the adapter takes a client or a namespace: etcd.namespace('cache/')");
+    }
+    this.#etcd = etcd;
+  }
+
+  /** Reads up to 126 entries at one revision. @throws EtcdError */
+  async read(names: readonly string[], options: ReadOptions = {}): Promise<(Entry | null)[]> {
+    const etcd = this.#etcd;
+    const keys = names.map(utf8);
+    // Each nested transaction has a limit of operations for itself.
+    const parts = [keys, keys.map(attributeKey)].map((part) =>
+      etcd.txn().then(...part.map((key) => etcd.get(key).withDeadlines())),
+    );
+    const { results } = await etcd
+      .txn()
+      .then(...parts)
+      .options(options)
+      .commit();
+    const [values = [], attributes = []] = results.map((part) =>
+      part.type === 'txn' ? part.results.map((result) => kvsOf(result)[0]) : [],
+    );
+    // A cached response may be from before the deadline.
+    const isOver = ({ expiresAt = Infinity }: KeyValue) =>
+      options.maxStalenessMs !== undefined && expiresAt <= Date.now();
+    return values.map((kv, i) => (kv && !isOver(kv) ? entryOf(kv, attributes[i]) : null));
+  }
+
+  /** A page may have fewer entries than the limit although more follow. @throws EtcdError */
+  async list(prefix: string, after: Uint8Array | null, limit: number): Promise<EntryPage> {
+    const first = prefix === '' ? ZERO : utf8(prefix);
+    const start = after && compareBytes(after, first) >= 0 ? concatBytes([after, ZERO]) : first;
+    const end = concatBytes([utf8(prefix), NOT_TEXT]);
+    const page = (start: Uint8Array, end: Uint8Array) =>
+      this.#etcd.getAll().inRange({ start, end }).limit(limit);
+    const [values, attributes] = await this.#commit(
+      withoutValues(page(start, end).withDeadlines()),
+      page(attributeKey(start), attributeKey(end)),
+    );
+    // Attributes whose value another client has deleted may have filled their page.
+    const ends = [cutAfter(values), cutAfter(attributes)?.subarray(NOT_TEXT.length)];
+    const [last = null] = ends.filter((key) => key !== undefined).sort(compareBytes);
+    const byKey = new Map(kvsOf(attributes).map((kv) => [mapKey(kv.keyBytes), kv]));
+    const entries = kvsOf(values)
+      .filter(({ keyBytes }) => last === null || compareBytes(keyBytes, last) <= 0)
+      .flatMap((kv) => entryOf(kv, byKey.get(mapKey(attributeKey(kv.keyBytes)))) ?? []);
+    return { entries, last };
+  }
+
+  /** @throws EtcdError */
+  async write(name: string, value: string | Uint8Array, attributes: NewAttributes): Promise<void> {
+    const etcd = this.#etcd;
+    const key = attributeKey(utf8(name));
+    const { ttlMs, metadata } = attributes;
+    const expiresMs = ttlMs === undefined ? attributes.expiresMs : Date.now() + ttlMs;
+    const expiring = (put: PutBuilder) => {
+      if (ttlMs !== undefined) return put.ttl(ttlMs / 1000);
+      return expiresMs === undefined ? put : put.expiresAt(expiresMs);
+    };
+    const first =
+      metadata === undefined ? etcd.delete().key(key) : expiring(etcd.put(key).json({ metadata }));
+    const written = this.#commit(first.getPrevious(), expiring(etcd.put(name).value(value)));
+    const results = await written.catch((error: EtcdError) => {
+      const isUnsupported = error.code === Code.unimplemented && error.outcome === 'none';
+      if (!isUnsupported || expiresMs === undefined) throw error;
+      const stored = etcd.put(key).json({ expiresMs, metadata }).getPrevious();
+      return this.#commitUntil(expiresMs, [stored, etcd.put(name).value(value)]);
+    });
+    await this.#endLease(results);
+  }
+
+  /** @returns whether the key existed @throws EtcdError */
+  async delete(name: string): Promise<boolean> {
+    const deletion = (key: Uint8Array) => this.#etcd.delete().key(key);
+    const key = utf8(name);
+    const results = await this.#commit(deletion(attributeKey(key)).getPrevious(), deletion(key));
+    await this.#endLease(results);
+    return results[1]?.type === 'delete' && results[1].deleted > 0;
+  }
+
+  /** Deletes all entries with the prefix. @throws EtcdError */
+  async clear(prefix: string): Promise<void> {
+    const keys = [utf8(prefix), attributeKey(utf8(prefix))];
+    await this.#commit(...keys.map((key) => this.#etcd.delete().prefix(key)));
+  }
+
+  async #commit(...operations: Operation[]): Promise<readonly OperationResult[]> {
+    const txn = this.#etcd.txn().then(...operations);
+    return (await txn.options({ leaseFallback: false }).commit()).results;
+  }
+
+  async #commitUntil(expiresMs: number, puts: readonly PutBuilder[]) {
+    const ttlSeconds = Math.max(1, Math.ceil((expiresMs - Date.now()) / 1000));
+    const lease = this.#etcd.lease(ttlSeconds, { keepalive: false });
+    const id = await lease.grant();
+    try {
+      return await this.#commit(...puts.map((put) => put.lease(id)));
+    } catch (error) {
+      // After an unknown outcome the keys may exist, and the lease must delete them later.
+      if ((error as EtcdError).outcome === 'none') await lease.revoke().catch(() => {});
+      throw error;
+    }
+  }
+
+  /**
+   * Revokes the lease of the attributes that the first operation has replaced. Otherwise a key that
+   * is written often, with a long life, would use up the leases of the cluster.
+   */
+  async #endLease([result]: readonly OperationResult[]): Promise<void> {
+    const [previous] = result && 'previous' in result ? [result.previous].flat() : [];
+    // A deadline has ended with its key.
+    if (!previous?.lease || !previous.string().startsWith('{"expiresMs"')) return;
+    const lease = this.#etcd.leaseById(previous.lease);
+    // The write is done, and the lease expires anyway.
+    await lease.revoke().catch(() => {});
+  }
+}
+
+function attributeKey(key: Uint8Array): Uint8Array {
+  return attributeKeyIn(key, 0);
+}
+
+/** Null if the entry has expired. */
+function entryOf(kv: KeyValue, stored: KeyValue | undefined): Entry | null {
+  const attributes = stored && areCurrent(stored, kv) ? stored.json<Attributes>() : {};
+  return (attributes.expiresMs ?? Infinity) <= Date.now()
+    ? null
+    : { expiresMs: kv.expiresAt, ...attributes, kv };
+}
+
+function withoutValues(range: Operation): Operation {
+  return { op: () => ({ requestRange: { ...range.op().requestRange, keysOnly: true } }) };
+}
+
+function kvsOf(result: OperationResult | undefined): readonly KeyValue[] {
+  return result?.type === 'range' ? result.kvs : [];
+}
+
+/** The last key of a range that its limit has cut off. */
+function cutAfter(result: OperationResult | undefined): Uint8Array | undefined {
+  return result?.type === 'range' && result.more ? result.kvs.at(-1)?.keyBytes : undefined;
+}

@@ -1,0 +1,471 @@
+import { Code } from '../../shared/api/errors/client_errors.ts';
+import { mayRepeat } from '../../shared/api/errors/outcome.ts';
+import type { Freshness } from '../../shared/api/freshness.ts';
+import type { ResponseHeader, StreamMethods, UnaryMethods } from '../../shared/api/gen/messages.ts';
+import { takesIdempotencyKey } from '../../shared/api/idempotency.ts';
+import { isRead } from '../../shared/api/read_methods.ts';
+import { must } from '../../shared/lib/assert.ts';
+import type { Clock } from '../clock.ts';
+import { Dependents } from '../dependents.ts';
+import {
+  afterUnknownOutcome,
+  clientClosed,
+  connectionLost,
+  EtcdError,
+  isPassing,
+  isTokenInvalid,
+} from '../error.ts';
+import { Floor } from '../floor.ts';
+import { randomLeaseId } from '../lease_id.ts';
+import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
+import type { CallOptions, FreshnessOptions, WriteOptions } from '../options.ts';
+import { type Try, WriteOnce } from '../write_once.ts';
+import type {
+  CallContext,
+  Channel,
+  Encoded,
+  Init,
+  Reply,
+  StreamPath,
+  UnaryPath,
+} from './channel.ts';
+import { type Endpoint, Endpoints } from './endpoints.ts';
+import type { LogIn, Tokens } from './tokens.ts';
+
+/** The shortest and the longest pause between two attempts. An election takes a second or two. */
+const PAUSE_MS_MIN = 25;
+const PAUSE_MS_MAX = 1_000;
+
+/** Timeout of a repeatable attempt while there are other endpoints. */
+const TRY_MS_MAX = 3_000;
+
+/** Timeout of a repeatable attempt at the only endpoint, when the caller sets no limit. */
+const LONE_TRY_MS_MAX = 10_000;
+
+/**
+ * How many new tokens a call may request: a member that is behind does not know a new token yet.
+ */
+const LOGINS_MAX = 4;
+
+/** The options of a call, with what the client knows about its method. */
+export interface UnaryOptions extends WriteOptions, Partial<Limits> {
+  /** The client may repeat the call although its outcome is unknown. */
+  readonly idempotent?: boolean;
+  readonly freshness?: Freshness;
+}
+
+export interface Settings {
+  readonly timeoutMs: number;
+  readonly requireLeader: boolean;
+  /** Whether writes get idempotency keys. */
+  readonly idempotency?: boolean;
+  /** The clock of the leases. */
+  readonly clock: Clock;
+  readonly floor?: Floor;
+  readonly defaults?: FreshnessOptions;
+  readonly isInWorker?: boolean;
+  /** Of a named cluster: its path, and the calls to its deployment by HTTP. */
+  readonly named?: { readonly path: string; readonly deployment: () => Calls };
+}
+
+/**
+ * Makes all calls of a client. A call goes to the preferred endpoint, and is repeated where that is
+ * safe. A write whose outcome is unknown is repeated only if it is idempotent or has an
+ * idempotency key. A call that the server rejected before it changed anything can always be
+ * repeated.
+ */
+export class Calls {
+  /** The clock of the leases. */
+  readonly clock: Clock;
+  readonly floor: Floor;
+  /** For the reads of the caller. Those inside a lock, a watch or an update are linearizable. */
+  readonly defaults: FreshnessOptions;
+  readonly isInWorker: boolean;
+  readonly #channels: readonly Channel[];
+  readonly #endpoints: Endpoints;
+  readonly #tokens: Tokens;
+  readonly #timeoutMs: number;
+  readonly #requireLeader: boolean;
+  readonly #named: Settings['named'];
+  readonly #dependents = new Dependents();
+  readonly #closed = new AbortController();
+  /** The last error. */
+  #lastError: EtcdError | null = null;
+  #clusterId = 0n;
+  #seenRevision = 0;
+  /** The random start of this client's idempotency keys: empty before the first, null if off. */
+  #keyPrefix: string | null;
+  #keyCount = 0;
+
+  constructor(channels: readonly Channel[], tokens: Tokens, settings: Settings) {
+    this.clock = settings.clock;
+    this.floor = settings.floor ?? new Floor();
+    this.defaults = settings.defaults ?? {};
+    this.isInWorker = settings.isInWorker ?? false;
+    this.#channels = channels;
+    this.#endpoints = new Endpoints(channels);
+    this.#tokens = tokens;
+    this.#timeoutMs = settings.timeoutMs;
+    this.#requireLeader = settings.requireLeader;
+    this.#named = settings.named;
+    this.#keyPrefix = settings.idempotency === false ? null : '';
+  }
+
+  /** The id of the cluster that responded last, or 0. */
+  get clusterId(): bigint {
+    return this.#clusterId;
+  }
+
+  /** The highest revision in any response of that cluster. */
+  get seenRevision(): number {
+    return this.#seenRevision;
+  }
+
+  /** Fires when the client is closed. */
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  close(): void {
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort(clientClosed());
+    for (const channel of this.#channels) channel.close();
+    this.#dependents.close();
+  }
+
+  /** Closes the other calls together with these. */
+  closeWith(other: Calls): void {
+    if (this.closed.aborted) other.close();
+    else this.#dependents.add(other);
+  }
+
+  /** The shared limits of an operation that makes several calls. The timeout starts here. */
+  limits({ signal, timeoutMs, deadlineMs }: UnaryOptions, defaultMs = this.#timeoutMs): Limits {
+    if (deadlineMs !== undefined) return { signal, deadlineMs };
+    const ms = timeoutMs ?? defaultMs;
+    if (!(ms >= 0)) throw new TypeError(`timeoutMs is ${ms}: it must be 0 or more milliseconds`);
+    return { signal, deadlineMs: ms === 0 ? Infinity : nowMs() + ms };
+  }
+
+  /** @throws EtcdError, or the signal's reason */
+  async unary<P extends UnaryPath>(
+    path: P,
+    request: Init<UnaryMethods[P]['request']>,
+    options: UnaryOptions = {},
+  ): Promise<Reply<P>> {
+    const encoded = this.#encode(path, request);
+    const limits = this.limits(options);
+    const { freshness } = options;
+    const once: Try<Reply<P>> = ({ channel }, context) =>
+      channel.unary(path, encoded, freshness ? { ...context, freshness } : context);
+    const isKeyed = !options.idempotent && takesIdempotencyKey(path);
+    const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
+    const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
+    const response = await (write
+      ? this.#repeat(limits, true, write.attempt)
+          .catch((error) => write.failed(error))
+          .finally(() => write.end())
+      : options.idempotent
+        ? this.#repeatWrite(limits, once)
+        : this.#repeat(limits, isRead(path), once));
+    this.#note(response.header);
+    return response;
+  }
+
+  /** A request that is no method of etcd. @throws as {@link unary} */
+  json(
+    method: string,
+    path: string,
+    body: object | null,
+    options: CallOptions = {},
+  ): Promise<unknown> {
+    const limits = this.limits(options);
+    const once: Try<unknown> = async ({ channel }, context) =>
+      channel.json?.(method, path, body, context);
+    if (method === 'PATCH') return this.#repeatWrite(limits, once);
+    return this.#repeat(limits, method === 'GET', once);
+  }
+
+  /**
+   * A call whose response may take arbitrarily long, such as that of a lock. It is not repeated. It
+   * fails when its endpoint stops responding.
+   */
+  async wait<P extends UnaryPath>(
+    path: P,
+    request: Init<UnaryMethods[P]['request']>,
+    limits: Limits,
+  ): Promise<UnaryMethods[P]['response']> {
+    const encoded = this.#encode(path, request);
+    const token = await this.#token(limits);
+    const { endpoint, hangUp } = this.#startLongRunning(limits);
+    const context = this.#context(token, { ...limits, signal: hangUp.signal });
+    try {
+      const response = await endpoint.channel.unary(path, encoded, context);
+      this.#note(response.header);
+      return response;
+    } catch (error) {
+      throw this.#longRunningFailed(error, endpoint, token);
+    } finally {
+      endpoint.lasting.delete(hangUp);
+      hangUp.done();
+    }
+  }
+
+  /** The first response of a stream, as a repeatable call. @throws as {@link unary} */
+  first<P extends StreamPath>(
+    path: P,
+    request: Init<StreamMethods[P]['request']>,
+    limits: Limits,
+  ): Promise<StreamMethods[P]['response']> {
+    const encoded = this.#encode(path, request);
+    return this.#repeat(limits, true, async ({ channel }, context) => {
+      const hangUp = new HangUp(context.deadlineMs, context.signal);
+      try {
+        const own = { ...context, signal: hangUp.signal };
+        for await (const answer of channel.stream(path, encoded, own)) return answer;
+        throw connectionLost(true, 'the stream ended without a response');
+      } finally {
+        hangUp.done();
+      }
+    });
+  }
+
+  /**
+   * A stream that one request opens at one endpoint. It fails with that endpoint; the caller knows
+   * where to resume.
+   * @throws EtcdError, or the signal's reason
+   */
+  async *stream<P extends StreamPath>(
+    path: P,
+    request: Init<StreamMethods[P]['request']>,
+    options: UnaryOptions & Pick<CallContext, 'onSocket'> = {},
+  ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
+    const encoded = this.#encode(path, request);
+    const limits = this.limits(options, 0);
+    const token = await this.#token(limits);
+    const { endpoint, hangUp } = this.#startLongRunning(limits);
+    // A watch is the only stream whose first response always comes at once.
+    const tryMs = this.#endpoints.count > 1 ? TRY_MS_MAX : LONE_TRY_MS_MAX;
+    const late = path === '/v3/watch' && setTimeout(() => endpoint.failLasting(), tryMs);
+    try {
+      const context = this.#context(token, { ...limits, signal: hangUp.signal });
+      const { onSocket } = options;
+      for await (const answer of endpoint.channel.stream(path, encoded, { ...context, onSocket })) {
+        if (late) clearTimeout(late);
+        if (this.closed.aborted) throw this.closed.reason;
+        if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();
+        if ('header' in answer) this.#note(answer.header);
+        yield answer;
+      }
+    } catch (error) {
+      throw this.#longRunningFailed(error, endpoint, token);
+    } finally {
+      if (late) clearTimeout(late);
+      endpoint.lasting.delete(hangUp);
+      hangUp.done();
+    }
+  }
+
+  /** Exponential backoff with jitter, so that clients do not retry in step. */
+  static pauseMs(tries: number): number {
+    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(tries - 1, 10));
+    return pauseMs * (0.5 + Math.random() / 2);
+  }
+
+  /**
+   * Awaits what a call needs before the client can send it, such as a token.
+   * @throws EtcdError with the outcome `none`, because the call itself was not sent
+   */
+  async before<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      // The last error explains more than the timeout that it led to.
+      const told = error.code === Code.deadlineExceeded ? (this.#lastError ?? error) : error;
+      if (told.outcome === 'none') throw told;
+      throw new EtcdError(told.code, told.message, 'none', { cause: told });
+    }
+  }
+
+  /**
+   * Handles a rejected token, by default the current one.
+   * @returns the error to throw: a resumable one if the client can get another token
+   */
+  refused(error: EtcdError, token: string | null = this.#tokens.current ?? null): EtcdError {
+    return this.#forget(token) ? connectionLost(true, error) : error;
+  }
+
+  #encode(path: UnaryPath | StreamPath, request: object): Encoded {
+    return must(this.#channels[0], 'a client has an endpoint').encode(path, request);
+  }
+
+  #newKey(): string | null {
+    if (this.#keyPrefix === null) return null;
+    this.#keyPrefix ||= `${randomLeaseId().toString(36)}-${randomLeaseId().toString(36)}-`;
+    return this.#keyPrefix + this.#keyCount++;
+  }
+
+  #pick(): Endpoint {
+    if (this.closed.aborted) throw this.closed.reason;
+    return this.#endpoints.pick();
+  }
+
+  #context(token: string | null, { signal = null, deadlineMs }: Limits): CallContext {
+    return { token, deadlineMs, requireLeader: this.#requireLeader, signal };
+  }
+
+  /** Registers a long-running call at the preferred endpoint. */
+  #startLongRunning({ signal, deadlineMs }: Limits): {
+    readonly endpoint: Endpoint;
+    readonly hangUp: HangUp;
+  } {
+    const endpoint = this.#pick();
+    const hangUp = new HangUp(deadlineMs, signal, this.closed);
+    endpoint.lasting.add(hangUp);
+    return { endpoint, hangUp };
+  }
+
+  #note(header: ResponseHeader | undefined): void {
+    if (header === undefined) return;
+    const { clusterId, revision } = header;
+    if (clusterId !== this.#clusterId && clusterId !== 0n) {
+      // The revision belongs to another cluster.
+      this.#clusterId = clusterId;
+      this.#seenRevision = 0;
+    }
+    if (revision > this.#seenRevision) this.#seenRevision = revision;
+    if (clusterId !== 0n) this.floor.note({ clusterId: `${clusterId}`, revision });
+  }
+
+  async #token(limits: Limits): Promise<string | null> {
+    const { current } = this.#tokens;
+    if (current !== undefined) return current;
+    return this.before(this.#tokens.ask(this.#logIn, limits));
+  }
+
+  readonly #logIn: LogIn = async (user, signal) => {
+    const path = '/v3/auth/authenticate';
+    const limits = { signal, deadlineMs: Infinity };
+    if (this.#named === undefined) {
+      const encoded = this.#encode(path, user);
+      const once: Try<UnaryMethods[typeof path]['response']> = ({ channel }, context) =>
+        channel.unary(path, encoded, context);
+      return this.#repeat(limits, true, once, true);
+    }
+    const deployment = this.#named.deployment();
+    const url = this.#named.path + path;
+    try {
+      if (!deployment.#tokens.openClusters) {
+        const once: Try<unknown> = async ({ channel }, context) =>
+          channel.json?.('POST', url, user, context);
+        return (await deployment.#repeat(limits, true, once, true)) as { token: string };
+      }
+    } catch (error) {
+      if (!(error instanceof EtcdError && isTokenInvalid(error))) throw error;
+      // Only users of the deployment may use its clusters, and even log in there.
+      deployment.#tokens.openClusters = true;
+    }
+    return { token: await deployment.#token(limits) };
+  };
+
+  /** Discards an invalid token. @returns whether the client can request another one */
+  #forget(token: string | null): boolean {
+    if (this.#named) this.#named.deployment().#forget(token);
+    return this.#tokens.forget(token);
+  }
+
+  /**
+   * Repeats the call until it succeeds, fails permanently, or may have been done and is not
+   * idempotent.
+   */
+  async #repeat<T>(limits: Limits, idempotent: boolean, once: Try<T>, isLogin = false): Promise<T> {
+    let logins = 0;
+    let cause: EtcdError | null = null;
+    for (let tries = 1; ; tries++) {
+      const { current } = this.#tokens;
+      const token = isLogin ? null : current === undefined ? await this.#token(limits) : current;
+      const endpoint = this.#pick();
+      const deadlineMs = idempotent ? this.#tryUntil(limits.deadlineMs, tries) : limits.deadlineMs;
+      const context = this.#context(token, { signal: limits.signal, deadlineMs });
+      endpoint.begun();
+      try {
+        const answer = await once(endpoint, context);
+        endpoint.settled(true);
+        this.#tokens.accepted();
+        this.#lastError = null;
+        return answer;
+      } catch (error) {
+        this.#attemptFailed(error, endpoint);
+        if (!(error instanceof EtcdError)) throw error;
+        const isRefused = isTokenInvalid(error) && !isLogin;
+        if (isRefused && logins++ < LOGINS_MAX && this.#forget(token)) {
+          if (logins === 1) continue;
+        } else if (!this.#mayPass(error, tries)) {
+          throw error;
+        } else {
+          this.#endpoints.leave(endpoint);
+          if (!mayRepeat(error.outcome, idempotent)) throw error;
+        }
+        // That the time ended before a further attempt was sent says less than the attempt before.
+        const isUnsent = error.code === Code.deadlineExceeded && error.outcome === 'none';
+        cause = isUnsent && cause !== null ? cause : error;
+        const leftMs = limits.deadlineMs - nowMs();
+        if (leftMs < PAUSE_MS_MIN) throw cause;
+        await sleep(Math.min(Calls.pauseMs(tries), leftMs / 2), limits.signal, this.closed);
+      }
+    }
+  }
+
+  /** Repeats an idempotent write. Its error tells the outcome of all attempts, not of the last. */
+  async #repeatWrite<T>(limits: Limits, once: Try<T>): Promise<T> {
+    let mayBeDone = false;
+    const noted = (error: unknown): never => {
+      mayBeDone ||= error instanceof EtcdError && error.outcome === 'unknown';
+      throw error;
+    };
+    try {
+      return await this.#repeat(limits, true, (...args) => once(...args).catch(noted));
+    } catch (error) {
+      throw mayBeDone ? afterUnknownOutcome(error) : error;
+    }
+  }
+
+  /** The deadline of a repeatable attempt. */
+  #tryUntil(deadlineMs: number, tries: number): number {
+    const atMs = nowMs();
+    const { count } = this.#endpoints;
+    if (count === 1) return deadlineMs === Infinity ? atMs + LONE_TRY_MS_MAX : deadlineMs;
+    // Leaves time for each endpoint that has not been tried. A shared call (a login, a grant) has
+    // no deadline of its own, but some of its callers may have a short one.
+    const parts = Math.max(1, count - tries + 1);
+    const tryMs = deadlineMs === Infinity ? 1_000 * tries : (deadlineMs - atMs) / parts;
+    return atMs + Math.min(TRY_MS_MAX, tryMs);
+  }
+
+  #mayPass(error: EtcdError, tries: number): boolean {
+    if (isPassing(error) || error.code === Code.deadlineExceeded) return true;
+    // Another endpoint may be an etcd server, or a newer member.
+    return error.code === Code.unimplemented && tries < this.#endpoints.count;
+  }
+
+  /**
+   * Records a failed attempt. If the endpoint has stopped responding, its long-running calls fail.
+   */
+  #attemptFailed(error: unknown, endpoint: Endpoint): void {
+    const isEtcdError = error instanceof EtcdError;
+    if (isEtcdError) this.#lastError = error;
+    const isAnswered = isEtcdError && error.code !== Code.deadlineExceeded;
+    if (!endpoint.settled(isAnswered) || !isEtcdError) return;
+    endpoint.failLasting();
+  }
+
+  /** Records the failure of a long-running call. @returns the error to throw */
+  #longRunningFailed(error: unknown, endpoint: Endpoint, token: string | null): unknown {
+    if (!(error instanceof EtcdError)) return error;
+    this.#lastError = error;
+    if (isTokenInvalid(error)) return this.refused(error, token);
+    if (isPassing(error)) this.#endpoints.leave(endpoint);
+    return error;
+  }
+}

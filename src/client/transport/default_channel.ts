@@ -1,0 +1,108 @@
+import type { StreamMethods } from '../../shared/api/gen/messages.ts';
+import type { Clock } from '../clock.ts';
+import { HangUp, nowMs, onAbort, sleepBy } from '../limits.ts';
+import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
+import { HttpChannel } from './http_channel.ts';
+import { fromJson } from './json.ts';
+import { requestSchema } from './schema.ts';
+import type { SessionChannel } from './session_channel.ts';
+
+/** How long a watch waits for the WebSocket before it begins over HTTP. */
+const PATIENCE_MS = 2_000;
+
+/** The reason with which a watch over HTTP ends when the WebSocket has opened. */
+const MOVED = Symbol('moved');
+
+/** A session, and the number of streams that use it. */
+interface Shared {
+  readonly session: SessionChannel;
+  streams: number;
+}
+
+/** The kind of stream that has opened a session. That of a watch may be at a replica. */
+type Opener = 'watch' | 'hold';
+
+/**
+ * Sends each call as a request, and all watches over one WebSocket: a stream over HTTP keeps its
+ * member awake, and takes one of the six connections that a browser has for a server. Where no
+ * WebSocket opens, as at etcd or behind some proxies, watches use HTTP.
+ */
+export class DefaultChannel extends HttpChannel {
+  readonly #newSession: (opener: Opener) => SessionChannel;
+  readonly #clock: Clock;
+  readonly #shared: { [Kind in Opener]?: Shared | undefined } = {};
+  /** The server responds over HTTP, but the last WebSocket has not opened. */
+  #isBlocked = false;
+
+  constructor(
+    url: string,
+    fetcher: Fetcher,
+    clock: Clock,
+    newSession: (opener: Opener) => SessionChannel,
+  ) {
+    super(url, fetcher);
+    this.#clock = clock;
+    this.#newSession = newSession;
+  }
+
+  override async *stream<P extends StreamPath>(
+    path: P,
+    request: Encoded,
+    context: CallContext,
+  ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
+    const isHold = path === '/v3/lease/hold';
+    if (path !== '/v3/watch' && !isHold) return yield* super.stream(path, request, context);
+    const { watch, hold } = this.#shared;
+    // A replica holds no leases. Otherwise both kinds share the session that exists.
+    const isOpen = isHold && !hold && (await watch?.session.opens(context));
+    const isAtMember = isOpen && this.#shared.watch?.session.replica === null;
+    const opener = (isHold ? !isAtMember : hold && !watch) ? 'hold' : 'watch';
+    const shared = this.#shared[opener] ?? { session: this.#newSession(opener), streams: 0 };
+    // In a Worker, a socket belongs to the request that has opened it.
+    if (!('WebSocketPair' in globalThis)) this.#shared[opener] = shared;
+    const { session } = shared;
+    const over = new HangUp(Infinity, context.signal);
+    shared.streams++;
+    // Not in `finally`, which runs only when the caller reads on.
+    onAbort(over.signal, (reason) => {
+      // The watch that moves returns at once. Otherwise the session closes when it is idle.
+      if (--shared.streams > 0 || reason === MOVED) return;
+      this.#shared[opener] = undefined;
+      session.close();
+    });
+    try {
+      // Over HTTP, a hold only finds out whether the server can be reached.
+      const deadlineMs = isHold ? Infinity : nowMs() + PATIENCE_MS;
+      if ((isHold || !this.#isBlocked) && (await session.opens({ ...context, deadlineMs }))) {
+        const message = fromJson(requestSchema(path), JSON.parse(request as string));
+        return yield* session.stream(path, session.encode(path, message), context);
+      }
+      let isFirst = true;
+      const untilMoved = { ...context, signal: over.signal };
+      for await (const answer of super.stream(path, request, untilMoved)) {
+        if (isFirst) void this.#tryAgain(shared, context, over);
+        isFirst = false;
+        yield answer;
+      }
+    } catch (error) {
+      if (error === MOVED) return;
+      // A deploy closes all sockets at once, and a replica may have had thousands.
+      const { replica } = session;
+      if (replica?.isLost) await sleepBy(this.#clock, replica.reconnectMs, over.signal);
+      throw error;
+    } finally {
+      over.abort();
+    }
+  }
+
+  override close(): void {
+    super.close();
+    for (const shared of Object.values(this.#shared)) shared?.session.close();
+  }
+
+  /** The socket may only have been slow, or the network may have returned just after it failed. */
+  async #tryAgain(shared: Shared, context: CallContext, over: HangUp): Promise<void> {
+    this.#isBlocked = !(await shared.session.opens(context));
+    if (!this.#isBlocked && Object.values(this.#shared).includes(shared)) over.abort(MOVED);
+  }
+}

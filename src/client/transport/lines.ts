@@ -1,0 +1,56 @@
+import { connectionLost } from '../error.ts';
+
+/** How long a connection may be silent. Servers send a blank line after 5 idle seconds. */
+const SILENCE_MS_MAX = 15_000;
+
+/** The longest line. Responses have a limit; a longer line comes from another kind of server. */
+const LINE_CHARS_MAX = 64 * 1024 * 1024;
+
+/**
+ * The lines of a body that are not blank, including an unterminated last line. @throws EtcdError
+ */
+export async function* readLines(
+  body: ReadableStream<Uint8Array>,
+): AsyncGenerator<string, void, void> {
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
+  // The chunks of a line, joined once at its end, because a long line arrives in many.
+  let pieces: string[] = [];
+  let chars = 0;
+  try {
+    for (;;) {
+      const { done, value } = await orSilence(reader.read());
+      if (done) break;
+      const lines = decoder.decode(value, { stream: true }).split('\n');
+      for (let i = 0; i < lines.length; i++) {
+        const piece = lines[i] ?? '';
+        pieces.push(piece);
+        chars += piece.length;
+        if (chars > LINE_CHARS_MAX) throw connectionLost(true, 'a line is too long');
+        if (i === lines.length - 1) break;
+        const line = pieces.join('');
+        pieces = [];
+        chars = 0;
+        if (line.trim() !== '') yield line;
+      }
+    }
+    const rest = pieces.join('');
+    if (rest.trim() !== '') yield rest;
+  } finally {
+    void reader.cancel().catch(() => {});
+  }
+}
+
+/** The next chunk. After too much silence the connection is considered lost. */
+export async function orSilence<T>(next: Promise<T>): Promise<T> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const silence = new Promise<never>((_, reject) => {
+    const error = connectionLost(true, 'the server fell silent');
+    timer = setTimeout(() => reject(error), SILENCE_MS_MAX);
+  });
+  try {
+    return await Promise.race([next, silence]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,107 @@
+import { connectionLost, EtcdError, isAuthOff } from '../error.ts';
+import { type Limits, nowMs, Shared, within } from '../limits.ts';
+import type { AuthOptions } from '../options.ts';
+
+/** How many tokens of the caller's function may fail in a row before a watch gives up. */
+const REJECTIONS_MAX = 4;
+
+/** How long that function may take: a watch has no deadline of its own. */
+const RENEWAL_MS_MAX = 10_000;
+
+/** Requests a token from the cluster, until the signal fires. */
+export type LogIn = (
+  user: { readonly name: string; readonly password: string },
+  signal: AbortSignal,
+) => Promise<{ readonly token: string | null }>;
+
+/**
+ * The token of a client: given by the caller, or requested at the first use and after each
+ * rejection, for the password or from the caller's function.
+ */
+export class Tokens {
+  /** Named clusters of the deployment accept its tokens, and no others. */
+  openClusters = false;
+  readonly #auth: AuthOptions | null;
+  /** undefined: the client must request a token. null: the client is anonymous. */
+  #token: string | null | undefined;
+  #rejections = 0;
+  readonly #asking = new Shared<string | null>();
+
+  constructor(auth: AuthOptions | null) {
+    this.#auth = auth;
+    const token = auth === null ? null : auth.token;
+    this.#token = typeof token === 'function' ? undefined : token;
+  }
+
+  /** undefined: the client must request a token first, see {@link ask}. */
+  get current(): string | null | undefined {
+    return this.#token;
+  }
+
+  /**
+   * Requests a token. Concurrent callers share the request, each within its own limits. @throws
+   * EtcdError
+   */
+  ask(logIn: LogIn, limits: Limits): Promise<string | null> {
+    return this.#asking.join((signal) => this.#ask(logIn, signal), limits);
+  }
+
+  /** Discards an invalid token. @returns whether the client can request another one */
+  forget(token: string | null): boolean {
+    const isRenewed = typeof this.#auth?.token === 'function';
+    if (!isRenewed && this.#auth?.username === undefined) return false;
+    if (this.#token === token) {
+      this.#token = undefined;
+      this.#rejections++;
+    }
+    return !isRenewed || this.#rejections <= REJECTIONS_MAX;
+  }
+
+  /** Whether both tokens are known to be of one user, with one role and subject. */
+  isSameUser(a: string | null, b: string | null): boolean {
+    return typeof this.#auth?.token !== 'function' || userOf(a) === userOf(b);
+  }
+
+  /** A server has accepted a token. */
+  accepted(): void {
+    this.#rejections = 0;
+  }
+
+  async #ask(logIn: LogIn, signal: AbortSignal): Promise<string | null> {
+    const { username: name = '', password = '', token } = this.#auth ?? {};
+    try {
+      this.#token =
+        typeof token === 'function'
+          ? await renewed(token, signal)
+          : (await logIn({ name, password }, signal)).token;
+    } catch (error) {
+      if (!(error instanceof EtcdError && isAuthOff(error))) throw error;
+      this.#token = null;
+    }
+    return this.#token;
+  }
+}
+
+/** The claims of a JWT that name its user. Any other token stands only for itself. */
+function userOf(token: string | null): string | null {
+  try {
+    const payload = `${token?.split('.')[1]}`.replace(/-/g, '+').replace(/_/g, '/');
+    const { username, role, sub } = JSON.parse(atob(payload));
+    return (username ?? role) ? JSON.stringify([username, role, sub]) : token;
+  } catch {
+    return token;
+  }
+}
+
+/** A failure counts as a lost connection, so that watches and leases outlast it. */
+async function renewed(renew: () => unknown, signal: AbortSignal): Promise<string> {
+  let token: unknown;
+  try {
+    const limits = { signal, deadlineMs: nowMs() + RENEWAL_MS_MAX };
+    token = await within(Promise.resolve(renew()), limits);
+  } catch (error) {
+    throw connectionLost(false, error);
+  }
+  if (typeof token === 'string') return token;
+  throw new TypeError('the function auth.token must return the token as text');
+}

@@ -1,0 +1,334 @@
+import { type Context, Hono } from 'hono';
+import { ANONYMOUS, type MemberRpc } from '../../shared/api/call.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
+import { LIMITS_QUERY } from '../../shared/api/limit_probes.ts';
+import { PORT_HEADER } from '../../shared/api/member_port.ts';
+import { methodOf, waits } from '../../shared/api/methods.ts';
+import { limits } from '../../shared/config.ts';
+import { SettingsError } from '../../shared/lib/env_reader.ts';
+import { unhealthyReply } from '../../shared/metrics/health.ts';
+import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes.ts';
+import { answerV2 } from '../v2/gateway/v2_routes.ts';
+import { fetchEmbedded } from './binding.ts';
+import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
+import { serveCall } from './client_call.ts';
+import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
+import { type Deployment, Deployments } from './deployment.ts';
+import type { GatewayEnv } from './gateway_config.ts';
+import { isLogged, logged } from './http/access_log.ts';
+import { type BodyBounds, discardBody, readText } from './http/body.ts';
+import { mayUseCookie, restrictOrigins } from './http/cors.ts';
+import { complaintAboutPage, refusedPage } from './http/foreign_page.ts';
+import { sized } from './http/head.ts';
+import { rejectHost } from './http/host_whitelist.ts';
+import { LargeBodies } from './http/large_bodies.ts';
+import { unrouted } from './http/not_found.ts';
+import { KEYS_PATH, requestPath, requestQuery, warnOfSlashes } from './http/path.ts';
+import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
+import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
+import { rejectAtPort } from './http/restricted_port.ts';
+import { type Invocation, setInvocation, workerContext } from './invocation.ts';
+import { answerKeys } from './keys/key_route.ts';
+import { respondWhenDone } from './long_call.ts';
+import { lostEvents } from './lost_events.ts';
+import { callWithFailover, destinationOf } from './member_call.ts';
+import { openSocket, openStream } from './open_stream.ts';
+import { showOpenApi } from './openapi/document.ts';
+import { readPieces } from './pieces.ts';
+import { billOf } from './routes/bill.ts';
+import { answerWebRpc, isWebRpc, preflight } from './routes/connect.ts';
+import { showMembers } from './routes/members_page.ts';
+import { hasSecret, requireMetricsAccess } from './routes/metrics_auth.ts';
+import { restoreMember, saveMember, showBackups } from './routes/operator_routes.ts';
+import { forwardToMember } from './routes/peer_route.ts';
+import { PLAIN_PATHS, plainAnswer, probeLimits } from './routes/status_routes.ts';
+import { withTlsFiles } from './routes/tls_files.ts';
+import { watchRequestOf } from './sse_query.ts';
+import { knownBody, withText } from './text_fields.ts';
+
+/** `wrangler deploy --define EDGETCD_V2:false` leaves the v2 API out of a build. */
+declare const EDGETCD_V2: boolean | undefined;
+const v2 =
+  typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2
+    ? { answerV2, answerDiscovery, discoveryTarget }
+    : null;
+
+type Bindings = { Bindings: GatewayEnv };
+
+export interface GatewayOptions {
+  /** How long a client may take to send its body. */
+  readonly bodyTimeoutMs?: number;
+}
+
+/** What the embedding Worker says about its calls. */
+export type BindingOptions = Invocation | (Invocation & ClusterTarget);
+
+export interface Gateway {
+  fetch(
+    request: Request,
+    env: GatewayEnv,
+    context?: ExecutionContext | BindingOptions,
+  ): Promise<Response>;
+  /** Connects a client in the same Worker, as a service binding to another one would. */
+  binding(env: GatewayEnv, options?: BindingOptions): Pick<Fetcher, 'fetch'>;
+}
+
+/**
+ * etcd's client port as a Worker. It routes requests, enforces limits and forwards calls to
+ * members, and it returns etcd's errors for requests that never reach a member.
+ */
+export function createGateway(options: GatewayOptions = {}): Gateway {
+  const deployments = new Deployments();
+  const siteOf = (env: GatewayEnv) => deployments.of(env);
+  const { app, clusters } = createRouter(deployments, options);
+  const route = async (
+    request: Request,
+    env: GatewayEnv,
+    given: ExecutionContext | BindingOptions = {},
+  ): Promise<Response> => {
+    const invocation = 'waitUntil' in given ? { context: given } : given;
+    setInvocation(request, invocation);
+    const context = workerContext(invocation);
+    if (isTarget(given)) {
+      return completed(clusters.serveFor(request, env, given).catch(failure), context);
+    }
+    const refused = await refusal(request, env, siteOf).catch(failure);
+    return refused ?? completed(app.fetch(request, env), context);
+  };
+  const serve: Gateway['fetch'] = async (request, env, context) => {
+    const startMs = Date.now();
+    const response = await route(request, env, context);
+    if (response.status >= 400) await discardBody(request);
+    if (request.method === 'GET' || request.method === 'HEAD') forbidCaching(response);
+    if (env.ETCD_CORS) restrictOrigins(response, request.headers.get('origin'), env.ETCD_CORS);
+    const requestId = givenRequestId(request.headers);
+    if (isLogged(env, request, response.status)) {
+      return logged(request, response, requestId ?? crypto.randomUUID(), startMs);
+    }
+    if (requestId !== null) response.headers.set(REQUEST_ID_HEADER, requestId);
+    return response;
+  };
+  return {
+    // Calls by `binding` do not pass the edge.
+    fetch: (request, env, context) => {
+      if (env.EDGETCD_DEVELOPMENT === 'yes') warnOfSlashes(request);
+      return serve(request, env, context);
+    },
+    binding: (env, given) => ({
+      fetch: (input, init) => fetchEmbedded((request) => serve(request, env, given), input, init),
+    }),
+  };
+}
+
+/** A new route also belongs in the OpenAPI document. */
+export function createRouter(deployments: Deployments, options: GatewayOptions) {
+  const timeoutMs = options.bodyTimeoutMs ?? limits.bodyTimeoutMs;
+  const methodBody: BodyBounds = { bytesMax: limits.bodyBytesMax, timeoutMs };
+  const peerBody: BodyBounds = { bytesMax: limits.peerBodyBytesMax, timeoutMs };
+  const siteOf = (env: GatewayEnv) => deployments.of(env);
+  const largeBodies = new LargeBodies();
+
+  // Each kind of request has exactly one route, so Hono calls the handler directly without a
+  // middleware chain. The API's own table determines which methods exist.
+  const app = new Hono<Bindings>({ getPath: requestPath });
+  app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
+  app.on(['POST', 'PUT'], '/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
+  app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
+  app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
+  app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
+  app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
+  app.all('/snapshot', (c) => saveMember(c.req.raw, siteOf(c.env)));
+  app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
+  app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
+  app.options('*', (c) => preflight(c.req.raw, c.req.path));
+  const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
+  app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
+  app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
+  if (v2) {
+    app.all('/v2/*', (c) => {
+      return sized(c.req.raw, v2.answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
+    });
+  }
+  for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
+  app.post('/metrics', (c) => status(c, siteOf(c.env)));
+  app.notFound((c) => sized(c.req.raw, fallback(c, siteOf, methodBody)));
+  app.onError(failure);
+  return { app, clusters };
+}
+
+/** A Worker with Workers Cache would keep the response to a GET for hours, for all clients. */
+function forbidCaching({ status, headers }: Response): void {
+  if (status !== 101 && !headers.has('cache-control')) headers.set('Cache-Control', 'no-store');
+}
+
+function isTarget(given: object): given is ClusterTarget {
+  return 'cluster' in given || 'role' in given;
+}
+
+/** The error for a request whose port, host or page may not use the deployment; null if it may. */
+async function refusal(
+  request: Request,
+  env: GatewayEnv,
+  siteOf: (env: GatewayEnv) => Deployment,
+): Promise<Response | null> {
+  const port = request.headers.get(PORT_HEADER);
+  const unserved = port === null ? null : rejectAtPort(request, port);
+  if (unserved !== null) return unserved;
+  // As in etcd, the rules for names are those of clients. Only that port adds the token.
+  const token = port === 'metrics' ? env.EDGETCD_METRICS_TOKEN : undefined;
+  if (token && hasSecret(request.headers, token)) return null;
+  if (env.ETCD_HOST_WHITELIST) {
+    const refused = rejectHost(request, env.ETCD_HOST_WHITELIST);
+    if (refused !== null) return refused;
+  }
+  const isLoopback = port === 'loopback' || env.EDGETCD_LOOPBACK_ONLY === 'yes';
+  const complaint = isLoopback ? complaintAboutPage(request, env) : null;
+  return complaint === null ? null : refusedPage(request, complaint, env, siteOf);
+}
+
+/** The platform may drop a request whose client has gone, unless it is asked to wait. */
+function completed<T>(response: T | Promise<T>, context: Invocation['context']): T | Promise<T> {
+  context?.waitUntil(Promise.resolve(response).catch(() => undefined));
+  return response;
+}
+
+/** Serves one method of the v3 API. */
+async function method(
+  c: Context<Bindings>,
+  site: Deployment,
+  bounds: BodyBounds,
+  largeBodies: LargeBodies,
+): Promise<Response> {
+  const request = c.req.raw;
+  const path = c.req.path;
+  const called = methodOf(path);
+  const isCall = isCallMethod(request.method, path, request.headers) && !isOverridden(request);
+  if (called === undefined || !isCall) return unrouted(request, path);
+  const given = admitted(callContext(request.headers), site);
+  const context = withQuery(given, requestQuery(request));
+  if (called.kind !== 'unary') {
+    const read = called.kind === 'bidi_streaming' ? readPieces : readText;
+    const given = await read(request, bounds);
+    const body = typeof given === 'string' ? knownBody(site.cluster, called, given) : given;
+    return openStream(request, site, { delivery: 'stream', path, body, context });
+  }
+  const readBody = async () => knownBody(site.cluster, called, await readText(request, bounds));
+  if (waits(path)) {
+    return respondWhenDone(request, site, { path, body: await readBody(), context });
+  }
+  const reply = await largeBodies.run(request, async () => {
+    const body = await readBody();
+    return serveCall(request, site, { path, body, context: { ...context, pieces: 'json' } });
+  });
+  if (reply.retry) return notExecutedResponse(reply);
+  if (reply.content) return methodResponse(reply.status, reply.content.body, reply.provenance);
+  const answer = context.utf8 ? withText(site.cluster, called, reply) : reply.body;
+  return methodResponse(reply.status, answer, reply.provenance);
+}
+
+/**
+ * Serves requests without a route of their own, which would slow down all others: calls by the gRPC
+ * name of a method, and discovery tokens, which the public service had at the root.
+ */
+async function fallback(
+  c: Context<Bindings>,
+  siteOf: (env: GatewayEnv) => Deployment,
+  bounds: BodyBounds,
+): Promise<Response> {
+  const request = c.req.raw;
+  const path = c.req.path;
+  if (request.method === 'POST' && isWebRpc(path)) {
+    const answer = await answerWebRpc(request, path, siteOf(c.env), bounds);
+    if (answer !== null) return answer;
+  }
+  if (path === '/' && c.env.CONSOLE !== undefined && isNavigation(request)) {
+    const headers = { location: consoleUrl(siteOf(c.env)), vary: 'accept' };
+    return new Response(null, { status: 302, headers });
+  }
+  const target = v2?.discoveryTarget(path) ?? null;
+  const site = target === null ? null : siteOf(c.env);
+  if (!v2 || target === null || !site?.settings.discovery) return unrouted(request, path);
+  return v2.answerDiscovery(request, target, site, bounds);
+}
+
+/** All clusters of a deployment share one console. */
+function consoleUrl({ path = '' }: Deployment): string {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  return name === '' ? '/console/' : `../../console/?cluster=${name}`;
+}
+
+/** Whether a browser opens the URL as a page. */
+function isNavigation({ method, headers }: Request): boolean {
+  return method === 'GET' && headers.get('accept')?.includes('text/html') === true;
+}
+
+/**
+ * Serves the GET requests of web pages: a WebSocket on any method, or a watch as server-sent
+ * events.
+ */
+async function browserStream(c: Context<Bindings>, site: Deployment): Promise<Response> {
+  const request = c.req.raw;
+  const path = c.req.path;
+  const isSocket = request.headers.get('upgrade')?.toLowerCase() === 'websocket';
+  const accepted = request.headers.get('accept') ?? '';
+  const isEvents = path === '/v3/watch' && accepted.includes('text/event-stream');
+  // The router treats HEAD as GET.
+  if (request.method === 'HEAD' || !(isSocket || isEvents)) return unrouted(request, path);
+  const query = requestQuery(request);
+  const caller = pageContext(request, mayUseCookie(request, c.env.ETCD_CORS));
+  const context = withQuery(admitted(caller, site), query);
+  if (isSocket) return openSocket(request, site, path, context);
+  const body = watchRequestOf(query, request.headers.get('last-event-id'));
+  const lost = await lostEvents(request, site, body, context);
+  if (lost !== null) return lost;
+  return openStream(request, site, { delivery: 'events', path, body, context });
+}
+
+/**
+ * Whether a form's header selects another HTTP method. grpc-gateway obeys it, and only POST is
+ * served.
+ */
+function isOverridden(request: Request): boolean {
+  const override = request.headers.get('x-http-method-override');
+  if (!override || override.toUpperCase() === 'POST') return false;
+  return request.headers.get('content-type') === 'application/x-www-form-urlencoded';
+}
+
+/** Serves version, health and metrics. Health is available in closed deployments too. */
+async function status(c: Context<Bindings>, site: Deployment): Promise<Response> {
+  const request = c.req.raw;
+  const path = c.req.path;
+  // The router treats HEAD as GET; etcd does so only for the metrics.
+  if (request.method === 'HEAD' && path !== '/metrics') return unrouted(request, path);
+  if (path === '/metrics') await requireMetricsAccess(request, site);
+  const query = requestQuery(request);
+  if (path === '/version' && query === LIMITS_QUERY) return probeLimits(request, site, c.env);
+  const ask = async (member: MemberRpc) => {
+    const reply = await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site));
+    return { ...reply, leader: null, retry: reply.members !== undefined };
+  };
+  try {
+    // Totals of changing members would look like resets of the counters.
+    const destination = { ...destinationOf(request, true), isScrape: path === '/metrics' };
+    const own = await callWithFailover(site.cluster, destination, ask);
+    const reply = await withTlsFiles(path, own, c.env.TLS_FILES);
+    if (path !== '/metrics' || reply.status !== 200) return plainAnswer(path, reply);
+    const bill = await billOf(site.cluster, destination.endpoint);
+    return plainAnswer(path, { ...reply, body: reply.body + bill });
+  } catch (error) {
+    if (!(error instanceof EtcdError) || error.code !== Code.unavailable) throw error;
+    return plainAnswer(path, unhealthyReply(path, error.message));
+  }
+}
+
+/** Converts any thrown error to a response. */
+function failure(error: Error): Response {
+  if (error instanceof EtcdError) return errorResponse(error);
+  // Only the operator can correct the configuration, and sees this response first, so the text may
+  // be shown.
+  if (error instanceof SettingsError)
+    return errorResponse(new EtcdError(Code.internal, error.message));
+  console.error(error);
+  return errorResponse(EtcdError.of('internal'));
+}

@@ -1,0 +1,209 @@
+import {
+  ANONYMOUS,
+  BATCH_PATH,
+  type BatchedCall,
+  type BatchResult,
+  type CallReply,
+} from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { isRead } from '../../shared/api/read_methods.ts';
+import { batchLimits } from '../../shared/config/batches.ts';
+import { within } from '../../shared/lib/timers.ts';
+import { SubrequestsSpent } from './subrequests.ts';
+
+/** Sends one call to a member. @throws EtcdError if there is no reply */
+export type Send = (...call: BatchedCall) => Promise<CallReply>;
+
+/** Sends a write again under its idempotency key. Null: the reply proves nothing. */
+export type Repeat = () => Promise<CallReply | null>;
+
+/** Undefined: the call has had no effect, and the caller must send it alone. */
+type Result = BatchResult | undefined;
+
+interface Waiting {
+  readonly call: BatchedCall;
+  resolve(result: Result): void;
+  reject(error: unknown): void;
+}
+
+interface Batch {
+  readonly waiting: Waiting[];
+  readonly isShared: boolean;
+  readonly expected: number;
+  readonly openedMs: number;
+  isSent: boolean;
+}
+
+/** The calls of different requests on one route, since its last pause. */
+interface Load {
+  /** Calls in batches that have no reply yet. */
+  open: number;
+  /** As many were open when the last batch was sent, so the next one can grow as large. */
+  expected: number;
+  calledMs: number;
+}
+
+/** Methods with small responses, unless a write asks for previous values. */
+const WRITES: ReadonlySet<string> = new Set([
+  '/v3/kv/put',
+  '/v3/kv/deleterange',
+  '/v3/kv/increment',
+]);
+/** The gateway does not parse a body, whose names may have escapes. */
+const MAY_ASK_FOR_VALUES = /prev|\\/i;
+
+/** Calls that a request begins together reach this point within so many microtasks. */
+const MICROTASKS = 8;
+
+/** Reads of both kinds and writes, for each member that a client may name. */
+const ROUTES_MAX = 32;
+
+/** Whether the call may share a batch. */
+export function isBatched(path: string, body: string): boolean {
+  if (body.length > batchLimits.bodyCharsMax) return false;
+  return path === '/v3/kv/range' || (WRITES.has(path) && !MAY_ASK_FOR_VALUES.test(body));
+}
+
+/**
+ * Gathers the concurrent calls to one cluster. A batch never waits for an earlier one, so it adds
+ * no round trip. Under load it waits a few milliseconds for more calls, like a group commit.
+ *
+ * One of its requests sends a batch. The platform lets other requests wait for that, if they
+ * get only plain data, have a timer of their own, and the sender lives on by `waitUntil`. Without
+ * `waitUntil` a batch is open only for some microtasks, during which no other request can run.
+ */
+export class CallBatches {
+  readonly #open = new Map<string, Batch>();
+  readonly #loads = new Map<string, Load>();
+  readonly #mayShare: boolean;
+  #unsupportedUntilMs = 0;
+
+  /** @param mayShare false: a batch has the calls of only one request */
+  constructor(mayShare = true) {
+    this.#mayShare = mayShare;
+  }
+
+  /**
+   * @param route equal for all calls that `send` may deliver
+   * @param isKeptAlive other requests may join, because the platform keeps this one alive
+   */
+  call(
+    route: string,
+    isKeptAlive: boolean,
+    call: BatchedCall,
+    send: Send,
+    repeat?: Repeat,
+  ): Promise<Result> {
+    const isShared = isKeptAlive && this.#mayShare;
+    const key = isShared ? `shared ${route}` : route;
+    const nowMs = Date.now();
+    const open = this.#open.get(key);
+    // The platform has ended the request of an older batch. Its client may have repeated a write
+    // since then, under an idempotency key that the cluster has forgotten.
+    const known = open && nowMs - open.openedMs < batchLimits.checkMs ? open : null;
+    const load = isShared ? this.#loadOf(key, nowMs) : null;
+    const expected = load?.expected ?? 0;
+    // Calls that come one after another would only wait for the timer.
+    if (load?.open === 0 && expected === 1 && !known) return counted(load, 1, send(...call));
+    const batch = known ?? { waiting: [], isShared, expected, openedMs: nowMs, isSent: false };
+    const flush = () => this.#flush(key, batch, send);
+    const result = new Promise<Result>((resolve, reject) => {
+      batch.waiting.push({ call, resolve, reject });
+    });
+    if (!known) this.#open.set(key, batch);
+    if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
+    if (!isShared) {
+      void afterMicrotasks().then(flush);
+      return result;
+    }
+    const isBusy = batch.expected >= batchLimits.busyCalls;
+    if (!known) setTimeout(flush, isBusy ? batchLimits.gatherMs : 0);
+    if (isBusy && batch.waiting.length >= Math.min(batch.expected, batchLimits.callsMax)) flush();
+    // Under load a later request may send the batch, so the first one needs a timer too.
+    return known || isBusy ? watched(result, call, flush, repeat) : result;
+  }
+
+  #loadOf(key: string, nowMs: number): Load {
+    let load = this.#loads.get(key);
+    if (load === undefined || nowMs - load.calledMs > batchLimits.pauseMs) {
+      // A client chooses a part of the route.
+      if (this.#loads.size >= ROUTES_MAX) this.#loads.clear();
+      load = { open: 0, expected: 0, calledMs: nowMs };
+      this.#loads.set(key, load);
+    }
+    load.calledMs = nowMs;
+    return load;
+  }
+
+  /** @returns false if another request has sent the batch already */
+  #flush(key: string, batch: Batch, send: Send): boolean {
+    if (batch.isSent) return false;
+    batch.isSent = true;
+    if (this.#open.get(key) === batch) this.#open.delete(key);
+    const { waiting } = batch;
+    counted(this.#loads.get(key), waiting.length, this.#results(batch, send)).then(
+      (results) => {
+        for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
+      },
+      (error) => {
+        for (const { resolve, reject } of waiting) {
+          // That limit is the sender's alone.
+          if (error instanceof SubrequestsSpent) resolve(undefined);
+          else reject(error);
+        }
+      },
+    );
+    return true;
+  }
+
+  async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
+    if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
+    const batch = waiting.map(({ call }) => call);
+    const reply = await send(BATCH_PATH, '', { ...ANONYMOUS, batch, isShared });
+    if (reply.retry) return batch.map(() => reply);
+    if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
+    return reply.results ?? [];
+  }
+}
+
+async function counted<T>(load: Load | undefined, calls: number, sent: Promise<T>): Promise<T> {
+  if (load === undefined) return sent;
+  load.open += calls;
+  load.expected = load.open;
+  try {
+    return await sent;
+  } finally {
+    load.open -= calls;
+  }
+}
+
+async function afterMicrotasks(): Promise<void> {
+  for (let i = 0; i < MICROTASKS; i++) await null;
+}
+
+/**
+ * Waits for another request, which the platform may end before or after it has sent the batch. A
+ * slow batch looks the same, so the first result of a write stays welcome beside its repeat.
+ */
+async function watched(
+  result: Promise<Result>,
+  [path, , { timeoutMs }]: BatchedCall,
+  flush: () => boolean,
+  repeat: Repeat | undefined,
+): Promise<Result> {
+  const leftMs = Math.max(timeoutMs ?? Infinity, batchLimits.lateMs);
+  // A short deadline must leave time to send the batch, and then the call alone.
+  const checkMs = Math.min(batchLimits.checkMs, leftMs / 4);
+  let first = result;
+  for (let waitedMs = 0; waitedMs < Math.min(leftMs, batchLimits.lostMs); waitedMs += checkMs) {
+    const settled = await within(checkMs, first);
+    if (settled !== 'late') return settled;
+    if (flush()) continue;
+    if (isRead(path)) return undefined;
+    if (repeat && first === result)
+      first = Promise.race([result, repeat().then((r) => r ?? result)]);
+  }
+  throw EtcdError.of(
+    leftMs < batchLimits.lostMs ? 'deadlineExceeded' : 'timeoutDueToConnectionLost',
+  );
+}

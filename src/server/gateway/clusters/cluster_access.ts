@@ -1,0 +1,112 @@
+import { permittedUser } from '../../../shared/api/auth/admission.ts';
+import type { Admission, Sponsor } from '../../../shared/api/call.ts';
+import { accessOf } from '../../../shared/api/clusters/access.ts';
+import { nameProblem } from '../../../shared/api/clusters/definition.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { limits } from '../../../shared/config.ts';
+import { equalSecrets } from '../../../shared/lib/constant_time.ts';
+import { pageContext } from '../call_context.ts';
+import type { Deployment } from '../deployment.ts';
+import type { GatewayEnv } from '../gateway_config.ts';
+import { mayUseCookie } from '../http/cors.ts';
+import { ANYWHERE, callWithFailover } from '../member_call.ts';
+
+interface Known {
+  /** Null: the token does not open the cluster. */
+  readonly sponsor: Sponsor | null;
+  readonly untilMs: number;
+}
+
+/**
+ * Decides which requests may use which named clusters. It knows nothing about the clusters
+ * themselves, so that neither a response nor its time reveals whether one exists.
+ */
+export class ClusterAccess {
+  /** Whether a user of the deployment's own cluster may use another one, by name and token. */
+  readonly #users = new Map<string, Known>();
+
+  /**
+   * Checks the credential of a request.
+   * @returns the credential's rights; null: those of the request's own token in the cluster
+   * @throws EtcdError if the request may not use the cluster
+   */
+  async check(
+    request: Request,
+    name: string,
+    site: Deployment,
+    env: GatewayEnv,
+  ): Promise<Admission | null> {
+    const { token } = pageContext(request, mayUseCookie(request, env.ETCD_CORS));
+    const { operatorToken, named } = site.settings;
+    const access = await accessOf(token, name, {
+      operatorToken,
+      key: named.key,
+      isOpen: named.access === 'open',
+      sponsorOf: (own) => this.#sponsorOf(own, name, site),
+    });
+    if (!access.isGranted) throw refused(site, access.problem);
+    return access.admission ?? null;
+  }
+
+  /**
+   * Requires a credential for all clusters whose names begin with the prefix. @throws EtcdError
+   */
+  async checkAll(request: Request, prefix: string, site: Deployment): Promise<void> {
+    const { token } = pageContext(request, false);
+    const { operatorToken, named } = site.settings;
+    if (named.access === 'open') return;
+    if (token !== null && operatorToken !== null && equalSecrets(token, operatorToken)) return;
+    if (token !== null && (await sponsorOf(site, token, { name: prefix, isPrefix: true }))) return;
+    throw refused(site, 'a list needs a credential for all clusters that begin with its prefix');
+  }
+
+  async #sponsorOf(token: string, name: string, site: Deployment): Promise<Sponsor | null> {
+    // No member accepts it, and two thousand of them would fill the isolate.
+    if (token.length > limits.authTokenCharsMax) return null;
+    const nowMs = Date.now();
+    const key = `${name} ${token}`;
+    const known = this.#users.get(key);
+    if (known !== undefined && known.untilMs > nowMs) return known.sponsor;
+    const sponsor = await sponsorOf(site, token, { name, isPrefix: false });
+    this.#users.delete(key);
+    this.#users.set(key, { sponsor, untilMs: nowMs + limits.clusterAccessMs });
+    const [oldest] = this.#users.keys();
+    if (this.#users.size > limits.clusterAccessMax && oldest) this.#users.delete(oldest);
+    return sponsor;
+  }
+}
+
+/**
+ * The same for every name, whether the cluster exists or not.
+ * @param problem of a token that the app has signed
+ */
+function refused({ settings }: Deployment, problem: string | null): EtcdError {
+  const users = settings.named.admitsUsers
+    ? ''
+    : ', and its users have none while ALLOW_NONE_AUTHENTICATION lets any client become root';
+  const reason = problem ?? `a named cluster needs a credential of the deployment${users}`;
+  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/guide/clusters.md`);
+}
+
+/** @returns the user of the token, if that user has the permission; otherwise null */
+async function sponsorOf(
+  { cluster, settings }: Deployment,
+  token: string,
+  clusters: Parameters<typeof permittedUser>[2],
+): Promise<Sponsor | null> {
+  if (!settings.named.admitsUsers) return null;
+  const checkedMs = Date.now();
+  const user = await permittedUser(
+    (...call) => callWithFailover(cluster, ANYWHERE, (member) => member.call(...call)),
+    { token },
+    clusters,
+  );
+  return user && { ...user, token, members: cluster.names, checkedMs };
+}
+
+/** @throws EtcdError that names the rule */
+export function checkName(name: string): string {
+  const problem = nameProblem(name);
+  if (problem === null) return name;
+  throw new EtcdError(Code.invalidArgument, `edgetcd: ${problem}`);
+}

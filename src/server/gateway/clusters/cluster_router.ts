@@ -1,0 +1,260 @@
+import { admitAs } from '../../../shared/api/auth/admission.ts';
+import type { Admission } from '../../../shared/api/call.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
+import { limits } from '../../../shared/config.ts';
+import type { Cluster } from '../cluster_members.ts';
+import { type Deployment, type Deployments, withAdmission } from '../deployment.ts';
+import type { GatewayEnv } from '../gateway_config.ts';
+import { type BodyBounds, readText } from '../http/body.ts';
+import { CORS_HEADERS } from '../http/cors.ts';
+import { unrouted } from '../http/not_found.ts';
+import { Parameters } from '../http/parameters.ts';
+import { rawPath, requestPath, requestQuery } from '../http/path.ts';
+import { textError } from '../http/responses.ts';
+import { REVISION_HEADER } from '../keys/key_responses.ts';
+import { ClusterAccess, checkName } from './cluster_access.ts';
+import { ClusterAdministration } from './cluster_administration.ts';
+import { NamedClusters } from './named_clusters.ts';
+
+/** Which cluster a request of the embedding Worker is for, and with which rights. */
+export type ClusterTarget =
+  | {
+      /** The name of the cluster. Its first use creates it. */
+      readonly cluster: string;
+      /** The user of the cluster as which the request acts, instead of the one of its own token. */
+      readonly role?: string;
+      /** With a role: the app's own user, like the claim of a token. */
+      readonly sub?: string;
+    }
+  /** The deployment's own cluster, even if it is closed to other clients. */
+  | { readonly role: string; readonly sub?: string };
+
+/** Serves a request to the deployment that the env describes. */
+type Serve = (request: Request, env: GatewayEnv) => Response | Promise<Response>;
+
+const PREFIX = '/clusters/';
+const LIST_PARAMETERS: ReadonlySet<string> = new Set(['prefix', 'after', 'limit']);
+const DEFAULT_LIMIT = 100n;
+
+/**
+ * Serves `/clusters` and everything below it. A named cluster is a deployment of its own for the
+ * rest of the gateway: the routes below `/clusters/<name>` are those of the root.
+ */
+export class ClusterRouter {
+  readonly #deployments: Deployments;
+  readonly #serve: Serve;
+  readonly #bounds: BodyBounds;
+  readonly #access = new ClusterAccess();
+  /** By the own cluster of their deployment. */
+  readonly #clusters = new WeakMap<Cluster, NamedClusters>();
+
+  constructor(deployments: Deployments, serve: Serve, bounds: BodyBounds) {
+    this.#deployments = deployments;
+    this.#serve = serve;
+    this.#bounds = bounds;
+  }
+
+  /** @throws EtcdError */
+  async fetch(request: Request, env: GatewayEnv): Promise<Response> {
+    const site = this.#deployments.of(env);
+    const { access, url } = site.settings.named;
+    const [, first, name, operation] = rawPath(request).split('/');
+    if (first !== 'clusters') return unrouted(request, requestPath(request));
+    if (access === 'off' && url === null) {
+      const way = 'the variable EDGETCD_CLUSTERS of a deployment enables them';
+      throw new EtcdError(Code.notFound, `edgetcd: there are no named clusters here: ${way}`);
+    }
+    if (url !== null) return forward(request, url, env.CLUSTERS_HOST);
+    if (name === undefined) return this.#list(request, env);
+    checkName(name);
+    if (operation === undefined) return this.#administer(request, env, name);
+    if (operation === 'copy') return this.#copy(request, env, name);
+    const admission = await this.#access.check(request, name, site, env);
+    const path = PREFIX + name;
+    const members = site.settings.named.admitsUsers ? site.cluster.names : [];
+    const laterTokens = { isOpen: access === 'open', members };
+    const response = await inside(request, name, () =>
+      this.#serveNamed(request, env, name, admission, { path, laterTokens }),
+    );
+    const location = response.headers.get('location');
+    if (location?.startsWith('/')) response.headers.set('location', PREFIX + name + location);
+    return response;
+  }
+
+  /** Serves a request that the embedding Worker has authorized. @throws EtcdError */
+  async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
+    const admission = target.role === undefined ? null : admitAs(target.role, target.sub);
+    // A name that is undefined by mistake must not lead to the deployment's own cluster.
+    if ('cluster' in target) {
+      return this.#serveNamed(request, env, checkName(target.cluster ?? ''), admission);
+    }
+    checkApi(request, admission);
+    const site = withAdmission(this.#deployments.of(env), admission);
+    return this.#serve(request, this.#deployments.scope(env, site));
+  }
+
+  /** Every route of a named cluster gets its objects and its rights here. @throws EtcdError */
+  async #serveNamed(
+    request: Request,
+    env: GatewayEnv,
+    name: string,
+    admission: Admission | null,
+    door: Pick<Deployment, 'path' | 'laterTokens'> = {},
+  ): Promise<Response> {
+    checkApi(request, admission);
+    const clusters = this.#clustersOf(env);
+    const site = withAdmission({ ...(await clusters.siteOf(name)), ...door }, admission);
+    const own = this.#deployments.of(env).settings.jurisdiction;
+    const scoped = this.#deployments.scope(env, site);
+    Object.defineProperty(scoped, 'BACKUPS', {
+      value: bucketIn(env, site.cluster.jurisdiction, own),
+    });
+    const response = await this.#serve(request, scoped);
+    // The name may belong to a new cluster in another jurisdiction by now.
+    const isOfKey = response.status === 404 && response.headers.has(REVISION_HEADER);
+    if (response.status === 404 && !isOfKey && !isV2(request)) clusters.locateAgain(name);
+    return response;
+  }
+
+  async #list(request: Request, env: GatewayEnv): Promise<Response> {
+    if (request.method !== 'GET') return methodNotAllowed('GET');
+    const query = new Parameters(requestQuery(request));
+    query.allow(LIST_PARAMETERS, '');
+    const [prefix = '', after = ''] = ['prefix', 'after'].map((name) => query.text(name) ?? '');
+    for (const text of [prefix, after]) if (text !== '') checkName(text);
+    const limit = query.integer('limit') ?? DEFAULT_LIMIT;
+    if (limit < 1n || limit > BigInt(limits.clusterListMax)) {
+      throw query.refusal('limit', `must be from 1 to ${limits.clusterListMax}`);
+    }
+    await this.#access.checkAll(request, prefix, this.#deployments.of(env));
+    const administration = new ClusterAdministration(this.#clustersOf(env));
+    const page = await administration.list(prefix, after, Number(limit));
+    return json(200, page);
+  }
+
+  async #administer(request: Request, env: GatewayEnv, name: string): Promise<Response> {
+    await this.#checkOperator(request, env, name);
+    const administration = new ClusterAdministration(this.#clustersOf(env));
+    const body = () => readText(request, this.#bounds);
+    switch (request.method) {
+      case 'GET':
+        return json(200, await administration.describe(name));
+      case 'PUT':
+        return json(201, await administration.create(name, await body()));
+      case 'PATCH':
+        return json(200, await administration.changeLimits(name, await body()));
+      case 'DELETE':
+        await administration.delete(name);
+        return new Response(null, { status: 204, headers: CORS_HEADERS });
+      default:
+        return methodNotAllowed('GET, PUT, PATCH, DELETE');
+    }
+  }
+
+  async #copy(request: Request, env: GatewayEnv, name: string): Promise<Response> {
+    if (request.method !== 'POST') return methodNotAllowed('POST');
+    await this.#checkOperator(request, env, name);
+    const { to, revision } = readCopy(await readText(request, this.#bounds));
+    await this.#checkOperator(request, env, checkName(to));
+    const administration = new ClusterAdministration(this.#clustersOf(env));
+    return json(201, await administration.copy(name, to, revision));
+  }
+
+  /** Only a credential for the whole deployment decides whether a cluster exists. */
+  async #checkOperator(request: Request, env: GatewayEnv, name: string): Promise<void> {
+    const admission = await this.#access.check(request, name, this.#deployments.of(env), env);
+    if (admission === null || admission.expiresMs === null) return;
+    throw new EtcdError(
+      Code.permissionDenied,
+      'edgetcd: a token for one cluster cannot create, describe or delete it',
+    );
+  }
+
+  #clustersOf(env: GatewayEnv): NamedClusters {
+    const site = this.#deployments.of(env);
+    let clusters = this.#clusters.get(site.cluster);
+    if (clusters === undefined) {
+      clusters = new NamedClusters(site, env);
+      this.#clusters.set(site.cluster, clusters);
+    }
+    return clusters;
+  }
+}
+
+/**
+ * Passes a request on to the deployment that has the named clusters. The runtime does not report
+ * whether a failed request was sent, so its outcome is unknown. @throws EtcdError
+ */
+async function forward(
+  request: Request,
+  url: string,
+  host: Pick<Fetcher, 'fetch'> = globalThis,
+): Promise<Response> {
+  try {
+    const response = await host.fetch(url + request.url.slice(startOfPath(request)), request);
+    // The gateway adds headers, which a fetched response does not allow.
+    return response.status === 101 ? response : new Response(response.body, response);
+  } catch {
+    throw EtcdError.of('timeoutDueToConnectionLost');
+  }
+}
+
+/**
+ * Hides the first part of the path from the routes. A new Request with another URL would lose the
+ * signal that the client has disconnected.
+ */
+async function inside<T>(request: Request, name: string, serve: () => T): Promise<Awaited<T>> {
+  const start = startOfPath(request);
+  const value =
+    request.url.slice(0, start) + request.url.slice(start + PREFIX.length + name.length);
+  Object.defineProperty(request, 'url', { value, configurable: true });
+  try {
+    return await serve();
+  } finally {
+    // The log has the complete path.
+    Reflect.deleteProperty(request, 'url');
+  }
+}
+
+/** The v2 API has users of its own, so it cannot act as one of v3. @throws EtcdError */
+function checkApi(request: Request, admission: Admission | null): void {
+  if (admission === null || admission.role === 'root' || !isV2(request)) return;
+  throw new EtcdError(Code.permissionDenied, 'edgetcd: the v2 API needs the role root');
+}
+
+function isV2(request: Request): boolean {
+  return /^\/v2(\/|$)/.test(requestPath(request));
+}
+
+function startOfPath({ url }: Request): number {
+  return url.indexOf('/', url.indexOf('://') + 3);
+}
+
+function readCopy(text: string): { readonly to: string; readonly revision: string | null } {
+  let given: unknown;
+  try {
+    given = JSON.parse(text);
+  } catch {
+    given = null;
+  }
+  const { to, revision = null, ...others } = Object(given) as Record<string, unknown>;
+  const isRevision = revision === null || /^[1-9]\d{0,18}$/.test(String(revision));
+  if (typeof to === 'string' && isRevision && Object.keys(others).length === 0) {
+    return { to, revision: revision === null ? null : String(revision) };
+  }
+  const form = '{"to":"<name>","revision":"<number>"}';
+  throw new EtcdError(
+    Code.invalidArgument,
+    `edgetcd: the body must be ${form}; revision is optional`,
+  );
+}
+
+function json(status: number, value: object): Response {
+  const headers = { ...CORS_HEADERS, 'Content-Type': 'application/json' };
+  return new Response(JSON.stringify(value), { status, headers });
+}
+
+function methodNotAllowed(allowed: string): Response {
+  return textError(405, 'Method Not Allowed', { Allow: allowed });
+}

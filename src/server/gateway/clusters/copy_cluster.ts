@@ -1,0 +1,45 @@
+import { AS_ROOT } from '../../../shared/api/auth/admission.ts';
+import type { MemberRpc } from '../../../shared/api/call.ts';
+import type { CopyPlan } from '../../../shared/api/clusters/request.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { limits } from '../../../shared/config.ts';
+import { utf8 } from '../../../shared/lib/bytes.ts';
+import type { Cluster } from '../cluster_members.ts';
+import { ANYWHERE, callWithFailover } from '../member_call.ts';
+import { ask, failed } from './named_clusters.ts';
+
+interface RangeReply {
+  readonly header: { readonly cluster_id: string; readonly revision: string };
+  readonly code?: number;
+  readonly message?: string;
+}
+
+/**
+ * Determines what a copy of the cluster gets. It has the same users, so a client that may copy a
+ * cluster cannot read more in the copy.
+ * @param revision null: the current one
+ * @throws EtcdError, also for a revision that the cluster does not have
+ */
+export async function planCopy(
+  name: string,
+  cluster: Cluster,
+  revision: string | null,
+): Promise<CopyPlan> {
+  const range = JSON.stringify({ key: 'AA==', count_only: true, revision: revision ?? '0' });
+  const read = async (member: MemberRpc) => {
+    const reply = await member.call('/v3/kv/range', range, AS_ROOT);
+    // After a linearizable read, this member knows the current users.
+    return { ...reply, users: reply.status === 200 ? await ask(member, { kind: 'users' }) : null };
+  };
+  const destination = { ...ANYWHERE, read: true, mustExist: true };
+  const { body, users } = await callWithFailover(cluster, destination, read);
+  const { header, code = Code.unknown, message = body } = JSON.parse(body) as RangeReply;
+  if (users === null) throw EtcdError.reported(code, message);
+  if (users.outcome !== 'users') throw failed(name, users);
+  if (utf8(JSON.stringify(users.auth)).length > limits.copyAuthBytesMax) {
+    const reason = `the users and roles of ${name} are too large for a copy: restore a snapshot`;
+    throw new EtcdError(Code.failedPrecondition, `edgetcd: ${reason}`);
+  }
+  const at = { clusterId: header.cluster_id, revision: revision ?? header.revision };
+  return { source: { name, ...at, members: cluster.names }, auth: users.auth };
+}

@@ -1,0 +1,154 @@
+import type { BackupBucket } from '../../shared/api/backup/backup.ts';
+import type { MemberRpc } from '../../shared/api/call.ts';
+import { type Jurisdiction, readPlacement } from '../../shared/api/placement/jurisdiction.ts';
+import {
+  type HostLocation,
+  hostOf,
+  LOCATIONS,
+  type Location,
+} from '../../shared/api/placement/location.ts';
+import { type ReplicaSettings, readReplicas } from '../../shared/api/placement/replicas.ts';
+import { defaults } from '../../shared/config.ts';
+import { EnvReader, SettingsError } from '../../shared/lib/env_reader.ts';
+import { readPairs } from '../../shared/lib/pairs.ts';
+import {
+  type NamedClusterEnv,
+  type NamedClusterSettings,
+  namedClusterSettings,
+} from './clusters/cluster_settings.ts';
+import {
+  type DiscoveryEnv,
+  type DiscoverySettings,
+  discoverySettings,
+} from './discovery_config.ts';
+
+/** The part of the members' namespace that the gateway uses. */
+export interface MemberNamespace {
+  getByName(name: string, options?: StubOptions): MemberRpc;
+  jurisdiction?(jurisdiction: Jurisdiction): this;
+}
+
+export interface StubOptions {
+  readonly locationHint?: Location;
+  readonly retry?: RetryOptions;
+}
+
+/** How often and how long the platform repeats a call that did not reach the object. */
+export interface RetryOptions {
+  readonly maxRetries?: number;
+  readonly timeoutMs?: number;
+}
+
+/** The Worker variables that the gateway reads: see docs/reference/configuration.md. */
+export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
+  readonly MEMBER: MemberNamespace;
+  readonly EDGETCD_CLUSTER?: string;
+  readonly EDGETCD_JURISDICTION?: string;
+  readonly EDGETCD_REPLICAS?: string;
+  readonly EDGETCD_REPLICAS_MAX?: string;
+  readonly EDGETCD_WORKER_LOCATION?: string;
+  readonly EDGETCD_SHARED_BATCHES?: string;
+  readonly ETCD_NAME?: string;
+  readonly ETCD_INITIAL_CLUSTER?: string;
+  readonly ETCD_LOCATION_HINTS?: string;
+  readonly ETCD_CORS?: string;
+  readonly ETCD_ENABLE_V2?: string;
+  readonly ETCD_HOST_WHITELIST?: string;
+  readonly EDGETCD_ACCESS_LOG?: string;
+  /** `yes`: the gateway warns about requests that Cloudflare would treat differently. */
+  readonly EDGETCD_DEVELOPMENT?: string;
+  readonly ALLOW_NONE_AUTHENTICATION?: string;
+  readonly PEER_SECRET?: string;
+  readonly EDGETCD_METRICS_TOKEN?: string;
+  readonly EDGETCD_OPERATOR_TOKEN?: string;
+  /** The bucket with the backups of the deployment. */
+  readonly BACKUPS?: BackupBucket;
+  /** The static files at /console/, which the platform serves itself. */
+  readonly CONSOLE?: object;
+  /** The process that serves the TLS of a self-hosted member, which reports on its files. */
+  readonly TLS_FILES?: Pick<Fetcher, 'fetch'>;
+}
+
+/** The variables without the platform's bindings. */
+export type GatewayVariables = Omit<GatewayEnv, 'MEMBER' | 'BACKUPS' | 'CONSOLE' | 'TLS_FILES'>;
+
+/** The settings of the deployment. */
+export interface Settings {
+  readonly cluster: string;
+  /** The members of this deployment, never empty. */
+  readonly members: readonly string[];
+  /**
+   * The deployment contains the entire cluster, whose members may change: it is not part of a
+   * federation.
+   */
+  readonly whole: boolean;
+  readonly locations: ReadonlyMap<string, Location>;
+  /** Null: the platform may keep the members anywhere. */
+  readonly jurisdiction: Jurisdiction | null;
+  readonly replicas: ReplicaSettings;
+  /** Where the platform places the Worker. Null: beside the members. */
+  readonly workerLocation: HostLocation | null;
+  /** Whether the deployment serves clients without authentication. */
+  readonly open: boolean;
+  /** Whether the calls of different requests may share a batch. */
+  readonly sharesBatches: boolean;
+  /** Whether the v2 API is enabled. */
+  readonly v2: boolean;
+  /** Null if the discovery service is off. */
+  readonly discovery: DiscoverySettings | null;
+  /** Null if there are no peers outside the deployment. */
+  readonly peerSecret: string | null;
+  /** Null: in a deployment that is not open, only the role root gives access to the metrics. */
+  readonly metricsToken: string | null;
+  /** Null: backups and restores are unavailable. */
+  readonly operatorToken: string | null;
+  readonly named: NamedClusterSettings;
+}
+
+/** @throws SettingsError */
+export function settingsOf(env: GatewayVariables): Settings {
+  const read = new EnvReader<keyof GatewayVariables>(env);
+  // `errors` selects API requests that failed with a server error.
+  read.choice('EDGETCD_ACCESS_LOG', ['off', 'errors', 'all'], 'off');
+  const open = env.ALLOW_NONE_AUTHENTICATION === 'yes';
+  const settings = {
+    cluster: env.EDGETCD_CLUSTER || defaults.clusterName,
+    members: membersOf(env),
+    whole: !env.ETCD_NAME,
+    ...readPlacement(read),
+    replicas: readReplicas(read, !env.ETCD_NAME),
+    workerLocation: env.EDGETCD_WORKER_LOCATION
+      ? hostOf(read.choice('EDGETCD_WORKER_LOCATION', LOCATIONS, 'weur'))
+      : null,
+    open,
+    sharesBatches: read.flag('EDGETCD_SHARED_BATCHES', true),
+    // On by default, unlike in etcd 3.4.
+    v2: read.flag('ETCD_ENABLE_V2', true),
+    discovery: discoverySettings(read, open),
+    peerSecret: env.PEER_SECRET || null,
+    metricsToken: env.EDGETCD_METRICS_TOKEN || null,
+    operatorToken: env.EDGETCD_OPERATOR_TOKEN || null,
+    named: namedClusterSettings(read, open),
+  };
+  read.check();
+  return settings;
+}
+
+/**
+ * The members of this deployment. With ETCD_NAME it is one member of a federation. Without it all
+ * members run here, and ETCD_INITIAL_CLUSTER lists them; etcd's own default is a cluster of one
+ * member named "default".
+ */
+function membersOf(env: GatewayVariables): readonly string[] {
+  if (env.ETCD_NAME) return [env.ETCD_NAME];
+  if (!env.ETCD_INITIAL_CLUSTER) return ['default'];
+  const pairs = readPairs(env.ETCD_INITIAL_CLUSTER);
+  if (typeof pairs === 'string') throw new SettingsError(`ETCD_INITIAL_CLUSTER: ${pairs}`);
+  return pairs.map(([name, url]) => {
+    if (url === `do://${name}`) return name;
+    throw new SettingsError(
+      `ETCD_INITIAL_CLUSTER: ${name}=${url} is not ${name}=do://${name}; a member that is ` +
+        'reached by another URL has a deployment of its own, where ETCD_NAME names it',
+    );
+  });
+}

@@ -1,0 +1,58 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { ERRORS } from '../../../shared/api/errors/error.ts';
+import { limits } from '../../../shared/config.ts';
+import { LargeBodies } from './large_bodies.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+function request(bytes: number): Request {
+  const headers = { 'content-length': String(bytes) };
+  return new Request('http://edgetcd.example/', { method: 'POST', headers });
+}
+
+function setUp() {
+  const bodies = new LargeBodies();
+  const begun: string[] = [];
+  const begin = (name: string, bytes: number) => {
+    let finish = () => {};
+    const done = bodies.run(request(bytes), () => {
+      begun.push(name);
+      return new Promise<string>((resolve) => {
+        finish = () => resolve(name);
+      });
+    });
+    return { done, finish: () => finish() };
+  };
+  return { begun, begin };
+}
+
+it('reads large bodies only when they fit beside the others', async () => {
+  const { begun, begin } = setUp();
+  const first = begin('first', limits.largeBodiesBytesMax);
+  const second = begin('second', limits.largeBodyBytes);
+  begin('small', limits.largeBodyBytes - 1);
+  begin('too large', limits.bodyBytesMax + 1);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun.sort()).toEqual(['first', 'small', 'too large']);
+  first.finish();
+  expect(await first.done).toBe('first');
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun.at(-1)).toBe('second');
+  second.finish();
+  expect(await second.done).toBe('second');
+});
+
+it('refuses a request that has waited for long, and goes on with the next one', async () => {
+  const { begun, begin } = setUp();
+  const first = begin('first', limits.largeBodiesBytesMax);
+  const refused = expect(begin('late', limits.largeBodyBytes).done).rejects.toThrow(
+    ERRORS.tooManyLargeBodies[1],
+  );
+  await vi.advanceTimersByTimeAsync(limits.largeBodyWaitMs);
+  await refused;
+  begin('next', limits.largeBodiesBytesMax);
+  first.finish();
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun).toEqual(['first', 'next']);
+});

@@ -1,0 +1,115 @@
+import type { CallContext, CallReply, MemberRpc } from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../../shared/api/stream_call.ts';
+import { limits } from '../../shared/config.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
+import { pause, within } from '../../shared/lib/timers.ts';
+import type { Deployment } from './deployment.ts';
+import { methodResponse } from './http/responses.ts';
+import { callWithFailover, destinationOf } from './member_call.ts';
+import { openEndedHeaders } from './open_stream.ts';
+
+/** White space, which JSON allows before and after a value. */
+const BLANK_BYTE = 0x0a;
+
+/**
+ * The limit of blanks: enough for almost four days at one every five seconds, longer than any
+ * client waits.
+ */
+const BLANKS_MAX = 64 * 1024;
+
+/**
+ * How long the text of an error is on its way before its body is aborted. The runtime, proxies and
+ * `fetch` drop what they have not passed on at that moment.
+ */
+const ERROR_LINGER_MS = 500;
+
+/**
+ * The length of a response with room for blanks and the result, which contains ids and twice the
+ * name from the request.
+ */
+function lengthFor(requestBody: string): number {
+  return BLANKS_MAX + 2 * requestBody.length + 1_024;
+}
+
+/**
+ * Serves a unary method that may take long to respond, such as a lock. The member must learn if the
+ * client disconnects while it waits. The platform reports that through the request's signal, or
+ * detects it when something is written. So after a while the gateway sends the head of a success,
+ * followed by blanks.
+ */
+export async function respondWhenDone(
+  request: Request,
+  site: Deployment,
+  call: { readonly path: string; readonly body: string; readonly context: CallContext },
+): Promise<Response> {
+  const hungUp = new AbortController();
+  request.signal.addEventListener('abort', () => hungUp.abort());
+  // The event does not fire again for a client that disconnected while its request was read.
+  if (request.signal.aborted) hungUp.abort();
+  const reply = callWithFailover(site.cluster, destinationOf(request, false), (member) =>
+    askWaiting(member, call, hungUp.signal),
+  );
+  const first = await within(limits.streamHeartbeatMs, reply);
+  if (first !== 'late') return methodResponse(first.status, first.body);
+  const lengthBytes = lengthFor(call.body);
+  const { readable, writable } = new FixedLengthStream(lengthBytes);
+  void writeWhenDone(writable.getWriter(), reply, hungUp, lengthBytes);
+  return new Response(readable, { headers: openEndedHeaders() });
+}
+
+/** Calls the member in a way that tells it when the client has disconnected. */
+export async function askWaiting(
+  member: MemberRpc,
+  { path, body, context }: { path: string; body: string; context: CallContext },
+  signal: AbortSignal,
+): Promise<CallReply> {
+  const call = encodeStreamCall(
+    { delivery: 'wait', path, context },
+    { method: 'POST', body, signal, headers: [[...EARLY_HEAD]] },
+  );
+  const response = await member.fetch(call);
+  if (response.headers.has(EARLY_HEAD[0])) return (await response.json()) as CallReply;
+  const hints = decodeHints(response.headers);
+  return { status: response.status, body: await response.text(), ...hints };
+}
+
+/**
+ * Writes the body of a response whose 200 was sent before the outcome was known. The head declared
+ * its length, and blanks fill the rest. An error is written as a line and the body then aborted,
+ * which leaves it incomplete, so that no client can mistake it for a lock. (Without a length, a
+ * proxy in between may make an aborted body look like a complete one.)
+ */
+async function writeWhenDone(
+  writer: WritableStreamDefaultWriter<Uint8Array>,
+  reply: Promise<CallReply>,
+  hungUp: AbortController,
+  lengthBytes: number,
+): Promise<void> {
+  let writtenBytes = 0;
+  const write = (bytes: Uint8Array): Promise<void> => {
+    writtenBytes += bytes.length;
+    return writer.write(bytes).catch(() => hungUp.abort());
+  };
+  const beat = setInterval(() => {
+    if (writtenBytes < BLANKS_MAX) void write(blanks(1));
+    else hungUp.abort();
+  }, limits.streamHeartbeatMs);
+  void write(blanks(1));
+  const { status, body } = await reply.catch((error: unknown) =>
+    encodeError(error instanceof EtcdError ? error : EtcdError.of('internal')),
+  );
+  clearInterval(beat);
+  await write(utf8(`${body}\n`));
+  if (status === 200 && writtenBytes <= lengthBytes) {
+    await write(blanks(lengthBytes - writtenBytes));
+    return writer.close().catch(() => {});
+  }
+  await pause(ERROR_LINGER_MS);
+  await writer.abort(new Error(body)).catch(() => {});
+}
+
+function blanks(count: number): Uint8Array {
+  return new Uint8Array(count).fill(BLANK_BYTE);
+}

@@ -1,0 +1,228 @@
+import type { MemberRpc } from '../../shared/api/call.ts';
+import { Code, ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
+import {
+  mayRepeat,
+  outcomeOfError,
+  outcomeOfPlatformError,
+} from '../../shared/api/errors/outcome.ts';
+import type { Origin } from '../../shared/api/placement/origin.ts';
+import { isRead } from '../../shared/api/read_methods.ts';
+import { limits } from '../../shared/config.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { pause } from '../../shared/lib/timers.ts';
+import type { Cluster, ClusterHints } from './cluster_members.ts';
+import { releaseOf } from './http/large_bodies.ts';
+import { invocationOf, originOf, workerContext } from './invocation.ts';
+import { refuseIfSpent, SubrequestsSpent } from './subrequests.ts';
+
+/**
+ * Whether the method hashes a password. That takes long, and members of one deployment may share a
+ * thread, so the gateway keeps it away from the leader, which orders all writes, if there is
+ * another member.
+ */
+function isCpuHeavy(path: string): boolean {
+  return path === '/v3/auth/authenticate';
+}
+
+/** Which member a request should go to. */
+export interface RoutingHints {
+  readonly read: boolean;
+  /** The only member that may serve the request, from X-Etcd-Endpoint. */
+  readonly endpoint: string | null;
+  /** Where the request came from, if the platform provides it. */
+  readonly origin: Origin | undefined;
+  /** The member will need a read index, so a near one may be slower than one near the leader. */
+  readonly confirms?: boolean;
+  /** The gateway prefers a member other than the leader. */
+  readonly avoidLeader: boolean;
+  /** The gateway prefers the same member each time, whichever leads. */
+  readonly isScrape?: boolean;
+  /** The request is no first use, which would create a named cluster. */
+  readonly mustExist?: boolean;
+  /** Under load, members that are as near as the first one share such requests. */
+  readonly shared: boolean;
+  /** The call may share a batch with those of other requests: see call_batches.ts. */
+  readonly isKeptAlive?: boolean;
+  /** For a large body: the gateway calls it when the write waits for read leases at a member. */
+  readonly release?: (() => void) | undefined;
+}
+
+/** For requests of the gateway itself, which no client is near. */
+export const ANYWHERE: RoutingHints = {
+  read: false,
+  endpoint: null,
+  origin: undefined,
+  avoidLeader: false,
+  shared: false,
+};
+
+/** The gateway does not parse a body. A wrong guess only costs time. */
+const SERIALIZABLE = /"serializable"\s*:\s*true/;
+
+/**
+ * Whether a request continues as itself after another one has resolved its promise. The platform's
+ * plugin for Vitest turns that off.
+ */
+const RESUMES_IN_OWN_REQUEST =
+  typeof Cloudflare !== 'undefined' &&
+  Cloudflare.compatibilityFlags['handle_cross_request_promise_resolution'] === true;
+
+/** Where a unary call of the v3 API should go. */
+export function callDestination(request: Request, path: string, body: string): RoutingHints {
+  const read = isRead(path);
+  const confirms = read && !SERIALIZABLE.test(body);
+  const isKeptAlive = RESUMES_IN_OWN_REQUEST && workerContext(invocationOf(request)) !== undefined;
+  const avoidLeader = isCpuHeavy(path);
+  const own = { avoidLeader, shared: read, confirms, isKeptAlive, release: releaseOf(request) };
+  return { ...destinationOf(request, read), ...own };
+}
+
+/** Reads the destination from a request. */
+export function destinationOf(request: Request, read: boolean): RoutingHints {
+  return {
+    read,
+    endpoint: request.headers.get('x-etcd-endpoint'),
+    origin: originOf(request),
+    avoidLeader: false,
+    shared: false,
+  };
+}
+
+/**
+ * Where no other member may be called, the platform repeats a call that did not reach the object,
+ * such as one that restarts. It never executes a call twice.
+ */
+const PLATFORM_RETRY = { timeoutMs: limits.objectRetryMs } as const;
+
+/** The parts of a reply that {@link callWithFailover} needs; it passes the rest on unread. */
+interface Reply extends ClusterHints {
+  readonly retry: boolean;
+  readonly isAbsent?: boolean;
+  readonly servedMs?: number;
+}
+
+/**
+ * Calls a cluster, and first creates it if a client uses it for the first time. A new gateway knows
+ * only the first member of a named cluster, and looks for others if that one is unreachable.
+ * @throws EtcdError if there is no reply
+ */
+export async function callWithFailover<T extends Reply>(
+  cluster: Cluster,
+  destination: RoutingHints,
+  ask: (member: MemberRpc) => Promise<T>,
+): Promise<T> {
+  try {
+    const reply = await callMembers(cluster, destination, ask);
+    // The first member may not serve, or an earlier release may have removed it.
+    const isAlone = reply.retry && !reply.isAbsent && cluster.names.length === 1;
+    if (isAlone && (await cluster.findOthers()))
+      return await callMembers(cluster, destination, ask);
+    if (!reply.isAbsent) return reply;
+  } catch (error) {
+    if (error instanceof SubrequestsSpent) throw error;
+    // Also after a lost write, so that the next one goes to another member.
+    const areFound = await cluster.findOthers();
+    const outcome = error instanceof EtcdError ? outcomeOfError(error) : 'unknown';
+    if (!areFound || !mayRepeat(outcome, destination.read)) throw error;
+    return callMembers(cluster, destination, ask);
+  }
+  if (destination.mustExist) {
+    throw new EtcdError(Code.notFound, 'edgetcd: there is no such cluster');
+  }
+  await cluster.create();
+  const lastMs = Date.now() + FOUNDING_MS_MAX;
+  for (;;) {
+    const reply = await callMembers(cluster, destination, ask);
+    if (!reply.retry || Date.now() > lastMs) return reply;
+    await pause(FOUNDING_PAUSE_MS);
+  }
+}
+
+/** How long the members of a new cluster may take until they know each other. */
+const FOUNDING_MS_MAX = 5_000;
+const FOUNDING_PAUSE_MS = 50;
+
+/**
+ * Calls members until one responds.
+ *
+ * A member may have executed a request whose call was lost. A read is then retried at another
+ * member. A write is not: its client gets an error which says that the outcome is unknown. A reply
+ * with `retry` proves that the request had no effect, so even a write may go to another member. So
+ * does the platform's report that it has dropped the request from the object's queue.
+ * @throws EtcdError if there is no reply
+ */
+async function callMembers<T extends Reply>(
+  cluster: Cluster,
+  destination: RoutingHints,
+  ask: (member: MemberRpc) => Promise<T>,
+): Promise<T> {
+  const tried: string[] = [];
+  let refusal: T | null = null;
+  // A function, because an error records its stack, and most calls need none.
+  let failure = connectionLost;
+  const { endpoint } = destination;
+  if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
+  let member: string | null = firstMember(cluster, destination);
+  while (member !== null) {
+    tried.push(member);
+    const ended = cluster.load.started(member);
+    const startMs = Date.now();
+    try {
+      const isLast = !destination.read || endpoint !== null || cluster.another(tried) === null;
+      const reply = await ask(isLast ? cluster.stub(member, PLATFORM_RETRY) : cluster.stub(member));
+      cluster.learn(reply);
+      const { servedMs } = reply;
+      if (servedMs !== undefined) {
+        const wayMs = Math.max(0, Date.now() - startMs - servedMs);
+        cluster.timed(member, { wayMs, confirmMs: destination.confirms ? servedMs : null });
+      }
+      if (!reply.retry) return reply;
+      cluster.load.failed(member);
+      // If the first member has no cluster yet, the others only wait for it.
+      if (!refusal?.isAbsent) refusal = reply;
+    } catch (error) {
+      refuseIfSpent(error);
+      const outcome = outcomeOfPlatformError(error);
+      if (outcome === 'none') {
+        cluster.load.spare(member);
+        failure = overloaded;
+      } else {
+        cluster.load.failed(member);
+        cluster.failed(member);
+        failure = connectionLost;
+      }
+      if (!mayRepeat(outcome, destination.read)) throw failure();
+    } finally {
+      ended();
+    }
+    member = destination.endpoint === null ? cluster.another(tried) : null;
+  }
+  if (refusal === null) throw failure();
+  return refusal;
+}
+
+function firstMember(cluster: Cluster, destination: RoutingHints): string {
+  const { read, endpoint, origin, confirms, avoidLeader, shared } = destination;
+  if (endpoint !== null) return endpoint;
+  if (destination.isScrape) return must(cluster.names[0], 'a cluster has a member');
+  const other = avoidLeader ? cluster.another([cluster.preferred]) : null;
+  if (other !== null) return other;
+  if (!read) return cluster.writer(origin);
+  return shared ? cluster.reader(origin, confirms) : cluster.nearest(origin, confirms);
+}
+
+function memberNotFound(): EtcdError {
+  return EtcdError.of('memberNotFound');
+}
+
+/**
+ * etcd's text with the code Unavailable (503). The client has not exceeded a quota of its own, and
+ * this is the code on which clients back off before they retry.
+ */
+function overloaded(): EtcdError {
+  return new EtcdError(Code.unavailable, ERRORS.memberOverloaded[1]);
+}
+
+function connectionLost(): EtcdError {
+  return EtcdError.of('timeoutDueToConnectionLost');
+}

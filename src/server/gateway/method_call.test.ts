@@ -1,0 +1,120 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import {
+  FakeMembers,
+  OK,
+  platformError,
+  REFUSED,
+} from '../../../test/support/gateway/fake_members.ts';
+import { ANONYMOUS, BATCH_PATH, type CallReply, type MemberRpc } from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import { encodeError } from '../../shared/api/errors/error_body.ts';
+import { batchLimits } from '../../shared/config/batches.ts';
+import { pause } from '../../shared/lib/timers.ts';
+import { Cluster } from './cluster_members.ts';
+import { settingsOf } from './gateway_config.ts';
+import { ANYWHERE } from './member_call.ts';
+import { callMethod } from './method_call.ts';
+
+const KEYED = { 'idempotency-key': '"k"' };
+const failed = (code: number) => ({ ...OK, status: 400, body: JSON.stringify({ code }) });
+
+describe('a write with an idempotency key', () => {
+  it('is repeated at another member, by a path that earlier releases reject', async () => {
+    const members = new FakeMembers();
+    members.behave('m1', () => new Error('reset'));
+    expect((await members.post('/v3/kv/put', '{}', KEYED)).status).toBe(200);
+    expect(members.seen).toMatchObject([
+      {
+        object: 'edgetcd/m1',
+        path: '/v3/kv/put',
+        context: { idempotency: { key: 'k', since: 0 } },
+      },
+      { object: 'edgetcd/m2', path: 'repeat:/v3/kv/put', context: { idempotency: { since: 1 } } },
+    ]);
+  });
+
+  it.each([
+    ['a refusal', REFUSED, 14],
+    ['the error of an earlier release', failed(12), 14],
+    ['a lost permission', failed(7), 14],
+    ['a bound', failed(11), 11],
+  ])('after %s of the repeat claims no more than is known', async (_, reply, code) => {
+    const members = new FakeMembers();
+    members.behave('m1', () => new Error('reset'));
+    for (const member of ['m2', 'm3']) members.behave(member, () => reply);
+    const response = await members.post('/v3/kv/increment', '{}', KEYED);
+    expect(await response.json()).toMatchObject({ code });
+    expect(response.headers.has('x-edgetcd-retry')).toBe(false);
+  });
+
+  it('is not repeated for a method that ignores the key', async () => {
+    const members = new FakeMembers();
+    members.behave('m1', () => new Error('reset'));
+    await members.post('/v3/lease/revoke', '{}', KEYED);
+    expect(members.asked).toEqual(['m1']);
+  });
+
+  it.each([
+    [{ ...KEYED, 'idempotency-since': '3' }, 200],
+    [KEYED, 200],
+    [{}, 405],
+    [{ 'idempotency-since': '3' }, 405],
+    [{ ...KEYED, 'idempotency-since': '0' }, 400],
+  ])('by PUT with %j gets %i', async (headers, status) => {
+    const response = await new FakeMembers().fetch('/v3/kv/put', { method: 'PUT', headers });
+    expect(response.status).toBe(status);
+  });
+
+  it('may come from a page of another origin', async () => {
+    const headers = { 'access-control-request-headers': 'grpc-timeout,idempotency-key' };
+    const response = await new FakeMembers().fetch('/v3/kv/put', { method: 'OPTIONS', headers });
+    const allowed = response.headers.get('access-control-allow-headers');
+    expect(allowed).toMatch(/grpc-timeout.*idempotency-key, idempotency-since/);
+  });
+
+  it('does not pass its key to the calls of a WebSocket', async () => {
+    const members = new FakeMembers();
+    await members.fetch('/v3/session', { headers: { ...KEYED, upgrade: 'websocket' } });
+    expect(members.seen.map(({ context }) => context?.idempotency)).toEqual([undefined]);
+  });
+});
+
+describe('a write in a slow batch, which a member refuses while its repeat is on the way', () => {
+  afterEach(() => vi.useRealTimers());
+
+  const busy = { ...OK, ...encodeError(EtcdError.of('tooManyRequests')) };
+  const dropped = platformError('Durable Object is overloaded. Requests queued for too long.', {
+    overloaded: true,
+  });
+  const late = async (ms: number, reply: CallReply | Error): Promise<CallReply> => {
+    await pause(ms);
+    if (reply instanceof Error) throw reply;
+    return reply;
+  };
+
+  it.each([
+    ['is done if the repeat is', busy, OK, 200],
+    ['is also done if the platform drops the batch', dropped, OK, 200],
+    ['is not done if the repeat is refused too', busy, busy, 429],
+    ['is unknown if the repeat is lost', busy, new Error('reset'), 'connection lost'],
+    ['is unknown if the repeat times out', busy, failed(4), 'connection lost'],
+  ])('%s', async (_, first, repeat, expected) => {
+    vi.useFakeTimers();
+    const batch = first instanceof Error ? first : { ...OK, results: [first, first] };
+    const call: MemberRpc['call'] = (path) =>
+      path === BATCH_PATH ? late(batchLimits.checkMs + 100, batch) : late(500, repeat);
+    const settings = settingsOf({ ETCD_INITIAL_CLUSTER: 'm1=do://m1' });
+    const cluster = new Cluster({ getByName: () => ({ call }) as MemberRpc }, settings);
+    const put = (key: string) =>
+      callMethod(cluster, { ...ANYWHERE, read: false, isKeptAlive: true }, '/v3/kv/put', '{}', {
+        ...ANONYMOUS,
+        idempotency: { key, since: 0 },
+      }).then(
+        ({ status }) => status,
+        ({ message }: Error) => /connection lost/.exec(message)?.[0] ?? message,
+      );
+    const [, joined] = [put('sender'), put('joined')];
+    await vi.advanceTimersByTimeAsync(batchLimits.lostMs);
+    expect(await joined).toBe(expected);
+  });
+});

@@ -1,0 +1,177 @@
+import {
+  ANONYMOUS,
+  type BatchedCall,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  type LateWrite,
+  type MemberRpc,
+  REPEAT_PREFIX,
+} from '../../shared/api/call.ts';
+import { Code, EtcdError } from '../../shared/api/errors/error.ts';
+import { decodeError } from '../../shared/api/errors/error_body.ts';
+import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
+import {
+  type IdempotencyKey,
+  isDefinite,
+  REPEAT_MS_MAX,
+  revisionBefore,
+  takesIdempotencyKey,
+} from '../../shared/api/idempotency.ts';
+import { limits } from '../../shared/config.ts';
+import { within } from '../../shared/lib/timers.ts';
+import { isBatched, type Repeat, type Send } from './call_batches.ts';
+import type { Cluster } from './cluster_members.ts';
+import { ANYWHERE, callWithFailover, type RoutingHints } from './member_call.ts';
+import { discardContent, readNear } from './replicas/read_near.ts';
+
+const STATUS_PATH = '/v3/maintenance/status';
+
+/**
+ * Calls a unary method that does not wait for events. It ends at the caller's deadline even if no
+ * member responds.
+ * @throws EtcdError if there is no reply
+ */
+export async function callMethod(
+  cluster: Cluster,
+  to: RoutingHints,
+  path: string,
+  body: string,
+  context: CallContext,
+): Promise<CallReply> {
+  const { idempotency, timeoutMs } = context;
+  const sent =
+    idempotency && takesIdempotencyKey(path)
+      ? sendOnce(cluster, to, [path, body, context], idempotency)
+      : route(cluster, to, [path, body, context]);
+  // Within this time a member ends the call itself, or the platform the request.
+  if (timeoutMs === null || timeoutMs > REPEAT_MS_MAX) return sent;
+  const reply = await within(Math.max(0, timeoutMs) + limits.deadlineGraceMs, sent);
+  if (reply !== 'late') return reply;
+  sent.then(discardContent, () => {});
+  throw EtcdError.of('deadlineExceeded');
+}
+
+/** Sends a write with an idempotency key, and repeats it if its call or its batch may be lost. */
+function sendOnce(
+  cluster: Cluster,
+  to: RoutingHints,
+  [path, body, context]: BatchedCall,
+  { key, since }: IdempotencyKey,
+): Promise<CallReply> {
+  const startMs = Date.now();
+  const elapsedMs = () => Date.now() - startMs;
+  const leftMs = () => Math.min(context.timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX) - elapsedMs();
+  const existing = { ...to, mustExist: true };
+  const sendRepeat = (own: number) => {
+    const marked = { ...context, idempotency: { key, since: own }, timeoutMs: leftMs() };
+    return route(cluster, existing, [REPEAT_PREFIX + path, body, marked]);
+  };
+  const ask = async (agoMs: number): Promise<number> => {
+    const own = { ...context, idempotency: undefined, timeoutMs: leftMs() };
+    const reply = await deliver(cluster, existing, [STATUS_PATH, `{"ago_ms":${agoMs}}`, own]);
+    return Number(JSON.parse(reply.body).earlier_revision ?? 0);
+  };
+  const repeat = async (): Promise<CallReply | null> => {
+    if (leftMs() <= 0) return null;
+    // A revision that this gateway has seen may be from before a restore.
+    let reply = await sendRepeat(since || 1);
+    if (since === 0 && codeOf(reply) === Code.unknown) {
+      const earlier = await revisionBefore(elapsedMs, ask);
+      if (earlier > 1) reply = await sendRepeat(earlier);
+    }
+    return reply;
+  };
+  const ifFinal = (repeated: Promise<CallReply | null>) =>
+    repeated.then((reply) => (reply && isFinal(reply) ? reply : null)).catch(() => null);
+  /** The repeat that runs beside a slow batch. */
+  let beside: Promise<CallReply | null> | null = null;
+  const repeatBeside: Repeat = () => {
+    beside = repeat();
+    return ifFinal(beside);
+  };
+  const first: BatchedCall = [since ? REPEAT_PREFIX + path : path, body, context];
+  return route(cluster, to, first, repeatBeside).then(
+    async (reply) => (beside && !isFinal(reply) && (await overruling(beside))) || reply,
+    async (lost: unknown) => {
+      const mayBeDone = lost instanceof EtcdError && outcomeOfError(lost) === 'unknown';
+      const reply = await (mayBeDone ? ifFinal(repeat()) : beside && overruling(beside));
+      if (reply === null) throw lost;
+      return reply;
+    },
+  );
+}
+
+/** Any other error of one attempt would deny the effect that another may have had. */
+function isFinal(reply: CallReply): boolean {
+  return reply.status === 200 || isDefinite(codeOf(reply));
+}
+
+/**
+ * The failure of a first attempt stands only if its repeat has had no effect either.
+ * @returns the result of the repeat; null if it was refused @throws EtcdError if it is unknown
+ */
+async function overruling(repeated: Promise<CallReply | null>): Promise<CallReply | null> {
+  const unknown = () => Promise.reject(EtcdError.of('timeoutDueToConnectionLost'));
+  const reply = await repeated.catch(unknown);
+  if (reply === null || isFinal(reply)) return reply;
+  return outcomeOfError(decodeError(reply.body), reply.retry) === 'none' ? null : unknown();
+}
+
+function codeOf({ status, body }: CallReply): Code {
+  return status === 200 ? Code.ok : decodeError(body).code;
+}
+
+function route(
+  cluster: Cluster,
+  to: RoutingHints,
+  call: BatchedCall,
+  repeat?: Repeat,
+): Promise<CallReply> {
+  if (call[2].freshness === undefined) return deliver(cluster, to, call, repeat);
+  return readNear(cluster, to, call, (rest) => deliver(cluster, to, rest, repeat));
+}
+
+/** Sends a call, together with concurrent ones if it can. */
+async function deliver(
+  cluster: Cluster,
+  to: RoutingHints,
+  call: BatchedCall,
+  repeat?: Repeat,
+): Promise<CallReply> {
+  const send: Send = (...own) => callWithFailover(cluster, to, (member) => member.call(...own));
+  if (to.release && !to.read) return deliverLarge(cluster, call, send, to.release);
+  if (!isBatched(call[0], call[1])) return send(...call);
+  const way = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
+  const startMs = Date.now();
+  const result = await cluster.batches.call(way, to.isKeptAlive === true, call, send, repeat);
+  if (result) return 'ticket' in result ? lateReply(cluster, result) : result;
+  const [path, body, context] = call;
+  const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
+  return send(path, body, { ...context, timeoutMs, ...(result === null && { isCounted: true }) });
+}
+
+/** A write that waits for read leases takes the member's room, and no longer the gateway's. */
+async function deliverLarge(
+  cluster: Cluster,
+  [path, body, context]: BatchedCall,
+  send: Send,
+  release: () => void,
+): Promise<CallReply> {
+  const reply = await send(path, body, { ...context, takesTicket: true });
+  const late = reply.results?.[0];
+  if (!late || !('ticket' in late)) return reply;
+  release();
+  return lateReply(cluster, late);
+}
+
+/** The write has begun, so no failure may say that it had no effect. */
+async function lateReply(cluster: Cluster, { member, ticket }: LateWrite): Promise<CallReply> {
+  const to = { ...ANYWHERE, endpoint: member, mustExist: true };
+  const ask = (object: MemberRpc) => object.call(LATE_PATH, ticket, ANONYMOUS);
+  const reply = await callWithFailover(cluster, to, ask).catch(() => null);
+  if (!reply?.results?.[0] || 'ticket' in reply.results[0]) {
+    throw EtcdError.of('timeoutDueToConnectionLost');
+  }
+  return reply.results[0];
+}

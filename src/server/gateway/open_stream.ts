@@ -1,0 +1,174 @@
+import type { CallContext, MemberRpc } from '../../shared/api/call.ts';
+import { SESSION_PATH } from '../../shared/api/session/methods.ts';
+import {
+  type Delivery,
+  decodeHints,
+  encodeStreamCall,
+  type StreamHints,
+} from '../../shared/api/stream_call.ts';
+import type { Deployment } from './deployment.ts';
+import { CORS_HEADERS } from './http/cors.ts';
+import { Parameters } from './http/parameters.ts';
+import { requestQuery } from './http/path.ts';
+import { callWithFailover, destinationOf, type RoutingHints } from './member_call.ts';
+import type { PiecewiseBody } from './pieces.ts';
+
+/** A member's Response with its hints. */
+interface StreamReply extends StreamHints {
+  readonly response: Response;
+}
+
+const WATCH_PATH = '/v3/watch';
+
+/** Streams go to the same member as reads, and to another one only if nothing has been sent. */
+export async function openStream(
+  request: Request,
+  site: Deployment,
+  call: {
+    readonly delivery: 'stream' | 'events';
+    readonly path: string;
+    readonly body: string | PiecewiseBody;
+    readonly context: CallContext;
+  },
+): Promise<Response> {
+  const { delivery, path, body, context } = call;
+  // The signal tells the member that its client has disconnected. Where the platform does not
+  // provide it, the member finds out on its own.
+  const ask = (member: MemberRpc) => {
+    const content = typeof body === 'string' ? { body } : { body: body.open(), duplex: 'half' };
+    const init = { method: 'POST', signal: request.signal, ...content };
+    return askForStream(member, encodeStreamCall({ delivery, path, context }, init));
+  };
+  // A misspelled name would otherwise get an empty backup.
+  const mustExist = path === '/v3/maintenance/snapshot';
+  const destination = { ...destinationOf(request, true), mustExist };
+  const isWatch = path === WATCH_PATH && !context.requireLeader;
+  const { response } = await connect(site, destination, isWatch, ask);
+  if (typeof body !== 'string') body.accepted();
+  return new Response(response.body, {
+    status: response.status,
+    headers: headersOf(response, delivery),
+  });
+}
+
+/**
+ * Opens a WebSocket on a path of the v3 API. The member accepts it and reports errors on the
+ * socket.
+ */
+export async function openSocket(
+  request: Request,
+  site: Deployment,
+  path: string,
+  opener: CallContext,
+): Promise<Response> {
+  const { laterTokens } = site;
+  const context = path === SESSION_PATH && laterTokens ? { ...opener, laterTokens } : opener;
+  const init = { headers: { upgrade: 'websocket' } };
+  const ask = (member: MemberRpc) =>
+    askForStream(member, encodeStreamCall({ delivery: 'socket', path, context }, init));
+  const preference = path === SESSION_PATH ? preferenceOf(request) : null;
+  const destination = socketDestination(request, preference);
+  const isWatch = (path === WATCH_PATH || preference === 'watches') && !context.requireLeader;
+  const { response } = await connect(site, destination, isWatch, ask);
+  const { webSocket } = response;
+  if (!webSocket) {
+    const refused = { status: response.status, headers: headersOf(response, 'socket') };
+    return new Response(response.body, refused);
+  }
+  const headers = new Headers(CORS_HEADERS);
+  // A browser requires one of the protocols that its page offered; the other one is the token.
+  if (request.headers.has('sec-websocket-protocol')) {
+    headers.set('Sec-WebSocket-Protocol', 'Bearer');
+  }
+  return new Response(null, { status: 101, webSocket, headers });
+}
+
+/** What a session is for. One for `watches` promises to carry nothing else. */
+const PREFERENCES = ['writes', 'reads', 'watches'] as const;
+type Preference = (typeof PREFERENCES)[number];
+
+/** @throws EtcdError */
+function preferenceOf(request: Request): Preference {
+  const query = new Parameters(requestQuery(request));
+  const given = query.text('prefer') ?? 'writes';
+  const preference = PREFERENCES.find((each) => each === given);
+  if (preference === undefined) throw query.refusal('prefer', 'must be reads, watches or writes');
+  return preference;
+}
+
+/**
+ * Streams go to the same member as reads. A session also has writes, which are fastest at the
+ * leader, unless its client prefers otherwise.
+ */
+function socketDestination(request: Request, preference: Preference | null): RoutingHints {
+  const destination = destinationOf(request, true);
+  if (preference === 'reads') return { ...destination, confirms: true };
+  return preference === 'writes' ? { ...destination, origin: undefined } : destination;
+}
+
+/** @param isWatch the stream only watches, and needs no member that knows the leader */
+async function connect(
+  { cluster }: Deployment,
+  destination: RoutingHints,
+  isWatch: boolean,
+  ask: (member: MemberRpc) => Promise<StreamReply>,
+): Promise<StreamReply> {
+  const mayUse = isWatch && destination.endpoint === null;
+  const replicas = mayUse ? cluster.replicas.near(destination.origin) : null;
+  const askReplica = async (replica: MemberRpc) => {
+    const reply = await ask(replica);
+    return { ...reply, status: reply.response.status };
+  };
+  const near = await replicas?.call('watch', askReplica, null, hangUp);
+  return near ?? callWithFailover(cluster, destination, ask);
+}
+
+function hangUp({ response: { webSocket, body } }: StreamReply): void {
+  webSocket?.accept();
+  webSocket?.close(1000, '');
+  body?.cancel().catch(() => {});
+}
+
+/**
+ * Opens a stream at a member. It reads the body of an error, so that another member may be tried.
+ */
+export async function askForStream(member: MemberRpc, call: Request): Promise<StreamReply> {
+  const response = await member.fetch(call);
+  const hints = decodeHints(response.headers);
+  if (!hints.retry) return { ...hints, response };
+  // The response may be discarded for another member's, and an unread body would keep the
+  // connection open.
+  const { status } = response;
+  const headers = { 'Content-Type': 'application/json' };
+  return { ...hints, response: new Response(await response.text(), { status, headers }) };
+}
+
+/** The headers of an open stream or of its error response. */
+export function headersOf(response: Response, delivery: Delivery): Headers {
+  const type = response.headers.get('content-type') ?? 'application/json';
+  if (response.status !== 200) return new Headers({ ...CORS_HEADERS, 'Content-Type': type });
+  const headers = openEndedHeaders();
+  headers.set('Content-Type', type);
+  if (delivery === 'events') headers.delete('Grpc-Metadata-Content-Type');
+  return headers;
+}
+
+/**
+ * Headers of open-ended responses. They keep proxies from buffering, and from compressing, which
+ * would delay each line until there is enough to compress.
+ */
+export const OPEN_ENDED = {
+  'Cache-Control': 'no-store, no-transform',
+  'Content-Encoding': 'identity',
+  'X-Accel-Buffering': 'no',
+} as const;
+
+/** etcd's headers of an open-ended response. */
+export function openEndedHeaders(): Headers {
+  return new Headers({
+    ...CORS_HEADERS,
+    'Content-Type': 'application/json',
+    'Grpc-Metadata-Content-Type': 'application/grpc',
+    ...OPEN_ENDED,
+  });
+}

@@ -1,0 +1,61 @@
+import { ANONYMOUS, type MemberRpc } from '../../../shared/api/call.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { equalSecrets } from '../../../shared/lib/constant_time.ts';
+import { admitted, tokenOf } from '../call_context.ts';
+import type { Deployment } from '../deployment.ts';
+import { textError } from '../http/responses.ts';
+import { ANYWHERE, callWithFailover } from '../member_call.ts';
+
+/**
+ * Checks access to the metrics of a deployment that is not open: they need the secret of the
+ * deployment, because a scraper cannot log in, or the token of a user with the role root.
+ * @throws EtcdError
+ */
+export async function requireMetricsAccess(request: Request, site: Deployment): Promise<void> {
+  const { open, metricsToken } = site.settings;
+  if (open) return;
+  if (metricsToken !== null && hasSecret(request.headers, metricsToken)) return;
+  if (await isRoot(request, site)) return;
+  if (metricsToken !== null) throw EtcdError.of('invalidAuthToken');
+  throw new EtcdError(
+    Code.unavailable,
+    'edgetcd: metrics are closed: send the token of a user with the role root, or set the secret ' +
+      'EDGETCD_METRICS_TOKEN, and send it as a bearer token',
+  );
+}
+
+/** Simple tokens and JWTs. Any other text may be an old secret, whose scraper wakes no member. */
+const USER_TOKEN = /^[\w-]+(\.[\w-]+){1,2}$/;
+
+/**
+ * Whether a member accepts the credential of the request as that of a user with the role root.
+ * @throws EtcdError for another user, and if no member responds
+ */
+async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> {
+  const token = tokenOf(headers);
+  if (!site.admission && (token === null || !USER_TOKEN.test(token))) return false;
+  const caller = admitted({ ...ANONYMOUS, token }, site);
+  const ask = async (member: MemberRpc) => {
+    const reply = await member.inspect('/root', '', caller);
+    return { ...reply, leader: null, retry: reply.status === 503 };
+  };
+  // The member that also serves the metrics, so that no other one has to start.
+  const destination = { ...ANYWHERE, read: true, isScrape: true };
+  const { status } = await callWithFailover(site.cluster, destination, ask);
+  if (status === 403) throw EtcdError.of('permissionDenied');
+  if (status === 503) throw EtcdError.of('noLeader');
+  return status === 200;
+}
+
+/** Whether a request carries `Authorization: Bearer <secret>`; null if it has no such header. */
+export function hasSecret(headers: Headers, secret: string): boolean | null {
+  const [, given] = /^Bearer (.+)$/i.exec(headers.get('authorization') ?? '') ?? [];
+  return given === undefined ? null : equalSecrets(given, secret);
+}
+
+/** The error for a request without the secret of the peers, or null. */
+export function rejectPeer({ headers }: Request, secret: string): Response | null {
+  const isPeer = hasSecret(headers, secret);
+  if (isPeer === null) return textError(401, 'the peer secret is required');
+  return isPeer ? null : textError(403, 'the peer secret is another one here');
+}

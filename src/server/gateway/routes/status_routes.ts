@@ -1,0 +1,50 @@
+import type { PlainReply } from '../../../shared/api/call.ts';
+import { CLOCKS_HEADER } from '../../../shared/api/clocks.ts';
+import { FIRST_MEMBER, roleOf } from '../../../shared/api/clusters/objects.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import {
+  PROBE_PATH,
+  PROBES,
+  type ProbeRequest,
+  probeObject,
+} from '../../../shared/api/limit_probes.ts';
+import { MEMBER_STATE_HEADER } from '../../../shared/api/member_state.ts';
+import { HEALTH_PATHS, isProbePath } from '../../../shared/metrics/health.ts';
+import type { Deployment } from '../deployment.ts';
+import type { GatewayEnv } from '../gateway_config.ts';
+import { CORS_HEADERS } from '../http/cors.ts';
+import { requireMetricsAccess } from './metrics_auth.ts';
+
+/** The endpoints that are not methods; a member serves them. */
+export const PLAIN_PATHS: ReadonlySet<string> = new Set(['/version', '/metrics', ...HEALTH_PATHS]);
+
+/** A member's response, with the header that Go adds to errors and etcd to the probes. */
+export function plainAnswer(path: string, reply: PlainReply): Response {
+  const headers: Record<string, string> = { ...CORS_HEADERS, 'Content-Type': reply.contentType };
+  if (reply.status >= 400 || isProbePath(path)) headers['X-Content-Type-Options'] = 'nosniff';
+  if (reply.state) headers[MEMBER_STATE_HEADER] = reply.state;
+  if (reply.clocks)
+    headers[CLOCKS_HEADER] = JSON.stringify({ ...reply.clocks, gateway: Date.now() });
+  return new Response(reply.body, { status: reply.status, headers });
+}
+
+/** The probes cost a thousand requests, so no tenant may run them. @throws EtcdError */
+export async function probeLimits(
+  request: Request,
+  site: Deployment,
+  { MEMBER }: GatewayEnv,
+): Promise<Response> {
+  const { cluster } = site.settings;
+  if (roleOf(`${cluster}/${FIRST_MEMBER}`).kind === 'named') {
+    throw new EtcdError(Code.permissionDenied, 'edgetcd: only the default cluster tries limits');
+  }
+  await requireMetricsAccess(request, site);
+  const limits: Record<string, unknown> = {};
+  // One after the other, because the calls of an object belong to its newest request.
+  for (const probe of PROBES) {
+    const query = JSON.stringify({ probe, cluster, depth: 2 } satisfies ProbeRequest);
+    const { body } = await MEMBER.getByName(probeObject(cluster, 0)).inspect(PROBE_PATH, query);
+    limits[probe] = JSON.parse(body);
+  }
+  return Response.json({ limits }, { headers: CORS_HEADERS });
+}

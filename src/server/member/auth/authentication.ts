@@ -1,0 +1,30 @@
+import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Node } from '../raft_node/node.ts';
+import { AuthLeaderTasks } from './auth_leader_tasks.ts';
+import { Authenticator } from './authenticator.ts';
+import { Passwords } from './passwords.ts';
+
+/** Authenticates requests: passwords, tokens and the callers behind them. See also login.ts. */
+export class Authentication {
+  readonly access: Authenticator;
+  readonly passwords: Passwords;
+  readonly tasks: AuthLeaderTasks;
+
+  /** @param passwords with fewer iterations in tests only */
+  constructor(environment: MemberEnvironment, node: Node, passwords = new Passwords()) {
+    this.passwords = passwords;
+    this.access = new Authenticator(environment, node);
+    this.tasks = new AuthLeaderTasks(environment, node, passwords);
+  }
+
+  /** Called when the member becomes the leader. */
+  promoted(): void {
+    this.tasks.bootstrap();
+  }
+}
+
+/** Whether users or roles have changed since they were read, so that a retry may succeed. */
+export function isOldRevision(error: unknown): boolean {
+  return error instanceof EtcdError && error.message === ERRORS.authOldRevision[1];
+}

@@ -1,0 +1,257 @@
+import { admitAs, sponsorName } from '../../../shared/api/auth/admission.ts';
+import { type Caller, NOBODY } from '../../../shared/api/auth/caller.ts';
+import { certifiedName, isCertificateToken } from '../../../shared/api/auth/certificate_token.ts';
+import type { Admission, CallContext, Credential } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { toHex } from '../../../shared/lib/bytes.ts';
+import { Cache } from '../../../shared/lib/lru_cache.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
+import type { FrameCaller } from '../../transport/frame.ts';
+import { awaitVersion } from '../maintenance/await_version.ts';
+import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
+import { Admissions } from './admissions.ts';
+import { type MethodRule, methodRule } from './method_permissions.ts';
+import { SimpleTokens } from './simple_tokens.ts';
+
+/** The expiry of a name that another member has authenticated: it serves a single request. */
+const NEVER_MS = Number.POSITIVE_INFINITY;
+
+/**
+ * Determines the caller of a request. A token becomes a credential once, when the request arrives.
+ * A credential becomes a caller each time that permissions matter, by the state at that moment.
+ */
+export class Authenticator {
+  readonly simple = new SimpleTokens();
+  readonly admissions: Admissions;
+  readonly #environment: ReaderEnvironment;
+  readonly #node: ReaderNode;
+  /** Tokens whose signatures have been verified. */
+  readonly #verified = new Cache<Credential>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
+  readonly #renewing = new Set<string>();
+
+  constructor(environment: ReaderEnvironment, node: ReaderNode) {
+    this.#environment = environment;
+    this.#node = node;
+    this.admissions = new Admissions(environment, node);
+  }
+
+  /**
+   * Admits a request and adds the credential of its token to the context. Returns a promise only if
+   * the token must be verified: with authentication disabled, the cost is one comparison.
+   * @param isOpen the request is a stream that an earlier instance has admitted
+   * @throws EtcdError, synchronously or as a rejection
+   */
+  authenticate(
+    service: string,
+    name: string,
+    context: CallContext,
+    isOpen = false,
+  ): CallContext | Promise<CallContext> {
+    if (context.isUnchecked) {
+      const admitted = this.admissions.admit(context);
+      const again = (own: CallContext) => this.authenticate(service, name, own, isOpen);
+      return admitted instanceof Promise ? admitted.then(again) : again(admitted);
+    }
+    const { admission } = context;
+    if (this.#environment.named?.isIncomplete && !context.isInternal) {
+      throw EtcdError.of('incompleteCopy');
+    }
+    // An open stream holds its messages back meanwhile, so that its watches miss no entry.
+    if (admission && isOpen) this.admissions.check(admission);
+    const confirming = admission && !isOpen && this.admissions.confirm(context, false);
+    if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
+    if (admission?.subject && this.#machine.version.version === null) {
+      // Without a feature level a subject has no permissions.
+      const known = awaitVersion(this.#environment, this.#node);
+      return known.then(() => this.authenticate(service, name, context, isOpen));
+    }
+    if (!this.#machine.auth.enabled) {
+      if (!this.#environment.config.auth.open && admission === undefined) throw this.#closed();
+      return context;
+    }
+    const rule = methodRule(service, name);
+    if (rule === 'anyone') return context;
+    if (admission !== undefined) {
+      return this.#checked(rule, { ...context, credential: { kind: 'admitted', ...admission } });
+    }
+    const { token } = context;
+    if (token === null) return this.#checked(rule, context);
+    if (token === '' || token.length > limits.authTokenCharsMax) {
+      return this.#checked(rule, withInvalidToken(context));
+    }
+    const known = this.#cachedCredential(token);
+    if (known !== null) return this.#checked(rule, { ...context, credential: known });
+    return this.#verify(token).then((credential) =>
+      this.#checked(rule, { ...context, credential }),
+    );
+  }
+
+  /** Checks the rule of a method for a request that another member forwards. @throws EtcdError */
+  check(service: string, name: string, context: CallContext): void {
+    if (this.#machine.auth.enabled) this.#checked(methodRule(service, name), context);
+  }
+
+  /**
+   * The caller as of the current state. @throws EtcdError if the token is invalid or has expired
+   */
+  caller({ token, credential, admission }: CallContext): Caller {
+    const { auth } = this.#machine;
+    if (!auth.enabled) return admission ? callerOf(admission, NOBODY) : NOBODY;
+    if (credential === undefined) {
+      if (token === null) return NOBODY;
+      // Authentication was enabled after the request arrived, so its token was never verified.
+      throw EtcdError.of('authOldRevision');
+    }
+    switch (credential.kind) {
+      case 'refused':
+        throw credential.error;
+      case 'vouched':
+        if (credential.expiresMs <= this.#environment.wallClockMs()) break;
+        return credential.caller;
+      case 'kept': {
+        const username = this.#userOf(credential.digest, credential.index);
+        if (username === null) break;
+        return { username, subject: '', authRevision: BigInt(auth.revision), internal: false };
+      }
+      case 'admitted': {
+        this.admissions.check(credential);
+        const user = { username: credential.role, authRevision: BigInt(auth.revision) };
+        return callerOf(credential, user);
+      }
+    }
+    throw EtcdError.of('invalidAuthToken');
+  }
+
+  /** How long the credential of an accepted caller is still valid; null: it has no end. */
+  remainingMs({ credential }: CallContext): number | null {
+    if (credential === undefined || credential.kind === 'refused') return null;
+    const held =
+      credential.kind === 'kept' ? this.#machine.tokens.get(credential.digest) : credential;
+    const expiresMs = held === null ? 0 : held.expiresMs;
+    return expiresMs === null ? null : Math.max(0, expiresMs - this.#environment.wallClockMs());
+  }
+
+  /** Whether a retry could get a caller with the current revision for the same credential. */
+  canRefresh({ credential }: CallContext): boolean {
+    return credential?.kind === 'kept' || credential?.kind === 'admitted';
+  }
+
+  /** The context of a request whose caller another member has authenticated. */
+  assertedByPeer(context: CallContext, asserted: FrameCaller): CallContext {
+    const { username, subject = '', authRevision } = asserted;
+    const caller = { username, subject, authRevision: BigInt(authRevision), internal: false };
+    return { ...context, credential: { kind: 'vouched', caller, expiresMs: NEVER_MS } };
+  }
+
+  get #machine(): StateMachine {
+    return this.#node.machine;
+  }
+
+  /** A deployment on the public internet is closed until its operator enables authentication. */
+  #closed(): EtcdError {
+    const { rootPassword } = this.#environment.config.auth;
+    // The leader applies a new root password, and a cluster that sleeps has none.
+    const isDue = rootPassword !== null && !this.#machine.auth.everEnabled;
+    if (isDue && this.#node.isQuiescent) this.#node.barrier(this.#timeoutMs, () => {});
+    return EtcdError.of('closed');
+  }
+
+  #checked(rule: MethodRule, context: CallContext): CallContext {
+    if (rule === 'later' || rule === 'anyone') return context;
+    const { authorizer } = this.#machine;
+    const caller = this.caller(context);
+    if (rule === 'user') authorizer.checkUser(caller);
+    else authorizer.checkAdmin(caller);
+    return context;
+  }
+
+  #cachedCredential(token: string): Credential | null {
+    if (this.#environment.signedTokens !== null) return this.#verified.get(token) ?? null;
+    const name = this.simple.known(token);
+    return name === undefined ? (this.#verified.get(token) ?? null) : { kind: 'kept', ...name };
+  }
+
+  async #verify(token: string): Promise<Credential> {
+    if (isCertificateToken(token)) return this.#verifyCertificate(token);
+    const { signedTokens } = this.#environment;
+    if (signedTokens !== null) {
+      const claims = await signedTokens.verify(token, this.#environment.wallClockMs());
+      if (claims === null) return INVALID;
+      const { username, subject, authRevision, expiresMs } = claims;
+      // The member that issued the token had applied more changes of users than this one.
+      const isAhead = authRevision > BigInt(this.#machine.auth.revision);
+      if (isAhead) await this.#linearizable();
+      const caller = { username, subject, authRevision, internal: false };
+      const credential: Credential = { kind: 'vouched', caller, expiresMs };
+      this.#verified.set(token, credential, 0);
+      return credential;
+    }
+    const name = await this.simple.nameOf(token);
+    if (name === null) return INVALID;
+    // The token contains the index of its entry. Another member may have returned it to the client
+    // before this member has applied that entry.
+    if (name.index > this.#machine.appliedIndex) await this.#linearizable();
+    if (this.#machine.tokens.get(name.digest) === null) return INVALID;
+    this.simple.remember(token, name);
+    return { kind: 'kept', ...name };
+  }
+
+  /** As in etcd, the name counts even if no such user exists: it then has no permissions. */
+  async #verifyCertificate(token: string): Promise<Credential> {
+    const name = await certifiedName(token, this.#environment.config.auth.certificateKey);
+    if (name === null) return INVALID;
+    const credential: Credential = { kind: 'admitted', ...admitAs(name) };
+    this.#verified.set(token, credential, 0);
+    return credential;
+  }
+
+  #userOf(digest: Uint8Array, index: number): string | null {
+    const token = this.#machine.tokens.get(digest);
+    const nowMs = this.#environment.wallClockMs();
+    if (token === null || token.index !== index || token.expiresMs < nowMs) return null;
+    const { ttlMs } = this.#environment.config.auth.tokens;
+    if (token.expiresMs - nowMs < ttlMs / 2) this.#renew(digest, ttlMs);
+    return token.username;
+  }
+
+  /** Renews a token once for all concurrent requests, each time that half of its life is over. */
+  #renew(tokenDigest: Uint8Array, ttlMs: number): void {
+    const name = toHex(tokenDigest);
+    if (this.#renewing.has(name)) return;
+    this.#renewing.add(name);
+    const value = {
+      $typeName: 'edgetcd.AuthTokenRenew',
+      tokenDigest,
+      ttlMs: BigInt(ttlMs),
+    } as const;
+    const done = () => this.#renewing.delete(name);
+    this.#node.propose({ case: 'authTokenRenew', value }, this.#timeoutMs, done);
+  }
+
+  /** On return the local state contains every write completed before the call. */
+  #linearizable(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#node.barrier(this.#timeoutMs, (error) => (error ? reject(error) : resolve()));
+    });
+  }
+
+  get #timeoutMs(): number {
+    return requestTimeoutMs(this.#environment.config.electionTimeoutMs);
+  }
+}
+
+const INVALID: Credential = { kind: 'refused', error: EtcdError.of('invalidAuthToken') };
+
+/** @param user of the cluster, as which the admitted client acts */
+function callerOf(
+  { subject = '', sponsor }: Admission,
+  { username, authRevision }: Pick<Caller, 'username' | 'authRevision'>,
+): Caller {
+  const caller = { username, subject, authRevision, internal: false };
+  return sponsor ? { ...caller, sponsor: sponsorName(sponsor) } : caller;
+}
+
+function withInvalidToken(context: CallContext): CallContext {
+  return { ...context, credential: INVALID };
+}

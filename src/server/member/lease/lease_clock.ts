@@ -1,0 +1,54 @@
+import { limits } from '../../../shared/config.ts';
+
+/**
+ * How much of a time without calls counts towards the expiry of leases.
+ * @param allowedMs the time that the cluster was meant to sleep; 0 while it is awake
+ */
+export function countedMs(elapsedMs: number, allowedMs: number): number {
+  const slept = Math.min(Math.max(elapsedMs, 0), allowedMs);
+  return slept + Math.min(Math.max(elapsedMs - slept, 0), limits.leaseClockStepMsMax);
+}
+
+/**
+ * The clock of leases, which stops while the member is paused. A leader that was paused, or whose
+ * clock was set forward, has not received the keepalives of that time, so the time must not expire
+ * a lease. Clients may rely on a lease not ending early, but not on it ending on time.
+ *
+ * A keepalive wakes a sleeping cluster, so that time does count, until the alarm is due.
+ */
+export class LeaseClock {
+  readonly #nowMs: () => number;
+  #seenMs: number;
+  #countedMs = 0;
+  /** The cluster sleeps until this time of the lease clock. */
+  #wakeAtMs = 0;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#seenMs = nowMs();
+  }
+
+  /** Milliseconds counted so far. While the cluster is awake, it must be called often. */
+  nowMs(): number {
+    const nowMs = this.#nowMs();
+    const allowedMs = Math.max(this.#wakeAtMs - this.#countedMs, 0);
+    this.#countedMs += countedMs(nowMs - this.#seenMs, allowedMs);
+    this.#seenMs = nowMs;
+    return this.#countedMs;
+  }
+
+  /** The cluster sleeps until `wakeAtMs` of this clock at the latest. */
+  sleep(wakeAtMs: number): void {
+    this.nowMs();
+    this.#wakeAtMs = wakeAtMs;
+  }
+
+  /** @returns whether the cluster slept for much longer than it was meant to */
+  wake(): boolean {
+    const allowedMs = Math.max(this.#wakeAtMs - this.#countedMs, 0);
+    const isLate = this.#nowMs() - this.#seenMs > allowedMs + limits.lateWakeMs;
+    this.nowMs();
+    this.#wakeAtMs = 0;
+    return isLate;
+  }
+}

@@ -1,0 +1,168 @@
+import { create } from '@bufbuild/protobuf';
+import { ANONYMOUS } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { Leader, RenewLeasesRequestSchema } from '../../../shared/api/gen/command_pb.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Consensus } from '../raft_node/consensus.ts';
+import type { LeaderClient } from '../raft_node/leader_client.ts';
+import type { Node } from '../raft_node/node.ts';
+import type { Lessor } from './lessor.ts';
+
+interface Waiter {
+  readonly id: bigint;
+  readonly isHeld: boolean;
+  readonly resolve: (ttl: bigint) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * Keepalives of this member's clients. The leader renews a lease, and responds only after it has
+ * confirmed that it still led when the request arrived: a deposed leader would report leases as
+ * alive that its successor has expired. Keepalives that arrive together share one confirmation, and
+ * one frame to the leader.
+ */
+export class LeaseRenewer {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #lessor: Lessor;
+  readonly #consensus: Consensus;
+  readonly #leaderClient: LeaderClient;
+  #queued: Waiter[] = [];
+  #pending = 0;
+
+  constructor(
+    environment: MemberEnvironment,
+    node: Node,
+    lessor: Lessor,
+    consensus: Consensus,
+    leaderClient: LeaderClient,
+  ) {
+    this.#environment = environment;
+    this.#node = node;
+    this.#lessor = lessor;
+    this.#consensus = consensus;
+    this.#leaderClient = leaderClient;
+  }
+
+  /**
+   * Renews the lease. Returns its TTL in seconds, or zero if it does not exist. @throws EtcdError
+   * @param isHeld this member renews it for a socket: see held_leases.ts
+   */
+  async renew(id: bigint, isHeld = false): Promise<bigint> {
+    if (this.#pending >= limits.keepAlivesPendingMax) throw EtcdError.of('tooManyKeepAlives');
+    this.#pending++;
+    this.#lessor.holdForRenewal(id);
+    const renewed = new Promise<bigint>((resolve, reject) => {
+      if (this.#queued.length === 0) this.#environment.defer(() => this.#send());
+      this.#queued.push({ id, isHeld, resolve, reject });
+    });
+    return renewed.finally(() => this.#pending--);
+  }
+
+  /** Renews leases on the leader, for clients of any member. */
+  async renewAsLeader(ids: readonly bigint[], areHeld = false): Promise<bigint[]> {
+    const lessor = this.#lessor;
+    const { term } = lessor;
+    const checkLeads = () => {
+      if (!lessor.leading || lessor.term !== term) throw EtcdError.of('leaderChanged');
+    };
+    checkLeads();
+    for (const id of ids) lessor.holdForRenewal(id);
+    await this.#confirm();
+    checkLeads();
+    // The log has a deadline, so each renewal would cost a row. The leader times a lease instead.
+    const leaseIds = ids.filter((id) => this.#node.machine.deadlines.get(id) !== null);
+    if (leaseIds.length > 0) {
+      const value = { $typeName: 'edgetcd.DeadlinesToLeases', leaseIds, isRenewal: true } as const;
+      await this.#consensus.proposeOwn({ case: 'deadlinesToLeases', value }, ANONYMOUS);
+      checkLeads();
+    }
+    for (;;) {
+      const work = lessor.beforeRenewal(ids, areHeld);
+      if (work === null) break;
+      await this.#withTimeout(work);
+      checkLeads();
+    }
+    const ttls = ids.map((id) => lessor.renew(id));
+    const ending = ids.filter((_, i) => ttls[i] === null);
+    if (ending.length > 0) {
+      await this.#withTimeout(Promise.all(ending.map((id) => lessor.whenRevoked(id))));
+      checkLeads();
+    }
+    return ttls.map((ttl) => ttl ?? 0n);
+  }
+
+  #send(): void {
+    const queued = this.#queued;
+    this.#queued = [];
+    for (const areHeld of [false, true]) {
+      const waiters = queued.filter(({ isHeld }) => isHeld === areHeld);
+      for (let at = 0; at < waiters.length; at += limits.keepAlivesPerFrame) {
+        void this.#settle(waiters.slice(at, at + limits.keepAlivesPerFrame), areHeld);
+      }
+    }
+  }
+
+  async #settle(waiters: readonly Waiter[], areHeld: boolean): Promise<void> {
+    try {
+      const ids = waiters.map(({ id }) => id);
+      const ttls = await this.#renewWithRetries(ids, areHeld);
+      for (const [i, { resolve }] of waiters.entries()) resolve(ttls[i] ?? 0n);
+    } catch (error) {
+      for (const { reject } of waiters) reject(error);
+    }
+  }
+
+  /** Retries through a change of leader; renewing a lease twice is harmless. */
+  async #renewWithRetries(ids: readonly bigint[], areHeld: boolean): Promise<readonly bigint[]> {
+    const { config } = this.#environment;
+    const startMs = this.#environment.nowMs();
+    const deadlineMs = startMs + requestTimeoutMs(config.electionTimeoutMs);
+    const noLeaderMs = startMs + this.#leaderTimeoutMs;
+    for (;;) {
+      try {
+        if (this.#node.isQuiescent) await this.#confirm();
+        return await (this.#lessor.leading
+          ? this.renewAsLeader(ids, areHeld)
+          : this.#askLeader(ids, areHeld));
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        const nowMs = this.#environment.nowMs();
+        if (this.#node.soft.leader === null && nowMs >= noLeaderMs) throw EtcdError.of('noLeader');
+        if (nowMs >= deadlineMs) throw error;
+      }
+      await new Promise<void>((resolve) => {
+        this.#environment.setTimer(resolve, config.heartbeatIntervalMs);
+      });
+    }
+  }
+
+  /**
+   * How long a renewal waits for a leader: a few elections. The error then comes before the
+   * response headers have left, so that the client receives it as a status.
+   */
+  get #leaderTimeoutMs(): number {
+    return limits.streamLeaderLossElections * this.#environment.config.electionTimeoutMs;
+  }
+
+  #confirm(): Promise<void> {
+    const timeoutMs = this.#leaderTimeoutMs;
+    return this.#consensus.linearizable({ ...ANONYMOUS, timeoutMs }, 'keepalive');
+  }
+
+  async #askLeader(ids: readonly bigint[], areHeld: boolean): Promise<readonly bigint[]> {
+    const request = create(RenewLeasesRequestSchema, { leaseIds: [...ids], areHeld });
+    const { renewLeases } = Leader.method;
+    const { ttls } = await this.#leaderClient.call(renewLeases, request, ANONYMOUS);
+    return ttls;
+  }
+
+  #withTimeout(work: Promise<unknown>): Promise<unknown> {
+    const late = new Promise((_, reject) => {
+      const ms = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
+      this.#environment.setTimer(() => reject(EtcdError.of('timeout')), ms);
+    });
+    return Promise.race([work, late]);
+  }
+}

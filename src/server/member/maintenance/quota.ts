@@ -1,0 +1,283 @@
+import { type CommandRequest, requestBytes } from '../../../shared/api/command.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { type Command, type V2Change, V2Method } from '../../../shared/api/gen/command_pb.ts';
+import {
+  type AlarmMember,
+  AlarmType,
+  type IncrementRequest,
+  type PutRequest,
+  type TxnRequest,
+} from '../../../shared/api/gen/rpc_pb.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import { idToUint64 } from '../identity.ts';
+import type { KeyExpirer } from '../raft_node/key_expirer.ts';
+import type { Node } from '../raft_node/node.ts';
+import { KeptWrites } from '../read_lease/kept_writes.ts';
+import type { CompactionTask } from './compaction_task.ts';
+import { disarm, raiseNoSpace } from './own_commands.ts';
+import { reclaimSpace } from './space_reclaim.ts';
+
+/** etcd's estimates: the overhead of a key beside its bytes, and the size of a lease. */
+const KEY_OVERHEAD_BYTES = 256;
+const LEASE_BYTES = 64;
+
+/** The space that a command may need, by etcd's rules. 0: the quota never rejects it. */
+export function costBytes(request: Command['request']): number {
+  switch (request.case) {
+    case 'put':
+      return costOfPut(request.value);
+    case 'increment':
+      return costOfIncrement(request.value);
+    case 'txn':
+      return costOfTxn(request.value);
+    case 'leaseGrant':
+      return LEASE_BYTES;
+    case 'v2Change':
+      return costOfChange(request.value);
+    default:
+      return 0;
+  }
+}
+
+function costOfPut({ key, value }: PutRequest): number {
+  return KEY_OVERHEAD_BYTES + key.length + value.length;
+}
+
+function costOfIncrement({ key }: IncrementRequest): number {
+  return KEY_OVERHEAD_BYTES + key.length;
+}
+
+/** A deletion frees space, and a refresh takes none. An empty node takes a row like any other. */
+function costOfChange({ method, refresh, path, value }: V2Change): number {
+  if (method === V2Method.DELETE || refresh) return 0;
+  return KEY_OVERHEAD_BYTES + path.length + value.length;
+}
+
+/** Either branch may run, so the larger one counts. */
+function costOfTxn({ success, failure }: TxnRequest): number {
+  return Math.max(costOfAll(success), costOfAll(failure));
+}
+
+function costOfAll(ops: TxnRequest['success']): number {
+  let cost = 0;
+  for (const { request } of ops) {
+    if (request.case === 'requestPut') cost += costOfPut(request.value);
+    else if (request.case === 'requestIncrement') cost += costOfIncrement(request.value);
+    else if (request.case === 'requestTxn') cost += costOfTxn(request.value);
+  }
+  return cost;
+}
+
+/** Called once: without an error when the member may propose the command, at once. */
+type Admission = (error: EtcdError | null) => void;
+
+/** One attempt to make room. */
+interface Reclaim {
+  /** Writes no longer wait for it. */
+  isOverdue: boolean;
+  /** A later command may have freed space, or taken it. */
+  isOutdated: boolean;
+}
+
+/**
+ * Keeps a database below its size limit. Each member checks its own size before it proposes a
+ * command that needs space. The first member without space rejects the command and raises an alarm
+ * by a log entry, so that all members reject such commands from the same entry on.
+ *
+ * A member cannot count the writes that others have in flight, and its size is out of date while it
+ * lags. So the leader also raises the alarm once a write has taken it over the limit, as in etcd.
+ *
+ * Where no operator is expected, the member first tries to make room, while the command waits. It
+ * drops overdue keys and history, and disarms the alarm if that was enough.
+ */
+export class Quota {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #rows: CompactionTask;
+  readonly #keyExpirer: KeyExpirer;
+  readonly #reclaims: boolean;
+  /** Later writes wait behind these, so that those of one client stay in order. */
+  readonly #waiting: KeptWrites;
+  #raising: Promise<void> | null = null;
+  #reclaim: Reclaim | null = null;
+  /** The attempt that has just ended. */
+  #ended: { readonly reclaim: Reclaim; readonly result: 'room' | 'full' | EtcdError } | null = null;
+
+  constructor(
+    environment: MemberEnvironment,
+    node: Node,
+    rows: CompactionTask,
+    keyExpirer: KeyExpirer,
+  ) {
+    const { reclaimSpace: scope, definition, memory } = environment.config;
+    this.#environment = environment;
+    this.#node = node;
+    this.#rows = rows;
+    this.#keyExpirer = keyExpirer;
+    this.#reclaims = scope === 'all' || (scope === 'named' && definition !== null);
+    this.#waiting = new KeptWrites(memory.pendingProposalBytesMax);
+  }
+
+  /** Whether the member may propose the command now. If not, {@link awaitRoom} decides. */
+  admits(request: Command['request']): boolean {
+    if (this.#waiting.count > 0) return false;
+    const cost = costBytes(request);
+    return cost === 0 || (!this.isDisarmable && this.#fits(cost, this.#overdraftBytes));
+  }
+
+  /** Whether NOSPACE is active, and this member would disarm it if it had room. */
+  get isDisarmable(): boolean {
+    return this.#reclaims && this.#node.machine.alarms().some(isOfFullMember);
+  }
+
+  /** Makes room for a command that is not admitted, or raises the alarm and rejects it. */
+  awaitRoom(request: CommandRequest, done: Admission): void {
+    if (!this.#reclaims) return this.#refuse(request, EtcdError.of('noSpace'), done);
+    const { electionTimeoutMs, quotaBackendBytes } = this.#environment.config;
+    // No compaction could help, so the cluster keeps its history.
+    if (costBytes(request) >= quotaBackendBytes) {
+      const cause = `the request is larger than the quota of ${quotaBackendBytes} bytes`;
+      return done(EtcdError.of('noSpace').withDetail(`${cause}; raise ${this.#setting}`));
+    }
+    this.#wait(request, this.#environment.nowMs() + requestTimeoutMs(electionTimeoutMs), done);
+  }
+
+  /** A command has been applied without an error. */
+  applied(request: Command['request']): void {
+    const { soft, machine } = this.#node;
+    if (soft.role !== 'leader') return;
+    // An entry of an earlier term may be followed by a compaction that has made room.
+    const isOwn = machine.appliedTerm === soft.term;
+    const isOver = isOwn && this.#roomBytes <= 0 && costBytes(request) > 0;
+    if (isOver && !this.#reclaims) return void this.#raise();
+    // The member that has just raised the alarm has found no room.
+    const isRaising = isOwn && request.case === 'alarm';
+    if (!isOver && (isRaising || !this.isDisarmable)) return;
+    if (this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
+    else this.#reclaim.isOutdated = true;
+  }
+
+  /** This member has become the leader, perhaps after a deploy that raised the quota. */
+  promoted(): void {
+    if (this.isDisarmable && this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
+  }
+
+  /** Whether there is room for so many bytes, and the writes in flight have not taken it. */
+  #fits(cost: number, overdraftBytes = 0): boolean {
+    return Math.max(cost, this.#node.pendingBytes) < this.#roomBytes + overdraftBytes;
+  }
+
+  #wait(request: CommandRequest, deadlineMs: number, done: Admission): void {
+    const earlier = this.#reclaim;
+    if (earlier?.isOverdue) return done(EtcdError.of('reclaimingSpace'));
+    const cost = costBytes(request);
+    const decide = (error: EtcdError | null): void => {
+      const ended = this.#ended;
+      if (error || this.admits(request)) return done(error);
+      if (ended?.result instanceof EtcdError) return done(ended.result);
+      // An attempt that began before the command may have missed a deletion.
+      const isFinal = ended?.result === 'full' && ended.reclaim !== earlier;
+      if (isFinal && cost > 0 && cost >= this.#roomBytes) this.#refuse(request, this.#full, done);
+      else this.#wait(request, deadlineMs, done);
+    };
+    const write = { bytes: requestBytes(request), deadlineMs, done: decide };
+    this.#waiting.add(write, this.#environment.nowMs());
+    if (earlier === null) this.#begin(cost);
+  }
+
+  #begin(cost: number): void {
+    const environment = this.#environment;
+    const reclaim = { isOverdue: false, isOutdated: false };
+    this.#reclaim = reclaim;
+    // Not now: the node may be in the middle of a turn.
+    environment.setTimer(async () => {
+      const result = await this.#makeRoom(cost).catch((error: EtcdError) => error);
+      this.#reclaim = null;
+      this.#ended = { reclaim, result };
+      this.#waiting.settle(environment.nowMs(), true);
+      this.#ended = null;
+      if (reclaim.isOutdated && this.#node.soft.role === 'leader') this.promoted();
+    }, 0);
+    environment.setTimer(() => {
+      reclaim.isOverdue = true;
+      if (this.#reclaim === reclaim) this.#waiting.settle(environment.nowMs(), true);
+    }, limits.reclaimWaitMs);
+  }
+
+  /** @throws EtcdError */
+  async #makeRoom(cost: number): Promise<'room' | 'full'> {
+    const [environment, node] = [this.#environment, this.#node];
+    await this.#keyExpirer.sweep();
+    await reclaimSpace(environment, node, this.#rows, () => this.#fits(cost));
+    if (cost >= this.#roomBytes) {
+      if (this.#roomBytes <= 0) await this.#raise();
+      return 'full';
+    }
+    // All members have the same keys, and one that is still full raises its alarm again.
+    const alarms = node.machine.alarms().filter(isOfFullMember);
+    await Promise.all(alarms.map((alarm) => disarm(environment, node, alarm)));
+    return 'room';
+  }
+
+  /**
+   * Raises the alarm, and then rejects the command. Writes in flight alone raise none, because they
+   * may turn out to need no space.
+   */
+  #refuse(request: Command['request'], error: EtcdError, done: Admission): void {
+    // The command is rejected even if the alarm cannot be replicated: this member has no space.
+    const raised = costBytes(request) >= this.#roomBytes ? this.#raise() : Promise.resolve();
+    void raised.then(() => done(error));
+  }
+
+  get #setting(): string {
+    const { definition } = this.#environment.config;
+    return definition ? 'limits.bytes of the cluster' : 'ETCD_QUOTA_BACKEND_BYTES';
+  }
+
+  get #full(): EtcdError {
+    const { quotaBackendBytes, isOnFreePlan, keepsHistory } = this.#environment.config;
+    const setting = this.#setting;
+    const [content, freeing] = keepsHistory
+      ? ['ETCD_AUTO_COMPACTION_RETENTION=0 keeps all history, which', 'compact']
+      : ['live data', 'delete keys'];
+    const raising = isOnFreePlan ? `leave the Free plan and set ${setting}` : `raise ${setting}`;
+    const cause = `${content} fills the quota of ${quotaBackendBytes} bytes`;
+    return EtcdError.of('noSpace').withDetail(`${cause}; ${freeing}, or ${raising}`);
+  }
+
+  get #overdraftBytes(): number {
+    const { quotaBackendBytes } = this.#environment.config;
+    return this.#reclaim?.isOverdue ? limits.reclaimOverdraft * quotaBackendBytes : 0;
+  }
+
+  get #roomBytes(): number {
+    const { sizeBytes, largeValues, isCompactionHeld } = this.#node.machine;
+    // The alarm would outlast the size that a snapshot has only until its large values are moved.
+    const isShrinking = largeValues.areSeparate && largeValues.areMoving;
+    const held = isCompactionHeld ? limits.heldSizeFactor : 1;
+    const factor = isShrinking ? limits.unmovedSizeFactor : held;
+    return factor * this.#environment.config.quotaBackendBytes - sizeBytes;
+  }
+
+  async #raise(): Promise<void> {
+    if (this.#raising === null && this.#isRaised) return;
+    this.#raising ??= raiseNoSpace(this.#environment, this.#node)
+      .catch(() => undefined)
+      .finally(() => {
+        this.#raising = null;
+      });
+    await this.#raising;
+  }
+
+  get #isRaised(): boolean {
+    const id = idToUint64(this.#environment.identity.memberId);
+    const alarms = this.#node.machine.alarms();
+    return alarms.some(({ alarm, memberID }) => alarm === AlarmType.NOSPACE && memberID === id);
+  }
+}
+
+/** An alarm without a member comes from an operator, and stays until the operator disarms it. */
+function isOfFullMember({ alarm, memberID }: AlarmMember): boolean {
+  return alarm === AlarmType.NOSPACE && memberID !== 0n;
+}

@@ -1,0 +1,121 @@
+import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
+import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import { BinaryReader } from '../../../shared/lib/binary.ts';
+import type { MemberId } from '../../raft/message.ts';
+import { compareVersions } from '../../state/cluster_version.ts';
+import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { Node } from '../raft_node/node.ts';
+import { continueDelay, initialLevel, recordFounding } from './feature_delay.ts';
+import { otherMembers, setClusterVersion } from './own_commands.ts';
+
+/** The path of the leader's call for the feature level of a member. */
+export const FEATURE_LEVEL_PATH = 'edgetcd.Member/FeatureLevel';
+
+/** etcd's interval. */
+const RETRY_MS = 5_000;
+
+/** How often the leader of a new cluster calls a member that is starting. */
+const START_RETRY_MS = 50;
+
+/**
+ * The leader sets the versions of the cluster: like etcd's, to what every member supports and
+ * accepts.
+ */
+export class VersionMonitor implements TimedTask {
+  readonly mayWait = true;
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #initialLevel: number;
+  #delayEndMs: number | null = null;
+  #isBusy = false;
+  #nextMs = 0;
+
+  constructor(environment: MemberEnvironment, node: Node) {
+    this.#environment = environment;
+    this.#node = node;
+    recordFounding(environment, node.status.raft.epoch);
+    this.#initialLevel = initialLevel(environment);
+    // An instance that never wakes must leave no gap in the epochs either.
+    this.#delayedUntilMs();
+  }
+
+  /** The highest level that this member lets the cluster use now. */
+  get acceptedLevel(): number {
+    return this.#delayedUntilMs() === null ? FEATURE_LEVEL : this.#initialLevel;
+  }
+
+  /** Repeats the calls while a member has an earlier release or does not respond. */
+  tick(): void {
+    const nowMs = this.#environment.nowMs();
+    if (this.#isBusy || nowMs < this.#nextMs || !this.#isDue) return;
+    this.#isBusy = true;
+    this.#nextMs = nowMs + RETRY_MS;
+    void this.#raise().finally(() => {
+      this.#isBusy = false;
+    });
+  }
+
+  /** The alarm raises the level of an idle cluster. After a rollback it causes a gap instead. */
+  sleep(): number | null {
+    return this.#delayedUntilMs();
+  }
+
+  wake(): void {
+    this.tick();
+  }
+
+  /** Null unless this member holds the level of the cluster back. */
+  #delayedUntilMs(): number | null {
+    const level = Math.max(this.#initialLevel, this.#node.machine.version.featureLevel);
+    if (level === FEATURE_LEVEL) return null;
+    this.#delayEndMs ??= continueDelay(this.#environment, this.#node.status.raft.epoch);
+    return this.#environment.wallClockMs() < this.#delayEndMs ? this.#delayEndMs : null;
+  }
+
+  get #isDue(): boolean {
+    const { soft, machine } = this.#node;
+    if (soft.role !== 'leader') return false;
+    const { downgradeTarget, featureLevel } = machine.version;
+    return this.#isOlder || (featureLevel < this.acceptedLevel && downgradeTarget === null);
+  }
+
+  /** Whether the cluster's version of etcd is missing or older than that of this release. */
+  get #isOlder(): boolean {
+    const { version } = this.#node.machine.version;
+    return version === null || compareVersions(version, ETCD_CLUSTER_VERSION) < 0;
+  }
+
+  async #raise(): Promise<void> {
+    const environment = this.#environment;
+    const others = otherMembers(environment, this.#node);
+    const ask = () => Promise.all(others.map((member) => this.#levelOf(member)));
+    // The request that has created the cluster waits for this level, and may need its features.
+    const isNew = this.#node.machine.version.version === null;
+    const endMs = environment.nowMs() + environment.config.founderWaitMs;
+    let levels = await ask();
+    while (isNew && levels.includes(0) && environment.nowMs() < endMs) {
+      await new Promise<void>((resolve) => environment.setTimer(resolve, START_RETRY_MS));
+      levels = await ask();
+    }
+    const level = Math.min(this.acceptedLevel, ...levels);
+    if (!this.#isOlder && level <= this.#node.machine.version.featureLevel) return;
+    try {
+      await setClusterVersion(this.#environment, this.#node, level);
+      this.#environment.log('info', `all members support feature level ${level}`);
+    } catch {
+      // This leader tries again, or the next one.
+    }
+  }
+
+  /** 0 if the member does not respond, or has a release without levels, which rejects the call. */
+  async #levelOf(member: MemberId): Promise<number> {
+    const caller = { username: '', authRevision: 0 };
+    const body = { path: FEATURE_LEVEL_PATH, request: new Uint8Array(0), caller } as const;
+    const reply = await this.#environment.links
+      .request(member, { kind: 'call', ...body })
+      .catch(() => null);
+    const result = reply?.call ?? null;
+    if (result === null || !('response' in result)) return 0;
+    return new BinaryReader(result.response).varint();
+  }
+}

@@ -1,0 +1,32 @@
+/**
+ * Each instance that takes part raises the epoch by one, so that peers recognize an older instance,
+ * which the platform may leave running for a while. An instance that starts asleep writes that row
+ * only when it wakes. Until the row is durable, a later instance may get the same epoch.
+ */
+import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import type { Message } from '../../raft/message.ts';
+import type { Raft } from '../../raft/raft.ts';
+import type { Ready } from '../../raft/ready.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
+
+type Group = Pick<Raft, 'isQuiescent'>;
+
+/** Below the level of the release, feature_delay.ts counts the starts by their epochs. */
+export function mayDeferEpoch(raft: Group, { version }: Pick<StateMachine, 'version'>): boolean {
+  return raft.isQuiescent && version.featureLevel === FEATURE_LEVEL;
+}
+
+/** Whether the step does more than a sleeping member may do without an epoch of its own. */
+export function needsEpoch(raft: Group, ready: Ready): boolean {
+  const { persist, messages, messagesAfterAppend } = ready;
+  if (!raft.isQuiescent || persist !== null || messagesAfterAppend.length > 0) return true;
+  return !messages.every(mayPrecedeEpoch);
+}
+
+/**
+ * Whether the message means the same from any instance that has these rows (L9). A proposal does
+ * not: the state machine would take it for a copy of one with the same epoch and sequence number.
+ */
+export function mayPrecedeEpoch({ type }: Message): boolean {
+  return type === 'quorumRead' || type === 'quorumReadReply' || type === 'vote';
+}

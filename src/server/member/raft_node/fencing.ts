@@ -1,0 +1,86 @@
+import { limits } from '../../../shared/config.ts';
+import type { Message } from '../../raft/message.ts';
+import type { Ready } from '../../raft/ready.ts';
+import type { MemberDisk } from './node_environment.ts';
+
+/**
+ * Whether the output relies on something that no row of this turn proves: that this instance is
+ * still the member, or still the leader. An acknowledgement and a follower's read request confirm a
+ * leader's reads, the end of the log confirms a quorum read, and a read index serves our own. A
+ * replaced instance does not know what its successor has promised, so the member must check its
+ * storage before it sends any of these.
+ *
+ * Messages that follow rows of the same turn need no check, because the write is one.
+ */
+export function assertsState({
+  persist,
+  messages,
+  messagesAfterAppend,
+  readStates,
+}: Ready): boolean {
+  if (readStates.length > 0 || messages.some(isAssertion)) return true;
+  return persist === null && messagesAfterAppend.some(isAssertion);
+}
+
+interface FenceEnvironment {
+  readonly disk: Pick<MemberDisk, 'saveEpoch' | 'checkCurrentInstance'>;
+  nowMs(): number;
+}
+
+/** Checks that no other instance of the member has replaced this one. */
+export class Fence {
+  readonly #intervalMs: number;
+  readonly #disk: Pick<MemberDisk, 'saveEpoch' | 'checkCurrentInstance'>;
+  readonly #epoch: number;
+  #touchedMs = Number.NEGATIVE_INFINITY;
+  #wroteMs: number;
+
+  /**
+   * Must be created at the start of the instance, when it is the current one.
+   * @param intervalMs a member that sends anything checks at least this often
+   */
+  constructor(intervalMs: number, environment: FenceEnvironment, epoch: number) {
+    this.#intervalMs = intervalMs;
+    this.#disk = environment.disk;
+    this.#epoch = epoch;
+    this.#wroteMs = environment.nowMs();
+  }
+
+  /** A replaced instance ends here, or when the write fails, which drops the messages after it. */
+  check(ready: Ready, nowMs: number): void {
+    if (!this.needsCheck(ready, nowMs)) return;
+    if (this.needsWrite(nowMs)) this.#disk.saveEpoch(this.#epoch);
+    else this.#disk.checkCurrentInstance();
+  }
+
+  /**
+   * Heartbeats need a check now and then too, because they keep other members from electing a
+   * leader. Otherwise a leader that was replaced while no client wrote would continue to lead,
+   * while the proposals of its followers would reach its successor.
+   */
+  needsCheck(ready: Ready, nowMs: number): boolean {
+    const { persist, messages } = ready;
+    const isLate = messages.length > 0 && nowMs >= this.#touchedMs + this.#intervalMs;
+    const isDue = assertsState(ready) || (isLate && persist === null);
+    if (isDue || persist !== null) this.#touchedMs = nowMs;
+    if (persist !== null) this.#wroteMs = nowMs;
+    return isDue;
+  }
+
+  /**
+   * Whether the check must be a write. The platform promises to end a replaced instance that uses
+   * its storage, but in its published source only a commit leaves the machine. So a member that
+   * sends messages commits now and then, and a replaced one cannot go on for longer.
+   */
+  needsWrite(nowMs: number): boolean {
+    if (nowMs < this.#wroteMs + limits.fenceWriteMs) return false;
+    this.#wroteMs = nowMs;
+    return true;
+  }
+}
+
+function isAssertion({ type }: Message): boolean {
+  return (
+    type === 'appendReply' || type === 'readReply' || type === 'read' || type === 'quorumReadReply'
+  );
+}

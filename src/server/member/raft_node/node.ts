@@ -1,0 +1,478 @@
+import { type Caller, INTERNAL } from '../../../shared/api/auth/caller.ts';
+import type { CommandRequest } from '../../../shared/api/command.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { limits } from '../../../shared/config.ts';
+import type { Input } from '../../raft/input.ts';
+import type { MemberId, Message } from '../../raft/message.ts';
+import type { Raft } from '../../raft/raft.ts';
+import type { PersistBatch, Ready, SoftState } from '../../raft/ready.ts';
+import { StorageLossError } from '../../raft/storage_loss.ts';
+import type { MembershipChange } from '../../state/member_commands.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
+import { Applier } from './applier.ts';
+import { createRaft, loadLog } from './boot.ts';
+import { Checkpoints } from './checkpoints.ts';
+import { mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
+import { Fence } from './fencing.ts';
+import { GroupCommit } from './group_commit.ts';
+import { knownMessages } from './known_messages.ts';
+import type { NodeEnvironment } from './node_environment.ts';
+import type { NodeOptions, NodeStatus } from './node_options.ts';
+import { PendingPeerRequests } from './peer_requests.ts';
+import { PendingRequests } from './pending_requests.ts';
+import type { Proofs } from './proofs.ts';
+import type { ProposalOutcome } from './proposals.ts';
+import { SleepRecord } from './sleep_record.ts';
+import { SnapshotSender } from './snapshot_sender.ts';
+import { checkTurn } from './turn_order.ts';
+import { type Turn, TurnScheduler } from './turn_scheduler.ts';
+
+/**
+ * One member of the cluster, independent of the platform: drives the core and the state machine in
+ * the right order. Everything that arrives is queued, and a turn processes the queue. It begins:
+ *
+ *   1. take the inputs
+ *   2. step the core with them
+ *   3. send the messages that need not wait for the disk
+ *
+ * Then it is completed, before a long apply in a later event:
+ *
+ *   4. write the rows of the log
+ *   5. apply committed entries, and flush the state if due
+ *   6. send the messages that depend on these rows, through the disk's gate
+ *   7. respond to clients
+ *
+ * turn_scheduler.ts decides when a turn runs. group_commit.ts decides which proposals it takes, and
+ * whether the core needs to know when the rows are durable.
+ */
+export class Node {
+  readonly #options: NodeOptions;
+  readonly #environment: NodeEnvironment;
+  readonly #raft: Raft;
+  readonly #applier: Applier;
+  readonly #requests: PendingRequests;
+  readonly #peerRequests: PendingPeerRequests;
+  #inputs: Input[] = [];
+  readonly #groupCommit = new GroupCommit();
+  #soft: SoftState = { role: 'follower', leader: null, term: 0 };
+  #isQuiescent: boolean;
+  readonly #scheduler: TurnScheduler;
+  readonly #checkpoints: Checkpoints;
+  readonly #fence: Fence;
+  readonly #snapshots: SnapshotSender;
+  readonly #sleepRecord: SleepRecord;
+  /** Null once the instance has written it. */
+  #unwrittenEpoch: number | null;
+  /** A read that waits for its turn needs the cluster awake. */
+  #mustWake = false;
+  #stopped = false;
+
+  /** Loads the member from its rows. */
+  constructor(options: NodeOptions, environment: NodeEnvironment) {
+    this.#options = options;
+    this.#environment = environment;
+    const loaded = loadLog(environment.disk, options);
+    this.#unwrittenEpoch = loaded.epoch;
+    this.#sleepRecord = new SleepRecord(environment.disk, loaded, options.settingsChecksum ?? 0);
+    this.#applier = new Applier(environment.disk.state, options, () => this.#raft.status.confState);
+    const { index } = loaded.snapshot;
+    this.#checkpoints = new Checkpoints(
+      environment.disk,
+      { ...options, recordsSleep: true },
+      index,
+      this.machine,
+    );
+    this.#snapshots = new SnapshotSender(options.memberId, loaded.epoch, environment);
+    this.#peerRequests = new PendingPeerRequests(environment.links);
+    this.#fence = new Fence(options.heartbeatIntervalMs, environment, loaded.epoch);
+    this.#scheduler = new TurnScheduler(environment, {
+      begin: () => this.#begin(),
+      complete: (turn) => this.#complete(turn),
+      guard: (work) => this.guard(work),
+    });
+    this.#requests = new PendingRequests(options, loaded.epoch);
+    this.#raft = createRaft(options, environment, loaded, this.#applier);
+    this.#isQuiescent = this.#raft.isQuiescent;
+  }
+
+  start(): void {
+    this.#enqueue({ type: 'tick' });
+    if (mayDeferEpoch(this.#raft, this.machine)) return this.#scheduler.open();
+    if (this.#raft.isAlone) this.#scheduler.open();
+    this.#writeEpoch();
+    this.#syncEpoch();
+  }
+
+  get machine(): StateMachine {
+    return this.#applier.machine;
+  }
+
+  /** Every read index of this instance is a proof of freshness. */
+  get proofs(): Proofs {
+    return this.#requests.proofs;
+  }
+
+  get soft(): SoftState {
+    return this.#soft;
+  }
+
+  /** Whether the cluster sleeps: see raft/quiescence.ts. */
+  get isQuiescent(): boolean {
+    return this.#isQuiescent;
+  }
+
+  /** The size of this member's writes that are not applied yet. */
+  get pendingBytes(): number {
+    return this.#requests.pendingBytes;
+  }
+
+  get status(): NodeStatus {
+    return { raft: this.#raft.status, ...this.#requests.status };
+  }
+
+  /**
+   * Handles messages of one peer. `reply` is called once, with the messages that respond to them,
+   * as soon as these may leave.
+   */
+  receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
+    const [first] = messages;
+    if (this.#stopped || first === undefined) return reply([]);
+    for (const message of messages) {
+      if (message.type !== 'propose') this.#inputs.push({ type: 'message', message });
+    }
+    this.#peerRequests.open(first.from, messages, reply, this.#nowMs);
+    if (this.#inputs.length > 0) this.#scheduler.schedule();
+    else this.#proposalsArrived(false);
+  }
+
+  /** Handles the peers' responses to our messages. */
+  receiveReplies(messages: readonly Message[]): void {
+    if (this.#stopped) return;
+    for (const message of messages) this.#inputs.push({ type: 'message', message });
+    const onlyAcks = messages.every(({ type }) => type === 'appendReply');
+    // Acknowledgements that change nothing, such as those after a quorum, wait for the next turn.
+    if (!onlyAcks || !this.#raft.isSettled) this.#scheduler.schedule();
+    else this.#scheduler.alarmNoLaterThan(this.#nowMs + limits.commitDelayMs);
+  }
+
+  /**
+   * Proposes a write. `done` is called once, with the result of applying it, or with an error;
+   * after a timeout the write may still be applied. `onlyInTerm`: see proto/command.proto. Without
+   * a caller, the member itself proposes.
+   */
+  propose(
+    request: CommandRequest,
+    timeoutMs: number,
+    done: (outcome: ProposalOutcome) => void,
+    onlyInTerm = 0,
+    caller: Caller = INTERNAL,
+    timeMs = this.#environment.wallClockMs(),
+  ): void {
+    if (this.#stopped) return done({ error: EtcdError.of('stopped') });
+    const command = { timeMs, onlyInTerm, caller, request };
+    this.#requests.propose(command, this.#nowMs + timeoutMs, done);
+    this.#proposalsArrived(this.#requests.areConcurrent);
+  }
+
+  /**
+   * Proposes a membership change. Only the leader can; other members fail with `notLeader`. `done`
+   * is called once, as with {@link propose}. Unlike other writes, a change is never proposed twice.
+   */
+  proposeConfChange(
+    request: MembershipChange,
+    timeoutMs: number,
+    done: (outcome: ProposalOutcome) => void,
+  ): void {
+    if (this.#stopped) return done({ error: EtcdError.of('stopped') });
+    if (this.#soft.role !== 'leader') return done({ error: EtcdError.of('notLeader') });
+    const timeMs = this.#environment.wallClockMs();
+    this.#requests.proposeConfChange(request, timeMs, this.#nowMs + timeoutMs, done);
+    this.#proposalsArrived(this.#requests.areConcurrent);
+  }
+
+  /**
+   * Linearizability: calls back once all writes that completed before the call are applied here.
+   * @param mayStayAsleep the caller needs neither a leader nor its tasks
+   */
+  barrier(timeoutMs: number, done: (error: EtcdError | null) => void, mayStayAsleep = false): void {
+    if (this.#stopped) return done(EtcdError.of('stopped'));
+    if (!mayStayAsleep) this.#mustWake = true;
+    const nowMs = this.#nowMs;
+    this.#requests.read(nowMs + timeoutMs, done);
+    const dueMs = this.#requests.readsDueMs ?? Infinity;
+    // Otherwise a read index request is in flight, whose response schedules the next one earlier.
+    if (dueMs <= nowMs) this.#scheduler.schedule(this.#requests.areConcurrent);
+    else this.#scheduler.alarmNoLaterThan(dueMs);
+  }
+
+  /** Calls back when the entries up to the index are committed and applied here. */
+  whenApplied(index: number, done: (error: EtcdError | null) => void): void {
+    this.#requests.readAt(index, done);
+    this.#scheduler.schedule();
+  }
+
+  /** Stages one chunk of a snapshot. Returns false if it does not continue the staged ones. */
+  receiveChunk(transferId: string, sequence: number, chunk: Uint8Array): boolean {
+    return !this.#stopped && this.#applier.receiveChunk(transferId, sequence, chunk);
+  }
+
+  /** An error stops the member: no instance may continue from a partial change. */
+  guard<T>(work: () => T): T | null {
+    try {
+      return this.#stopped ? null : work();
+    } catch (error) {
+      this.#fail(error);
+      return null;
+    }
+  }
+
+  snapshotStatus(to: MemberId, transferId: string, index: number, term: number, ok: boolean): void {
+    if (!this.#snapshots.ended(to, transferId)) return;
+    this.#enqueue({ type: 'snapshotStatus', to, transferId, index, term, ok });
+  }
+
+  /** Messages to the peer were certainly lost, possibly with proposals of our clients. */
+  unreachable(peer: MemberId, withProposals: boolean): void {
+    this.#enqueue({ type: 'unreachable', peer });
+    if (!withProposals || peer !== this.#soft.leader) return;
+    this.#requests.onForwardFailed(this.#nowMs + this.#options.heartbeatIntervalMs);
+  }
+
+  transferLeadership(to: MemberId): void {
+    this.#enqueue({ type: 'transferLeadership', to });
+  }
+
+  /** Called at the time that was set with `setAlarm`. */
+  tick(): void {
+    this.#enqueue({ type: 'tick' });
+  }
+
+  /** Fails all pending requests and stops the member for good. */
+  stop(): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#scheduler.stop();
+    this.#requests.failAll(EtcdError.of('stopped'));
+    this.#peerRequests.releaseAll();
+  }
+
+  get #nowMs(): number {
+    return this.#environment.nowMs();
+  }
+
+  #enqueue(input: Input): void {
+    if (this.#stopped) return;
+    this.#inputs.push(input);
+    this.#scheduler.schedule();
+  }
+
+  #fail(error: unknown): void {
+    // A replaced instance ends at this check: its peers compared it with its successor.
+    const check = () => this.#environment.disk.checkCurrentInstance();
+    if (error instanceof StorageLossError && this.guard(check) === null) return;
+    this.stop();
+    this.#environment.fatal(error instanceof Error ? error : new Error(String(error)));
+  }
+
+  /** Steps 1 to 3 of a turn. */
+  #begin(): Turn {
+    const nowMs = this.#nowMs;
+    const { electionTimeoutMs, heartbeatIntervalMs } = this.#options;
+    this.#requests.expire(nowMs, this.#soft, electionTimeoutMs);
+    this.#peerRequests.expire(nowMs - electionTimeoutMs, nowMs - 2 * heartbeatIntervalMs);
+    const peerRequests = this.#peerRequests.take();
+    const inputs = this.#takeInputs(nowMs);
+    const compacted = this.#checkpoints.compactionDue(this.#raft);
+    if (compacted !== null) inputs.push({ type: 'compact', index: compacted });
+
+    const ready = this.#raft.step(inputs, nowMs);
+
+    checkTurn(ready, this.machine.appliedIndex, this.#raft);
+    this.#fence.check(ready, nowMs);
+    const messages = knownMessages(ready.messages, this.machine);
+    const writesEpoch = this.#unwrittenEpoch !== null && needsEpoch(this.#raft, ready);
+    const afterEpoch = writesEpoch ? messages.filter((each) => !mayPrecedeEpoch(each)) : null;
+    this.#peerRequests.sendNow(
+      writesEpoch ? messages.filter(mayPrecedeEpoch) : messages,
+      peerRequests,
+    );
+    if (ready.softState) this.#softStateChanged(ready.softState);
+    const { role, leader } = this.#soft;
+    if (role !== 'leader') this.#peerRequests.endProposals();
+    this.#requests.dropped(
+      ready.droppedProposals,
+      leader === null ? 0 : nowMs + heartbeatIntervalMs,
+    );
+    return { nowMs, role, ready, peerRequests, afterEpoch, compacted };
+  }
+
+  /** Steps 4 to 7 of a turn. */
+  #complete(turn: Turn): void {
+    const { nowMs, ready, peerRequests, afterEpoch } = turn;
+    const { persist } = ready;
+    const messagesAfterAppend = knownMessages(ready.messagesAfterAppend, this.machine);
+    if (afterEpoch) this.#writeEpoch();
+    if (persist) this.#write(persist);
+
+    const results = this.#applier.apply(ready.committedEntries);
+    if (results.length > 0) this.#options.onTurnApplied?.(this.#nowMs - nowMs);
+    const isStateWritten = this.#writeState(turn);
+
+    const release = () => {
+      if (afterEpoch) this.#peerRequests.sendNow(afterEpoch, peerRequests);
+      this.#peerRequests.release(peerRequests, messagesAfterAppend);
+    };
+    if (afterEpoch || persist || messagesAfterAppend.length > 0)
+      this.#environment.disk.gate(release);
+    else release();
+    const needsSync = this.#groupCommit.needsSync(persist, turn.role);
+    if (afterEpoch) this.#syncEpoch(persist?.sequence);
+    else if (needsSync || isStateWritten) this.#sync(persist?.sequence);
+
+    for (const result of results) this.#options.onApplied?.(result);
+    this.#requests.answer(results, ready, this.machine.appliedIndex);
+    if (this.#raft.isQuiescent !== this.#isQuiescent) this.#quiescenceChanged();
+    this.#scheduleNext(nowMs, ready);
+  }
+
+  #writeEpoch(): void {
+    if (this.#unwrittenEpoch !== null) this.#environment.disk.saveEpoch(this.#unwrittenEpoch);
+    this.#unwrittenEpoch = null;
+  }
+
+  /** No further turn may send before the epoch is durable. A lone member sends nothing anyway. */
+  #syncEpoch(sequence?: number): void {
+    if (this.#raft.isAlone) return this.#sync(sequence);
+    this.#scheduler.close();
+    this.#sync(sequence, () => this.#scheduler.open());
+  }
+
+  #quiescenceChanged(): void {
+    this.#isQuiescent = this.#raft.isQuiescent;
+    const untilMs = this.#options.onQuiescence?.(this.#isQuiescent) ?? null;
+    if (!this.#isQuiescent) return this.#sleepRecord.woke();
+    this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);
+  }
+
+  #takeInputs(nowMs: number): Input[] {
+    const inputs = this.#inputs.filter((input) => this.#applier.isInstallable(input));
+    this.#inputs = [];
+    this.#applier.reportProgress(inputs, nowMs);
+    const mayPropose = this.#isBatchComplete;
+    const { machine } = this;
+    let taken = mayPropose ? this.#peerRequests.takeProposals(inputs) : 0;
+    const soft = this.#soft;
+    const mayBeElected =
+      soft.leader === null &&
+      (this.#raft.isAlone || (soft.role === 'candidate' && inputs.some(isVote)));
+    const mayStayAsleep = this.#mayStayAsleep;
+    const view = { nowMs, soft, machine, mayPropose, mayBeElected, mayStayAsleep };
+    taken += this.#requests.take(inputs, view);
+    if (this.#requests.readsDueMs === null) this.#mustWake = false;
+    if (taken > 0) this.#groupCommit.batchSent(taken, nowMs);
+    return inputs;
+  }
+
+  get #mayStayAsleep(): boolean {
+    if (!this.#isQuiescent || this.#mustWake || !this.machine.supports('quorumReads')) return false;
+    return this.#sleepRecord.mayContinue(this.#environment.wallClockMs());
+  }
+
+  #softStateChanged(soft: SoftState): void {
+    const before = this.#soft;
+    const moved = soft.leader !== before.leader || soft.term !== before.term;
+    this.#soft = soft;
+    this.#options.onSoftState?.(soft);
+    if (!moved) return;
+    this.#requests.onLeaderChanged(soft, before);
+    this.#scheduler.schedule();
+  }
+
+  #write(batch: PersistBatch): void {
+    this.#environment.disk.write(batch);
+    if (!batch.snapshot) return this.machine.writeLargeValues();
+    // The staged snapshot has replaced state and log.
+    const { index } = batch.snapshot.meta;
+    this.#applier.installed(index);
+    this.#checkpoints.installed(index);
+    this.#requests.installed(this.machine);
+    this.#applier.membersChanged();
+    this.#options.onRestored?.();
+  }
+
+  /** Flushes the state, opens snapshots and compacts the log. @returns whether any was due */
+  #writeState({ nowMs, ready: { snapshotTargets }, compacted }: Turn): boolean {
+    const flushed = this.#checkpoints.writeIfDue(this.machine, this.#soft, this.#raft, nowMs);
+    for (const to of snapshotTargets) {
+      const snapshot = this.#checkpoints.openSnapshot(this.machine);
+      this.#snapshots.begin(to, snapshot, this.#raft.confStateAt(snapshot.index));
+    }
+    if (compacted !== null) {
+      this.#checkpoints.compact(compacted, this.#raft.confStateAt(compacted));
+    }
+    return flushed || snapshotTargets.length > 0 || compacted !== null;
+  }
+
+  /** Requests a notification when everything written so far is durable. */
+  #sync(sequence?: number, then?: () => void): void {
+    this.#groupCommit.syncStarted();
+    const { flushedIndex } = this.#checkpoints;
+    this.#environment.disk.sync((error) => {
+      if (this.#stopped) return;
+      if (error) return this.#fail(error);
+      this.#groupCommit.syncEnded();
+      this.#checkpoints.durable(flushedIndex);
+      if (sequence !== undefined) this.#inputs.push({ type: 'persisted', sequence });
+      then?.();
+      // The core can learn this in the next turn: a follower's acknowledgement has already left
+      // through the gate, and a leader needs its peers as well.
+      const mayWait = this.#soft.role === 'follower' || this.#raft.needsPeers;
+      // A sleeping member has no next turn that would compact its log.
+      const compacts = this.#isQuiescent && this.#checkpoints.compactionDue(this.#raft) !== null;
+      if (this.#hasProposals || !mayWait || compacts) this.#scheduler.schedule();
+    });
+  }
+
+  /** Whether proposals of clients or peers are queued. */
+  get #hasProposals(): boolean {
+    return this.#requests.writesQueued || this.#peerRequests.proposalCount > 0;
+  }
+
+  /** Whether the core may get the queued proposals. */
+  get #isBatchComplete(): boolean {
+    const queued = this.#requests.queuedCount + this.#peerRequests.proposalCount;
+    const isOutstanding =
+      this.#soft.role === 'leader' ? this.#raft.hasUncommitted : this.#requests.outstanding;
+    return this.#groupCommit.isComplete(this.#nowMs, queued, isOutstanding);
+  }
+
+  #proposalsArrived(areClientsConcurrent: boolean): void {
+    // The end of the sync schedules the turn.
+    if (this.#groupCommit.isSyncing) return;
+    if (this.#isBatchComplete) this.#scheduler.schedule(areClientsConcurrent);
+    else this.#scheduler.alarmNoLaterThan(this.#groupCommit.dueMs);
+  }
+
+  #scheduleNext(nowMs: number, { deadlineMs, hasMore }: Ready): void {
+    const { readsDueMs } = this.#requests;
+    const isReadDue = readsDueMs !== null && readsDueMs <= nowMs;
+    const readAlarmMs = isReadDue ? null : readsDueMs;
+    this.#scheduler.setAlarm([deadlineMs, readAlarmMs, ...this.#requests.deadlinesMs(nowMs)]);
+    // A sleeping follower gets no heartbeats, whose turns would repeat a write that was lost.
+    if (this.#isQuiescent && this.#requests.outstanding) {
+      this.#scheduler.alarmNoLaterThan(nowMs + this.#options.heartbeatIntervalMs);
+    }
+    // Proposals that are overdue wait for something else: a leader, or the disk.
+    const { dueMs } = this.#groupCommit;
+    if (this.#hasProposals && dueMs > nowMs) this.#scheduler.alarmNoLaterThan(dueMs);
+    const hasWrites = this.#requests.writesQueued && !this.#requests.isHeld(nowMs);
+    const canPropose = hasWrites || this.#peerRequests.proposalCount > 0;
+    const isBatchDue = canPropose && this.#soft.leader !== null && this.#isBatchComplete;
+    if (isBatchDue || hasMore || isReadDue || this.#inputs.length > 0) this.#scheduler.schedule();
+  }
+}
+
+/** Whether the input may complete an election: a voter's vote, or the candidate's own. */
+function isVote(input: Input): boolean {
+  return input.type === 'message' ? input.message.type === 'voteReply' : input.type === 'persisted';
+}

@@ -1,0 +1,74 @@
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
+import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { Node } from './node.ts';
+
+/** How a client waits. Unlike a request, a WebSocket lets the platform evict its member. */
+export type Waiting = 'request' | 'socket';
+
+/**
+ * A sleeping member hears nothing, whether its peers are well or not. So it relies on the quorum
+ * with which it fell asleep for a short time only, and while a client requires a leader, it wakes
+ * the cluster to check. A member that is cut off then loses its leader as if it had been awake.
+ */
+export class QuorumCheck implements TimedTask {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #waiting: Record<Waiting, number> = { request: 0, socket: 0 };
+  /** An instance that starts in a sleeping cluster has confirmed nothing. */
+  #confirmedMs = Number.NEGATIVE_INFINITY;
+  #hasNewClient = false;
+
+  constructor(environment: MemberEnvironment, node: Node) {
+    this.#environment = environment;
+    this.#node = node;
+  }
+
+  /** Whether the cluster sleeps, and this member can vouch for a quorum without waking it. */
+  get isConfirmedAsleep(): boolean {
+    if (!this.#node.isQuiescent) return false;
+    const isRecent = this.#environment.nowMs() < this.#confirmedMs + limits.quorumTrustMs;
+    return isRecent || this.#isSoleVoter;
+  }
+
+  /** A client that requires a leader has arrived. Its first check is due at once. */
+  checkNow(): void {
+    this.#hasNewClient = true;
+    if (!this.#node.isQuiescent || this.#isSoleVoter) return;
+    this.#node.barrier(requestTimeoutMs(this.#environment.config.electionTimeoutMs), () => {});
+  }
+
+  /** Repeats the check for a client. @returns a function that ends this */
+  repeatFor(waiting: Waiting): () => void {
+    this.#waiting[waiting]++;
+    return () => void this.#waiting[waiting]--;
+  }
+
+  sleep(): number | null {
+    this.#confirmedMs = this.#environment.nowMs();
+    const { request, socket } = this.#waiting;
+    if (request + socket === 0 || this.#isSoleVoter) return null;
+    const nowMs = this.#environment.wallClockMs();
+    const { quorumCheckMs, quorumCheckMsMax } = limits;
+    // Checks for sockets become rare in an idle cluster, whose members would otherwise never rest.
+    const idleMs = request > 0 ? 0 : nowMs - this.#idleSinceMs(nowMs);
+    return nowMs + Math.min(Math.max(quorumCheckMs, Math.floor(idleMs / 2)), quorumCheckMsMax);
+  }
+
+  /** When the cluster first slept after the last revision and the last new client. */
+  #idleSinceMs(nowMs: number): number {
+    const { disk } = this.#environment;
+    const { revision } = this.#node.machine;
+    const saved = this.#hasNewClient ? null : disk.loadValue('idleSince');
+    const reader = saved && new BinaryReader(saved);
+    if (reader?.varint() === revision) return reader.varint();
+    this.#hasNewClient = false;
+    disk.saveValue('idleSince', new BinaryWriter(16).varint(revision).varint(nowMs).written);
+    return nowMs;
+  }
+
+  get #isSoleVoter(): boolean {
+    const { voters } = this.#node.status.raft.confState;
+    return voters.length === 1 && voters[0] === this.#environment.identity.memberId;
+  }
+}

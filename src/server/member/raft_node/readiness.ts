@@ -1,0 +1,120 @@
+import { restartLimits } from '../../../shared/config/restart.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Node } from './node.ts';
+
+const NO_LEADER =
+  'the member has restarted and finds no leader, without which it cannot tell ' +
+  'which of its last writes are committed: start a majority of the members';
+const JOINING = 'the member joins, and waits for a leader to send it the state';
+const BEHIND = 'the member has restarted and is catching up with the leader';
+
+/**
+ * Decides when a new instance of a member may serve clients. An earlier instance may have shown
+ * them the effect of every entry of its log, but the rows do not always tell which of the last
+ * entries are committed. The new instance must not serve an earlier state, so it waits
+ *
+ *  - until the leader has confirmed a read index and the member has applied everything up to it.
+ *    This also covers changes of users while the member was down;
+ *  - or, without a leader, until the whole log as of the start is known to be committed, and is
+ *    applied. A cluster that sleeps needs no leader first: each member recorded its commit index
+ *    before it fell asleep (idle_record.ts).
+ */
+export class Readiness {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  /** The last entry that an earlier instance may have shown to clients; 0 if there was none. */
+  readonly #shownIndex: number;
+  #isReady = false;
+  #isLate = false;
+  #whenReady: (() => void)[] = [];
+  #held: ((reason: string | null) => void)[] = [];
+  #heldChars = 0;
+
+  /** Must be created before the node starts. */
+  constructor(environment: MemberEnvironment, node: Node) {
+    this.#environment = environment;
+    this.#node = node;
+    this.#shownIndex = node.status.raft.lastIndex;
+    // A cluster that never sleeps always has heartbeats of its leader.
+    if (environment.config.quiesceAfterMs > 0 && this.#isLogCommitted) this.#readyWhenApplied();
+    else this.#askLeader();
+  }
+
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  /** Calls back once the member may serve clients. */
+  whenReady(done: () => void): void {
+    if (this.#isReady) done();
+    else this.#whenReady.push(done);
+  }
+
+  /**
+   * Holds a request until the member is ready, and then calls back with null. Calls back with the
+   * reason when the member takes too long or holds too many requests.
+   * @param chars the size of the request
+   */
+  hold(done: (reason: string | null) => void, chars = 0): void {
+    if (this.#isReady) return done(null);
+    const { heldRequestsMax, heldCharsMax } = restartLimits;
+    const isFull = this.#held.length >= heldRequestsMax || this.#heldChars + chars > heldCharsMax;
+    if (this.#isLate || isFull) return done(this.#reason);
+    this.#heldChars += chars;
+    this.#held.push(done);
+  }
+
+  get #reason(): string {
+    if (this.#shownIndex === 0) return JOINING;
+    return this.#node.status.raft.leader === null ? NO_LEADER : BEHIND;
+  }
+
+  /** False for a member that joins: its log is empty, and so is its state. */
+  get #isLogCommitted(): boolean {
+    return this.#shownIndex > 0 && this.#node.status.raft.commit >= this.#shownIndex;
+  }
+
+  #askLeader(): void {
+    this.#node.barrier(Number.POSITIVE_INFINITY, (error) => {
+      if (error === null) this.#readySoon();
+    });
+    this.#waitForLeader();
+  }
+
+  #waitForLeader(): void {
+    const { config } = this.#environment;
+    const check = () => {
+      if (this.#isReady) return;
+      const hasLeader = this.#node.status.raft.leader !== null;
+      if (!hasLeader && this.#isLogCommitted) return this.#readyWhenApplied();
+      this.#isLate = true;
+      this.#release(this.#reason);
+      this.#waitForLeader();
+    };
+    const waitMs = restartLimits.leaderWaitElections * config.electionTimeoutMs;
+    this.#environment.setTimer(check, waitMs);
+  }
+
+  #readyWhenApplied(): void {
+    this.#node.whenApplied(this.#shownIndex, (error) => {
+      if (error === null) this.#readySoon();
+    });
+  }
+
+  /** Clients' requests must run between the turns of the node, not in the middle of one. */
+  #readySoon(): void {
+    this.#environment.soon(() => this.#ready());
+  }
+
+  #ready(): void {
+    if (this.#isReady) return;
+    this.#isReady = true;
+    for (const done of this.#whenReady.splice(0)) done();
+    this.#release(null);
+  }
+
+  #release(reason: string | null): void {
+    this.#heldChars = 0;
+    for (const done of this.#held.splice(0)) done(reason);
+  }
+}

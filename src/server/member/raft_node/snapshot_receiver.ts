@@ -1,0 +1,80 @@
+import type { InstallSnapshot, SnapshotMeta } from '../../raft/message.ts';
+import { membersInRows } from '../../state/member_table.ts';
+import { SnapshotError, SnapshotReceiver } from '../../state/snapshot.ts';
+import type { Row, TableStore } from '../../state/store/table_store.ts';
+import { confStateOf, matchesConfState } from './conf_state.ts';
+
+/** Stages an incoming snapshot, one at a time, in the store's second set of tables. */
+export class StagedSnapshot {
+  readonly #store: TableStore;
+  #transferId: string | null = null;
+  #nextSequence = 0;
+  #receiver: SnapshotReceiver;
+  #memberRows: Row[] = [];
+
+  constructor(store: TableStore) {
+    this.#store = store;
+    this.#receiver = this.#newReceiver();
+  }
+
+  /**
+   * Stages the next chunk. The first chunk of a transfer discards an earlier one. Returns false if
+   * the chunk is out of order or malformed.
+   */
+  write(transferId: string, sequence: number, chunk: Uint8Array): boolean {
+    if (sequence === 0) this.#begin(transferId);
+    if (this.#transferId !== transferId || this.#nextSequence !== sequence) return false;
+    this.#nextSequence++;
+    try {
+      this.#receiver.write(chunk);
+      return true;
+    } catch (error) {
+      if (!(error instanceof SnapshotError)) throw error;
+      this.#transferId = null;
+      return false;
+    }
+  }
+
+  /**
+   * Whether the snapshot that the message announces is staged completely. Must be checked in the
+   * turn that installs it, because a new transfer may have begun since the message arrived. If the
+   * message names other members than the rows, installing it would end this member.
+   */
+  isComplete({ transferId, snapshot }: InstallSnapshot): boolean {
+    const staged = this.staged(transferId);
+    if (staged?.index !== snapshot.index || staged.term !== snapshot.term) return false;
+    return matchesConfState(snapshot.confState, membersInRows(this.#memberRows));
+  }
+
+  /** What the rows of this transfer say about their snapshot; null unless it is complete. */
+  staged(transferId: string): SnapshotMeta | null {
+    if (this.#transferId !== transferId) return null;
+    try {
+      return {
+        ...this.#receiver.finish(),
+        confState: confStateOf(membersInRows(this.#memberRows)),
+      };
+    } catch (error) {
+      if (error instanceof SnapshotError) return null;
+      throw error;
+    }
+  }
+
+  #begin(transferId: string): void {
+    this.#store.stageClear();
+    this.#transferId = transferId;
+    this.#nextSequence = 0;
+    this.#receiver = this.#newReceiver();
+  }
+
+  #newReceiver(): SnapshotReceiver {
+    const memberRows: Row[] = [];
+    this.#memberRows = memberRows;
+    return new SnapshotReceiver({
+      stagePut: (table, rows) => {
+        if (table === 'member') memberRows.push(...rows);
+        this.#store.stagePut(table, rows);
+      },
+    });
+  }
+}

@@ -1,0 +1,55 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { LateWrite } from '../../../shared/api/call.ts';
+import { ANONYMOUS, type CallReply } from '../../../shared/api/call.ts';
+import { batchLimits } from '../../../shared/config/batches.ts';
+import { seededPrng } from '../../../shared/lib/prng.ts';
+import { pause } from '../../../shared/lib/timers.ts';
+import { CallBatches } from './call_batches.ts';
+
+const [GET, PUT] = ['/v3/kv/range', '/v3/kv/put'];
+const ok = (body: string): CallReply => ({ status: 200, body, leader: null, retry: false });
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => vi.useRealTimers());
+
+describe('a batch at a member', () => {
+  const cancel = vi.fn();
+  const environment = {
+    config: { name: 'm2' },
+    prng: seededPrng(1),
+    setTimer: (...timer: [() => void, number]) => setTimeout(...timer),
+  };
+  const batches = new CallBatches(environment as never, async (_, body) => {
+    if (body === 'slow') await pause(2_500);
+    if (body !== 'stream') return ok(body);
+    const stream = new ReadableStream({ cancel });
+    return { ...ok(''), content: { body: stream, bytes: 1 } };
+  });
+  const serve = (path: string, ...bodies: string[]) =>
+    batches.serve(bodies.map((body) => [path, body, ANONYMOUS]));
+
+  it('returns a slow or large read to the gateway', async () => {
+    const large = 'x'.repeat(batchLimits.replyCharsMax / 2);
+    const results = serve(GET, 'slow', 'a', 'stream', large, large);
+    await vi.advanceTimersByTimeAsync(batchLimits.lateMs);
+    expect(await results).toEqual([null, ok('a'), null, ok(large), null]);
+    expect(cancel).toHaveBeenCalledOnce();
+  });
+
+  it('keeps the reply to a slow write for a while', async () => {
+    const results = serve(PUT, 'a', 'slow');
+    await vi.advanceTimersByTimeAsync(batchLimits.lateMs);
+    const [first, late] = (await results) as [CallReply, LateWrite];
+    expect([first, late.member]).toEqual([ok('a'), 'm2']);
+    await vi.advanceTimersByTimeAsync(2_500);
+    expect(await batches.late(late.ticket)).toEqual(ok('slow'));
+    await vi.advanceTimersByTimeAsync(batchLimits.ticketMs);
+    expect(batches.late(late.ticket)).toBeNull();
+  });
+
+  it('waits for calls that are all slow', async () => {
+    const results = serve(PUT, 'slow', 'slow');
+    await vi.advanceTimersByTimeAsync(2_500);
+    expect(await results).toEqual([ok('slow'), ok('slow')]);
+  });
+});

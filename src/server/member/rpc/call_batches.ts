@@ -1,0 +1,85 @@
+import type {
+  BatchedCall,
+  BatchResult,
+  CallContext,
+  CallReply,
+  LateWrite,
+} from '../../../shared/api/call.ts';
+import { isRead } from '../../../shared/api/read_methods.ts';
+import { batchLimits } from '../../../shared/config/batches.ts';
+import type { MemberEnvironment } from '../environment.ts';
+
+type Serve = (path: string, body: string, context: CallContext) => Promise<CallReply>;
+
+type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer'>;
+
+/**
+ * Serves the calls of a batch, each like one that came alone. They may be of different clients, so
+ * a slow or large one must not hold up the others.
+ */
+export class CallBatches {
+  readonly #environment: Environment;
+  readonly #serve: Serve;
+  readonly #late = new Map<string, Promise<CallReply>>();
+
+  /** @param serve never throws */
+  constructor(environment: Environment, serve: Serve) {
+    this.#environment = environment;
+    this.#serve = serve;
+  }
+
+  serve(calls: readonly BatchedCall[]): Promise<BatchResult[]> {
+    return new Promise((resolve) => {
+      const results: (BatchResult | undefined)[] = [];
+      let open = calls.length;
+      let chars = 0;
+      let isOver = false;
+      const end = () => {
+        if (isOver) return;
+        isOver = true;
+        resolve(served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply)));
+      };
+      const served = calls.map(([path, body, context], i) => {
+        const reply = this.#serve(path, body, context);
+        void reply.then((done) => {
+          const stream = done.content?.body;
+          // A stream belongs to the request that receives it, which may be another client's.
+          if (stream instanceof ReadableStream) void stream.cancel();
+          else if (!isOver) {
+            chars += stream?.length ?? done.body.length;
+            // A read that comes again counts as within the limit on requests, so a refusal stays.
+            const mayLeave = isRead(path) && done.status === 200;
+            if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
+          }
+          if (--open === 0) end();
+          else if (open === calls.length - 1) this.#environment.setTimer(end, batchLimits.lateMs);
+        });
+        return { path, reply };
+      });
+    });
+  }
+
+  /** Serves a call that takes a ticket. */
+  serveAlone([path, body, context]: BatchedCall): Promise<BatchResult> {
+    return new Promise<CallReply | { reply: Promise<CallReply> }>((resolve) => {
+      const onKept = () => resolve({ reply });
+      const reply = this.#serve(path, body, { ...context, takesTicket: false, onKept });
+      void reply.then(resolve);
+    }).then((first) => ('reply' in first ? this.#defer(path, first.reply) : first));
+  }
+
+  /** The reply to a late write; null if this instance does not know the ticket, or no longer. */
+  late(ticket: string): Promise<CallReply> | null {
+    return this.#late.get(ticket) ?? null;
+  }
+
+  #defer(path: string, reply: Promise<CallReply>): LateWrite | null {
+    if (isRead(path)) return null;
+    const environment = this.#environment;
+    const ticket = `${environment.prng.next()}/${environment.prng.next()}`;
+    this.#late.set(ticket, reply);
+    const forget = () => void this.#late.delete(ticket);
+    void reply.then(() => environment.setTimer(forget, batchLimits.ticketMs));
+    return { member: environment.config.name, ticket };
+  }
+}

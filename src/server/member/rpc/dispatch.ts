@@ -1,0 +1,420 @@
+import type { DescMessage, Message } from '@bufbuild/protobuf';
+import type { Caller } from '../../../shared/api/auth/caller.ts';
+import {
+  BATCH_PATH,
+  type BatchResult,
+  type CallContext,
+  type CallReply,
+  LATE_PATH,
+  REPEAT_PREFIX,
+} from '../../../shared/api/call.ts';
+import type { CommandRequest } from '../../../shared/api/command.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { encodeError, messageTooLarge } from '../../../shared/api/errors/error_body.ts';
+import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
+import type { Provenance } from '../../../shared/api/freshness.ts';
+import type { HistoryRequest } from '../../../shared/api/gen/history_pb.ts';
+import type { RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
+import { KEYED } from '../../../shared/api/idempotency.ts';
+import { decodeJson } from '../../../shared/api/json/json.ts';
+import { METHODS, type Method } from '../../../shared/api/methods.ts';
+import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
+import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
+import { isRead } from '../../../shared/api/read_methods.ts';
+import { limits } from '../../../shared/config.ts';
+import type { ActiveTime } from '../platform/active_time.ts';
+import { CallBatches } from './call_batches.ts';
+import { LargeReads } from './large_reads.ts';
+import { Pieces } from './pieces.ts';
+import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
+import type { Call, Route, StreamRoute } from './service.ts';
+import type { StateReader } from './state_reader.ts';
+
+/** A member or a replica with its methods, by full gRPC name. */
+export interface ServingMember extends StateReader {
+  readonly routes: ReadonlyMap<string, Route>;
+  readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
+}
+
+/** Why a member serves no clients. */
+export interface Unavailable {
+  readonly kind: string;
+  readonly reason: string;
+  /** The members to ask instead. */
+  readonly members?: CallReply['members'] | undefined;
+}
+
+/** Counts calls and streams for the metrics. */
+export interface CallMeter {
+  /** @returns the start time, for `handled` */
+  started(path: string): number;
+  streamStarted(path: string): number;
+  handled(path: string, code: Code, startMs: number): void;
+  received(chars: number): void;
+  sent(chars: number): void;
+}
+
+/** The object in which the member runs. */
+export interface Host {
+  readonly meter: CallMeter;
+  /** Counts the time for which a call or a stream keeps the object active. */
+  readonly active: Pick<ActiveTime, 'begin' | 'end'>;
+  /** Null while the member serves. */
+  readonly unavailable: Unavailable | null;
+  /** Logs a defect, and returns the error for the client. */
+  unexpected(path: string, error: unknown): EtcdError;
+}
+
+type Body = string | Uint8Array;
+
+/** How a transport encodes requests and responses. */
+export interface Codec<In extends Body, Out extends Body> {
+  /** @throws EtcdError if the request is malformed, or above gRPC's limit for a message */
+  decode(input: DescMessage, body: In): Message;
+  encode(responses: ResponseEncoder, call: ServedCall, response: Message): Encoded<Out>;
+}
+
+/** Requests in JSON. The gateway may ask for the response in protobuf. */
+export const JSON_CODEC: Codec<string, Body> = {
+  decode: (input, body) => measured(decodeJson(input, body), body.length),
+  encode: (responses, call, response) =>
+    call.context.pieces === 'protobuf'
+      ? responses.binary(call, response)
+      : responses.json(call, response),
+};
+
+export const PROTOBUF_CODEC: Codec<Uint8Array, Uint8Array> = {
+  decode(input, body) {
+    checkSize(body.length);
+    return decodeBinary(input, body);
+  },
+  encode: (responses, call, response) => responses.binary(call, response),
+};
+
+/** Called once, with the encoded response or with the error. */
+export type OnResponse<Out> = (
+  response: Out | Pieces | null,
+  error: EtcdError | null,
+  provenance?: Provenance,
+) => void;
+
+/**
+ * The one way from a transport to a method. A unary call passes these rules, in this order:
+ *
+ *  1. the limit on the requests of a second;
+ *  2. the size and the form of the request;
+ *  3. what a learner may serve;
+ *  4. the admission of the deployment, the token, and the rule of the method;
+ *  5. in the method: permissions for keys, and for writes the quota (raft_node/raft_requests.ts);
+ *  6. the memory for the response.
+ *
+ * A write with an idempotency key that fails after 4 gets the result of an earlier attempt, if the
+ * record has one. So the refusal by 1 waits until 4 has determined its caller.
+ *
+ * A stream passes 1, 3 and 4 when it opens, and 1 and 2 with its requests. The dispatcher uses
+ * callbacks, because the calls of a session arrive and end by the hundred.
+ */
+export class Dispatcher {
+  readonly member: ServingMember;
+  readonly host: Host;
+  readonly largeReads: LargeReads;
+  readonly responses: ResponseEncoder;
+  readonly #batches: CallBatches;
+  readonly #unary = new Map<string, { readonly method: Method; readonly route: Route }>();
+
+  constructor(member: ServingMember, host: Host) {
+    this.member = member;
+    this.host = host;
+    this.largeReads = new LargeReads(member.environment);
+    this.responses = new ResponseEncoder(member.environment);
+    this.#batches = new CallBatches(member.environment, (...call) => this.call(...call));
+    for (const method of METHODS) {
+      const route = member.routes.get(`${method.service}/${method.name}`);
+      if (route) this.#unary.set(method.path, { method, route });
+    }
+  }
+
+  /**
+   * Serves a unary call. It never throws.
+   * @param signal aborted when the client stops waiting; only methods that wait need one
+   */
+  begin<In extends Body, Out extends Body>(
+    codec: Codec<In, Out>,
+    path: string,
+    body: In,
+    context: CallContext,
+    signal: AbortSignal | undefined,
+    done: OnResponse<Out>,
+  ): { readonly caller: Caller | null; readonly provenance?: Provenance | undefined } {
+    const call = new UnaryCall(this, codec, path, body, context, signal, done);
+    try {
+      call.count();
+      const served = this.#unary.get(path);
+      if (!served) throw notServed(path);
+      const request = codec.decode(served.method.input, body);
+      this.#checkLearner(path, context.freshness ? null : request);
+      call.serve(served, request, this.#admitAwake(served.method, context));
+    } catch (error) {
+      call.fail(error);
+    }
+    return call;
+  }
+
+  /** Like `begin`, for a request in JSON, with the hints that the gateway routes by. */
+  async call(
+    path: string,
+    body: string,
+    context: CallContext,
+    signal?: AbortSignal,
+  ): Promise<CallReply> {
+    const { member, host } = this;
+    if (host.unavailable !== null) return unavailableReply(host.unavailable);
+    if (path === BATCH_PATH) return this.#replyOf(await this.#batches.serve(context.batch ?? []));
+    if (path === LATE_PATH) return this.#replyOf([await this.#batches.late(body)]);
+    if (context.takesTicket) {
+      const result = await this.#batches.serveAlone([path, body, context]);
+      return result !== null && 'body' in result ? result : this.#replyOf([result]);
+    }
+    host.active.begin();
+    let call: ReturnType<Dispatcher['begin']> | undefined;
+    const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
+      const own = path.startsWith(REPEAT_PREFIX) ? path.slice(REPEAT_PREFIX.length) : path;
+      call = this.begin(JSON_CODEC, own, body, context, signal, (response, error) =>
+        resolve(error ?? response),
+      );
+    });
+    host.active.end();
+    // Read after the call, during which another member may have been elected.
+    const { leaderName: leader } = member;
+    if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
+    const hints = { leader, retry: false, featureLevel: member.machine.version.featureLevel };
+    const stated = call?.provenance && { provenance: call.provenance };
+    const reply = { status: 200, ...contentOf(result ?? ''), ...hints, ...stated };
+    if (call?.caller) return { ...reply, user: call.caller.username, subject: call.caller.subject };
+    const { memberHints: members } = member.membership;
+    return members === null ? reply : { ...reply, members };
+  }
+
+  /** The gateway takes the hints of a batch from its outer reply. */
+  #replyOf(results: readonly BatchResult[]): CallReply {
+    const done = results.find((result): result is CallReply => result !== null && 'body' in result);
+    const { content: _, ...hints } = done ?? { leader: this.member.leaderName, content: null };
+    return { ...hints, status: 200, body: '', retry: false, results };
+  }
+
+  /** The route of a stream that this member may open. @throws EtcdError */
+  streamRoute({ path, service, name }: Method): StreamRoute {
+    const route = this.member.streamRoutes.get(`${service}/${name}`);
+    if (!route) throw notServed(path);
+    this.#checkLearner(path, null);
+    return route;
+  }
+
+  /** Counts a request of a client. @throws EtcdError if there were too many */
+  count({ isInternal, isCounted }: Pick<CallContext, 'isInternal' | 'isCounted'>): void {
+    if (!isInternal && !isCounted) this.member.requestLimit?.count();
+  }
+
+  /** See `authenticate` in auth/authenticator.ts. */
+  admit(method: Method, context: CallContext, isOpen = false): CallContext | Promise<CallContext> {
+    const { access } = this.member.authentication;
+    return access.authenticate(method.service, method.name, context, isOpen);
+  }
+
+  /** Checks the admission of a request that lasts: see `confirm` in auth/admissions.ts. */
+  confirm(context: CallContext): Promise<void> | null {
+    return this.member.authentication.access.admissions.confirm(context, true);
+  }
+
+  /** The error for the client. Any other than an EtcdError is a defect. */
+  known(path: string, error: unknown): EtcdError {
+    return error instanceof EtcdError ? error : this.host.unexpected(path, error);
+  }
+
+  /** Most methods need the leader, which a sleeping cluster may have lost. KV wakes it itself. */
+  #admitAwake(method: Method, context: CallContext): CallContext | Promise<CallContext> {
+    const { path } = method;
+    const mustWake =
+      this.member.node.isQuiescent && !path.startsWith('/v3/kv/') && path !== STATUS_PATH;
+    if (!mustWake) return this.admit(method, context);
+    return this.member.wake().then(() => this.admit(method, context));
+  }
+
+  /**
+   * The state of a learner may be far behind. As in etcd, it serves only its status, snapshots and
+   * serializable reads. @throws EtcdError
+   */
+  #checkLearner(path: string, request: Message | null): void {
+    if (!this.member.membership.isLearner) return;
+    if (path === STATUS_PATH || path === '/v3/maintenance/snapshot') return;
+    const readsKeys = path === '/v3/kv/range' || path === '/v3/kv/history';
+    if (readsKeys && (request as RangeRequest | HistoryRequest | null)?.serializable) return;
+    throw EtcdError.of('learnerUnsupported');
+  }
+}
+
+const STATUS_PATH = '/v3/maintenance/status';
+
+/** A unary call from its arrival to its encoded response. */
+class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
+  context: CallContext;
+  readonly signal: AbortSignal | undefined;
+  readonly encoded: Uint8Array | undefined;
+  /** Known from `serve` on, before which no method can respond. */
+  method!: Method;
+  again: ServedCall['again'] = null;
+  /** Of an internal call. */
+  caller: Caller | null = null;
+  provenance: Provenance | undefined = undefined;
+  readonly #dispatcher: Dispatcher;
+  readonly #codec: Codec<In, Out>;
+  readonly #path: string;
+  readonly #done: OnResponse<Out>;
+  readonly #startMs: number;
+  /** Of a write with an idempotency key: the refusal by the limit on requests. */
+  #limited: unknown = null;
+  /** Of such a write, from its admission until the member has consulted the record. */
+  #keyed: CommandRequest | null = null;
+
+  constructor(
+    dispatcher: Dispatcher,
+    codec: Codec<In, Out>,
+    path: string,
+    body: In,
+    context: CallContext,
+    signal: AbortSignal | undefined,
+    done: OnResponse<Out>,
+  ) {
+    this.context = context;
+    this.signal = signal;
+    this.encoded = typeof body === 'string' ? undefined : body;
+    this.#dispatcher = dispatcher;
+    this.#codec = codec;
+    this.#path = path;
+    this.#done = done;
+    this.#startMs = dispatcher.host.meter.started(path);
+    dispatcher.host.meter.received(body.length);
+  }
+
+  /** @throws EtcdError */
+  count(): void {
+    try {
+      this.#dispatcher.count(this.context);
+    } catch (error) {
+      if (!this.context.idempotency || !KEYED.has(this.#path)) throw error;
+      this.#limited = error;
+    }
+  }
+
+  /** Starts the method once the caller is admitted. @throws EtcdError */
+  serve(
+    served: { readonly method: Method; readonly route: Route },
+    request: Message,
+    admitted: CallContext | Promise<CallContext>,
+  ): void {
+    if (admitted instanceof Promise) {
+      admitted.then((own) => this.serve(served, request, own)).catch((error) => this.fail(error));
+      return;
+    }
+    const { method, route } = served;
+    this.method = method;
+    this.context = admitted;
+    if (admitted.isInternal) this.caller = this.#dispatcher.member.caller(admitted);
+    const kind = admitted.idempotency && KEYED.get(this.#path);
+    if (kind) this.#keyed = { case: kind, value: request } as CommandRequest;
+    if (this.#limited) throw this.#limited;
+    if (route.start) return route.start(request as never, this);
+    const serve = () => route.serve(request as never, admitted, this.signal);
+    if (isRead(method.path)) this.again = serve;
+    this.#respondLater(serve());
+  }
+
+  read(read: () => Message): void {
+    this.#keyed = null;
+    this.again = read;
+    let response: Message | Promise<Message>;
+    try {
+      response = this.#dispatcher.largeReads.run(read);
+    } catch (error) {
+      return this.fail(error);
+    }
+    if (response instanceof Promise) this.#respondLater(response);
+    else this.respond(response);
+  }
+
+  respond(response: Message): void {
+    this.#keyed = null;
+    let encoded: Encoded<Out>;
+    try {
+      encoded = this.#codec.encode(this.#dispatcher.responses, this, response);
+    } catch (error) {
+      return this.fail(error);
+    }
+    if (!(encoded instanceof Promise)) return this.#finish(encoded, null);
+    encoded.then(
+      (pieces) => this.#finish(pieces, null),
+      (error) => this.fail(error),
+    );
+  }
+
+  fail(error: unknown): void {
+    const known = this.#dispatcher.known(this.#path, this.#limited ?? error);
+    const { member } = this.#dispatcher;
+    const recalled = this.#keyed && member.requests.recall?.(this.#keyed, this.context, known);
+    this.#keyed = null;
+    this.#limited = null;
+    if (!recalled) return this.#finish(null, known);
+    recalled.then(
+      (first) => {
+        if (!first?.response) return this.fail(first?.error ?? known);
+        const header = member.header(first.firstRevision);
+        this.respond(Object.assign(first.response as Message, { header }));
+      },
+      (other) => this.fail(outcomeOfError(known) === 'none' ? other : known),
+    );
+  }
+
+  #respondLater(response: Promise<Message>): void {
+    response.then(
+      (message) => this.respond(message),
+      (error) => this.fail(error),
+    );
+  }
+
+  #finish(response: Out | Pieces | null, error: EtcdError | null): void {
+    const { meter } = this.#dispatcher.host;
+    meter.handled(this.#path, error?.code ?? Code.ok, this.#startMs);
+    meter.sent(response instanceof Pieces ? response.bytes : (response?.length ?? 0));
+    this.#done(response, error, this.provenance);
+  }
+}
+
+/** The response of a member that cannot serve. The gateway may try another one. */
+export function unavailableReply({ kind, reason, members }: Unavailable): CallReply {
+  const error = new EtcdError(Code.unavailable, `etcdserver: ${reason}`);
+  const hints = { leader: null, retry: true, isAbsent: kind === 'absent' };
+  return { ...encodeError(error), ...hints, ...(members && { members }) };
+}
+
+function contentOf(response: Body | Pieces): Pick<CallReply, 'body' | 'content'> {
+  if (typeof response === 'string') return { body: response };
+  if (response instanceof Pieces) {
+    return { body: '', content: { body: response.stream(), bytes: response.bytes } };
+  }
+  return { body: '', content: { body: response, bytes: response.length } };
+}
+
+/** Checks the size of a request that had this many characters in JSON. @throws EtcdError */
+export function measured(request: Message, chars: number): Message {
+  // A character becomes at most three bytes, so a short text needs no exact measurement.
+  if (3 * chars > limits.messageBytesMax) checkSize(marshalledSize(request));
+  return request;
+}
+
+function checkSize(bytes: number): void {
+  if (bytes > limits.messageBytesMax) throw messageTooLarge(bytes);
+}
+
+function notServed(path: string): EtcdError {
+  return new EtcdError(Code.unimplemented, `${path} is not served yet`);
+}

@@ -1,0 +1,51 @@
+import { REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Node } from '../raft_node/node.ts';
+
+/** Far less than the time in which a busy cluster fills its idempotency record. */
+const SAMPLE_MS = 100;
+
+/**
+ * Finds a revision that the store had some time ago. The sender of a repeat needs one from before
+ * its first attempt, and a new client has seen none: see `revisionBefore` in api/idempotency.ts.
+ * It compares only readings of this member's clock, so it allows any skew between members.
+ */
+export class EarlierRevisions {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  /** Oldest first. They use the clock that no timer holds back. */
+  readonly #samples: { readonly atMs: number; readonly revision: number }[] = [];
+  #isDue = false;
+
+  constructor(environment: MemberEnvironment, node: Node) {
+    this.#environment = environment;
+    this.#node = node;
+  }
+
+  /** The member has applied a write with an idempotency key. Only those displace other keys. */
+  applied(): void {
+    if (this.#isDue || this.#isAlone) return;
+    this.#isDue = true;
+    this.#environment.setTimer(() => this.#node.guard(() => this.#sample()), SAMPLE_MS);
+  }
+
+  /** A revision that was committed at least so long ago; 0 if the member knows none. */
+  before(agoMs: number): number {
+    const environment = this.#environment;
+    // The record has the times of the proposers. Those of a lone member outlast its restart.
+    if (this.#isAlone) return this.#node.machine.keyedRevisionAt(environment.wallClockMs() - agoMs);
+    const untilMs = environment.databaseClockMs() - agoMs;
+    return this.#samples.findLast(({ atMs }) => atMs <= untilMs)?.revision ?? 0;
+  }
+
+  get #isAlone(): boolean {
+    return this.#node.machine.membership.all.length === 1;
+  }
+
+  #sample(): void {
+    this.#isDue = false;
+    const { revision } = this.#node.machine;
+    const count = this.#samples.push({ atMs: this.#environment.databaseClockMs(), revision });
+    if (count > REPEAT_MS_MAX / SAMPLE_MS) this.#samples.shift();
+  }
+}

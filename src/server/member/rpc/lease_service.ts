@@ -1,0 +1,110 @@
+import { create } from '@bufbuild/protobuf';
+import type { CallContext } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { Leader } from '../../../shared/api/gen/command_pb.ts';
+import {
+  Lease,
+  LeaseGrantRequestSchema,
+  type LeaseGrantResponse,
+  LeaseKeepAliveResponseSchema,
+} from '../../../shared/api/gen/rpc_pb.ts';
+import { limits } from '../../../shared/config.ts';
+import { validateLeaseGrant } from '../../state/validate.ts';
+import { deadlineClockMs } from '../raft_node/key_expirer.ts';
+import type { RunningMember } from './running_member.ts';
+import { type Route, type StreamRoute, stream, unary } from './service.ts';
+
+/**
+ * The unary methods of etcd's Lease service. Only the leader knows the remaining TTL of a lease.
+ */
+export function leaseService(member: RunningMember): Route[] {
+  return [
+    unary(Lease.method.leaseGrant, ({ ID, TTL }, context) => grantLease(member, ID, TTL, context)),
+    unary(Lease.method.leaseRevoke, (value, context) =>
+      member.commit({ case: 'leaseRevoke', value }, context),
+    ),
+    unary(Lease.method.leaseTimeToLive, async (request, context) => {
+      if (!member.lessor.leading)
+        return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
+      const { ID } = request;
+      await member.readable({ case: 'leaseTimeToLive', value: request }, context);
+      const lease = member.machine.leaseTimeToLive(ID, request.keys, member.caller(context));
+      const header = member.header();
+      if (lease === null) return { header, ID, TTL: -1n };
+      const grantedTTL = lease.grantedTtl;
+      const keys = [...lease.keys];
+      const TTL =
+        lease.deadlineMs === undefined
+          ? member.lessor.remainingTtl(ID)
+          : secondsLeft(lease.deadlineMs - deadlineClockMs(member.environment));
+      if (TTL === null) throw EtcdError.of('leaderChanged');
+      return { header, ID, TTL, grantedTTL, keys };
+    }),
+    unary(Lease.method.leaseLeases, async (_request, context) => {
+      await member.consensus.linearizable(context);
+      member.machine.authorizer.checkLeasedKeys(member.caller(context));
+      const leases = member.lessor.byExpiry(member.machine.leases());
+      return { header: member.header(), leases: leases.map((ID) => ({ ID })) };
+    }),
+    // For the other members, which forward the keepalives of their clients.
+    unary(Leader.method.renewLeases, async ({ leaseIds, areHeld }) => {
+      const ttls = await member.leaseRenewer.renewAsLeader(leaseIds, areHeld);
+      return { ttls };
+    }),
+  ];
+}
+
+/**
+ * etcd's LeaseKeepAlive: each request renews a lease, and the responses keep the order. Renewals
+ * are forwarded at once, so that concurrent ones share a batch.
+ */
+export function leaseKeepAlive(member: RunningMember): StreamRoute {
+  return stream(Lease.method.leaseKeepAlive, (sink, context) => {
+    /** Settles when all requests so far have a response. */
+    let responded = Promise.resolve();
+    let open = 0;
+    return {
+      receive({ ID }) {
+        if (open >= limits.streamRequestsMax) throw EtcdError.of('tooManyStreamRequests');
+        member.machine.authorizer.checkLeaseKeys(member.caller(context), ID, 'write');
+        open++;
+        responded = Promise.all([member.leaseRenewer.renew(ID), responded]).then(([TTL]) => {
+          open--;
+          sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
+        });
+        responded.catch((error) =>
+          sink.end(error instanceof EtcdError ? error : EtcdError.of('internal')),
+        );
+      },
+      halfClosed: () => void responded.then(() => sink.end()).catch(() => {}),
+      closed() {},
+    };
+  });
+}
+
+/** Grants a lease, with a new id if `id` is 0. @throws EtcdError */
+export async function grantLease(
+  member: RunningMember,
+  id: bigint,
+  ttlSeconds: bigint,
+  context: CallContext,
+): Promise<LeaseGrantResponse> {
+  if (member.machine.leaseCount >= limits.leasesMax) throw EtcdError.of('tooManyLeases');
+  const grant = create(LeaseGrantRequestSchema, { ID: id, TTL: ttlSeconds });
+  validateLeaseGrant(grant);
+  const ID = id === 0n ? member.leaseIds.next(member.machine) : id;
+  const TTL = member.lessor.grantedTtl(ttlSeconds);
+  const request = { case: 'leaseGrant', value: { ...grant, ID, TTL } } as const;
+  const { response, firstRevision, revision } = await member.consensus.write(
+    request,
+    grant,
+    context,
+  );
+  // A repeat gets the id that the first attempt has chosen.
+  return { ...(response as LeaseGrantResponse), header: member.header(firstRevision ?? revision) };
+}
+
+/** Rounded down, as for a lease. */
+function secondsLeft(ms: number): bigint {
+  return BigInt(Math.max(0, Math.floor(ms / 1000)));
+}

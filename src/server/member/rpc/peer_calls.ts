@@ -1,0 +1,67 @@
+import { fromBinary, toBinary } from '@bufbuild/protobuf';
+import { ANONYMOUS } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import type { Frame, FrameReply } from '../../transport/frame.ts';
+import type { Readiness } from '../raft_node/readiness.ts';
+import type { RunningMember } from './running_member.ts';
+import type { Route } from './service.ts';
+import { encodeStatus, STATUS_PATH } from './status.ts';
+
+/**
+ * The methods that members forward for their clients, because only the leader can serve them. A
+ * member rejects all other methods from its peers.
+ */
+const FORWARDED: ReadonlySet<string> = new Set([
+  'etcdserverpb.Lease/LeaseTimeToLive',
+  'etcdserverpb.Cluster/MemberAdd',
+  'etcdserverpb.Cluster/MemberRemove',
+  'etcdserverpb.Cluster/MemberPromote',
+  'etcdserverpb.Maintenance/MoveLeader',
+]);
+
+/** Requests that a member makes for many clients at once, after it has checked each of them. */
+const OWN: ReadonlySet<string> = new Set(['edgetcd.Leader/RenewLeases']);
+
+/** Serves the calls of other members: see leader_client.ts, and the comparison of checksums. */
+export class PeerCalls {
+  readonly #member: RunningMember;
+  readonly #routes: ReadonlyMap<string, Route>;
+  readonly #readiness: Pick<Readiness, 'isReady'>;
+
+  constructor(
+    member: RunningMember,
+    routes: ReadonlyMap<string, Route>,
+    readiness: Pick<Readiness, 'isReady'>,
+  ) {
+    this.#member = member;
+    this.#routes = routes;
+    this.#readiness = readiness;
+  }
+
+  /** Errors become part of the reply. */
+  async serve(frame: Frame & { body: { kind: 'call' } }): Promise<FrameReply['call']> {
+    const { path, request, caller } = frame.body;
+    const { maintenance, lessor, authentication } = this.#member;
+    try {
+      const served = maintenance.answerPeer(path, request);
+      if (served) return { response: served };
+      if (path === STATUS_PATH) return { response: encodeStatus(this.#member) };
+      const isKnown = FORWARDED.has(path) || OWN.has(path);
+      const route = isKnown ? this.#routes.get(path) : undefined;
+      if (!route) throw EtcdError.of('internal');
+      await this.#member.wake();
+      const isLeading = lessor.leading && this.#readiness.isReady;
+      if (!isLeading) throw EtcdError.of('leaderChanged');
+      const { access } = authentication;
+      const context = access.assertedByPeer(ANONYMOUS, caller);
+      // Checked again, because the other member may not have applied the latest permissions.
+      if (!OWN.has(path)) access.check(route.method.parent.typeName, route.method.name, context);
+      const message = fromBinary(route.method.input, request);
+      const response = await route.serve(message as never, context);
+      return { response: toBinary(route.method.output, response) };
+    } catch (error) {
+      const { code, message } = error instanceof EtcdError ? error : EtcdError.of('internal');
+      return { code, message };
+    }
+  }
+}

@@ -1,0 +1,153 @@
+import { create } from '@bufbuild/protobuf';
+import { type Caller, INTERNAL } from '../../../shared/api/auth/caller.ts';
+import type { CallContext } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import {
+  KV,
+  type RangeRequest,
+  type RangeResponse,
+  RangeStreamResponseSchema,
+  type ResponseHeader,
+} from '../../../shared/api/gen/rpc_pb.ts';
+import { rangeStreamLimits } from '../../../shared/config/memory.ts';
+import { must } from '../../../shared/lib/assert.ts';
+import { keyAfter } from '../../state/mvcc/key_range.ts';
+import { ResponseRoom } from '../../state/mvcc/response_room.ts';
+import { validateRangeStream } from '../../state/validate.ts';
+import { read } from './kv_service.ts';
+import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
+import type { StateReader } from './state_reader.ts';
+
+type Sink = ResponseSink<typeof RangeStreamResponseSchema>;
+
+/** etcd's KV.RangeStream: the response of Range in chunks, so that it may have any size. */
+export function rangeStream(member: StateReader): StreamRoute {
+  return stream(KV.method.rangeStream, (sink, context) => new RangeStream(member, sink, context));
+}
+
+/** What a stream keeps between two chunks. */
+interface Cursor {
+  /** The keys that are left, at the revision of the stream. */
+  readonly request: RangeRequest;
+  /** The header of the state at the start. */
+  readonly header: ResponseHeader;
+  readonly sentKeys: number;
+  /** How many keys the next chunk asks for. */
+  readonly chunkKeys: number;
+}
+
+interface Chunk {
+  readonly response: RangeResponse;
+  /** Null after the last chunk. */
+  readonly next: Cursor | null;
+}
+
+/**
+ * Reads each chunk when the client has taken the one before. The stream holds no rows back, so a
+ * slow client costs nothing, and a compaction beyond its revision ends it, as in etcd.
+ */
+class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
+  readonly #member: StateReader;
+  readonly #sink: Sink;
+  readonly #context: CallContext;
+  #hasRequest = false;
+  #over = false;
+
+  constructor(member: StateReader, sink: Sink, context: CallContext) {
+    this.#member = member;
+    this.#sink = sink;
+    this.#context = context;
+  }
+
+  receive(request: RangeRequest): void {
+    if (this.#hasRequest) return;
+    this.#hasRequest = true;
+    validateRangeStream(request);
+    const member = this.#member;
+    const context = this.#context;
+    let chunk: Chunk;
+    const first = () => {
+      const header = member.header();
+      const revision = request.revision > 0n ? request.revision : header.revision;
+      const chunkKeys = rangeStreamLimits.firstKeys;
+      const cursor = { request: { ...request, revision }, header, sentKeys: 0, chunkKeys };
+      chunk = readChunk(member, cursor, member.caller(context));
+      return chunk.response;
+    };
+    const call = {
+      context,
+      encoded: undefined,
+      respond: () => this.#send(() => chunk),
+      read: (state: () => unknown) =>
+        this.#send(() => {
+          state();
+          return chunk;
+        }),
+      fail: (error: unknown) => this.#fail(error),
+    };
+    read(member, request.serializable, call, first, { case: 'requestRange', value: request });
+  }
+
+  halfClosed(): void {
+    if (!this.#hasRequest) throw EtcdError.of('keyNotProvided');
+  }
+
+  closed(): void {
+    this.#over = true;
+  }
+
+  #send(readNext: () => Chunk): void {
+    if (this.#over) return;
+    try {
+      const { response, next } = readNext();
+      this.#sink.send(create(RangeStreamResponseSchema, { rangeResponse: response }));
+      if (next === null) this.#sink.end();
+      else this.#continueAt(next);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Each chunk has an event of its own, so that a fast client holds up no other request. */
+  #continueAt(cursor: Cursor): void {
+    const member = this.#member;
+    const proceed = () => {
+      if (this.#over || this.#sink.isCrowded?.(proceed)) return;
+      // As in etcd, the permission at the start covers the whole stream.
+      this.#send(() => readChunk(member, cursor, INTERNAL));
+    };
+    this.#sink.drained(() => member.environment.defer(proceed));
+  }
+
+  #fail(error: unknown): void {
+    if (error instanceof EtcdError) return this.#sink.end(error);
+    this.#member.environment.log('error', `RangeStream has failed: ${String(error)}`);
+    this.#sink.end(EtcdError.of('internal'));
+  }
+}
+
+/** @throws EtcdError */
+function readChunk({ machine }: StateReader, cursor: Cursor, caller: Caller): Chunk {
+  const { request, header, sentKeys, chunkKeys } = cursor;
+  const wantedKeys = request.limit > 0n ? Number(request.limit) - sentKeys : Infinity;
+  const limit = BigInt(Math.min(chunkKeys, wantedKeys));
+  const room = new ResponseRoom(rangeStreamLimits.chunkBytes);
+  const response = machine.range({ ...request, limit, withoutCount: true }, caller, room);
+  const { kvs } = response;
+  const isCut = response.more || (room.isExceeded && request.rangeEnd.length > 0);
+  if (!isCut) {
+    const count = BigInt(sentKeys) + response.count;
+    return { response: { ...response, header, count }, next: null };
+  }
+  const rest = { ...request, key: keyAfter(must(kvs.at(-1), 'a cut chunk has a key').key) };
+  const sent = sentKeys + kvs.length;
+  if (kvs.length < wantedKeys) {
+    const keys = room.isExceeded ? kvs.length : Math.min(2 * chunkKeys, rangeStreamLimits.keysMax);
+    const next = { request: rest, header, sentKeys: sent, chunkKeys: keys };
+    return { response: { ...response, more: false, count: 0n }, next };
+  }
+  const left = machine.range({ ...rest, countOnly: true }, INTERNAL).count;
+  const more = left > 0n;
+  const count = more && request.withoutCount ? 0n : BigInt(sent) + left;
+  return { response: { ...response, header, more, count }, next: null };
+}

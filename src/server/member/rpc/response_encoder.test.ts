@@ -1,0 +1,109 @@
+import { create, fromBinary } from '@bufbuild/protobuf';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { FakeEnvironment, settled } from '../../../../test/support/member/fake_environment.ts';
+import type { CallContext } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
+import { RangeResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
+import { methodOf } from '../../../shared/api/methods.ts';
+import { memoryBudget } from '../../../shared/config/memory.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { must } from '../../../shared/lib/assert.ts';
+import { Pieces } from './pieces.ts';
+import { ResponseEncoder } from './response_encoder.ts';
+
+const VALUE = new Uint8Array(100_000);
+/** Five values fit in one piece, and twenty in a response. */
+const memory = { ...memoryBudget(3), replyCharsMax: 700_000, responseBytesMax: 2_050_000 };
+const method = must(methodOf('/v3/kv/range'), 'ranges are served');
+const OLD_GATEWAY = { token: null, timeoutMs: null, requireLeader: false };
+const GATEWAY = { ...OLD_GATEWAY, pieces: 'json' } as const;
+
+const responseOf = (values: number) =>
+  create(RangeResponseSchema, { kvs: Array.from({ length: values }, () => ({ value: VALUE })) });
+
+describe('the response to a unary call', () => {
+  let environment: FakeEnvironment;
+  let encoder: ResponseEncoder;
+
+  beforeEach(() => {
+    environment = new FakeEnvironment({ memory });
+    encoder = new ResponseEncoder(environment);
+  });
+
+  function read(values: number, context: CallContext = OLD_GATEWAY) {
+    const again = () => responseOf(values);
+    return encoder.json({ method, again, context }, again());
+  }
+  const write = (values: number) =>
+    encoder.binary({ method, again: null, context: OLD_GATEWAY }, responseOf(values));
+
+  function outcomeOf(encode: () => unknown): string {
+    try {
+      encode();
+      return 'done';
+    } catch (error) {
+      expect((error as EtcdError).message).toMatch('the answer is too large');
+      return outcomeOfError(error as EtcdError);
+    }
+  }
+
+  it('is one piece if it fits, and a stream of them otherwise', async () => {
+    expect(read(5, GATEWAY)).toBeTypeOf('string');
+    const json = await new Response((read(20, GATEWAY) as Pieces).stream()).json();
+    expect(json).toMatchObject({ kvs: { length: 20 } });
+    const bytes = await new Response((write(20) as Pieces).stream()).bytes();
+    expect(fromBinary(RangeResponseSchema, bytes).kvs).toHaveLength(20);
+  });
+
+  it('that is too large rejects a read, but does not deny a write', () => {
+    expect(outcomeOf(() => read(21, GATEWAY))).toBe('none');
+    expect(outcomeOf(() => read(6))).toBe('none');
+    expect(outcomeOf(() => write(21))).toBe('unknown');
+    expect([outcomeOf(() => write(15)), outcomeOf(() => write(15))]).toEqual(['done', 'unknown']);
+  });
+
+  it.each([
+    ['has read it', (first: Pieces) => new Response(first.stream()).text()],
+    ['has gone', (first: Pieces) => first.stream().cancel()],
+    ['has stalled', () => environment.pass(limits.streamStallMs + limits.streamSweepMs)],
+  ])('waits for the room of another one, until its client %s', async (_, end) => {
+    const first = read(15, GATEWAY) as Pieces;
+    let second: unknown = null;
+    void (read(15, { ...GATEWAY, timeoutMs: 2 * limits.streamStallMs }) as Promise<Pieces>).then(
+      (pieces) => {
+        second = pieces;
+      },
+    );
+    await settled();
+    expect(second).toBeNull();
+    await end(first);
+    await settled();
+    expect(second).toBeInstanceOf(Pieces);
+    expect(() => first.next()).toThrow('does not read');
+    await environment.pass(limits.streamSweepMs);
+    (second as Pieces).close();
+    await environment.pass(limits.streamSweepMs);
+    expect(environment.timers).toEqual([]);
+  });
+
+  it.each([
+    [1_000, 'deadlineExceeded'],
+    [20_000, 'deadlineExceeded'],
+    [null, 'timeout'],
+  ] as const)('with the timeout %s stops waiting with %s', async (timeoutMs, error) => {
+    read(12, GATEWAY);
+    const ends: unknown[] = [];
+    const note = (end: unknown) => ends.push(end);
+    void (read(15, { ...GATEWAY, timeoutMs }) as Promise<Pieces>).then(note, note);
+    // This one fits, but is behind the other.
+    void (read(7, { ...GATEWAY, timeoutMs: 30_000 }) as Promise<Pieces>).then(note, note);
+    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
+    await environment.pass(waitMs - 1);
+    expect(ends).toEqual([]);
+    await environment.pass(1);
+    expect(ends).toHaveLength(2);
+    expect(ends).toContainEqual(EtcdError.of(error));
+    expect(ends).toContainEqual(expect.any(Pieces));
+  });
+});

@@ -1,0 +1,137 @@
+import type { Message } from '@bufbuild/protobuf';
+import type { CallContext } from '../../../shared/api/call.ts';
+import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
+import { encodeJson } from '../../../shared/api/json/json.ts';
+import type { Method } from '../../../shared/api/methods.ts';
+import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
+import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
+import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/response_pieces.ts';
+import { type MemoryBudget, responseLimits } from '../../../shared/config/memory.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import { Pieces } from './pieces.ts';
+
+/** A unary call whose response is to be encoded. */
+export interface ServedCall {
+  readonly method: Method;
+  /** Serves the call once more. Null if it has had an effect. */
+  readonly again: (() => Message | Promise<Message>) | null;
+  readonly context: CallContext;
+}
+
+/** A response in one piece, or in several as soon as there is room for it. */
+export type Encoded<Whole> = Whole | Pieces | Promise<Pieces>;
+
+/**
+ * Encodes the responses of unary calls. One that would take too much memory as a whole is encoded
+ * in pieces, as fast as its client reads, and stays in memory until then. So a read that finds no
+ * room drops its response, waits, and reads again. A write cannot, and has a room of its own.
+ */
+export class ResponseEncoder {
+  readonly #environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>;
+  readonly #memory: MemoryBudget;
+  readonly #reads: ByteBudget;
+  readonly #writes: ByteBudget;
+
+  constructor(environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>) {
+    this.#environment = environment;
+    this.#memory = environment.config.memory;
+    this.#reads = new ByteBudget(this.#memory.responseBytesMax, limits.largeReadsWaitingMax);
+    this.#writes = new ByteBudget(this.#memory.responseBytesMax, 0);
+  }
+
+  /** @throws EtcdError if the response is too large */
+  json(call: ServedCall, response: Message): Encoded<string> {
+    const { utf8 = false, pieces } = call.context;
+    const { output } = call.method;
+    const { replyCharsMax } = this.#memory;
+    let chars = approximateBytes(response);
+    // Only a caller that takes no pieces needs the exact size of the base64.
+    if (chars * (pieces ? 4 / 3 : 1) <= replyCharsMax) {
+      const json = encodeJson(output, response, utf8);
+      chars = json.length;
+      if (chars <= replyCharsMax) return json;
+    }
+    if (!pieces) throw tooLarge(call, chars, replyCharsMax);
+    const encode = (own: Message) => jsonPieces(output, own, utf8, responseLimits.pieceBytes);
+    return this.#inPieces(call, response, encode);
+  }
+
+  /** @throws EtcdError if the response is too large */
+  binary(call: ServedCall, response: Message): Encoded<Uint8Array> {
+    const { output } = call.method;
+    const isWhole = approximateBytes(response) <= this.#memory.replyCharsMax;
+    if (isWhole) return encodeBinary(output, response);
+    const encode = (own: Message) => binaryPieces(output, own, responseLimits.pieceBytes);
+    return this.#inPieces(call, response, encode);
+  }
+
+  #inPieces(call: ServedCall, response: Message, encode: Encode): Pieces | Promise<Pieces> {
+    const bytes = this.#sizeOf(call, response);
+    const budget = call.again === null ? this.#writes : this.#reads;
+    if (budget.tryReserve(bytes)) {
+      return new Pieces(encode(response), bytes, () => budget.release(bytes), this.#environment);
+    }
+    if (call.again !== null) return this.#readAgain(call, call.again, bytes, encode);
+    const [code, text] = ERRORS.replyTooLarge;
+    throw new EtcdError(code, `${text} beside those of other writes: ${DONE}`).afterEffect();
+  }
+
+  async #readAgain(
+    call: ServedCall,
+    again: NonNullable<ServedCall['again']>,
+    bytes: number,
+    encode: Encode,
+  ): Promise<Pieces> {
+    await this.#waitForRoom(call, bytes);
+    const release = () => this.#reads.release(bytes);
+    try {
+      const response = await again();
+      return new Pieces(encode(response), this.#sizeOf(call, response), release, this.#environment);
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  /** @throws EtcdError after the client's timeout, or else the member's own */
+  async #waitForRoom({ context: { timeoutMs } }: ServedCall, bytes: number): Promise<void> {
+    const environment = this.#environment;
+    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
+    const deadlineMs = environment.nowMs() + waitMs;
+    const late = new AbortController();
+    const room = this.#reads.reserve(bytes, late.signal);
+    if (room === null) throw EtcdError.of('tooManyLargeReplies');
+    let isWaiting = true;
+    // In short steps, because a pending timer keeps the object awake.
+    const check = () => {
+      if (!isWaiting) return;
+      const leftMs = deadlineMs - environment.nowMs();
+      if (leftMs > 0) environment.setTimer(check, Math.min(leftMs, limits.streamSweepMs));
+      else late.abort(EtcdError.of(timeoutMs === null ? 'timeout' : 'deadlineExceeded'));
+    };
+    check();
+    await room;
+    isWaiting = false;
+  }
+
+  /** The state machine has not completed a response above the limit. @throws EtcdError */
+  #sizeOf(call: ServedCall, response: Message): number {
+    const { responseBytesMax } = this.#memory;
+    const bytes = marshalledSize(response);
+    if (bytes > responseBytesMax) throw tooLarge(call, bytes, responseBytesMax);
+    return bytes;
+  }
+}
+
+type Encode = (response: Message) => Iterator<Uint8Array>;
+
+const DONE = 'the request was done, and only its response is lost';
+
+function tooLarge({ again }: ServedCall, size: number, sizeMax: number): EtcdError {
+  const [code, text] = ERRORS.replyTooLarge;
+  const sizes = `${text} (${size} vs. ${sizeMax})`;
+  if (again !== null) return new EtcdError(code, `${sizes}: use a limit`);
+  return new EtcdError(code, `${sizes}: ${DONE}`).afterEffect();
+}

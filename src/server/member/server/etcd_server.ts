@@ -1,0 +1,232 @@
+import { setsDeadline } from '../../../shared/api/command.ts';
+import type { FeedReply, FeedRequest } from '../../../shared/api/feed.ts';
+import { logBudget, withinQuota } from '../../../shared/config/disk.ts';
+import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import { RELEASE } from '../../../shared/config/release.ts';
+import { limits } from '../../../shared/config.ts';
+import { utf8 } from '../../../shared/lib/bytes.ts';
+import { crc32c } from '../../../shared/lib/crc32c.ts';
+import { membersOf } from '../../raft/configuration.ts';
+import type { SoftState } from '../../raft/ready.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
+import { SEALED } from '../../state/seal.ts';
+import type { Frame, FrameReply } from '../../transport/frame.ts';
+import { V2Service } from '../../v2/server/v2_service.ts';
+import type { MemberConfig } from '../config/member_config.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import { initialMembers } from '../identity.ts';
+import { LeaseIds } from '../lease/lease_ids.ts';
+import { initialLevel } from '../maintenance/feature_delay.ts';
+import { Move } from '../membership/move.ts';
+import { Node } from '../raft_node/node.ts';
+import type { NodeOptions } from '../raft_node/node_options.ts';
+import { Readiness } from '../raft_node/readiness.ts';
+import { Feed } from '../replica/feed.ts';
+import { MemberSource } from '../replica/member_source.ts';
+import { Pusher } from '../replica/pusher.ts';
+import { ExpiryTask } from '../rpc/expiry_task.ts';
+import { PeerCalls } from '../rpc/peer_calls.ts';
+import { routesOf, streamRoutesOf } from '../rpc/routes.ts';
+import { RunningMember } from '../rpc/running_member.ts';
+import type { Route, StreamRoute } from '../rpc/service.ts';
+import { sharedWakeAtMs, TaskSchedule } from './task_schedule.ts';
+
+/** `wrangler deploy --define EDGETCD_V2:false` leaves the v2 API out of a build. */
+declare const EDGETCD_V2: boolean | undefined;
+
+/** Receives events for the metrics. */
+export interface ServerObserver {
+  applied(result: ApplyResult): void;
+  turnApplied(ms: number): void;
+  softState(state: SoftState): void;
+  quiescence(isQuiescent: boolean): void;
+}
+
+/** Starts a member and its services, and passes the events of its Raft node on to its parts. */
+export class EtcdServer extends RunningMember {
+  /** Whether the member may serve clients yet. */
+  readonly readiness: Readiness;
+  readonly routes: ReadonlyMap<string, Route>;
+  readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
+  readonly v2: V2Service | null;
+  readonly #peerCalls: PeerCalls;
+  readonly #feed: Feed;
+  readonly #pusher: Pusher;
+  readonly #expiry: ExpiryTask;
+  readonly #schedule: TaskSchedule;
+
+  constructor(environment: MemberEnvironment, observer: ServerObserver) {
+    const options = nodeOptions(environment, observer, () => this);
+    super(environment, new LeaseIds(environment), new Node(options, environment));
+    this.routes = routesOf(this);
+    this.streamRoutes = streamRoutesOf(this);
+    this.v2 =
+      typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2 ? new V2Service(this, this.routes) : null;
+    this.readiness = new Readiness(environment, this.node);
+    this.readiness.whenReady(() => this.watches.ready());
+    this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
+    const source = new MemberSource(environment, this.node, this.sealKeeper);
+    this.#feed = new Feed(environment, source);
+    this.#pusher = new Pusher(environment, source, () => this.#schedule.setWatchdog());
+    const phaseMs = (environment.config.definition?.createdMs ?? 0) % limits.sharedWakeMs;
+    this.#expiry = new ExpiryTask(this, (atMs) => sharedWakeAtMs(atMs, phaseMs, limits.sweepMs));
+    const tasks = [
+      ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
+      this.heldLeases,
+      this.#expiry,
+      new Move(this),
+      this.sealKeeper,
+      this.#pusher,
+      ...this.maintenance.tasks,
+      ...(this.v2 ? [this.v2.expirer] : []),
+    ];
+    this.#schedule = new TaskSchedule(environment, tasks, this.node.isQuiescent, {
+      guard: (work) => this.node.guard(work),
+      phaseMs,
+      firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
+      hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
+    });
+    this.#pusher.start();
+    this.node.start();
+    void this.compaction.run();
+    this.largeValues.run();
+  }
+
+  /** Serves a call that another member forwards. */
+  answerCall(frame: Frame & { body: { kind: 'call' } }): Promise<FrameReply['call']> {
+    return this.#peerCalls.serve(frame);
+  }
+
+  /** Serves a replica. */
+  async feed(request: FeedRequest): Promise<FeedReply> {
+    const outcome = await this.#feed.serve(request);
+    return { ...outcome, leader: this.leaderName };
+  }
+
+  /** Whether replicas read the log of this member. */
+  get isFollowed(): boolean {
+    return this.#feed.isRead || this.#pusher.hasSubscribers;
+  }
+
+  /** The platform's alarm has rung. If the wake finds no leader, the member stays awake. */
+  async alarm(): Promise<void> {
+    if (this.node.isQuiescent) await this.wake().catch(() => undefined);
+    else this.node.guard(() => this.#schedule.alarmCleared());
+  }
+
+  applied(result: ApplyResult): void {
+    this.lessor.applied(result);
+    this.heldLeases.applied(result);
+    this.watching.applied(result);
+    this.#expiry.applied(result);
+    this.#pusher.applied(result);
+    this.#feed.applied();
+    this.v2?.applied(result);
+    this.sealKeeper.applied(result);
+    const { command, error } = result;
+    if (command.idempotency) this.earlierRevisions.applied();
+    // Like a TTL, a closing seal must end after a reset without a request.
+    if (error === SEALED) this.#schedule.setWatchdog();
+    if (error) return;
+    this.quota.applied(command.request);
+    this.spaceCompactor?.applied();
+    const { case: kind } = command.request;
+    // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
+    if (beginsTtl(result)) this.#schedule.setWatchdog();
+    if (kind === 'compaction') void this.compaction.run();
+    if (kind === 'clusterVersionSet' || kind === 'downgradeInfoSet') this.largeValues.run();
+  }
+
+  /** A leader's snapshot has replaced the state. */
+  restored(): void {
+    this.watching.restored();
+    this.#expiry.reset();
+    this.#pusher.restored();
+    this.v2?.restored();
+    void this.compaction.run();
+    this.largeValues.run();
+  }
+
+  /** @returns when a task needs the sleeping cluster; null: never */
+  quiescenceChanged(isQuiescent: boolean): number | null {
+    return this.#schedule.quiescenceChanged(isQuiescent);
+  }
+
+  softStateChanged(state: SoftState): void {
+    const { lessor } = this;
+    const countsTtls = lessor.leading && lessor.term === state.term;
+    if (state.role === 'leader' && !countsTtls) {
+      lessor.promote(state.term);
+      this.authentication.promoted();
+      this.maintenance.promoted();
+      this.quota.promoted();
+      this.#pusher.tick();
+      this.#expiry.reset();
+      this.#expiry.tick();
+    }
+    if (state.role !== 'leader' && lessor.leading) lessor.demote();
+    this.membership.softStateChanged(state);
+    this.v2?.softStateChanged(state);
+    this.leadershipTransfer.softStateChanged();
+  }
+}
+
+function beginsTtl({ command: { request }, granted }: ApplyResult): boolean {
+  if (request.case === 'v2Change') return request.value.expirationMs !== 0n;
+  return granted.length > 0 || setsDeadline(request);
+}
+
+/** Leaves out the secrets, because the checksum is stored. */
+function settingsChecksum(config: MemberConfig, hasBucket: boolean): number {
+  const auth = [config.auth.open, config.auth.rootPassword !== null];
+  const settings = { ...config, auth, initialAuth: null, peerSecret: '' };
+  return crc32c(utf8(JSON.stringify([RELEASE, FEATURE_LEVEL, settings, hasBucket])));
+}
+
+/** @param server returns the server, which exists before the node calls back */
+function nodeOptions(
+  { config, disk, identity, prng, backupBucket }: MemberEnvironment,
+  observer: ServerObserver,
+  server: () => EtcdServer,
+): NodeOptions {
+  const memory = withinQuota(config.memory, config.quotaBackendBytes);
+  return {
+    memberId: identity.memberId,
+    initialMembers: initialMembers(identity),
+    initialAuth: config.initialAuth,
+    initialLevel: initialLevel({ config, disk }),
+    heartbeatIntervalMs: config.heartbeatIntervalMs,
+    electionTimeoutMs: config.electionTimeoutMs,
+    campaignsFirst: config.campaignsFirst,
+    quiesceAfterMs: config.quiesceAfterMs,
+    settingsChecksum: settingsChecksum(config, backupBucket !== null),
+    snapshotCount: config.snapshotCount,
+    snapshotCatchUpEntries: config.snapshotCatchUpEntries,
+    log: logBudget(config.quotaBackendBytes),
+    quotaBackendBytes: config.quotaBackendBytes,
+    prng,
+    memory,
+    stateMachine: {
+      memory,
+      needsPrevKv: (name) => server().watches.wantsPrevious(name),
+    },
+    isFollowed: () => server().isFollowed,
+    isAttended: () => server().watches.isWatched,
+    onApplied: (result) => {
+      server().applied(result);
+      observer.applied(result);
+    },
+    onMembers: () => server().membership.membersChanged(),
+    onRestored: () => server().restored(),
+    onTurnApplied: (ms) => observer.turnApplied(ms),
+    onQuiescence: (isQuiescent) => {
+      const untilMs = server().quiescenceChanged(isQuiescent);
+      observer.quiescence(isQuiescent);
+      return untilMs;
+    },
+    onSoftState: (state) => {
+      server().softStateChanged(state);
+      observer.softState(state);
+    },
+  };
+}

@@ -1,0 +1,142 @@
+import { sha256 } from '@noble/hashes/sha2.js';
+import type { SnapshotReply } from '../../../shared/api/backup/restore_step.ts';
+import type { SnapshotInfo } from '../../../shared/api/backup/snapshot_file.ts';
+import { ETCD_VERSION } from '../../../shared/config/etcd_version.ts';
+import { namedMemory } from '../../../shared/config/memory.ts';
+import { restartLimits } from '../../../shared/config/restart.ts';
+import { limits } from '../../../shared/config.ts';
+import { EMPTY_BYTES, equalBytes } from '../../../shared/lib/bytes.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
+import { META_KEY } from '../../state/meta.ts';
+import { type OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
+import { ScratchStore } from '../../state/store/scratch_store.ts';
+import type { SqlDisk } from '../../storage/sql_disk.ts';
+import type { MemberConfig } from '../config/member_config.ts';
+import { openSnapshotFile, SnapshotFile } from '../maintenance/snapshot_rpc.ts';
+import { recordedClusterId } from '../membership/readmission.ts';
+import { committedEntryOf } from '../raft_node/applier.ts';
+import type { EtcdServer } from './etcd_server.ts';
+
+type Hash = ReturnType<typeof sha256.create>;
+
+/** What a rescue needs of the object around the member. */
+export interface RescueEnvironment {
+  readonly disk: SqlDisk;
+  readonly config: Pick<MemberConfig, 'name' | 'electionTimeoutMs'>;
+  /** Null while the member does not take part in its cluster. */
+  server(): EtcdServer | null;
+  setTimer(callback: () => void, ms: number): void;
+}
+
+/** A snapshot file that is being read. */
+interface Source {
+  readonly file: SnapshotFile;
+  /** Whether the rows that the file reads are still there. */
+  isIntact(): boolean;
+  close(): void;
+}
+
+/**
+ * The operator's snapshot, which needs no quorum and no running member. If a leader confirms a read
+ * index, it is an ordinary snapshot. Otherwise it has the effect of the member's whole log: the
+ * leader may have acknowledged entries whose commit this member has not heard of.
+ */
+export async function rescueSnapshot(env: RescueEnvironment): Promise<SnapshotReply> {
+  const hash = sha256.create();
+  try {
+    const server = await confirmedServer(env);
+    const source = server === null ? wholeLog(env, hash) : appliedState(server, hash);
+    return { body: streamOf(source, hash, env) };
+  } catch (error) {
+    return { problem: messageOf(error) };
+  }
+}
+
+/** The server once it has applied all acknowledged writes, or null if no leader confirms that. */
+function confirmedServer(env: RescueEnvironment): Promise<EtcdServer | null> {
+  const server = env.server();
+  const waitMs = restartLimits.leaderWaitElections * env.config.electionTimeoutMs;
+  return new Promise((resolve) => {
+    if (server === null) resolve(null);
+    else server.node.barrier(waitMs, (error) => resolve(error === null ? server : null));
+  });
+}
+
+function appliedState({ environment, node }: EtcdServer, hash: Hash): Source {
+  const { machine, snapshot, file } = openSnapshotFile(environment, node, hash);
+  return { file, isIntact: () => node.machine === machine, close: () => snapshot.close() };
+}
+
+/** Applies the rest of the log in memory, because a later leader may still replace it. */
+function wholeLog(env: RescueEnvironment, hash: Hash): Source {
+  const { disk } = env;
+  const { lastIndex, commit } = disk.load();
+  // The smallest budget, because the member's own machine may be in memory too.
+  const options = { memory: namedMemory, needsPrevKv: () => false };
+  const machine = new StateMachine(new ScratchStore(disk.state), options);
+  while (machine.appliedIndex < lastIndex) {
+    const batch = disk.entries(machine.appliedIndex + 1, lastIndex + 1, limits.rowBytesMax);
+    for (const entry of batch) machine.apply(committedEntryOf(entry));
+    if (machine.needsFlush()) machine.flush();
+  }
+  // A restored member has keys before it has a log.
+  if (lastIndex === 0 && machine.revision <= 1) throw new Error('the member has no data');
+  const snapshot = machine.openSnapshot();
+  const live = env.server()?.machine;
+  const uncommitted = lastIndex - Math.max(commit, live?.appliedIndex ?? 0);
+  const info = infoOf(env, machine, snapshot, uncommitted);
+  // Every change of the state's rows also writes this one. The pin holds compaction back.
+  const metaRow = () => disk.state.get('meta', META_KEY) ?? EMPTY_BYTES;
+  const before = metaRow();
+  return {
+    file: new SnapshotFile(snapshot, info, hash),
+    isIntact: () => equalBytes(metaRow(), before),
+    close: live?.pin() ?? (() => {}),
+  };
+}
+
+function infoOf(
+  { disk, config }: RescueEnvironment,
+  machine: StateMachine,
+  { index, term }: OpenSnapshot,
+  uncommitted: number,
+): SnapshotInfo {
+  const { revision } = machine;
+  const cluster = recordedClusterId(disk.meta) ?? '';
+  const writtenMs = machine.revisionInfo(revision)?.timeMs ?? null;
+  const unconfirmed = { member: config.name, uncommitted, writtenMs };
+  return { version: ETCD_VERSION, cluster, revision, index, term, unconfirmed };
+}
+
+/** Reads the file as fast as its receiver. The hash at the end shows that it is complete. */
+function streamOf(source: Source, hash: Hash, env: RescueEnvironment): ReadableStream<Uint8Array> {
+  let pieces = 0;
+  let isOver = false;
+  const end = (): void => {
+    if (!isOver) source.close();
+    isOver = true;
+  };
+  // The platform often does not report that a receiver has gone, and compaction waits meanwhile.
+  const watch = (piecesBefore: number): void =>
+    env.setTimer(() => {
+      if (pieces === piecesBefore) end();
+      if (!isOver) watch(pieces);
+    }, limits.snapshotStallMs);
+  watch(0);
+  return new ReadableStream({
+    pull: (controller) => {
+      try {
+        if (isOver || !source.isIntact()) throw new Error('the snapshot has ended: ask again');
+        pieces++;
+        const piece = source.file.next();
+        if (piece !== null) return controller.enqueue(piece.blob.slice());
+        controller.enqueue(hash.digest());
+        controller.close();
+      } catch (error) {
+        controller.error(error);
+      }
+      end();
+    },
+    cancel: end,
+  });
+}

@@ -1,0 +1,114 @@
+import { describe, expect, test } from 'vitest';
+import { ELECTION_MS, entry, HEARTBEAT_MS } from '../../../test/support/raft/cluster.ts';
+import { append, B, C, ME, ofType, Solo } from '../../../test/support/raft/solo.ts';
+import { must } from '../../shared/lib/assert.ts';
+import type { Message } from './message.ts';
+
+const QUIESCE_AFTER_MS = 5_000;
+const BRIEF_MS = 20;
+const options = { quiesceAfterMs: QUIESCE_AFTER_MS, briefWakeMs: () => BRIEF_MS };
+
+function sleepingFollower(): Solo {
+  const solo = new Solo({ options });
+  solo.receive(append({ entries: [entry(1, 1, 'a')], commit: 1, quiesce: true }));
+  return solo;
+}
+
+/** @returns the id of the read's requests */
+function read(solo: Solo, id = 1): number | undefined {
+  solo.member.step({ type: 'read', id, mayStayAsleep: true });
+  return ofType('quorumRead', solo.sent())[0]?.id;
+}
+
+function reply(id: number | undefined, lastIndex: number): Message {
+  const header = { from: C, to: ME, term: 1, epoch: 1 };
+  return { ...header, type: 'quorumReadReply', id: must(id, 'a request'), lastIndex };
+}
+
+describe('a read in a sleeping group', () => {
+  test('needs one voter whose log is not longer, and leaves no row and no timer', () => {
+    const solo = sleepingFollower();
+    solo.receive(reply(read(solo), 1));
+    const readStates = [{ id: 1, index: 1 }];
+    expect(solo.lastOutput).toMatchObject({ readStates, persist: null, deadlineMs: null });
+    expect(solo.status.quiescent).toBe(true);
+  });
+
+  test('asks the leader if a voter has a longer log', () => {
+    const solo = sleepingFollower();
+    expect(solo.receive(reply(read(solo), 2))).toMatchObject([{ type: 'read', to: B }]);
+    expect(solo.status.quiescent).toBe(false);
+  });
+
+  test('ignores the reply to an earlier read, and asks the leader without another one', () => {
+    const solo = sleepingFollower();
+    const earlier = reply(read(solo), 1);
+    solo.receive(earlier);
+    read(solo, 2);
+    solo.receive(earlier);
+    expect(solo.lastOutput.readStates).toEqual([]);
+    expect(solo.wait(ELECTION_MS / 2)).toMatchObject([{ type: 'read', to: B }]);
+  });
+
+  test('does not wake the voter that responds, whatever its term', () => {
+    const solo = sleepingFollower();
+    const request = { type: 'quorumRead', from: C, to: ME, term: 7, epoch: 1, id: 9 } as const;
+    expect(solo.ask(request)).toMatchObject({ type: 'quorumReadReply', id: 9, lastIndex: 1 });
+    expect(solo.status).toMatchObject({ quiescent: true, term: 1 });
+  });
+
+  test.each([
+    [HEARTBEAT_MS, true],
+    [1, false],
+  ])('every %i ms leaves it asleep: %s', (gapMs, quiescent) => {
+    const solo = sleepingFollower();
+    for (let id = 1; id <= 40; id++) {
+      const wireId = read(solo, id);
+      if (wireId !== undefined) solo.receive(reply(wireId, 1));
+      solo.network.nowMs += gapMs;
+    }
+    expect(solo.status.quiescent).toBe(quiescent);
+  });
+});
+
+describe('a leader', () => {
+  /** Lets the time pass, while the followers respond. @returns how often the group fell asleep */
+  function pass(solo: Solo, ms: number): number {
+    let sleeps = 0;
+    for (let leftMs = ms; leftMs > 0; leftMs -= BRIEF_MS) {
+      const { quiescent } = solo.status;
+      solo.settle(B, C);
+      solo.network.nowMs += BRIEF_MS;
+      solo.member.step({ type: 'tick' });
+      if (!quiescent && solo.status.quiescent) sleeps++;
+    }
+    return sleeps;
+  }
+
+  function sleepingLeader(): Solo {
+    const solo = Solo.leader({ options });
+    pass(solo, 2 * QUIESCE_AFTER_MS);
+    return solo;
+  }
+
+  test('sleeps again at once after a lone write', () => {
+    const solo = sleepingLeader();
+    solo.member.propose('a');
+    expect(pass(solo, 2 * BRIEF_MS)).toBe(1);
+  });
+
+  test('stays awake for the whole time after a read index', () => {
+    const solo = sleepingLeader();
+    solo.member.step({ type: 'read', id: 1 });
+    expect(pass(solo, QUIESCE_AFTER_MS - HEARTBEAT_MS)).toBe(0);
+  });
+
+  test('does not sleep between the writes of a steady stream', () => {
+    const solo = sleepingLeader();
+    const sleeps = Array.from({ length: 6 }, () => {
+      solo.member.propose('a');
+      return pass(solo, 500);
+    });
+    expect(sleeps).toEqual([1, 0, 0, 0, 0, 0]);
+  });
+});

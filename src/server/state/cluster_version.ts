@@ -1,0 +1,120 @@
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import type { ClusterVersionSet, DowngradeInfoSet } from '../../shared/api/gen/command_pb.ts';
+import { ETCD_MINOR_VERSION } from '../../shared/config/etcd_version.ts';
+import {
+  FEATURE_LEVEL,
+  type Feature,
+  isEnabled,
+  levelBefore,
+} from '../../shared/config/features.ts';
+import { assert } from '../../shared/lib/assert.ts';
+import { BinaryReader } from '../../shared/lib/binary.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
+import { BufferedTable } from './store/buffered_table.ts';
+import type { RowCodec } from './store/row_codec.ts';
+import type { TableStore } from './store/table_store.ts';
+import type { UndoLog } from './store/undo_log.ts';
+
+/** The version that the members have agreed on. */
+export interface VersionInfo {
+  /** Such as `3.5.0`: every member supports this release. Null until a leader has proposed one. */
+  readonly version: string | null;
+  /** The version to which an operator wants to downgrade, or null. */
+  readonly downgradeTarget: string | null;
+  /** Every member knows the features up to this level: see config/features.ts. */
+  readonly featureLevel: number;
+}
+
+const KEY = utf8('version');
+const NOTHING: VersionInfo = { version: null, downgradeTarget: null, featureLevel: 0 };
+
+const VERSION_CODEC: RowCodec<VersionInfo> = {
+  write: (writer, { version, downgradeTarget, featureLevel }) => {
+    writer.text(version ?? '').text(downgradeTarget ?? '');
+    // Releases of level 0 write no level, and members compare the hashes of their rows.
+    if (featureLevel > 0) writer.varint(featureLevel);
+  },
+  decode: (_key, row) => {
+    const reader = new BinaryReader(row);
+    const [version, target] = [reader.text(), reader.text()];
+    const featureLevel = reader.done ? 0 : reader.varint();
+    return { version: version || null, downgradeTarget: target || null, featureLevel };
+  },
+  sizeOf: () => 64,
+};
+
+export class ClusterVersion {
+  readonly table: BufferedTable<VersionInfo>;
+  readonly #undoLog: UndoLog;
+  /** The current value, because most commands need it; null: it must be read again. */
+  #info: VersionInfo | null = null;
+
+  constructor(store: TableStore, undoLog: UndoLog) {
+    this.#undoLog = undoLog;
+    this.table = new BufferedTable(store, 'version', VERSION_CODEC, undoLog);
+    checkLevel(this.info.featureLevel);
+  }
+
+  get info(): VersionInfo {
+    this.#info ??= this.table.get(KEY) ?? NOTHING;
+    return this.#info;
+  }
+
+  /** Whether all members know the feature, so that this one may use it. */
+  supports(feature: Feature): boolean {
+    return isEnabled(feature, this.info.featureLevel);
+  }
+
+  /** Members of different releases may propose different versions; the highest ones win. */
+  agree({ version, featureLevel }: Omit<ClusterVersionSet, '$typeName'>): void {
+    const { version: known, featureLevel: level, downgradeTarget } = this.info;
+    if (known === null || compareVersions(version, known) > 0) this.#change({ version });
+    checkLevel(featureLevel);
+    if (featureLevel > level && downgradeTarget === null) this.#change({ featureLevel });
+  }
+
+  /**
+   * Checked again here, because the state may have changed since the proposal. @throws EtcdError
+   */
+  setDowngrade({ enabled, targetVersion }: DowngradeInfoSet): void {
+    const { downgradeTarget, featureLevel } = this.info;
+    if (enabled && downgradeTarget !== null) throw EtcdError.of('downgradeInProgress');
+    if (!enabled && downgradeTarget === null) throw EtcdError.of('noInflightDowngrade');
+    if (!enabled) return this.#change({ downgradeTarget: null });
+    this.#change({ downgradeTarget: targetVersion, featureLevel: levelBefore(featureLevel) });
+  }
+
+  #change(change: Partial<VersionInfo>): void {
+    const forget = () => {
+      this.#info = null;
+    };
+    const before = this.table.get(KEY);
+    this.table.set(KEY, { ...(before ?? NOTHING), ...change }, before);
+    this.#undoLog.record(forget);
+    forget();
+  }
+}
+
+/** The level in these rows, which may be those of a later release. */
+export function storedLevel(store: TableStore): number {
+  const row = store.get('version', KEY);
+  return row ? VERSION_CODEC.decode(KEY, row).featureLevel : 0;
+}
+
+/** The cluster version for clients: the release of etcd whose API every member serves. */
+export function reportedVersion({ version, featureLevel }: VersionInfo): string | null {
+  return isEnabled('etcd37', featureLevel) ? ETCD_MINOR_VERSION : version;
+}
+
+/** A member that applies commands like an earlier release would get another state. */
+function checkLevel(level: number): void {
+  const cause = `the cluster uses features of a later release (level ${level})`;
+  assert(level <= FEATURE_LEVEL, `${cause}: upgrade this member, which knows ${FEATURE_LEVEL}`);
+}
+
+/** Compares major and minor numbers: negative, zero or positive. */
+export function compareVersions(a: string, b: string): number {
+  const [majorA = 0, minorA = 0] = a.split('.').map(Number);
+  const [majorB = 0, minorB = 0] = b.split('.').map(Number);
+  return majorA - majorB || minorA - minorB;
+}

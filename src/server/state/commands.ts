@@ -1,0 +1,346 @@
+import { create } from '@bufbuild/protobuf';
+import { type Caller, INTERNAL } from '../../shared/api/auth/caller.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
+import type { Command } from '../../shared/api/gen/command_pb.ts';
+import {
+  type CompactionRequest,
+  type CompactionResponse,
+  CompactionResponseSchema,
+} from '../../shared/api/gen/rpc_pb.ts';
+import { KEPT_BYTES_MAX } from '../../shared/config/memory.ts';
+import { InvariantError } from '../../shared/lib/assert.ts';
+import { evaluateAlarm, refuseWhenCorrupt, refuseWhenFull } from './alarm.ts';
+import type { Response } from './apply_result.ts';
+import {
+  addRole,
+  addUser,
+  changePassword,
+  deleteRole,
+  deleteUser,
+  grantPermission,
+  grantRole,
+  revokePermission,
+  revokeRole,
+} from './auth/auth_commands.ts';
+import { bootstrap, disable, enable } from './auth/auth_toggle.ts';
+import { authorize } from './auth/command_rules.ts';
+import { login, type Place, renewToken } from './auth/login.ts';
+import { closeDeadlines, deadlinesToLeases, expireKeys } from './deadlines/deadline_commands.ts';
+import { OVERDUE, overdueFor } from './deadlines/overdue.ts';
+import { timeOf } from './idempotency/packed_log.ts';
+import { expireLease, grantLease, type Lease, NO_LEASES, revokeLease } from './lease.ts';
+import type { Change } from './mvcc/change.ts';
+import { evaluateIncrement } from './mvcc/increment.ts';
+import type { Mvcc } from './mvcc/mvcc.ts';
+import { checkPut, evaluateDeleteRange, evaluatePut } from './mvcc/put.ts';
+import { evaluateTxn, hasPut, isReadOnlyTxn } from './mvcc/txn.ts';
+import { NO_SEAL, SEALED } from './seal.ts';
+import { configureReadLeases } from './seal_commands.ts';
+import { StorageError } from './store/guarded_store.ts';
+import type { Store } from './store/store.ts';
+import { applyChange, expireNodes } from './v2/node_commands.ts';
+import type { V2Changes } from './v2/v2_store.ts';
+import {
+  deleteRole as deleteV2Role,
+  deleteUser as deleteV2User,
+  putRole,
+  putUser,
+  switchAuth,
+} from './v2/v2_user_commands.ts';
+import {
+  validateDeleteRange,
+  validateIncrement,
+  validateLeaseGrant,
+  validatePut,
+  validateTxn,
+} from './validate.ts';
+
+type Request = Command['request'];
+type Case = NonNullable<Request['case']>;
+type RequestOf<C extends Case> = Extract<Request, { case: C }>['value'];
+
+/** Evaluates one kind of command. When it throws, the caller rolls its changes back. */
+type Evaluator<C extends Case> = (
+  parts: Store,
+  request: RequestOf<C>,
+  origin: CommandOrigin,
+  index: number,
+) => Response;
+
+/** What an evaluator gets from the command besides the request. */
+type CommandOrigin = Caller & Pick<Command, 'timeMs'>;
+
+/** For a request without a command. */
+const NO_ORIGIN: CommandOrigin = { ...INTERNAL, timeMs: 0n };
+
+const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
+  put: ({ mvcc, leases, alarms, version }, request, { timeMs }) => {
+    refuseWhenCorrupt(alarms);
+    refuseWhenFull(alarms);
+    validatePut(request);
+    const needsBoth = request.ignoreValue && request.lease !== 0n;
+    // Earlier releases look for the key first.
+    if (needsBoth && !version.supports('leaseBeforeKey')) checkPut(mvcc, leases, request, 0);
+    return evaluatePut(mvcc, leases, request, Number(timeMs));
+  },
+  deleteRange: ({ mvcc, leases, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    validateDeleteRange(request);
+    return evaluateDeleteRange(mvcc, leases, request);
+  },
+  increment: ({ mvcc, leases, alarms }, request, { timeMs }) => {
+    refuseWhenCorrupt(alarms);
+    refuseWhenFull(alarms);
+    validateIncrement(request);
+    return evaluateIncrement(mvcc, leases, request, Number(timeMs));
+  },
+  txn: ({ mvcc, leases, alarms, version }, request, { timeMs }) => {
+    if (!isReadOnlyTxn(request)) refuseWhenCorrupt(alarms);
+    if (hasPut(request)) refuseWhenFull(alarms);
+    // The limit on operations is the proposer's. Members may have different ones.
+    validateTxn(request, Number.POSITIVE_INFINITY);
+    const keptBytesMax = version.supports('keptValuesLimit') ? KEPT_BYTES_MAX : undefined;
+    return evaluateTxn(mvcc, leases, request, Number(timeMs), keptBytesMax);
+  },
+  compaction: ({ mvcc, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    return evaluateCompaction(mvcc, request);
+  },
+  leaseGrant: ({ leases, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    refuseWhenFull(alarms);
+    validateLeaseGrant(request);
+    return grantLease(leases, request);
+  },
+  leaseRevoke: ({ mvcc, leases, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    return revokeLease(leases, mvcc, request);
+  },
+  leaseExpire: ({ mvcc, leases, alarms }, request) => {
+    refuseWhenCorrupt(alarms);
+    return expireLease(leases, mvcc, request);
+  },
+  leaseCheckpoint: ({ leases, version }, request) => {
+    // Just behind a downgrade, the outcome must be that of a release without the command.
+    if (!version.supports('leaseCheckpoints')) throw EtcdError.of('internal');
+    leases.checkpoint(request);
+    return {};
+  },
+  keysExpire: (parts, request, { timeMs }) => {
+    expireKeys(parts, request, Number(timeMs));
+    return {};
+  },
+  deadlinesToLeases: (parts, request, { timeMs }) => {
+    deadlinesToLeases(parts, request, Number(timeMs));
+    return {};
+  },
+  alarm: ({ alarms }, request) => evaluateAlarm(alarms, request),
+  clusterVersionSet: (parts, request, origin) => {
+    const { version } = parts;
+    // A member of a new cluster takes no write with a key before this command.
+    const hadUnrecorded = version.info.version !== null && !version.supports('idempotencyKeys');
+    const hadCheckpoints = version.supports('leaseCheckpoints');
+    changingLevel(parts, () => version.agree(request));
+    // After a downgrade or a restore, checkpoints may be older than a keepalive.
+    if (!hadCheckpoints && version.supports('leaseCheckpoints')) parts.leases.forgetCheckpoints();
+    if (hadUnrecorded) forgetEarlierWrites(parts, origin);
+    return {};
+  },
+  downgradeInfoSet: (parts, request, { timeMs }) => {
+    const { version, idempotency, seal, subscriptions } = parts;
+    changingLevel(parts, () => version.setDowngrade(request));
+    // The previous release would write under the prefixes without a wait.
+    if (!version.supports('readLeases')) {
+      seal.checkOpen();
+      seal.set(NO_SEAL);
+    }
+    if (!version.supports('idempotencyKeys')) idempotency.clear();
+    if (!version.supports('deadlines')) closeDeadlines(parts, Number(timeMs));
+    if (!version.supports('replicas')) subscriptions.clear();
+    return {};
+  },
+  readLeases: ({ seal, leases }, request) => configureReadLeases(seal, leases, request),
+  seal: ({ seal }, _request, _origin, index) => {
+    seal.seal(index);
+    return {};
+  },
+  sealOpen: ({ seal }, { generation }) => {
+    seal.open(Number(generation));
+    return {};
+  },
+  replicaSubscribe: ({ subscriptions }, { replica, number, prefixes }) => {
+    subscriptions.record({ replica, number: Number(number), prefixes });
+    return {};
+  },
+  memberPublish: ({ members }, request) => {
+    members.publish(request);
+    return {};
+  },
+  memberAdd: ({ members }, request) => {
+    members.add(request);
+    return {};
+  },
+  memberRemove: ({ members }, request) => {
+    members.remove(request);
+    return {};
+  },
+  memberPromote: ({ members }, request) => {
+    members.promote(request);
+    return {};
+  },
+  memberUpdate: ({ members }, request) => {
+    members.update(request);
+    return {};
+  },
+  authEnable: (parts) => enabling(parts, () => enable(parts.auth)),
+  authDisable: (parts, _request, origin) => {
+    const response = disable(parts.auth, parts.tokens);
+    // The keys belong to users, and a repeat would have none.
+    forgetEarlierWrites(parts, origin);
+    return response;
+  },
+  authUserAdd: ({ auth }, request) => addUser(auth, request),
+  authUserDelete: ({ auth, tokens }, request) => deleteUser(auth, tokens, request),
+  authUserChangePassword: ({ auth, tokens }, request) => changePassword(auth, tokens, request),
+  authUserGrantRole: ({ auth }, request) => grantRole(auth, request),
+  authUserRevokeRole: ({ auth }, request) => revokeRole(auth, request),
+  authRoleAdd: ({ auth }, request) => addRole(auth, request),
+  authRoleDelete: ({ auth }, request) => deleteRole(auth, request),
+  authRoleGrantPermission: ({ auth }, request) => grantPermission(auth, request),
+  authRoleRevokePermission: ({ auth }, request) => revokePermission(auth, request),
+  authLogin: ({ auth, tokens }, request, origin, index) =>
+    login(auth, tokens, request, placeOf(origin, index)),
+  authTokenRenew: ({ tokens }, request, origin, index) =>
+    renewToken(tokens, request, placeOf(origin, index)),
+  authTokensExpire: ({ tokens }, _request, { timeMs }) => {
+    tokens.removeExpired(Number(timeMs));
+    return {};
+  },
+  authBootstrap: (parts, request) => enabling(parts, () => bootstrap(parts.auth, request)),
+  v2Change: ({ v2, alarms }, request, { timeMs }) => {
+    refuseWhenCorrupt(alarms);
+    if (request.value !== '') refuseWhenFull(alarms);
+    return applyChange(v2, request, Number(timeMs));
+  },
+  v2Expire: ({ v2, alarms }, { countMax }, { timeMs }) => {
+    refuseWhenCorrupt(alarms);
+    expireNodes(v2, Number(timeMs), countMax);
+    return {};
+  },
+  v2UserPut: ({ v2 }, request) => putUser(v2, request),
+  v2UserDelete: ({ v2 }, request) => {
+    deleteV2User(v2, request);
+    return {};
+  },
+  v2RolePut: ({ v2 }, request) => putRole(v2, request),
+  v2RoleDelete: ({ v2 }, request) => {
+    deleteV2Role(v2, request);
+    return {};
+  },
+  v2AuthSwitch: ({ v2 }, request) => {
+    switchAuth(v2, request);
+    return {};
+  },
+};
+
+/** From now on, the repeat of a write that may have been applied so far is not applied. */
+function forgetEarlierWrites({ version, idempotency, mvcc }: Store, origin: CommandOrigin): void {
+  if (!version.supports('idempotencyKeys')) return;
+  idempotency.forget({ timeMs: timeOf(origin), revision: mvcc.revision + 1 });
+}
+
+/** Below the feature, the repeat of a write has another digest than above it. */
+function changingLevel(parts: Pick<Store, 'version' | 'idempotency'>, change: () => void): void {
+  const hadSponsors = parts.version.supports('sponsorKeys');
+  change();
+  if (parts.version.supports('sponsorKeys') !== hadSponsors) parts.idempotency.disown();
+}
+
+/** The writes so far had no user, and their repeats will have one if the command enables users. */
+function enabling<T>({ auth, idempotency }: Store, command: () => T): T {
+  const wasEnabled = auth.enabled;
+  const response = command();
+  if (auth.enabled && !wasEnabled) idempotency.disown();
+  return response;
+}
+
+function placeOf({ timeMs }: CommandOrigin, index: number): Place {
+  return { index, timeMs: Number(timeMs) };
+}
+
+/** The result of a command: a response or an error, and the changed keys, all of one revision. */
+export interface CommandResult {
+  readonly response: Response | null;
+  readonly error: EtcdError | null;
+  readonly changes: readonly Change[];
+  /** Null when the command did not change the v2 tree. */
+  readonly v2: V2Changes | null;
+  readonly granted: readonly Lease[];
+  /** For the response of an earlier command with the same idempotency key: its revision. */
+  readonly firstRevision?: number;
+}
+
+export const NO_CHANGES = { changes: [], v2: null, granted: NO_LEASES } as const;
+
+export function failure(error: EtcdError): CommandResult {
+  return { response: null, error, ...NO_CHANGES };
+}
+
+/**
+ * Runs a command completely or not at all.
+ * @param origin the client that sent it; by default the member itself
+ * @param index the index of its entry
+ */
+export function execute(
+  parts: Store,
+  request: Request,
+  origin: CommandOrigin = NO_ORIGIN,
+  index = 0,
+): CommandResult {
+  try {
+    const response = evaluate(parts, request, origin, index);
+    if (parts.seal.record !== NO_SEAL) parts.seal.checkChanges(parts.mvcc.changes);
+    const granted = parts.leases.takeGranted();
+    return { response, error: null, changes: parts.commit(origin), v2: parts.v2.commit(), granted };
+  } catch (error) {
+    // These errors do not concern the command: the member stops and restarts from its rows.
+    if (error instanceof StorageError || error instanceof InvariantError) throw error;
+    // An unexpected error of a handler is the same on every member.
+    const told = error instanceof EtcdError ? error : EtcdError.of('internal');
+    if (told === SEALED) return closing(parts);
+    parts.rollback();
+    return failure(told);
+  }
+}
+
+/** The only effect of a command that the seal refuses: copies get no new read leases. */
+function closing(parts: Store): CommandResult {
+  parts.rollback();
+  parts.seal.close();
+  parts.commit();
+  return failure(SEALED);
+}
+
+/** Evaluates a command. The caller must commit or roll back its changes. */
+export function evaluate(
+  parts: Store,
+  request: Request,
+  origin: CommandOrigin = NO_ORIGIN,
+  index = 0,
+): Response {
+  if (request.case === undefined) throw EtcdError.of('internal');
+  if (parts.auth.enabled) authorize(parts.authorizer, origin, request);
+  if (overdueFor(parts, request, Number(origin.timeMs)).length > 0) {
+    refuseWhenCorrupt(parts.alarms);
+    throw OVERDUE;
+  }
+  // The table is indexed by the case of the request that the handler gets.
+  const evaluator = COMMAND_HANDLERS[request.case] as Evaluator<Case>;
+  return evaluator(parts, request.value, origin, index);
+}
+
+/** Makes reads below the revision fail. The rows are removed later. */
+function evaluateCompaction(mvcc: Mvcc, { revision }: CompactionRequest): CompactionResponse {
+  mvcc.compactTo(Number(revision));
+  return create(CompactionResponseSchema);
+}

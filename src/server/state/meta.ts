@@ -1,0 +1,133 @@
+import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
+import { schemaMismatch } from '../../shared/lib/schema.ts';
+import { ProposalDedup } from './proposal_dedup.ts';
+import { knownVersion, LARGE_VALUES_VERSION, STATE_SCHEMA_VERSION } from './schema.ts';
+import type { TableStore } from './store/table_store.ts';
+
+export const META_KEY = utf8('meta');
+
+/** A compaction in progress. */
+export interface CompactionProgress {
+  /** The target revision. */
+  readonly revision: number;
+  readonly table: 'history' | 'dead';
+  /** Rows before this key are done. */
+  readonly cursor: Uint8Array;
+}
+
+/**
+ * Describes the state that the other tables hold, in one row. It is written in the same
+ * transaction, so the applied index always matches its effects.
+ */
+export interface Meta {
+  readonly appliedIndex: number;
+  readonly appliedTerm: number;
+  readonly revision: number;
+  /** -1 before the first compaction, as in etcd. */
+  readonly compactRevision: number;
+  /** Rows are compacted up to this revision. */
+  readonly compactedRevision: number;
+  readonly progress: CompactionProgress | null;
+  /** The checksum over the outcomes of commands. */
+  readonly chain: ChecksumAt;
+  readonly origins: ProposalDedup;
+  /** The entry that last changed the membership; 0 for the initial one. */
+  readonly confIndex: number;
+  /** The number of live keys. */
+  readonly keyCount: number;
+  /** Whether rows may refer to the table value. */
+  readonly hasLargeValues: boolean;
+}
+
+export function readMeta(store: TableStore): Meta {
+  const row = store.get('meta', META_KEY);
+  return row === null ? emptyMeta() : decodeMeta(row);
+}
+
+/** An empty store is at revision 1, as in etcd. */
+function emptyMeta(): Meta {
+  return {
+    appliedIndex: 0,
+    appliedTerm: 0,
+    revision: 1,
+    compactRevision: -1,
+    compactedRevision: -1,
+    progress: null,
+    chain: NO_CHAIN,
+    origins: new ProposalDedup(),
+    confIndex: 0,
+    keyCount: 0,
+    hasLargeValues: false,
+  };
+}
+
+export function encodeMeta(meta: Meta): Uint8Array {
+  const writer = new BinaryWriter(256)
+    .varint(meta.hasLargeValues ? LARGE_VALUES_VERSION : STATE_SCHEMA_VERSION)
+    .varint(meta.appliedIndex)
+    .varint(meta.appliedTerm)
+    .varint(meta.revision)
+    .varint(meta.compactRevision + 1)
+    .varint(meta.compactedRevision + 1)
+    .varint(meta.chain.definition)
+    .varint(meta.chain.base)
+    .varint(meta.chain.value);
+  const { progress } = meta;
+  writer.varint(progress === null ? 0 : progress.table === 'history' ? 1 : 2);
+  if (progress) writer.varint(progress.revision).bytes(progress.cursor);
+  meta.origins.write(writer);
+  writer.varint(meta.confIndex).varint(meta.keyCount);
+  return writer.finish();
+}
+
+export function decodeMeta(row: Uint8Array): Meta {
+  const reader = new BinaryReader(row);
+  const version = reader.varint();
+  const mismatch = schemaMismatch(version, knownVersion(version));
+  if (mismatch !== null) throw new Error(mismatch);
+  const appliedIndex = reader.varint();
+  const appliedTerm = reader.varint();
+  const revision = reader.varint();
+  const compactRevision = reader.varint() - 1;
+  const compactedRevision = reader.varint() - 1;
+  const chain = { definition: reader.varint(), base: reader.varint(), value: reader.varint() };
+  const progress = readProgress(reader);
+  const origins = ProposalDedup.read(reader);
+  const confIndex = reader.varint();
+  const keyCount = reader.varint();
+  return {
+    appliedIndex,
+    appliedTerm,
+    revision,
+    compactRevision,
+    compactedRevision,
+    progress,
+    chain,
+    origins,
+    confIndex,
+    keyCount,
+    hasLargeValues: version === LARGE_VALUES_VERSION,
+  };
+}
+
+function readProgress(reader: BinaryReader): CompactionProgress | null {
+  const table = reader.varint();
+  if (table === 0) return null;
+  const revision = reader.varint();
+  return { revision, table: table === 1 ? 'history' : 'dead', cursor: reader.bytes().slice() };
+}
+
+/** Raised with every change to the checksum's inputs or algorithm. */
+export const CHECKSUM_DEFINITION = 1;
+
+/** A checksum. It can be compared only with one of the same definition and base. */
+export interface ChecksumAt {
+  readonly definition: number;
+  /** It covers the entries after this index. */
+  readonly base: number;
+  readonly value: number;
+}
+
+/** The checksum of a state without applied entries. */
+export const NO_CHAIN: ChecksumAt = { definition: CHECKSUM_DEFINITION, base: 0, value: 0 };

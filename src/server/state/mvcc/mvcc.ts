@@ -1,0 +1,416 @@
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { limits } from '../../../shared/config.ts';
+import { assert, must } from '../../../shared/lib/assert.ts';
+import { compareBytes, mapKey } from '../../../shared/lib/bytes.ts';
+import type { Meta } from '../meta.ts';
+import type { StateMachineOptions } from '../options.ts';
+import { BufferedTable } from '../store/buffered_table.ts';
+import type { CacheEntry } from '../store/generational_cache.ts';
+import type { KeyRange, TableStore } from '../store/table_store.ts';
+import type { UndoLog } from '../store/undo_log.ts';
+import type { Change } from './change.ts';
+import { History } from './history.ts';
+import { KeyCounts } from './key_counts.ts';
+import { fullVersion, KeyIndex, type KeyMeta, metaOf } from './key_index.ts';
+import { ALL_KEYS } from './key_range.ts';
+import {
+  compareRevisions,
+  detached,
+  type KeyVersion,
+  type Revision,
+  revisionOf,
+  tombstone,
+} from './key_version.ts';
+import type { LargeValues } from './large_values.ts';
+import { ResponseRoom } from './response_room.ts';
+import { RevisionInfos } from './revision_info.ts';
+import { batchesOf } from './version_batches.ts';
+import { VERSION_CODEC } from './version_codec.ts';
+
+type MvccMeta = Pick<Meta, 'revision' | 'compactRevision' | 'compactedRevision' | 'keyCount'>;
+
+/** The entry of a key that is about to change. */
+interface Replaced {
+  readonly slot: CacheEntry<KeyVersion>;
+  readonly old: KeyMeta | KeyVersion | null;
+}
+
+/** What a put writes. */
+export interface NewValue {
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+}
+
+/**
+ * The keys and their versions. Each command that changes something creates one revision, and
+ * numbers its changes within it. From the compact revision on, a read at a given revision always
+ * returns the same.
+ */
+export class Mvcc {
+  readonly kv: BufferedTable<KeyVersion>;
+  readonly tombstones: BufferedTable<KeyVersion>;
+  readonly history: History;
+  readonly infos: RevisionInfos;
+  readonly #values: LargeValues;
+  readonly #index: KeyIndex;
+  readonly #counts: KeyCounts;
+  readonly #options: StateMachineOptions;
+  readonly #undoLog: UndoLog;
+  #revision: number;
+  #compactRevision: number;
+  #changes: Change[] = [];
+  /** The size of the complete previous versions in `#changes`. */
+  #previousBytes = 0;
+  /** The entry that was read last, until any key changes. */
+  #lastRead: CacheEntry<KeyVersion> | null = null;
+  /** Whether any tombstone may exist. If not, a put of a new key need not look for one. */
+  #someDead: boolean;
+  #compactedRevision: number;
+
+  constructor(
+    store: TableStore,
+    undoLog: UndoLog,
+    meta: MvccMeta,
+    options: StateMachineOptions,
+    values: LargeValues,
+  ) {
+    const codec = {
+      ...VERSION_CODEC,
+      complete: (versions: readonly KeyVersion[]) => values.read(versions),
+      find: (key: Uint8Array) => {
+        const indexed = this.#index.get(key);
+        return indexed?.isApart ? values.find(key, indexed) : null;
+      },
+    };
+    this.#values = values;
+    this.kv = new BufferedTable(store, 'kv', codec, undoLog, {
+      entriesMax: options.memory.kvCacheEntriesMax,
+      bytesMax: options.memory.kvCacheBytesMax,
+    });
+    this.tombstones = new BufferedTable(store, 'dead', VERSION_CODEC, undoLog);
+    this.history = new History(store, values, options.memory.historyCacheBytesMax);
+    this.infos = new RevisionInfos(store);
+    this.#index = new KeyIndex(options.memory.versionIndexBytesMax);
+    this.#options = options;
+    this.#undoLog = undoLog;
+    this.#revision = meta.revision;
+    this.#compactRevision = meta.compactRevision;
+    this.#compactedRevision = meta.compactedRevision;
+    this.#counts = new KeyCounts(meta.keyCount, meta.revision);
+    this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
+  }
+
+  /** The latest revision: 1 for an empty store. During a command, the one before it. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** The revision as the command itself sees it: one more once it has changed something. */
+  get currentRevision(): number {
+    return this.#revision + (this.#changes.length > 0 ? 1 : 0);
+  }
+
+  /** Reads below it fail; -1 before the first compaction. */
+  get compactRevision(): number {
+    return this.#compactRevision;
+  }
+
+  /** This member has removed the rows up to this compact revision. Reads never depend on it. */
+  get compactedRevision(): number {
+    return this.#compactedRevision;
+  }
+
+  /** For one request. A transaction has one for all its operations. */
+  responseRoom(): ResponseRoom {
+    return new ResponseRoom(this.#options.memory.responseBytesMax);
+  }
+
+  /** The number of live keys. Maintained, because counting them would be slow and billed. */
+  get keyCount(): number {
+    return this.#counts.total;
+  }
+
+  get unflushedBytes(): number {
+    const { kv, tombstones, history, infos } = this;
+    return kv.dirtyBytes + tombstones.dirtyBytes + history.pendingBytes + infos.pendingBytes;
+  }
+
+  /** What the command has changed so far. */
+  get changes(): readonly Change[] {
+    return this.#changes;
+  }
+
+  /** Ends the command: its changes become one revision. Returns them in order. */
+  commit(): readonly Change[] {
+    const changes = this.#changes;
+    if (changes.length === 0) return changes;
+    this.#changes = [];
+    this.#previousBytes = 0;
+    this.#revision++;
+    return changes;
+  }
+
+  /** Drops the changes of the command. The undo log restores the tables. */
+  rollback(): void {
+    for (const change of this.#changes) {
+      this.#grow(mapKey(change.version.key), -growthOf(change));
+      this.#index.delete(change.version.key);
+    }
+    this.history.truncate(this.#changes.length);
+    this.#changes = [];
+    this.#previousBytes = 0;
+  }
+
+  /** Makes reads below `revision` fail. The rows are removed later, in slices. */
+  compactTo(revision: number): void {
+    const before = this.#compactRevision;
+    if (revision <= before) throw EtcdError.of('compacted');
+    if (revision > this.#revision) throw EtcdError.of('futureRevision');
+    this.#undoLog.record(() => {
+      this.#compactRevision = before;
+    });
+    this.#compactRevision = revision;
+  }
+
+  /** The rows that only reads below this revision needed are removed. */
+  compacted(revision: number): void {
+    this.#compactedRevision = revision;
+    this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
+  }
+
+  /** The live version of a key. */
+  newest(key: Uint8Array): KeyVersion | null {
+    return this.kv.get(key);
+  }
+
+  /** The live version of a key, without its value where memory has the rest. */
+  summary(key: Uint8Array): KeyMeta | null {
+    const name = mapKey(key);
+    const held = this.kv.cached(name);
+    return held === undefined ? (this.#index.get(key) ?? this.#read(key, name).value) : held.value;
+  }
+
+  /** Reads a row once for a command that compares the key and then writes it. */
+  #read(key: Uint8Array, name: string): CacheEntry<KeyVersion> {
+    if (this.#lastRead?.name !== name) this.#lastRead = this.kv.read(key, name);
+    return this.#lastRead;
+  }
+
+  /** @param whole whether the caller needs the complete previous version in any case */
+  put(key: Uint8Array, { value, lease }: NewValue, whole = false): Change {
+    const name = mapKey(key);
+    const { slot, old } = this.#replaced(key, name, whole);
+    const dead = old === null && this.#someDead ? this.tombstones.get(key, name) : null;
+    const revision = this.#revision + 1;
+    const before = old ?? dead;
+    const payloadBytes = key.length + value.length;
+    const draft: KeyVersion = {
+      key,
+      deleted: false,
+      createRevision: old ? old.createRevision : revision,
+      modRevision: revision,
+      sub: this.#changes.length,
+      version: old ? old.version + 1 : 1,
+      lease,
+      value,
+      previous: before && revisionOf(before),
+      payloadBytes,
+      isApart: this.#values.takes(payloadBytes, revision, this.#changes.length),
+    };
+    const change = this.#record(draft, old, name);
+    if (dead) this.tombstones.set(key, null, dead, name);
+    this.kv.replace(slot, change.version);
+    this.#index.set(key, change.version);
+    return change;
+  }
+
+  /**
+   * Deletes a key. Returns null if it does not exist.
+   * @param whole as for a put
+   */
+  delete(key: Uint8Array, whole = false): Change | null {
+    const name = mapKey(key);
+    const { slot, old } = this.#replaced(key, name, whole);
+    if (old === null) return null;
+    const draft = tombstone(key, this.#revision + 1, this.#changes.length, revisionOf(old));
+    const change = this.#record(draft, old, name);
+    this.#index.delete(key);
+    this.kv.replace(slot, null);
+    this.tombstones.set(key, change.version, null, name);
+    this.#someDead = true;
+    return change;
+  }
+
+  /**
+   * The live version that a change replaces. Its value is read only if that is needed. For watchers
+   * the command keeps a few small values, which would cost more to find in history.
+   */
+  #replaced(key: Uint8Array, name: string, whole: boolean): Replaced {
+    const room = whole ? Infinity : limits.watchPreviousBytesMax - this.#previousBytes;
+    let slot = this.kv.cached(name);
+    if (slot === undefined) {
+      const indexed = whole ? null : this.#index.get(key);
+      const isSpared = indexed?.isApart || room < limits.largeVersionBytes;
+      if (indexed !== null && (isSpared || !this.#options.needsPrevKv(name))) {
+        return { slot: this.kv.unloaded(name), old: indexed };
+      }
+      slot = this.#read(key, name);
+    }
+    const old = slot.value;
+    return { slot, old: old !== null && old.payloadBytes > room ? metaOf(old) : old };
+  }
+
+  /** @throws EtcdError when the revision cannot be read */
+  checkReadable(revision: number): void {
+    if (revision > this.currentRevision) throw EtcdError.of('futureRevision');
+    if (revision < this.#compactRevision) throw EtcdError.of('compacted');
+  }
+
+  /**
+   * The live versions of the range at a revision, in key order.
+   * @param wanted the approximate number of versions that the caller will read
+   */
+  range(range: KeyRange, revision: number, reverse = false, wanted?: number): Iterable<KeyVersion> {
+    if (revision >= this.currentRevision) return this.kv.scan(range, reverse, wanted);
+    return this.#historicRange(range, revision, reverse, wanted);
+  }
+
+  /** The version of the key at the given revision, or null. */
+  versionAt(newest: KeyVersion, revision: number): KeyVersion | null {
+    let version: KeyVersion | null = newest;
+    while (version !== null && version.modRevision > revision) version = this.#at(version.previous);
+    return version;
+  }
+
+  /** The latest version of a key, which may be a tombstone. */
+  latestOf(key: Uint8Array): KeyVersion | null {
+    const name = mapKey(key);
+    return this.kv.get(key, name) ?? this.tombstones.get(key, name);
+  }
+
+  /** The number of live keys of the range at a revision. */
+  count(range: KeyRange, revision: number): number {
+    const isPast = revision < this.currentRevision;
+    const growth = isPast ? this.#counts.growthSince(revision, range) : 0;
+    if (growth !== null) {
+      return this.#counts.count(range, (part) => this.kv.count(part)) - growth;
+    }
+    let count = 0;
+    for (const _ of this.#historicRange(range, revision, false)) count++;
+    return count;
+  }
+
+  flush(): void {
+    this.kv.flush();
+    this.tombstones.flush();
+    this.history.flush();
+    this.infos.flush();
+  }
+
+  /**
+   * The stored version is a view of its row in history, so it does not keep the entry in memory.
+   */
+  #record(draft: KeyVersion, previous: Change['previous'], name: string): Change {
+    this.#lastRead = null;
+    const change = { version: this.history.append(draft), previous };
+    this.#previousBytes += fullVersion(previous)?.payloadBytes ?? 0;
+    // Most commands change one key, and push() would allocate room for seventeen.
+    if (this.#changes.length === 0) this.#changes = [change];
+    else this.#changes.push(change);
+    this.#grow(name, growthOf(change));
+    return change;
+  }
+
+  #grow(name: string, by: number): void {
+    if (by !== 0) this.#counts.grow(this.#revision + 1, name, by);
+  }
+
+  *#historicRange(
+    range: KeyRange,
+    revision: number,
+    reverse: boolean,
+    wanted?: number,
+  ): Generator<KeyVersion> {
+    for (const batch of batchesOf(this.newestOfAll(range, reverse, wanted), wanted)) {
+      for (const version of this.versionsAt(batch, revision)) {
+        if (version !== null && !version.deleted) yield version;
+      }
+    }
+  }
+
+  /**
+   * {@link versionAt} for many keys. All keys go back one version at a time, in the order of
+   * history, so that versions in the same row are read together. The earlier versions may be far
+   * larger than the batch: beyond the size of some pages, they are read again in their turn.
+   */
+  *versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
+    const found: (KeyVersion | null)[] = [...batch];
+    // Where each key is in history, if its version is not in `found`.
+    const places = batch.map((version) =>
+      version.modRevision > revision ? version.previous : null,
+    );
+    let open = batch.flatMap(({ modRevision }, at) => (modRevision > revision ? [at] : []));
+    const placeOf = (at: number) => places[at] ?? { revision: 0, sub: 0 };
+    let bytes = 0;
+    while (open.length > 0) {
+      open.sort((a, b) => compareRevisions(placeOf(b), placeOf(a)));
+      open = open.filter((at) => {
+        const version = this.#at(places[at] ?? null);
+        found[at] = null;
+        if (version !== null && version.modRevision > revision) {
+          places[at] = version.previous;
+          return true;
+        }
+        bytes += version?.payloadBytes ?? 0;
+        if (version !== null && bytes > 4 * limits.scanPageBytes) return false;
+        // A value is a view of a whole row of history, which the response must not keep in memory.
+        found[at] = version && detached(version);
+        places[at] = null;
+        return false;
+      });
+    }
+    for (const [at, place] of places.entries()) {
+      yield place === null ? (found[at] ?? null) : detached(must(this.#at(place), 'it was there'));
+    }
+  }
+
+  /** The version that another one names as its previous; null if there is none in history. */
+  #at(previous: Revision | null): KeyVersion | null {
+    if (previous === null) return null;
+    const version = this.history.at(previous);
+    // Only versions up to the compact revision may be missing.
+    assert(
+      version !== null || previous.revision <= this.#compactRevision,
+      `a version at revision ${previous.revision} is missing from history`,
+    );
+    return version;
+  }
+
+  /** Merges the tables kv and dead in key order. A key is in exactly one of them. */
+  *newestOfAll(range: KeyRange, reverse = false, wanted?: number): Generator<KeyVersion> {
+    if (!this.#someDead) {
+      yield* this.kv.scan(range, reverse, wanted);
+      return;
+    }
+    const sign = reverse ? -1 : 1;
+    const dead = this.tombstones.scan(range, reverse);
+    let next = dead.next();
+    for (const version of this.kv.scan(range, reverse, wanted)) {
+      while (!next.done && sign * compareBytes(next.value.key, version.key) < 0) {
+        yield next.value;
+        next = dead.next();
+      }
+      yield version;
+    }
+    while (!next.done) {
+      yield next.value;
+      next = dead.next();
+    }
+  }
+}
+
+/** The change in the number of live keys. */
+function growthOf({ version, previous: replaced }: Change): number {
+  if (version.deleted) return -1;
+  return replaced === null ? 1 : 0;
+}

@@ -1,0 +1,23 @@
+import type { MemoryBudget } from '../../shared/config/memory.ts';
+import { limits } from '../../shared/config.ts';
+
+/** What the member sets for its state machine. Results never depend on it. */
+export interface StateMachineOptions {
+  readonly memory: Pick<
+    MemoryBudget,
+    | 'kvCacheEntriesMax'
+    | 'kvCacheBytesMax'
+    | 'versionIndexBytesMax'
+    | 'historyCacheBytesMax'
+    | 'overlayBytesMax'
+    | 'responseBytesMax'
+  >;
+  /** Whether a watcher needs the previous version of this key (see mapKey) when it changes. */
+  readonly needsPrevKv: (name: string) => boolean;
+}
+
+/** Defaults for a state machine without a member. */
+export const DEFAULT_OPTIONS: StateMachineOptions = {
+  memory: limits,
+  needsPrevKv: () => true,
+};

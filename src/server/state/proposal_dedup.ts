@@ -1,0 +1,61 @@
+import type { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
+import type { ProposalId } from './apply_result.ts';
+
+interface Last {
+  epoch: number;
+  sequence: number;
+}
+
+/**
+ * Remembers the last applied command of each proposing member. A proposal that was sent twice, or
+ * late by an instance that has been replaced, takes effect at most once (Raft thesis §6.3).
+ */
+export class ProposalDedup {
+  readonly #last = new Map<string, Last>();
+  #newest = '';
+
+  /** The proposer of the latest command, and probably of the next one. */
+  get newest(): string {
+    return this.#newest;
+  }
+
+  /** Whether the command is newer than all applied ones of its member. If so, it is remembered. */
+  isNew({ memberId, epoch, sequence }: ProposalId): boolean {
+    const last = this.#last.get(memberId);
+    this.#newest = memberId;
+    if (last === undefined) {
+      this.#last.set(memberId, { epoch, sequence });
+      return true;
+    }
+    if (epoch < last.epoch) return false;
+    if (epoch === last.epoch && sequence <= last.sequence) return false;
+    last.epoch = epoch;
+    last.sequence = sequence;
+    return true;
+  }
+
+  /** The last sequence number applied for that instance of a member, or 0. */
+  lastSequence(memberId: string, epoch: number): number {
+    const last = this.#last.get(memberId);
+    return last?.epoch === epoch ? last.sequence : 0;
+  }
+
+  /** Sorted by id, so that equal states have equal bytes. */
+  write(writer: BinaryWriter): void {
+    writer.varint(this.#last.size);
+    for (const [memberId, { epoch, sequence }] of [...this.#last].sort(([a], [b]) =>
+      a < b ? -1 : 1,
+    )) {
+      writer.text(memberId).varint(epoch).varint(sequence);
+    }
+  }
+
+  static read(reader: BinaryReader): ProposalDedup {
+    const origins = new ProposalDedup();
+    for (let left = reader.varint(); left > 0; left--) {
+      const memberId = reader.text();
+      origins.isNew({ memberId, epoch: reader.varint(), sequence: reader.varint() });
+    }
+    return origins;
+  }
+}

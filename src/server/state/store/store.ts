@@ -1,0 +1,142 @@
+import type { Command } from '../../../shared/api/gen/command_pb.ts';
+import { Alarms } from '../alarm.ts';
+import { Auth } from '../auth/auth_store.ts';
+import { Authorizer } from '../auth/authorizer.ts';
+import { Tokens } from '../auth/tokens.ts';
+import { ClusterVersion } from '../cluster_version.ts';
+import { DeadlineIndex } from '../deadlines/deadline_index.ts';
+import { IdempotencyRecord } from '../idempotency/record.ts';
+import { Leases } from '../lease.ts';
+import { MemberTable } from '../member_table.ts';
+import type { Meta } from '../meta.ts';
+import type { Change } from '../mvcc/change.ts';
+import { ALL_KEYS } from '../mvcc/key_range.ts';
+import { LargeValues } from '../mvcc/large_values.ts';
+import { Mvcc } from '../mvcc/mvcc.ts';
+import { DEFAULT_OPTIONS } from '../options.ts';
+import { Seal } from '../seal.ts';
+import { Subscriptions } from '../subscriptions.ts';
+import { V2Store } from '../v2/v2_store.ts';
+import type { Row, TableName, TableStore } from './table_store.ts';
+import { UndoLog } from './undo_log.ts';
+
+/**
+ * The tables of the state machine. A new one needs a field here, a place in `smallTables` if it is
+ * small, and its commands in the table of handlers. Rollback, flush and snapshots then include it.
+ */
+export class Store {
+  readonly undoLog = new UndoLog();
+  readonly mvcc: Mvcc;
+  readonly largeValues: LargeValues;
+  readonly deadlines: DeadlineIndex;
+  readonly leases: Leases;
+  readonly alarms: Alarms;
+  readonly members: MemberTable;
+  readonly version: ClusterVersion;
+  readonly auth: Auth;
+  readonly tokens: Tokens;
+  readonly authorizer: Authorizer;
+  readonly v2: V2Store;
+  readonly idempotency: IdempotencyRecord;
+  readonly seal: Seal;
+  readonly subscriptions: Subscriptions;
+
+  constructor(store: TableStore, meta: Meta, options = DEFAULT_OPTIONS) {
+    const { hasLargeValues } = meta;
+    const isEnabled = () => this.version.supports('largeValues');
+    this.largeValues = new LargeValues(store, hasLargeValues, isEnabled);
+    this.mvcc = new Mvcc(store, this.undoLog, meta, options, this.largeValues);
+    this.deadlines = new DeadlineIndex(store, this.undoLog);
+    const hasDeadlines = () => this.version.supports('deadlines');
+    this.leases = new Leases(store, this.undoLog, this.deadlines, hasDeadlines);
+    this.alarms = new Alarms(store, this.undoLog);
+    this.members = new MemberTable(store, this.undoLog, meta.confIndex);
+    this.version = new ClusterVersion(store, this.undoLog);
+    this.auth = new Auth(store, this.undoLog);
+    this.tokens = new Tokens(store, this.undoLog);
+    this.authorizer = new Authorizer(this.auth, this.leases, this.version);
+    this.v2 = new V2Store(store, this.undoLog);
+    this.idempotency = new IdempotencyRecord(store);
+    this.seal = new Seal(store, this.undoLog);
+    this.subscriptions = new Subscriptions(store, this.undoLog);
+  }
+
+  /** Small tables: a snapshot copies them when it is opened. */
+  get smallTables() {
+    const { leases, alarms, members, version, auth, tokens, seal } = this;
+    return [
+      leases.table,
+      alarms.table,
+      members.table,
+      version.table,
+      auth.table,
+      tokens.table,
+      seal.table,
+      this.subscriptions.table,
+    ];
+  }
+
+  get unflushedBytes(): number {
+    let bytes =
+      this.mvcc.unflushedBytes + this.v2.table.dirtyBytes + this.idempotency.unflushedBytes;
+    bytes += this.deadlines.table.dirtyBytes;
+    for (const table of this.smallTables) bytes += table.dirtyBytes;
+    return bytes;
+  }
+
+  /**
+   * Whether changes must be flushed at once. Changes of the membership are: a removed member may
+   * stop as soon as another one knows of the removal, and that one must not need its vote after a
+   * restart. So are changes of the version: an earlier release that starts after a downgrade must
+   * not apply entries from before it again. A restore reads the seal from the rows too.
+   */
+  get isFlushUrgent(): boolean {
+    const { members, version, seal } = this;
+    return members.table.dirtyBytes + version.table.dirtyBytes + seal.table.dirtyBytes > 0;
+  }
+
+  /** The rows of the small tables and of the idempotency keys, with unflushed changes. */
+  get smallRows(): (readonly [TableName, Row])[] {
+    const rows = this.smallTables.flatMap((table) =>
+      [...table.rows(ALL_KEYS)].map((row) => [table.name, row] as const),
+    );
+    return [...rows, ...this.idempotency.rows().map((row) => ['idempotency', row] as const)];
+  }
+
+  /**
+   * Keeps the changes of the command as one revision. Returns the changed keys.
+   * @param origin the time and the user of the command
+   */
+  commit(origin?: Pick<Command, 'timeMs' | 'username' | 'subject'>): readonly Change[] {
+    this.undoLog.commit();
+    const { mvcc, version } = this;
+    const changes = mvcc.commit();
+    if (origin && changes.length > 0 && version.supports('revisionInfo')) {
+      const info = { timeMs: Number(origin.timeMs), user: this.#authorOf(origin) };
+      mvcc.infos.add(mvcc.revision, info);
+    }
+    return changes;
+  }
+
+  /** Undoes the changes of the command. */
+  rollback(): void {
+    this.mvcc.rollback();
+    this.v2.rollback();
+    this.leases.takeGranted();
+    this.undoLog.rollback();
+  }
+
+  flush(): void {
+    this.mvcc.flush();
+    this.v2.flush();
+    this.deadlines.flush();
+    this.idempotency.flush();
+    for (const table of this.smallTables) table.flush();
+  }
+
+  /** The user in the history. A subject must not pass for a user of the cluster. */
+  #authorOf({ username, subject }: Pick<Command, 'username' | 'subject'>): string {
+    if (subject === '' || !this.version.supports('subjects')) return username;
+    return this.auth.user(subject) === null ? subject : `${username}:${subject}`;
+  }
+}

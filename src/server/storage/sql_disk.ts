@@ -1,0 +1,178 @@
+import { logBudget } from '../../shared/config/disk.ts';
+import { assert } from '../../shared/lib/assert.ts';
+import type { Entry, SnapshotMeta } from '../raft/message.ts';
+import type { HardState, PersistBatch } from '../raft/ready.ts';
+import type { TableName } from '../state/store/table_store.ts';
+import { LogTable } from './log_table.ts';
+import {
+  type KnownLeader,
+  type LoadedLog,
+  type MemberDisk,
+  type ValueName,
+  withKnownLeader,
+} from './member_disk.ts';
+import { MetaTable } from './meta_table.ts';
+import { Reserve } from './reserve.ts';
+import type { Sql } from './sql.ts';
+import { SqlTableStore } from './sql_table_store.ts';
+
+const NOTHING: SnapshotMeta = {
+  index: 0,
+  term: 0,
+  confState: { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
+};
+
+/**
+ * What the platform's storage offers besides SQL: transactions, and a way to wait for durability.
+ */
+export interface Durability {
+  /** Runs the function as a transaction, and rolls back when it throws. */
+  transactionSync<T>(body: () => T): T;
+  sync(): Promise<void>;
+}
+
+/** A member's database in the SQLite storage of a Durable Object. */
+export class SqlDisk implements MemberDisk {
+  readonly state: SqlTableStore;
+  readonly meta: MetaTable;
+  readonly #log: LogTable;
+  readonly #reserve: Reserve;
+  readonly #quotaBytes: number;
+  readonly #durability: Durability;
+  #snapshot: SnapshotMeta;
+
+  /** @param tables the tables of the state machine, opaque to the storage */
+  constructor(sql: Sql, durability: Durability, tables: readonly TableName[], quotaBytes: number) {
+    this.#quotaBytes = quotaBytes;
+    this.#durability = durability;
+    this.meta = new MetaTable(sql);
+    this.meta.checkSchema();
+    this.#snapshot = this.#loadJson<SnapshotMeta>('snapshot') ?? NOTHING;
+    this.state = new SqlTableStore(
+      sql,
+      this.meta,
+      tables,
+      () => this.#log.bytes + this.#reserve.bytes,
+    );
+    const { segmentBytes } = logBudget(quotaBytes);
+    this.#log = new LogTable(sql, this.meta, this.#snapshot.index, segmentBytes);
+    this.#reserve = new Reserve(sql, this.meta);
+    if (this.#reserve.bytes > 0 && this.#isOverQuota) this.#reserve.release();
+  }
+
+  load(): LoadedLog {
+    const hardState = this.#loadJson<HardState>('hardState') ?? { term: 0, vote: null };
+    const loaded = {
+      hardState,
+      snapshot: this.#snapshot,
+      lastIndex: this.#log.lastIndex,
+      commit: Math.max(this.#log.commit, this.#snapshot.index, this.meta.number('commit') ?? 0),
+      epoch: this.meta.number('epoch') ?? 0,
+    };
+    return withKnownLeader(loaded, this.#loadJson<KnownLeader>('leader'));
+  }
+
+  bootstrap(meta: SnapshotMeta): void {
+    assert(this.#snapshot.index === 0, 'bootstrap of a member that has state');
+    this.#log.reset(meta.index);
+    this.#saveSnapshot(meta);
+  }
+
+  saveEpoch(epoch: number): void {
+    this.meta.set('epoch', epoch);
+  }
+
+  saveCommit(index: number): void {
+    this.meta.set('commit', index);
+  }
+
+  saveLeader(known: KnownLeader): void {
+    this.meta.set('leader', JSON.stringify(known));
+  }
+
+  loadValue(name: ValueName): Uint8Array | null {
+    return this.meta.bytes(name);
+  }
+
+  saveValue(name: ValueName, value: Uint8Array): void {
+    this.meta.set(name, value);
+  }
+
+  write(batch: PersistBatch): void {
+    const { hardState, snapshot, entries } = batch;
+    const extending = entries[0]?.index === this.#log.lastIndex + 1;
+    // The common case is a single statement, which is atomic by itself. Everything else needs a
+    // transaction: if one statement fails, the implicit one would keep half of the batch.
+    if (extending && !hardState && !snapshot) this.#log.append(entries, batch.commit);
+    else this.#durability.transactionSync(() => this.#writeAll(batch));
+  }
+
+  #writeAll({ hardState, snapshot, entries, commit }: PersistBatch): void {
+    if (hardState) this.meta.set('hardState', JSON.stringify(hardState));
+    if (snapshot) this.#install(snapshot.meta);
+    if (entries.length > 0) this.#log.append(entries, commit);
+  }
+
+  /** A row that does not exist is not billed, and an awake member checks ten times a second. */
+  checkCurrentInstance(): void {
+    this.meta.number('none');
+  }
+
+  compact(meta: SnapshotMeta): void {
+    this.#saveSnapshot(meta);
+    this.#log.compact(meta.index);
+    if (!this.#isOverQuota) this.#reserve.grow();
+  }
+
+  logOverflow(bytesMax: number, upTo: number): number {
+    return this.#log.overflow(bytesMax, upTo);
+  }
+
+  saveLogSize(): void {
+    this.#log.saveSize();
+  }
+
+  entries(low: number, high: number, bytesMax: number): readonly Entry[] {
+    return this.#log.entries(low, high, bytesMax);
+  }
+
+  term(index: number): number {
+    return index === this.#snapshot.index ? this.#snapshot.term : this.#log.term(index);
+  }
+
+  /**
+   * Sends at once. The platform's output gate holds responses, requests and WebSocket messages
+   * until every earlier write is durable, and drops them with the instance when one fails. Waiting
+   * for `sync` instead would cost another event.
+   */
+  gate(send: () => void): void {
+    send();
+  }
+
+  sync(done: (error: Error | null) => void): void {
+    this.#durability.sync().then(
+      () => done(null),
+      (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
+    );
+  }
+
+  get #isOverQuota(): boolean {
+    return this.state.sizeBytes() >= this.#quotaBytes;
+  }
+
+  #install(meta: SnapshotMeta): void {
+    this.state.stageInstall();
+    this.#log.reset(meta.index);
+    this.#saveSnapshot(meta);
+  }
+
+  #saveSnapshot(meta: SnapshotMeta): void {
+    this.#snapshot = meta;
+    this.meta.set('snapshot', JSON.stringify(meta));
+  }
+
+  #loadJson<T>(name: string): T | null {
+    const text = this.meta.text(name);
+    return text === null ? null : (JSON.parse(text) as T);
+  }
+}

@@ -1,0 +1,235 @@
+import type { KeyRange, Row, TableName, TableStore } from '../state/store/table_store.ts';
+import { keyFormOf } from './key_form.ts';
+import type { MetaTable } from './meta_table.ts';
+import { blobOf, type Sql, tableNames } from './sql.ts';
+
+/**
+ * The state machine's tables in SQLite, with one column for the key (key_form.ts) and one for the
+ * value.
+ *
+ * A table is created with its first row, because each takes a page of 4 KiB, and most members use
+ * few of them. A table that does not exist reads as an empty one.
+ *
+ * Table names carry a generation. A snapshot is received into tables of the next generation; to
+ * install it, the member drops the old tables, which writes no rows, and raises one number.
+ */
+export class SqlTableStore implements TableStore {
+  readonly #sql: Sql;
+  readonly #meta: MetaTable;
+  readonly #tables: readonly TableName[];
+  readonly #otherBytes: () => number;
+  #generation: number;
+  /** The bytes that the staged tables take in the database. */
+  #stagedBytes = 0;
+  /** The tables that exist. */
+  #live: Map<TableName, Queries>;
+  #staged: Map<TableName, Queries>;
+
+  /** @param otherBytes the rest of the database, see {@link sizeBytes} */
+  constructor(sql: Sql, meta: MetaTable, tables: readonly TableName[], otherBytes = () => 0) {
+    this.#tables = tables;
+    this.#sql = sql;
+    this.#meta = meta;
+    this.#otherBytes = otherBytes;
+    this.#generation = meta.number('stateGeneration') ?? 0;
+    const names = new Set(tableNames(sql, PREFIX));
+    this.#live = this.#existing(names, this.#generation);
+    this.#staged = this.#existing(names, this.#generation + 1);
+    // A transfer to an earlier instance cannot continue.
+    if (this.#staged.size > 0 && this.stageLabel === null) this.#dropStaged();
+  }
+
+  get(table: TableName, key: Uint8Array): Uint8Array | null {
+    const queries = this.#live.get(table);
+    const row = queries ? this.#sql.row(queries.get, queries.form.toSql(key)) : null;
+    return row ? blobOf(row[0]) : null;
+  }
+
+  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
+    const queries = this.#live.get(table);
+    if (queries === undefined) return keys.map(() => null);
+    if (keys.length <= FEW) return keys.map((key) => this.get(table, key));
+    const { nameOf, toSql } = queries.form;
+    const wanted = keys.map(toSql);
+    const found = new Map<string | number, Uint8Array>();
+    for (let at = 0; at < keys.length; at += PLACES) {
+      const part = wanted.slice(at, at + PLACES);
+      // The statement has a constant number of bindings, because the platform caches it.
+      while (part.length < PLACES) part.push(null);
+      for (const [key = null, value] of this.#sql.rows(queries.getAll, ...part)) {
+        found.set(nameOf(key), blobOf(value));
+      }
+    }
+    return wanted.map((key) => found.get(nameOf(key)) ?? null);
+  }
+
+  scan(table: TableName, range: KeyRange, limit: number, reverse = false): Row[] {
+    const queries = this.#live.get(table);
+    if (queries === undefined) return [];
+    const { form } = queries;
+    const start = form.toSql(range.start);
+    const end = range.end && form.toSql(range.end);
+    const rows =
+      end === null
+        ? this.#sql.rows(reverse ? queries.scanFromDown : queries.scanFrom, start, limit)
+        : this.#sql.rows(reverse ? queries.scanDown : queries.scan, start, end, limit);
+    return rows.map(([key, value]) => ({ key: form.fromSql(key), value: blobOf(value) }));
+  }
+
+  count(table: TableName, range: KeyRange): number {
+    const queries = this.#live.get(table);
+    if (queries === undefined) return 0;
+    const start = queries.form.toSql(range.start);
+    const end = range.end && queries.form.toSql(range.end);
+    const row =
+      end === null
+        ? this.#sql.row(queries.countFrom, start)
+        : this.#sql.row(queries.count, start, end);
+    return Number(row?.[0] ?? 0);
+  }
+
+  put(table: TableName, rows: readonly Row[]): void {
+    this.#insert(this.#live, this.#generation, table, rows);
+  }
+
+  delete(table: TableName, keys: readonly Uint8Array[]): void {
+    const queries = this.#live.get(table);
+    if (queries === undefined) return;
+    const values = keys.map(queries.form.toSql);
+    let at = 0;
+    for (; at + PLACES <= values.length; at += PLACES) {
+      this.#sql.run(queries.removeAll, ...values.slice(at, at + PLACES));
+    }
+    for (const value of values.slice(at)) this.#sql.run(queries.remove, value);
+  }
+
+  clear(table: TableName): void {
+    const queries = this.#live.get(table);
+    if (queries === undefined) return;
+    this.#drop(queries);
+    this.#live.delete(table);
+  }
+
+  /**
+   * The size of the live tables. The platform does not count free pages. The log, which etcd keeps
+   * outside its database too, and a staged snapshot are subtracted.
+   */
+  sizeBytes(): number {
+    return Math.max(0, this.#sql.databaseBytes - this.#otherBytes() - this.#stagedBytes);
+  }
+
+  stagePut(table: TableName, rows: readonly Row[]): void {
+    const before = this.#sql.databaseBytes;
+    this.#insert(this.#staged, this.#generation + 1, table, rows);
+    this.#stagedBytes += this.#sql.databaseBytes - before;
+  }
+
+  stageClear(): void {
+    this.#dropStaged();
+    this.#label(null);
+  }
+
+  /** Keeps the staged rows for later instances. @param label tells them what the rows are */
+  stageKeep(label: string): void {
+    this.#label(label);
+  }
+
+  /** Null unless the staged rows are kept. */
+  get stageLabel(): string | null {
+    return this.#meta.text(LABEL_ROW);
+  }
+
+  stageInstall(): void {
+    for (const queries of this.#live.values()) this.#drop(queries);
+    this.#live = this.#staged;
+    this.#staged = new Map();
+    this.#generation++;
+    this.#stagedBytes = 0;
+    this.#label(null);
+    this.#meta.set('stateGeneration', this.#generation);
+  }
+
+  /**
+   * One statement for each row: for an INSERT of several rows SQLite first copies every page that
+   * it changes to a statement journal. Tombstones are the exception, because many share a page.
+   */
+  #insert(
+    tables: Map<TableName, Queries>,
+    generation: number,
+    table: TableName,
+    rows: readonly Row[],
+  ): void {
+    if (rows.length === 0) return;
+    let queries = tables.get(table);
+    if (queries === undefined) {
+      queries = queriesOf(table, generation);
+      this.#sql.run(`CREATE TABLE IF NOT EXISTS ${queries.name} ${queries.form.columns}`);
+      tables.set(table, queries);
+    }
+    const { form, insert, insertAll } = queries;
+    let at = 0;
+    for (; table === 'dead' && at + PLACES / 2 <= rows.length; at += PLACES / 2) {
+      const part = rows.slice(at, at + PLACES / 2);
+      this.#sql.run(insertAll, ...part.flatMap(({ key, value }) => [form.toSql(key), value]));
+    }
+    for (const { key, value } of at === 0 ? rows : rows.slice(at))
+      this.#sql.run(insert, form.toSql(key), value);
+  }
+
+  #label(label: string | null): void {
+    if (this.stageLabel !== label) this.#meta.set(LABEL_ROW, label);
+  }
+
+  #dropStaged(): void {
+    for (const queries of this.#staged.values()) this.#drop(queries);
+    this.#staged.clear();
+    this.#stagedBytes = 0;
+  }
+
+  #drop({ name }: Queries): void {
+    this.#sql.run(`DROP TABLE IF EXISTS ${name}`);
+  }
+
+  #existing(names: ReadonlySet<string>, generation: number): Map<TableName, Queries> {
+    const existing = this.#tables.filter((table) => names.has(nameOf(table, generation)));
+    return new Map(existing.map((table) => [table, queriesOf(table, generation)]));
+  }
+}
+
+/** The rows that one statement gets. The platform allows 100 bindings. */
+const PLACES = 64;
+/** So many rows cost less one by one than 64 bindings. */
+const FEW = 2;
+const LABEL_ROW = 'stageLabel';
+const PREFIX = 'state_';
+
+type Queries = ReturnType<typeof queriesOf>;
+
+function nameOf(table: TableName, generation: number): string {
+  return `${PREFIX}${table}_${generation}`;
+}
+
+function queriesOf(table: TableName, generation: number) {
+  const name = nameOf(table, generation);
+  const from = `FROM ${name} WHERE k >= ?`;
+  const places = Array(PLACES).fill('?').join(', ');
+  const between = `${from} AND k < ?`;
+  return {
+    name,
+    form: keyFormOf(table),
+    getAll: `SELECT k, v FROM ${name} WHERE k IN (${places})`,
+    get: `SELECT v FROM ${name} WHERE k = ?`,
+    scan: `SELECT k, v ${between} ORDER BY k LIMIT ?`,
+    scanDown: `SELECT k, v ${between} ORDER BY k DESC LIMIT ?`,
+    scanFrom: `SELECT k, v ${from} ORDER BY k LIMIT ?`,
+    scanFromDown: `SELECT k, v ${from} ORDER BY k DESC LIMIT ?`,
+    count: `SELECT count(*) ${between}`,
+    countFrom: `SELECT count(*) ${from}`,
+    insert: `INSERT OR REPLACE INTO ${name} VALUES (?, ?)`,
+    insertAll: `INSERT OR REPLACE INTO ${name} VALUES ${Array(PLACES / 2)
+      .fill('(?, ?)')
+      .join(', ')}`,
+    remove: `DELETE FROM ${name} WHERE k = ?`,
+    removeAll: `DELETE FROM ${name} WHERE k IN (${places})`,
+  };
+}

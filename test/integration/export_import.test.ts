@@ -1,0 +1,149 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import type { Etcd } from '../../src/client/index.ts';
+import { attributeKeyIn } from '../../src/shared/api/attributes.ts';
+import { describedKeys, describeKey } from '../../src/shared/browse/attributes.ts';
+import { Writer } from '../../src/shared/browse/changes.ts';
+import { planParts } from '../../src/shared/browse/import/plan.ts';
+import { readKeyFile } from '../../src/shared/browse/import/read_file.ts';
+import { keyLine } from '../../src/shared/browse/key_lines.ts';
+import { keysWith } from '../../src/shared/browse/keys.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { builtModule } from '../support/testing/build.ts';
+
+const { createCluster } = await builtModule();
+
+const expiration = Math.floor(Date.now() / 1_000) + 3_600;
+
+async function start() {
+  const cluster = await createCluster({ members: 1 });
+  onTestFinished(() => cluster.close());
+  return { cluster, etcd: cluster.client() };
+}
+
+async function exported(etcd: Etcd, prefix = ''): Promise<object[]> {
+  const lines: object[] = [];
+  for await (const key of describedKeys(etcd, keysWith(utf8(prefix)))) {
+    lines.push(JSON.parse(keyLine(key)));
+  }
+  return lines;
+}
+
+/** @returns how many keys it has written */
+async function imported(etcd: Etcd, lines: readonly object[], prefix = ''): Promise<number> {
+  const bytes = utf8(lines.map((line) => JSON.stringify(line)).join('\n'));
+  const read = (at: number, length: number) => bytes.subarray(at, at + length);
+  const file = await readKeyFile(read, '-', { prefix: utf8(prefix) });
+  const writer = new Writer(etcd, file.count);
+  await writer.write(planParts(etcd, file));
+  return writer.written;
+}
+
+it('an import gives the adapter the metadata and the expiration of Workers KV', async () => {
+  const { etcd } = await start();
+  const keys = Array.from({ length: 100 }, (_, i) => {
+    return { name: `${100 + i}`, expiration: expiration + i, metadata: { i } };
+  });
+  const lines = keys.map(({ name, ...rest }) => ({ key: name, value: 'v', ...rest }));
+  expect(await imported(etcd, lines, 'cache/')).toBe(100);
+  const kv = new EtcdKV(etcd.namespace('cache/'));
+  expect((await kv.list()).keys).toEqual(keys);
+  expect(await imported(etcd, lines, 'cache/')).toBe(0);
+  await kv.put('100', 'v', { expiration, metadata: 'other' });
+  await kv.put('101', 'v', { expiration, metadata: { i: 1 } });
+  await etcd.put('cache/102').value('v').ignoreLease();
+  expect(await imported(etcd, lines, 'cache/')).toBe(3);
+  expect((await kv.list()).keys).toEqual(keys);
+});
+
+it('an export has each key once, and its import keeps deadlines and metadata', async () => {
+  const { cluster, etcd } = await start();
+  const kv = new EtcdKV(etcd.namespace('a/é:'));
+  await kv.put('both', '1', { expiration, metadata: 'm' });
+  await kv.put('replaced', '2', { metadata: 'stale' });
+  await etcd.put('a/é:replaced').value('3');
+  await etcd
+    .put('a/timed')
+    .value('4')
+    .expiresAt(expiration * 1_000 + 1);
+  await etcd.put(Uint8Array.of(0x61, 0x2f, 0xff, 0x78)).value('{}');
+  const both = { key: 'a/é:both', value: '1', expiration, metadata: 'm', namespace: 'a/é:' };
+  const lines = await exported(etcd);
+  expect(lines).toEqual([
+    { key: 'a/timed', value: '4', expiration: expiration + 0.001 },
+    both,
+    { key: 'a/é:replaced', value: '3' },
+    { key_base64: 'YS//eA==', value: '{}' },
+  ]);
+  expect(await exported(etcd, 'a/é:b')).toEqual([both]);
+  await etcd.delete().prefix('a/');
+  await imported(etcd, lines);
+  expect(await exported(etcd)).toEqual(lines);
+  await imported(etcd, [both], 'copy/');
+  const copy = new EtcdKV(etcd.namespace('copy/a/é:'));
+  expect(await copy.getWithMetadata('both')).toMatchObject({ value: '1', metadata: 'm' });
+  await cluster.clock.advance(3_602_000);
+  expect(await etcd.getAll().count()).toBe(2);
+});
+
+it('an export keeps a binary key that only looks like the second key of an adapter', async () => {
+  const { etcd } = await start();
+  const value = '{"metadata":{"owner":"ann"}}';
+  for (const id of [1, 255]) await etcd.put(Uint8Array.of(0x75, 0, id, 0x2f, 0x70)).value(value);
+  expect(await exported(etcd)).toEqual([
+    { key: 'u\0\x01/p', value },
+    { key_base64: 'dQD/L3A=', value },
+  ]);
+});
+
+it('entries with a lease, as adapters stored them without deadlines, read the same', async () => {
+  const { etcd } = await start();
+  const { ID } = await etcd.call('/v3/lease/grant', { TTL: 9_000 });
+  const expiresMs = expiration * 1_000;
+  const entries = {
+    full: { expiresMs, metadata: [1] },
+    over: { expiresMs: 1 },
+    timed: { expiresMs },
+  };
+  for (const [name, attributes] of Object.entries(entries)) {
+    const second = etcd.put(attributeKeyIn(utf8(`c/${name}`), 2)).json(attributes);
+    await etcd
+      .txn()
+      .then(second.lease(ID), etcd.put(`c/${name}`).value('v').lease(ID))
+      .commit();
+  }
+  expect(await exported(etcd)).toEqual([
+    { key: 'c/full', value: 'v', expiration, metadata: [1], namespace: 'c/' },
+    { key: 'c/timed', value: 'v', expiration },
+  ]);
+  expect(await describeKey(etcd, utf8('c/full'))).toMatchObject({ expiresMs, metadata: [1] });
+});
+
+it('a user with the right to one namespace sees its metadata', async () => {
+  const { cluster, etcd } = await start();
+  await new EtcdKV(etcd.namespace('app/')).put('k', 'v', { metadata: 1 });
+  const perm = { permType: 'READ', ...keysWith(utf8('app/')) } as const;
+  for (const name of ['root', 'app']) {
+    await etcd.call('/v3/auth/role/add', { name });
+    await etcd.call('/v3/auth/user/add', { name, password: name });
+    await etcd.call('/v3/auth/user/grant', { user: name, role: name });
+  }
+  await etcd.call('/v3/auth/role/grant', { name: 'app', perm });
+  await etcd.call('/v3/auth/enable', {});
+  const user = cluster.client({ auth: { username: 'app', password: 'app' } });
+  expect(await exported(user, 'app/k')).toMatchObject([{ metadata: 1 }]);
+  expect(await describeKey(user, utf8('app/k'))).toMatchObject({ metadata: 1 });
+});
+
+it('a key that expires during an export does not become a lasting one', async () => {
+  const { cluster, etcd } = await start();
+  const lasting = Array.from({ length: 500 }, (_, i) => ({ key: `a${i}`, value: '' }));
+  await imported(etcd, [...lasting, { key: 'b', value: '', expiration_ttl: 60 }]);
+  let count = 0;
+  for await (const _ of describedKeys(etcd, keysWith(utf8('')))) {
+    if (count++ > 0) continue;
+    await cluster.clock.advance(61_000);
+    expect(await etcd.get('b')).toBeNull();
+  }
+  expect(count).toBe(500);
+});

@@ -1,0 +1,128 @@
+import { describe, expect, it } from 'vitest';
+import type { Etcd } from '../../src/client/index.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import type { ClusterOptions } from '../../src/testing/api.ts';
+import { builtModule } from '../support/testing/build.ts';
+
+const { createCluster } = await builtModule();
+const QUOTA = 1_000_000;
+const VALUE = 'x'.repeat(20_000);
+const FULL = 'etcdserver: mvcc: database space exceeded';
+
+function small(members: 1 | 3, variables: ClusterOptions['variables'] = {}) {
+  return createCluster({
+    members,
+    variables: { ETCD_QUOTA_BACKEND_BYTES: `${QUOTA}`, ...variables },
+  });
+}
+
+/** Writes until the cluster refuses. @returns its error, or null after four quotas */
+async function fill(etcd: Etcd, keyOf: (count: number) => string): Promise<unknown> {
+  try {
+    for (let count = 0; count < (4 * QUOTA) / VALUE.length; count++) {
+      await etcd.put(keyOf(count), VALUE);
+    }
+    return null;
+  } catch (error) {
+    return error;
+  }
+}
+
+async function sizeOf(etcd: Etcd): Promise<number> {
+  return Number((await etcd.maintenance.status()).dbSize);
+}
+
+describe.each([1, 3] as const)('a full cluster of %i', (members) => {
+  it('keeps all history that fits, and then drops only the oldest', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    const { revision: first } = await etcd.put('doc', VALUE);
+    const isKept = (revision: number) =>
+      etcd
+        .get('doc')
+        .revision(revision)
+        .string()
+        .then(Boolean, () => false);
+    let [last, size] = [first, 0];
+    while (await isKept(first)) {
+      size = await sizeOf(etcd);
+      last = (await etcd.put('doc', VALUE)).revision;
+    }
+    expect(size).toBeGreaterThan(QUOTA - 2 * VALUE.length);
+    expect(await isKept(Math.ceil((first + last) / 2))).toBe(true);
+    expect(await fill(etcd, () => 'doc')).toBeNull();
+    expect(await etcd.maintenance.alarms()).toEqual([]);
+  });
+
+  it('takes a burst of overwrites that is larger than the quota', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    for (let round = 0; round < 3; round++) {
+      await Promise.all(Array.from({ length: 60 }, () => etcd.put('doc', VALUE)));
+    }
+    expect(await etcd.maintenance.alarms()).toEqual([]);
+  });
+
+  it('names live data as the cause, and takes the write that follows a deletion', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    const message = `${FULL}: live data fills the quota of ${QUOTA} bytes; delete keys, or raise ETCD_QUOTA_BACKEND_BYTES`;
+    expect(await fill(etcd, (count) => `key${count}`)).toMatchObject({ code: 8, message });
+    expect(await etcd.maintenance.alarms()).toMatchObject([{ alarm: 'NOSPACE' }]);
+    await etcd.delete().prefix('key1');
+    await etcd.put('new', VALUE);
+    expect(await etcd.maintenance.alarms()).toEqual([]);
+  });
+
+  it('disarms NOSPACE without a write when a lease has made room', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    const { ID: lease } = await etcd.call('/v3/lease/grant', { TTL: 600 });
+    await etcd.call('/v3/kv/put', { key: utf8('held'), value: utf8(VALUE.repeat(10)), lease });
+    expect(await fill(etcd, (count) => `key${count}`)).toMatchObject({ code: 8 });
+    await cluster.clock.advance(610_000);
+    expect(await etcd.maintenance.alarms()).toEqual([]);
+  });
+});
+
+it('drops history that a retention would keep, but has no room for', async () => {
+  await using cluster = await small(1, { ETCD_AUTO_COMPACTION_RETENTION: '24h' });
+  expect(await fill(cluster.client(), () => 'doc')).toBeNull();
+});
+
+it('drops no history for a write that is larger than the quota', async () => {
+  await using cluster = await small(1);
+  const etcd = cluster.client();
+  const { revision } = await etcd.put('doc', 'first');
+  await etcd.put('doc', 'second');
+  const message = `${FULL}: the request is larger than the quota of ${QUOTA} bytes; raise ETCD_QUOTA_BACKEND_BYTES`;
+  await expect
+    .soft(etcd.put('huge', 'x'.repeat(QUOTA)))
+    .rejects.toMatchObject({ code: 8, message });
+  expect.soft(await etcd.maintenance.alarms()).toEqual([]);
+  expect(await etcd.get('doc').revision(revision).string()).toBe('first');
+});
+
+it('leaves the alarm of an operator active', async () => {
+  await using cluster = await small(1);
+  const etcd = cluster.client();
+  await etcd.call('/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE' });
+  await etcd.delete().key('a');
+  await cluster.clock.advance(60_000);
+  await expect(etcd.put('a', 'b')).rejects.toMatchObject({ message: FULL });
+});
+
+it.each([
+  ['named', null],
+  ['none', expect.objectContaining({ message: FULL })],
+])('behaves like etcd with EDGETCD_RECLAIM_SPACE=%s', async (scope, inNamed) => {
+  await using cluster = await small(1, { EDGETCD_RECLAIM_SPACE: scope });
+  const etcd = cluster.client();
+  expect(await fill(etcd, () => 'doc')).toMatchObject({ message: FULL });
+  await etcd.maintenance.compact((await etcd.delete().key('doc')).revision, { physical: true });
+  await expect(etcd.put('a', 'b')).rejects.toMatchObject({ message: FULL });
+  const named = etcd.cluster('room');
+  await fill(named, (count) => `key${count}`);
+  await named.delete().prefix('key');
+  expect(await fill(named, () => 'doc')).toEqual(inNamed);
+});
