@@ -59,7 +59,7 @@ async function restore(task: Task): Promise<void> {
   const options = readOptions(task);
   const snapshot = openSnapshot(options.snapshot, options.skipHashCheck);
   try {
-    // A file of etcd is converted while it is read, and that finds what a member cannot store.
+    // Reading a file of etcd converts it, and so validates that a member can store all of it.
     for (const _ of snapshot.chunks());
   } finally {
     snapshot.close();

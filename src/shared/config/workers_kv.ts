@@ -10,6 +10,6 @@ export const kvLimits = {
   ttlSecondsMin: 60,
   cacheTtlSecondsMin: 30,
   listKeysMax: 1_000,
-  /** Of one read. They fit into a nested transaction, which takes 126 operations. */
+  /** The keys of one bulk read. They fit into a nested transaction, which takes 126 operations. */
   bulkKeysMax: 100,
 } as const;

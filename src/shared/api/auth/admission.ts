@@ -10,7 +10,7 @@ import { subjectOf } from './subject.ts';
  * member applies them again for as long as the request or its connection lasts.
  */
 
-/** The rights of a role, by the word of the deployment itself. @param sub see subject.ts */
+/** The deployment grants a role without a login. @param sub see subject.ts */
 export function admitAs(role: string, sub?: unknown): Admission {
   const subject = subjectOf(sub);
   return { role, issuedMs: null, expiresMs: null, ...(subject && { subject }) };
