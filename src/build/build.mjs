@@ -79,7 +79,7 @@ const program = await buildProgram(root, join(dist, 'cli'), { workerd, wrangler 
 const configuration = readFileSync(join(root, 'wrangler.toml'), 'utf8')
   .replace('src/worker.ts', 'index.js')
   .replace('dist/console', 'console')
-  // The console is built already.
+  // The console and the Worker are built already.
   .replace(/^# Builds the console.*\n\[build\]\n(?:.+\n)+\n/m, '');
 writeFileSync(join(dist, 'wrangler.toml'), configuration);
 

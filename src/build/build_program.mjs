@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { workerBundle } from '../node/worker_bundle.mjs';
 
 /**
  * Builds the program `edgetcd` with everything that it needs except workerd and wrangler, which
@@ -26,7 +27,11 @@ export async function buildProgram(root, outdir, tools) {
     minifySyntax: true,
     minifyWhitespace: true,
     legalComments: 'none',
-    define: { EDGETCD_PACKAGE: 'true', EDGETCD_TOOLS: JSON.stringify(tools) },
+    define: {
+      ...workerBundle.define,
+      EDGETCD_PACKAGE: 'true',
+      EDGETCD_TOOLS: JSON.stringify(tools),
+    },
     // CommonJS packages in the bundle require Node's own modules.
     banner: {
       js: "import { createRequire as $require } from 'node:module'; const require = $require(import.meta.url);",

@@ -1,5 +1,5 @@
 import { EtcdError } from '../client/index.ts';
-import { version } from '../node/common/version.ts';
+import { release } from '../node/common/version.ts';
 import { ETCD_VERSION } from '../shared/config/etcd_version.ts';
 import { allFlags, CommandError, helpText } from '../shared/lib/command.ts';
 import { isHelp, nearest, parseFlags } from '../shared/lib/flags.ts';
@@ -21,7 +21,7 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
   const started: { task?: Task } = {};
   try {
     if ((isLikeEtcd || 'group' in found) && argv.some((arg) => /^--?version$/.test(arg))) {
-      streams.out.line(`edgetcd ${version}, compatible with etcd ${ETCD_VERSION}`);
+      streams.out.line(`edgetcd ${release()}, compatible with etcd ${ETCD_VERSION}`);
       return 0;
     }
     if ('name' in found) return (await runCommand(found, streams, started)) ?? 0;

@@ -5,4 +5,5 @@ export const workerBundle: {
   target: string;
   conditions: string[];
   external: string[];
+  define: Record<string, string>;
 };

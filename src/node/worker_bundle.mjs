@@ -1,3 +1,5 @@
+import { buildId } from './common/build_id.mjs';
+
 /** How to bundle the Worker with esbuild: imports resolve as under wrangler. */
 export const workerBundle = {
   bundle: true,
@@ -6,4 +8,5 @@ export const workerBundle = {
   target: 'es2022',
   conditions: ['workerd', 'worker', 'browser'],
   external: ['cloudflare:*', 'node:*'],
+  define: { EDGETCD_BUILD: JSON.stringify(buildId()) },
 };

@@ -291,6 +291,9 @@ export const DIFFERENT: readonly Different[] = [
   {
     line: 'version',
     why: 'each program has its own version',
-    ours: { code: 0, output: expect.stringMatching(/^edgetcd version: \S+\nAPI version: 3.7\n$/) },
+    ours: {
+      code: 0,
+      output: expect.stringMatching(/^edgetcd version: [\d.]+\+[\da-f]{8}\nAPI version: 3.7\n$/),
+    },
   },
 ];

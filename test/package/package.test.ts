@@ -81,6 +81,12 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['edgetcd']);
   });
 
+  it('names its build, in the program and in the Worker', () => {
+    const [, id] = /^edgetcd version: [\d.]+\+([\da-f]{8})$/m.exec(edgetcd('version')) ?? [];
+    const worker = join(directory, 'node_modules', 'edgetcd', 'dist', 'index.js');
+    expect(readFileSync(worker, 'utf8')).toContain(must(id, 'the version has an id'));
+  });
+
   it('contains the manual', () => {
     const files = (parent: string) => readdirSync(join(parent, 'docs'), { recursive: true }).sort();
     expect(files(join(directory, 'node_modules', 'edgetcd'))).toEqual(files(root));

@@ -45,7 +45,7 @@ describe('a member whose database', () => {
     await put('kept', 'yes', 'm3');
     await spoil((sql) => sql.exec("UPDATE meta SET value = 1 WHERE name = 'schemaVersion'"));
     await expectRefused(
-      /written by an earlier release 0.1.0 .schema version 1, this one knows 2.: go/,
+      /written by an earlier release \d+\.\d+\.\d+ .schema version 1, this one knows 2.: go/,
     );
     await spoil((sql) => sql.exec("UPDATE meta SET value = 2 WHERE name = 'schemaVersion'"));
     await untilWritable('m3');

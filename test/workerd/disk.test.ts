@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { ConfState, Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
 import type { PersistBatch } from '../../src/server/raft/ready.ts';
 import { blobOf, Sql } from '../../src/server/storage/sql.ts';
+import { RELEASE } from '../../src/shared/config/release.ts';
 import { limits } from '../../src/shared/config.ts';
 import { InvariantError } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
@@ -186,10 +187,12 @@ describe('an invalid database', () => {
       scratch.disk().saveEpoch(1);
       scratch.meta.set('schemaVersion', 1);
       expect(open(scratch)).toThrow(
-        'written by an earlier release 0.1.0 (schema version 1, this one',
+        `written by an earlier release ${RELEASE} (schema version 1, this one`,
       );
       scratch.sql.run("UPDATE meta SET value = 3 WHERE name = 'schemaVersion'");
-      expect(open(scratch)).toThrow('written by a later release 0.1.0 (schema version 3, this one');
+      expect(open(scratch)).toThrow(
+        `written by a later release ${RELEASE} (schema version 3, this one`,
+      );
       scratch.sql.run("UPDATE meta SET value = 2 WHERE name = 'schemaVersion'");
       expect(scratch.disk().load().epoch).toBe(1);
     }));

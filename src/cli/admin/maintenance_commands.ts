@@ -1,4 +1,4 @@
-import { version } from '../../node/common/version.ts';
+import { release } from '../../node/common/version.ts';
 import { ETCD_VERSION } from '../../shared/config/etcd_version.ts';
 import { hexId } from '../client/key_requests.ts';
 import { isMessage, printHeader, printMessage } from '../client/print.ts';
@@ -39,7 +39,7 @@ export const commands: Commands = {
     formats: ALL_FORMATS,
     examples: ['version'],
     run: async ({ out }) => {
-      out.line(`edgetcd version: ${version}`);
+      out.line(`edgetcd version: ${release()}`);
       out.line(`API version: ${ETCD_VERSION.replace(/\.\d+$/, '')}`);
     },
   },
