@@ -5,7 +5,9 @@ import { REPEAT_MS_MAX } from '../../src/shared/api/idempotency.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { chance, pick } from '../sim/random.ts';
 import { holds, Violation } from '../sim/violation.ts';
+import { asCallError } from './doors/client.ts';
 import { ALL } from './keys.ts';
+import { ends, eventually, insist } from './patience.ts';
 import { hasSeparatePeers } from './plan.ts';
 import { memberName } from './shapes/shape.ts';
 import type { Site } from './site.ts';
@@ -30,10 +32,12 @@ export async function count(site: Site, total: number, log: (line: string) => vo
   let begun = 0;
   const caller = async (etcd: Etcd): Promise<void> => {
     while (begun++ < total) {
-      const { value } = await etcd.increment(KEY).catch((error) => {
-        if (!(error instanceof EtcdError)) throw error;
-        throw new Violation('Y10', `an increment ends as ${error.outcome}: ${error.message}`);
-      });
+      const { value } = await ends('an increment', etcd.increment(KEY), REPEAT_MS_MAX).catch(
+        (error) => {
+          if (!(error instanceof EtcdError)) throw error;
+          throw new Violation('Y10', `an increment ends as ${error.outcome}: ${error.message}`);
+        },
+      );
       holds(!values.has(value), 'Y10', () => `two increments return ${value}`);
       values.add(value);
       await sleep(intBetween(prng, 0, 40));
@@ -41,7 +45,10 @@ export async function count(site: Site, total: number, log: (line: string) => vo
   };
   const faults = async (): Promise<void> => {
     for (let turn = 1; turn * FAULT_EVERY < total; turn++) {
-      while (values.size < turn * FAULT_EVERY && !site.shape.isClosed) await sleep(20);
+      for (let size = values.size; size < turn * FAULT_EVERY; size = values.size) {
+        const problem = () => (values.size > size ? null : `the count stays at ${size}`);
+        await eventually('Y10', problem, REPEAT_MS_MAX);
+      }
       await fault(site, turn, prng, log);
     }
   };
@@ -62,13 +69,8 @@ export async function count(site: Site, total: number, log: (line: string) => vo
  * only if it can place the first attempt behind a later revision, so the client makes one.
  */
 async function seeRevision(etcd: Etcd): Promise<void> {
-  for (let attemptsLeft = 5; ; attemptsLeft--) {
-    try {
-      return void (await etcd.put(`${KEY}/start`, ''));
-    } catch (error) {
-      if (attemptsLeft === 1) throw error;
-    }
-  }
+  const put = () => etcd.put(`${KEY}/start`, '').catch(asCallError);
+  await insist('the first put of a client that counts', put);
 }
 
 /** Kills and partitions in turn, mostly of the leader. */

@@ -180,7 +180,8 @@ async function loseSender(scene: Scene): Promise<string | null> {
   const hasEnded = await scene.site.shape.endSenderDuring?.(async () => {
     for (let i = 0; i < READERS; i++) void attempt(read()).then((kv) => (kv ? done++ : failed++));
     // The sender's own read lasts until its timeout.
-    while (done < READERS - 1 && done + failed < READERS) await sleep(20);
+    const isOver = () => done >= READERS - 1 || done + failed === READERS;
+    await eventually('Y16', () => (isOver() ? null : `${READERS - done - failed} reads wait`));
   });
   if (failed > 1) return `one ended request fails ${failed} of ${READERS} reads`;
   return hasEnded ? null : 'the reads share no batch';

@@ -14,6 +14,7 @@ import type {
 } from '../../src/shared/api/gen/rpc_pb.ts';
 import { mapKey } from '../../src/shared/lib/bytes.ts';
 import { CallError, type Door } from './doors/door.ts';
+import { ends } from './patience.ts';
 
 /** One call of a client, with fingerprints in the place of its values. */
 export interface Call {
@@ -69,7 +70,8 @@ export class History {
     const request = create(method.input, init);
     const { name, isLeased } = client;
     const begun = { client: name, isLeased, method, floor: this.floor, beganMs: performance.now() };
-    const result = await client.door.call(method, request, timeoutMs).catch((error) => {
+    const call = client.door.call(method, request, timeoutMs);
+    const result = await ends(`${method.name} by ${name}`, call, timeoutMs).catch((error) => {
       if (error instanceof CallError) return error;
       throw error;
     });

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { within } from '../../src/shared/lib/timers.ts';
 import { Violation } from '../sim/violation.ts';
 import { CallError } from './doors/door.ts';
 
@@ -7,6 +8,19 @@ import { CallError } from './doors/door.ts';
  * can afford to wait for a machine that is busy with other runs.
  */
 export const PATIENCE_MS = 40_000;
+
+const POLL_MS_MAX = 150;
+
+/** Waits for something that has no time limit of its own. @throws Violation */
+export async function ends<T>(what: string, work: Promise<T>, promisedMs = 0): Promise<T> {
+  const limitMs = promisedMs + PATIENCE_MS;
+  const ended = await within(
+    limitMs,
+    work.then((result) => ({ result })),
+  );
+  if (ended !== 'late') return ended.result;
+  throw new Violation('V2', `after ${Math.round(limitMs / 1_000)} s, ${what} has not ended`);
+}
 
 /**
  * Waits until the check passes. A failed call counts as not yet.
@@ -19,11 +33,13 @@ export async function eventually(
   promisedMs = 0,
 ): Promise<void> {
   const limitMs = promisedMs + PATIENCE_MS;
-  for (const endMs = performance.now() + limitMs; ; await sleep(150)) {
+  const endMs = performance.now() + limitMs;
+  for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
     const problem = await problemOf(check);
     if (problem === null) return;
-    if (performance.now() < endMs) continue;
-    throw new Violation(invariant, `after ${Math.round(limitMs / 1_000)} s, ${problem}`);
+    if (performance.now() >= endMs)
+      throw new Violation(invariant, `after ${Math.round(limitMs / 1_000)} s, ${problem}`);
+    await sleep(pauseMs);
   }
 }
 

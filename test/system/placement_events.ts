@@ -62,6 +62,9 @@ export async function reloadReplica(scene: Scene): Promise<void> {
   await insist('a deletion', () => history.call(client, KV.method.deleteRange, prefixRange(DATA)));
   await scene.settlesAlone();
   await insist('room', () => scene.makeRoom(0));
+  // All other watchers may be at the replica, which cannot tell a cut link from a quiet cluster.
+  const options = { target: site.target(0), request: prefixRange(ALL) };
+  const recorder = await watchFromNow(scene, { ...options, transport: 'webSocket' });
   for (const file of [1, 2]) await scene.put(0, `${DATA}file/${file}`, Math.floor(quotaBytes / 6));
   // Never more than two thirds of the quota are live or not compacted.
   const overwrite = async (totalBytes: number) => {
@@ -71,7 +74,7 @@ export async function reloadReplica(scene: Scene): Promise<void> {
       const isFull = error instanceof CallError && error.code === Code.resourceExhausted;
       holds(!isFull, 'Y14', () => `a put fails while the replica loads: ${error}`);
       // The test compacts only what a watcher has recorded.
-      while (history.complete < history.floor && !site.shape.isClosed) await sleep(5);
+      await scene.recordsAll();
       await attempt(scene.compact(0, false));
     }
   };
@@ -80,4 +83,5 @@ export async function reloadReplica(scene: Scene): Promise<void> {
   await site.shape.setReplicaLinks?.('slow');
   await Promise.all([scene.nearReads.read(), overwrite(2 * quotaBytes)]);
   await site.shape.setReplicaLinks?.(null);
+  await recorder.stop();
 }

@@ -34,7 +34,7 @@ export interface Report {
 /** At the end of every run, with lost responses. */
 const INCREMENTS = 200;
 
-/** No run needs this long; a command of the product or the test itself hangs. */
+/** No run needs this long. Each wait has a shorter limit, so only a slow loop gets here. */
 const RUN_MS_MAX = 600_000;
 
 /** Runs one plan. A run that fails keeps its directory, with the log and the data. */
@@ -61,24 +61,29 @@ export async function run(options: RunOptions): Promise<Report> {
   const limit = setTimeout(() => fail(new Violation('V2', 'the run does not end')), RUN_MS_MAX);
   const scenes: Scene[] = [];
   log(describePlan(plan));
-  const failure = await Promise.race([
+  const played = await Promise.race([
     increments === null
       ? play({ site, prng, log, fail }, directory, scenes).then(() => count(site, INCREMENTS, log))
       : site.found().then(() => count(site, increments, log)),
     failed,
-  ]).then(
-    () => null,
-    (error) => (error instanceof Violation ? error.message : String(error?.stack ?? error)),
-  );
-  log(failure ?? 'every check has held');
+  ]).then(() => null, describe);
+  log(played ?? 'every check has held');
   isOver = true;
   clearInterval(sampling);
   clearTimeout(limit);
-  await Promise.all([site.shape.close(), ...scenes.map((scene) => scene.close())]);
+  const closed = Promise.all([site.shape.close(), ...scenes.map((scene) => scene.close())]);
+  const failure = await closed.then(
+    () => played,
+    (error) => played ?? describe(error),
+  );
   const summary = increments === null ? summaryOf(scenes, bounds) : `${increments} increments`;
   if (failure !== null) return { failure: `${failure}\n  the log is ${logFile}`, summary };
   rmSync(directory, { recursive: true, force: true });
   return { failure, summary };
+}
+
+function describe(error: Error | undefined): string {
+  return error instanceof Violation ? error.message : String(error?.stack ?? error);
 }
 
 /** The events under load, with a restore where the plan has one, and another at the end. */

@@ -20,7 +20,7 @@ import { History } from './history.ts';
 import { ALL, DATA, prefixRange, uniquePut } from './keys.ts';
 import { useReadLeases } from './leased_reads.ts';
 import { NearReads } from './near_reads.ts';
-import { attempt, eventually, insist } from './patience.ts';
+import { attempt, ends, eventually, insist, PATIENCE_MS } from './patience.ts';
 import type { Replay } from './replay.ts';
 import type { Site } from './site.ts';
 import { ViewReads } from './view_reads.ts';
@@ -51,7 +51,7 @@ export class Scene {
   readonly #fail: (error: unknown) => void;
   /** What the scene has opened. */
   readonly #closers: (() => unknown)[] = [];
-  #load: { stopping: AbortController; loops: Promise<void>[] } | null = null;
+  #load: { stopping: AbortController; loops: Map<string, Promise<void>> } | null = null;
 
   constructor({ site, prng, log, fail }: Surroundings, replay: Replay) {
     this.site = site;
@@ -113,38 +113,45 @@ export class Scene {
           await sleep(intBetween(this.prng, 0, isDone ? pauseMs : 400));
         }
       };
-      return run().catch(this.#fail);
+      return run();
     };
     const { plan } = this.site;
     const useKeys = (client: Client) => this.workload.useKeys(client);
     const useLease = (client: Client) => this.workload.useLease(client, signal);
     const reader = this.anyClient();
-    const loops = [
-      ...plan.doors.map((door, i) =>
-        loop(120, useKeys, this.client(i % plan.size, door, chance(this.prng, 0.3))),
-      ),
-      loop(300, useLease),
-      loop(300, useLease),
-      loop(300, ({ door }) => useDeadline(door, reader.door)),
-      loop(2_000, () => this.makeRoom(pick(this.prng, this.site.members))),
-      this.nearReads.run(signal).catch(this.#fail),
-      this.viewReads.run(signal).catch(this.#fail),
-    ];
-    if (plan.hasPresence) {
-      loops.push(
-        visit(this.site.target(plan.seed % plan.size), this.history, signal).catch(this.#fail),
-      );
+    const loops = new Map<string, Promise<void>>();
+    const add = (name: string, work: Promise<void>) => loops.set(name, work.catch(this.#fail));
+    for (const [i, door] of plan.doors.entries()) {
+      const client = this.client(i % plan.size, door, chance(this.prng, 0.3));
+      add(`keys by ${client.name}`, loop(120, useKeys, client));
     }
-    if (plan.hasReadLeases)
-      loops.push(useReadLeases(this.site, this.history, signal).catch(this.#fail));
+    for (const number of [1, 2]) add(`leases ${number}`, loop(300, useLease));
+    const useDeadlines = ({ door }: Client) => useDeadline(door, reader.door);
+    add('deadlines', loop(300, useDeadlines));
+    const makeRoom = () => this.makeRoom(pick(this.prng, this.site.members));
+    add('compactions', loop(2_000, makeRoom));
+    add('near reads', this.nearReads.run(signal));
+    add('the view', this.viewReads.run(signal));
+    if (plan.hasPresence)
+      add('presence', visit(this.site.target(plan.seed % plan.size), this.history, signal));
+    if (plan.hasReadLeases) add('read leases', useReadLeases(this.site, this.history, signal));
     this.#load = { stopping, loops };
   }
 
   /** Leaves the leases of the clients to expire. */
   async stopLoad(): Promise<void> {
     this.#load?.stopping.abort();
-    await Promise.all(this.#load?.loops ?? []);
+    const loops = [...(this.#load?.loops ?? [])];
+    // A last step may itself wait that long, and then names its own problem.
+    await Promise.all(loops.map(([name, loop]) => ends(`the load of ${name}`, loop, PATIENCE_MS)));
     this.#load = null;
+  }
+
+  /** V6: waits until a watcher has recorded every revision that a client has seen. */
+  async recordsAll(): Promise<void> {
+    const { history } = this;
+    const { floor } = history;
+    await eventually('V6', () => (history.complete >= floor ? null : `no watch has ${floor}`));
   }
 
   /** Compacts the revisions that the test has recorded. @throws CallError */

@@ -170,10 +170,9 @@ export async function watchFromNow(scene: Scene, options: WatcherOptions): Promi
 
 /** @returns the key of a new lease, once the watchers have seen it */
 async function abandonLease(scene: Scene, member: number): Promise<string> {
-  const { history, workload } = scene;
+  const { workload } = scene;
   const client = scene.client(member);
   const id = await scene.write('a lease', member, () => workload.leaseKey(client, LEASE_SECONDS));
-  const { floor } = history;
-  await eventually('V6', () => (history.complete >= floor ? null : `no watch has ${floor}`));
+  await scene.recordsAll();
   return LEASED + id;
 }

@@ -5,6 +5,7 @@ import { WatchCreateRequestSchema, type WatchResponse } from '../../src/shared/a
 import type { Target } from './doors/door.ts';
 import { WATCH_TRANSPORTS, type WatchTransportName } from './doors/doors.ts';
 import { type History, revisionOf, type WatchRecord } from './history.ts';
+import { ends } from './patience.ts';
 
 export interface WatcherOptions {
   readonly transport: WatchTransportName;
@@ -53,7 +54,7 @@ export class Watcher {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
+    if (this.#running) await ends(`${this.name}, which the test has stopped,`, this.#running);
   }
 
   async #run(signal: AbortSignal): Promise<void> {

@@ -37,14 +37,13 @@ export function clientDoor(target: Target, transport: Transport): Door {
     const response: unknown = await etcd.call(path, fields, { timeoutMs });
     return fromBinary(method.output, encodeBinary(responseSchema(path), response as Fields));
   };
-  return {
-    call: (...args) =>
-      call(...args).catch((error) => {
-        if (!(error instanceof EtcdError)) throw error;
-        throw new CallError(error.code, error.message, error.outcome === 'none');
-      }),
-    close: () => etcd.close(),
-  };
+  return { call: (...args) => call(...args).catch(asCallError), close: () => etcd.close() };
+}
+
+/** Throws an error of the client again as one of a door. */
+export function asCallError(error: unknown): never {
+  if (!(error instanceof EtcdError)) throw error;
+  throw new CallError(error.code, error.message, error.outcome === 'none');
 }
 
 /** @returns 0 if the lease has ended, like the server */

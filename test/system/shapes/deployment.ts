@@ -15,6 +15,7 @@ import { HOST_LOCATIONS } from '../../../src/shared/api/placement/location.ts';
 import { PLACES } from '../../../src/shared/api/placement/round_trips.ts';
 import { FEATURE_LEVEL } from '../../../src/shared/config/features.ts';
 import { assert } from '../../../src/shared/lib/assert.ts';
+import { PATIENCE_MS } from '../patience.ts';
 import { FAULTS_PATH, type Faults } from './faulty_platform.ts';
 import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
 
@@ -119,7 +120,7 @@ export class Deployment extends Shape {
     // A process that is down has no faults when it returns.
     await this.#post(FAULTS_PATH, faults)
       .then((response) => response.text())
-      .catch(() => {});
+      .catch((error) => this.options.log(`no process takes ${JSON.stringify(faults)}: ${error}`));
   }
 
   async #post(path: string, body: object): Promise<Response> {
@@ -128,6 +129,7 @@ export class Deployment extends Shape {
     return fetch(localUrl(this.options.port) + path, {
       method: 'POST',
       body: JSON.stringify(body),
+      signal: AbortSignal.timeout(PATIENCE_MS),
     });
   }
 

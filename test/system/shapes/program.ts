@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { sendSignal } from '../../../src/node/supervisor/process.ts';
+import { ends } from '../patience.ts';
 
 export interface ProgramOptions {
   readonly name: string;
@@ -66,6 +67,6 @@ export class Program {
   async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     this.#isEnding = true;
     if (this.isRunning) sendSignal(signal === 'SIGKILL' ? -this.pid : this.pid, signal);
-    await this.exited;
+    await ends(`${this.name}, which has got ${signal},`, this.exited);
   }
 }

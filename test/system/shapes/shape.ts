@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Deploy } from '../../../src/cli/conditions/conditions.ts';
 import type { Issued } from '../../e2e/certificates.ts';
+import { ends } from '../patience.ts';
 import type { Plan } from '../plan.ts';
 import { authority } from '../tls.ts';
 import { Program } from './program.ts';
@@ -10,6 +11,9 @@ export type LinkFault = 'cut' | 'slow';
 
 /** What a slow link carries, and what the manual says is enough. */
 export const SLOW_LINK_BYTES_PER_SECOND = 2_000_000 / 8;
+
+/** The longest command, a move under faults, takes half of this. */
+const COMMAND_MS = 200_000;
 
 export interface ShapeOptions {
   readonly plan: Plan;
@@ -123,7 +127,7 @@ export abstract class Shape {
     const onLine = (line: string) => log(`${name}: ${line}`);
     const program = new Program({ name, args: [BOOTSTRAP, ...args], env, cwd, onLine });
     this.#programs.set(name, program);
-    return (await program.exited) === 0 ? null : program.lastLine;
+    return (await ends(name, program.exited, COMMAND_MS)) === 0 ? null : program.lastLine;
   }
 
   /** Starts a program of this name, unless it runs. */
