@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto';
 import { afterAll, expect, it } from 'vitest';
+import { HASHED_BYTES_MAX } from '../../src/shared/config/gateway.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -10,17 +12,34 @@ function send(cluster: typeof former, method: string, headers = {}, body: string
   return cluster.binding.fetch('http://etcd/v3/keys/k', { method, headers, body });
 }
 
-it('takes no tag of another cluster for that of a value with the same revision', async () => {
-  const first = await send(former, 'PUT', {}, 'former');
-  const second = await send(current, 'PUT', {}, 'current');
-  expect(second.headers.get('x-etcd-revision')).toBe(first.headers.get('x-etcd-revision'));
-  const stale = first.headers.get('etag');
-  expect((await send(current, 'GET', { 'if-none-match': stale })).status).toBe(200);
-  for (const method of ['GET', 'PUT', 'DELETE']) {
-    const { status, headers } = await send(current, method, { 'if-match': stale });
-    expect([status, headers.get('etag')]).toEqual([412, second.headers.get('etag')]);
-  }
-  expect((await send(current, 'PUT', { 'if-none-match': stale }, 'next')).status).toBe(204);
+it.each([0, HASHED_BYTES_MAX])(
+  'takes no tag of another cluster after %i equal bytes',
+  async (n) => {
+    const first = await send(former, 'PUT', {}, `${'x'.repeat(n)}a`);
+    const second = await send(current, 'PUT', {}, `${'x'.repeat(n)}b`);
+    expect(second.headers.get('x-etcd-revision')).toBe(first.headers.get('x-etcd-revision'));
+    const stale = first.headers.get('etag');
+    expect((await send(current, 'GET', { 'if-none-match': stale })).status).toBe(200);
+    for (const method of ['GET', 'PUT', 'DELETE']) {
+      const { status, headers } = await send(current, method, { 'if-match': stale });
+      expect([status, headers.get('etag')]).toEqual([412, second.headers.get('etag')]);
+    }
+    expect((await send(current, 'PUT', { 'if-none-match': stale }, 'next')).status).toBe(204);
+    await send(former, 'PUT', {}, 'next');
+  },
+);
+
+it('accepts the tag that an earlier release gave a large value', async () => {
+  const value = 'x'.repeat(HASHED_BYTES_MAX + 1);
+  const { headers } = await send(current, 'PUT', {}, value);
+  const digest = createHash('sha256').update(value).digest('hex').slice(0, 16);
+  const held = `"${headers.get('x-etcd-revision')}-${digest}"`;
+  expect(headers.get('etag')).not.toBe(held);
+  const read = await send(current, 'GET', { 'if-none-match': held });
+  expect([read.status, read.headers.get('etag')]).toEqual([304, headers.get('etag')]);
+  expect((await send(current, 'PUT', { 'if-none-match': held }, 'next')).status).toBe(412);
+  expect((await send(current, 'PUT', { 'if-match': held }, value)).status).toBe(204);
+  expect((await send(current, 'PUT', { 'if-match': held }, value)).status).toBe(412);
 });
 
 it('gives the repeat of a write with a tag its first response', async () => {

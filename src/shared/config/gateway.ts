@@ -34,3 +34,9 @@ export const gatewayLimits = {
   tableErrorMs: 20,
   tableErrorShare: 0.2,
 } as const;
+
+/**
+ * An entity tag of more bytes takes a faster digest than SHA-256, which would spend half of the
+ * Free plan's CPU time on 1 MB. A change of this size changes tags that clients hold.
+ */
+export const HASHED_BYTES_MAX = 65_536;

@@ -1,5 +1,5 @@
-import { decodeBase64 } from '../../../shared/api/base64.ts';
-import { toHex, utf8 } from '../../../shared/lib/bytes.ts';
+import { HASHED_BYTES_MAX } from '../../../shared/config/gateway.ts';
+import { EMPTY_BYTES, toHex, utf8 } from '../../../shared/lib/bytes.ts';
 
 /** A key with its value, in the form of its JSON. */
 export interface KeyJson {
@@ -35,13 +35,42 @@ export async function pageTag(
   return `${clusterId}.${highest}.${kvs.length}-${await digestOf(utf8(content))}`;
 }
 
-async function digestOf(bytes: Uint8Array): Promise<string> {
-  return toHex(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes), 0, 8));
+/**
+ * The tags that match a key, its own first. Earlier releases took SHA-256 for a value of any size,
+ * and only a request that may have such a tag pays for it.
+ * @param sent the tags in the conditions of the request
+ */
+export async function tagsOfKey(
+  revision: string,
+  value: Uint8Array,
+  sent: readonly string[],
+): Promise<[own: string, ...former: string[]]> {
+  const tag = await entityTag(revision, value);
+  const mayBeSent = sent.some((each) => each !== tag && revisionOfTag(each) === revision);
+  return mayBeSent ? [tag, `${revision}-${await sha256(value)}`] : [tag];
 }
 
-/** Null for a key that does not exist. */
-export async function tagOfKey(kv: KeyJson | undefined): Promise<string | null> {
-  return kv ? entityTag(kv.mod_revision, decodeBase64(kv.value ?? '')) : null;
+function digestOf(bytes: Uint8Array): Promise<string> {
+  return bytes.length > HASHED_BYTES_MAX ? gmac(bytes) : sha256(bytes);
+}
+
+async function sha256(bytes: Uint8Array): Promise<string> {
+  return shortened(await crypto.subtle.digest('SHA-256', bytes));
+}
+
+/**
+ * The fastest checksum of WebCrypto. Its key is no secret, so it tells values apart unless a writer
+ * of the key has constructed one from the other.
+ */
+async function gmac(additionalData: Uint8Array): Promise<string> {
+  const name = 'AES-GCM';
+  const key = await crypto.subtle.importKey('raw', new Uint8Array(16), name, false, ['encrypt']);
+  const algorithm = { name, iv: new Uint8Array(12), additionalData };
+  return shortened(await crypto.subtle.encrypt(algorithm, key, EMPTY_BYTES));
+}
+
+function shortened(digest: ArrayBuffer): string {
+  return toHex(new Uint8Array(digest, 0, 8));
 }
 
 /** Null if no key can have this tag. */

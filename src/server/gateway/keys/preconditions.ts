@@ -37,17 +37,22 @@ function tagsOf(headers: Headers, name: 'If-Match' | 'If-None-Match'): Tags | nu
   throw new EtcdError(Code.invalidArgument, `edgetcd: the header ${name} ${form}`);
 }
 
-/** The status of a read of something that exists. @param tag null if it has none */
-export function statusOfRead(conditions: Preconditions | null, tag: string | null): number {
-  const matches = (tags: Tags) => tags === '*' || (tag !== null && tags.includes(tag));
+/** The tags that the conditions list. */
+export function tagsIn(conditions: Preconditions | null): string[] {
+  return [conditions?.match, conditions?.noneMatch].filter((tags) => Array.isArray(tags)).flat();
+}
+
+/** The status of a read of something that exists. @param own the tags that match it */
+export function statusOfRead(conditions: Preconditions | null, own: readonly string[]): number {
+  const matches = (tags: Tags) => tags === '*' || own.some((tag) => tags.includes(tag));
   if (conditions?.match && !matches(conditions.match)) return 412;
   return conditions?.noneMatch && matches(conditions.noneMatch) ? 304 : 200;
 }
 
-/** A key's tag at a revision of the store; null if the key does not exist. */
+/** The tags that match a key at a revision of the store; none if the key does not exist. */
 export interface KeyState {
   readonly store: string;
-  readonly tag: string | null;
+  readonly tags: readonly string[];
 }
 
 /**
@@ -57,16 +62,16 @@ export interface KeyState {
  */
 export async function byRevisions(
   conditions: Preconditions | null,
-  read: () => Promise<KeyState>,
+  read: (sent: readonly string[]) => Promise<KeyState>,
 ): Promise<Preconditions | null> {
   if (conditions === null) return null;
   const { match, noneMatch } = conditions;
   if (!Array.isArray(match) && !Array.isArray(noneMatch)) return conditions;
-  const { store, tag: current } = await read();
+  const { store, tags: current } = await read(tagsIn(conditions));
   const own = (tag: string): string[] => {
     const revision = revisionOfTag(tag);
     if (revision === null || BigInt(revision) > BigInt(store)) return [];
-    return tag === current || revision !== revisionOfTag(current ?? '') ? [revision] : [];
+    return current.includes(tag) || revision !== revisionOfTag(current[0] ?? '') ? [revision] : [];
   };
   const revisions = (tags: Tags | null) =>
     tags === null || tags === '*' ? tags : tags.flatMap(own);

@@ -5,11 +5,11 @@ import { isRefusal } from '../../../shared/api/errors/outcome.ts';
 import { prefixRequest, ZERO_BYTE } from '../../../shared/api/key_prefix.ts';
 import { limits } from '../../../shared/config.ts';
 import { compareBytes, concatBytes, textOrNull } from '../../../shared/lib/bytes.ts';
-import { entityTag, type KeyJson, pageTag, tagOfKey } from './entity_tag.ts';
+import { type KeyJson, pageTag, tagsOfKey } from './entity_tag.ts';
 import type { KeyCalls, WithHeader } from './key_calls.ts';
 import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
 import type { KeyUrl } from './key_url.ts';
-import { type KeyState, type Preconditions, statusOfRead } from './preconditions.ts';
+import { type KeyState, type Preconditions, statusOfRead, tagsIn } from './preconditions.ts';
 
 interface RangeJson extends WithHeader {
   readonly kvs?: readonly KeyJson[];
@@ -30,18 +30,24 @@ export async function getKey(
   const store = when.revision ?? header.revision;
   if (kv === undefined) return keyNotFound(store);
   const body = decodeBase64(kv.value ?? '');
-  const version = { store, tag: await entityTag(kv.mod_revision, body) };
-  const status = statusOfRead(conditions, version.tag);
+  const tags = await tagsOfKey(kv.mod_revision, body, tagsIn(conditions));
+  const version = { store, tag: tags[0] };
+  const status = statusOfRead(conditions, tags);
   if (status === 412) return preconditionFailed(version);
   if (status === 304) return keyResponse(status, version);
   const type = textOrNull(body) === null ? 'application/octet-stream' : 'text/plain; charset=utf-8';
   return keyResponse(status, version, { type, body });
 }
 
-/** Reads the current tag of a key. @param key in base64 @throws EtcdError */
-export async function stateOfKey(calls: KeyCalls, key: string): Promise<KeyState> {
-  const { header, kvs = [] } = await calls.call<RangeJson>('/v3/kv/range', { key });
-  return { store: header.revision, tag: await tagOfKey(kvs[0]) };
+/** Reads the current tags of a key. @param key in base64 @throws EtcdError */
+export async function stateOfKey(
+  calls: KeyCalls,
+  key: string,
+  sent: readonly string[] = [],
+): Promise<KeyState> {
+  const { header, kvs: [kv] = [] } = await calls.call<RangeJson>('/v3/kv/range', { key });
+  const tags = kv ? await tagsOfKey(kv.mod_revision, decodeBase64(kv.value ?? ''), sent) : [];
+  return { store: header.revision, tags };
 }
 
 /** Serves GET of a prefix: one page, and the URL of the next at its revision. @throws EtcdError */
@@ -72,7 +78,7 @@ export async function listKeys(
   // Pages with the same tag may differ in their revision, so it is weak.
   const tag = await pageTag(header.cluster_id, kvs, content);
   const version = { store: revision, tag, isWeak: true };
-  const status = statusOfRead(conditions, tag);
+  const status = statusOfRead(conditions, [tag]);
   if (status === 412) return preconditionFailed(version);
   if (status === 304) return keyResponse(status, version);
   return keyResponse(status, version, json(`{"revision":"${revision}",${content}`));

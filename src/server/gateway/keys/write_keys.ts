@@ -38,7 +38,7 @@ export async function putKey(
   const ttl = url.positive('ttl') ?? undefined;
   const deadline_ms = url.positive('deadline_ms') ?? undefined;
   if (ttl && deadline_ms) throw url.twice('ttl', 'deadline_ms');
-  const conditions = await byRevisions(tags, () => stateOfKey(calls, put.key));
+  const conditions = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
   if (!ttl && !deadline_ms) return write(calls, put, conditions, value);
   const guard = {
     lease: `${DEADLINE_REQUIRED.lease}`,
@@ -109,7 +109,7 @@ async function write(
 /** The response to a write whose conditions do not hold. It stands even without the current tag. */
 async function refused(calls: KeyCalls, key: string, store: string): Promise<Response> {
   const state = await stateOfKey(calls, key).catch(() => null);
-  return preconditionFailed({ store, tag: state?.tag ?? null });
+  return preconditionFailed({ store, tag: state?.tags[0] ?? null });
 }
 
 /** Serves DELETE of a key or a prefix. @throws EtcdError */
@@ -125,7 +125,7 @@ export async function deleteKeys(
     const { store, deleted } = await deleteRange(calls, { key });
     return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
   }
-  const revisions = await byRevisions(conditions, () => stateOfKey(calls, key));
+  const revisions = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
   const txn = guardedWrite(key, { request_delete_range: { key } }, revisions);
   const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
   const store = response.header.revision;
