@@ -48,11 +48,13 @@ it('a downgrade reaches the directory, so later clusters begin at the earlier le
   expect(await directoryLevel()).toBe(FEATURE_LEVEL);
 
   await downgrade('ENABLE');
+  await expect(downgrade('ENABLE')).rejects.toThrow(/^etcdserver: cluster has a downgrade job/);
   await cluster.client({ cluster: 'late' }).put('a', '1', { ttl: 60 });
   expect(await directoryLevel()).toBe(earlier);
   expect(await levelOf(cluster, 'clusters/late/m1')).toBe(earlier);
 
   await downgrade('CANCEL');
+  await expect(downgrade('CANCEL')).rejects.toThrow(/^etcdserver: no inflight downgrade job/);
   await cluster.clock.advance(10_000);
   // This wakes the directory, which raises its level only while it is awake.
   await cluster.client({ cluster: 'last' }).put('a', '1');

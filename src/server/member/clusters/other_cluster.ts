@@ -3,7 +3,7 @@ import type { CallContext, CallReply } from '../../../shared/api/call.ts';
 import { accessOf } from '../../../shared/api/clusters/access.ts';
 import { callDirectory, type DirectoryRequest } from '../../../shared/api/clusters/directory.ts';
 import { directoryObject, roleOf } from '../../../shared/api/clusters/objects.ts';
-import { Code, ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { type Jurisdiction, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
@@ -72,14 +72,21 @@ export function directoryDowngrades(
   // An app that embeds the gateway has named clusters without the variable.
   const mayExist = nameInUrl(self.url) !== '' || (access || 'off') !== 'off';
   if (!mayExist || host || roleOf(`${cluster}/${name}`).kind !== 'member') return {};
+  const ask = (method: string, message: object) => {
+    const request = { path: `/v3/maintenance/${method}`, body: JSON.stringify(message) };
+    return askDirectory(bindings, cluster, request, sleep);
+  };
+  const isDowngrading = async () =>
+    JSON.parse((await ask('status', {})).body).downgradeInfo?.enabled === true;
   const downgradeDirectory = async (version: string | null) => {
-    const body = JSON.stringify(version ? { action: 'ENABLE', version } : { action: 'CANCEL' });
-    const [, doneBefore] = version ? ERRORS.downgradeInProgress : ERRORS.noInflightDowngrade;
-    const request = { path: '/v3/maintenance/downgrade', body };
-    await askDirectory(bindings, cluster, request, sleep).catch(({ message }: Error) => {
-      if (!message.includes(doneBefore))
-        throw new EtcdError(Code.unavailable, `edgetcd: ${message}`);
-    });
+    const action = version ? 'ENABLE' : 'CANCEL';
+    try {
+      await ask('downgrade', { action, version: version ?? '' });
+    } catch (error) {
+      // The directory refuses what it has done before.
+      if ((await isDowngrading().catch(() => null)) === (version !== null)) return;
+      throw new EtcdError(Code.unavailable, `edgetcd: repeat ${action} for ${messageOf(error)}`);
+    }
   };
   return { downgradeDirectory };
 }

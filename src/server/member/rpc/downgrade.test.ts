@@ -70,6 +70,39 @@ describe('a downgrade', () => {
     expect(member.machine.version).toMatchObject({ version: '3.5.0', downgradeTarget: target });
   });
 
+  describe('with a directory', () => {
+    const unreachable = `${Code.unavailable} the directory is unreachable`;
+    let isReachable: boolean;
+    /** What the directory has got, each with the cluster's own target at that time. */
+    let passed: (string | null)[][];
+    beforeEach(() => {
+      [isReachable, passed] = [false, []];
+      const downgradeDirectory = async (target: string | null) => {
+        if (!isReachable) throw new EtcdError(Code.unavailable, 'the directory is unreachable');
+        passed.push([target, member.machine.version.downgradeTarget]);
+      };
+      Object.assign(member.environment, { downgradeDirectory });
+    });
+
+    it('fails until a repeat has reached it, after the cluster', async () => {
+      expect(await ask(Action.ENABLE, '3.4')).toBe(unreachable);
+      expect(member.machine.version.downgradeTarget).toBe('3.4.0');
+      isReachable = true;
+      expect(await ask(Action.ENABLE, '3.4')).toMatch(/downgrade job in progress/);
+      expect(passed).toEqual([['3.4.0', '3.4.0']]);
+    });
+
+    it('is cancelled without it, and a repeat reaches it', async () => {
+      await ask(Action.ENABLE, '3.4');
+      expect(await ask(Action.CANCEL)).toBe('3.5.0');
+      expect(member.environment.logged).toContain('warn: the directory is unreachable');
+      expect(await ask(Action.CANCEL)).toBe(unreachable);
+      isReachable = true;
+      expect(await ask(Action.CANCEL)).toMatch(/no inflight downgrade job/);
+      expect(passed).toEqual([[null, null]]);
+    });
+  });
+
   it('requires a cluster version and a valid action', async () => {
     member = new FakeMember();
     expect(await ask(Action.VALIDATE, '3.4')).toMatch(/cluster version not found/);

@@ -9,6 +9,7 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { DOWNGRADE_TARGETS } from '../../../shared/config/etcd_version.ts';
 import { limits } from '../../../shared/config.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
 import { reportedVersion } from '../../state/cluster_version.ts';
 import type { RunningMember } from './running_member.ts';
 
@@ -26,23 +27,15 @@ export async function downgrade(
 ): Promise<DowngradeResponse> {
   switch (action) {
     case Action.VALIDATE:
-      await validate(member, version, context);
+      await targetOf(member, version, context);
+      if (member.machine.version.downgradeTarget !== null)
+        throw EtcdError.of('downgradeInProgress');
       break;
-    case Action.ENABLE: {
-      const target = await validate(member, version, context);
-      await turnDeadlinesIntoLeases(member, context);
-      // First, so that the operator can repeat the request if the directory does not respond.
-      await member.environment.downgradeDirectory?.(target);
-      await set(member, true, target, context);
+    case Action.ENABLE:
+      await enable(member, await targetOf(member, version, context), context);
       break;
-    }
     case Action.CANCEL:
-      await member.consensus.linearizable(context);
-      // An earlier release may have ended the downgrade of this cluster alone.
-      await member.environment.downgradeDirectory?.(null);
-      if (member.machine.version.downgradeTarget === null)
-        throw EtcdError.of('noInflightDowngrade');
-      await set(member, false, '', context);
+      await cancel(member, context);
       break;
     default:
       throw new EtcdError(Code.unknown, 'etcdserver: unknown method');
@@ -51,8 +44,37 @@ export async function downgrade(
   return create(DowngradeResponseSchema, { header: member.header(), version: current });
 }
 
-/** Returns the target version. @throws EtcdError */
-async function validate(
+/**
+ * The directory follows the cluster. A rollback without it would lock named clusters out, so its
+ * failure is the operator's, and a repeat of the request reaches it again. @throws EtcdError
+ */
+async function enable(member: RunningMember, target: string, context: CallContext): Promise<void> {
+  const announced = member.machine.version.downgradeTarget;
+  if (announced === null) {
+    await turnDeadlinesIntoLeases(member, context);
+    await set(member, true, target, context);
+  }
+  await member.environment.downgradeDirectory?.(announced ?? target);
+  if (announced !== null) throw EtcdError.of('downgradeInProgress');
+}
+
+/** A directory that misses this only delays the features of new clusters. @throws EtcdError */
+async function cancel(member: RunningMember, context: CallContext): Promise<void> {
+  const { environment } = member;
+  await member.consensus.linearizable(context);
+  if (member.machine.version.downgradeTarget === null) {
+    // An earlier request or release may have ended the downgrade of this cluster alone.
+    await environment.downgradeDirectory?.(null);
+    throw EtcdError.of('noInflightDowngrade');
+  }
+  await set(member, false, '', context);
+  await environment.downgradeDirectory?.(null).catch((error) => {
+    environment.log('warn', messageOf(error));
+  });
+}
+
+/** @throws EtcdError */
+async function targetOf(
   member: RunningMember,
   version: string,
   context: CallContext,
@@ -60,11 +82,9 @@ async function validate(
   const [, major, minor] = VERSION.exec(version) ?? [];
   if (major === undefined) throw EtcdError.of('wrongDowngradeVersionFormat');
   await member.consensus.linearizable(context);
-  const { version: current, downgradeTarget } = member.machine.version;
-  if (current === null) throw EtcdError.of('clusterVersionUnavailable');
+  if (member.machine.version.version === null) throw EtcdError.of('clusterVersionUnavailable');
   const target = `${Number(major)}.${Number(minor)}.0`;
   if (!DOWNGRADE_TARGETS.includes(target)) throw EtcdError.of('invalidDowngradeVersion');
-  if (downgradeTarget !== null) throw EtcdError.of('downgradeInProgress');
   return target;
 }
 
