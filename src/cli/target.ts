@@ -1,4 +1,5 @@
 import { type AuthOptions, Etcd, type EtcdOptions } from '../client/index.ts';
+import { Tokens } from '../client/transport/tokens.ts';
 import { endpointOf } from '../node/common/endpoint_flags.ts';
 import { textValue } from '../node/common/flag_values.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
@@ -150,6 +151,16 @@ export class Target {
   auth(): Promise<AuthOptions | null> {
     this.#auth ??= this.#readAuth();
     return this.#auth;
+  }
+
+  /** The given token or a new one, for a request without the client. @throws EtcdError */
+  async token(): Promise<string | null> {
+    const tokens = new Tokens(await this.auth());
+    if (tokens.current !== undefined) return tokens.current;
+    using etcd = new Etcd({ endpoints: this.urls, fetch: this.fetch, timeoutMs: this.#timeoutMs });
+    return await tokens.ask((user) => etcd.call('/v3/auth/authenticate', user), {
+      deadlineMs: Number.POSITIVE_INFINITY,
+    });
   }
 
   async #readAuth(): Promise<AuthOptions | null> {

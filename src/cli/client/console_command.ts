@@ -1,5 +1,3 @@
-import { isAuthOff } from '../../client/error.ts';
-import { Etcd, EtcdError } from '../../client/index.ts';
 import { ConsoleServer } from '../../node/proxy/console_server.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import type { Commands } from '../command.ts';
@@ -34,7 +32,7 @@ async function runConsole(task: Task): Promise<void> {
   }
   const { target } = task;
   const user = (await target.auth())?.username ?? null;
-  const token = renewed(() => logIn(task));
+  const token = renewed(() => target.token());
   // A wrong password is reported here, and not to the page.
   await token();
   const console = {
@@ -60,19 +58,6 @@ async function runConsole(task: Task): Promise<void> {
   if (task.line.isOn('open')) await openBrowser(url, console.warning);
   await ended;
   server.close();
-}
-
-/** A new token of the user, or the given token, or null. @throws EtcdError */
-async function logIn({ target, timeoutMs }: Task): Promise<string | null> {
-  const { username: name, password = '', token = null } = (await target.auth()) ?? {};
-  if (name === undefined) return typeof token === 'function' ? token() : token;
-  using etcd = new Etcd({ endpoints: target.urls, fetch: target.fetch, timeoutMs });
-  try {
-    return (await etcd.call('/v3/auth/authenticate', { name, password })).token;
-  } catch (error) {
-    if (error instanceof EtcdError && isAuthOff(error)) return null;
-    throw error;
-  }
 }
 
 /** Logs in again when the last token may have ended. */

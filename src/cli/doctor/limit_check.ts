@@ -13,7 +13,9 @@ const PROBES_MS = 60_000;
 
 /** Lets the deployment try the depth of calls, their number, and the size of a row. */
 export async function checkLimits(task: Task, report: Report): Promise<void> {
-  const init = { headers: await loginOf(task), signal: AbortSignal.timeout(PROBES_MS) };
+  const token = await task.target.token();
+  const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+  const init = { headers, signal: AbortSignal.timeout(PROBES_MS) };
   const { limits, message }: Partial<ProbedLimits> & { message?: string } = await task.target
     .fetch(`${task.target.urls[0]}/version?${LIMITS_QUERY}`, init)
     .then(async (response) => JSON.parse(await response.text()))
@@ -24,17 +26,6 @@ export async function checkLimits(task: Task, report: Report): Promise<void> {
     const reason = message ?? 'this server has no probes for them';
     report.line('note', `the limits of the platform were not tried: ${reason}`);
   }
-}
-
-/** The client has no method for the probes, so it cannot add its token. */
-async function loginOf(task: Task): Promise<Record<string, string>> {
-  const { username: name, password = '', token: given } = (await task.target.auth()) ?? {};
-  const etcd = await task.etcd();
-  // A cluster without authentication refuses a login, and needs none.
-  const login =
-    name && (await etcd.call('/v3/auth/authenticate', { name, password }).catch(() => null));
-  const token = login ? login.token : given;
-  return typeof token === 'string' ? { authorization: `Bearer ${token}` } : {};
 }
 
 /** Compares the results with what edgetcd assumes. */

@@ -9,6 +9,7 @@ import {
   probeObject,
 } from '../../../shared/api/limit_probes.ts';
 import { MEMBER_STATE_HEADER } from '../../../shared/api/member_state.ts';
+import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { HEALTH_PATHS, isProbePath } from '../../../shared/metrics/health.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
@@ -34,7 +35,7 @@ export async function probeLimits(
   site: Deployment,
   { MEMBER }: GatewayEnv,
 ): Promise<Response> {
-  const { cluster } = site.settings;
+  const { cluster, jurisdiction } = site.settings;
   if (roleOf(`${cluster}/${FIRST_MEMBER}`).kind === 'named') {
     throw new EtcdError(Code.permissionDenied, 'edgetcd: only the default cluster tries limits');
   }
@@ -43,7 +44,8 @@ export async function probeLimits(
   // One after the other, because the calls of an object belong to its newest request.
   for (const probe of PROBES) {
     const query = JSON.stringify({ probe, cluster, depth: 2 } satisfies ProbeRequest);
-    const { body } = await MEMBER.getByName(probeObject(cluster, 0)).inspect(PROBE_PATH, query);
+    const object = objectsIn(MEMBER, jurisdiction).getByName(probeObject(cluster, 0));
+    const { body } = await object.inspect(PROBE_PATH, query);
     limits[probe] = JSON.parse(body);
   }
   return Response.json({ limits }, { headers: CORS_HEADERS });

@@ -5,8 +5,10 @@ import {
   type ProbeResult,
   probeObject,
 } from '../../../shared/api/limit_probes.ts';
+import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { platformLimits } from '../../../shared/config/platform.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
+import { jurisdictionOf } from '../clusters/cluster_variables.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 
 /** Enough to tell a higher limit from the assumed one. */
@@ -19,15 +21,16 @@ const CALLS_AT_ONCE = 50;
 export async function serveProbe(
   query: string,
   storage: DurableObjectStorage,
-  { MEMBER }: MemberBindings,
+  bindings: MemberBindings,
 ): Promise<PlainReply> {
   const request = JSON.parse(query) as ProbeRequest;
   const depth = request.depth + 1;
+  const objects = objectsIn(bindings.MEMBER, jurisdictionOf(bindings));
   // Two objects call each other in turn, as a replica and its parent do.
   const next = probeObject(request.cluster, 1 + (depth % 2));
   const call = async (probe: ProbeRequest['probe']): Promise<ProbeResult> => {
     const own = JSON.stringify({ ...request, probe, depth });
-    return JSON.parse((await MEMBER.getByName(next).inspect(PROBE_PATH, own)).body);
+    return JSON.parse((await objects.getByName(next).inspect(PROBE_PATH, own)).body);
   };
   const echo = async () => ({ allowed: request.depth, refusal: null });
   const probes: Record<ProbeRequest['probe'], () => Promise<ProbeResult>> = {
