@@ -11,6 +11,7 @@ import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { conditionsModule } from '../../src/node/tools.ts';
 import { LIMITS_QUERY } from '../../src/shared/api/limit_probes.ts';
+import { platformLimits } from '../../src/shared/config/platform.ts';
 import { quietBindings } from '../support/deployment.ts';
 import { Workshop } from './cluster.ts';
 import { openWebSocket } from './web_socket.ts';
@@ -19,6 +20,7 @@ import { openWebSocket } from './web_socket.ts';
 const ENTRY = `
 import * as product from ${JSON.stringify(workerEntry)};
 import { withConditions } from ${JSON.stringify(conditionsModule)};
+import { DailyLimits } from ${JSON.stringify(join(conditionsModule, '../daily_limits.ts'))};
 class Member extends product.EtcdMember {
   async pool({ hops = 0, bytes = 0, alarmMs, variable }) {
     if (variable) return this.env[variable];
@@ -31,8 +33,16 @@ class Member extends product.EtcdMember {
     return 'done';
   }
 }
+// Only the limits skip to the next day. An awake object would be billed for the hours in between.
+const [DAY_MS, now, { check }] = [86_400_000, Date.now, DailyLimits.prototype];
+let skippedMs = 0;
+DailyLimits.prototype.check = function (kind) {
+  Date.now = () => now() + skippedMs;
+  try { check.call(this, kind); } finally { Date.now = now; }
+};
 async function fetch(request, env, context) {
   if (request.url.endsWith('/where')) return Response.json([request.cf.continent, request.headers.get('cf-placement')]);
+  if (request.url.endsWith('/midnight')) return Response.json(skippedMs += DAY_MS - (now() + skippedMs) % DAY_MS);
   if (!request.url.endsWith('/try')) return product.default.fetch(request, env, context);
   const { calls = 1, ...wanted } = await request.json();
   const replies = Array.from({ length: calls }, () => env.MEMBER.getByName('try/0').pool(wanted));
@@ -41,6 +51,8 @@ async function fetch(request, env, context) {
 const wrapped = withConditions({ default: { fetch }, EtcdMember: Member });
 export const { EtcdMember } = wrapped;
 export default wrapped.default;`;
+
+const UNTIL_SERVED = { timeout: 40_000, interval: 500 };
 
 const workshop = new Workshop();
 let script = '';
@@ -110,6 +122,47 @@ it('the Free plan stops at its daily limits', async () => {
   const response = await fetch(`${url}/try`, { method: 'POST', body: '{}' });
   expect(await response.json()).toContain('Exceeded allowed volume of requests');
 });
+
+it.each([
+  ['requests', 1],
+  ['rowsWritten', 1],
+  ['rowsWritten', 3],
+] as const)(
+  'members that their %s have stopped serve after midnight, in a cluster of %i',
+  async (kind, size) => {
+    const dailyShare = 0.003;
+    const members = ['m1', 'm2', 'm3'].slice(0, size).map((name) => `${name}=do://${name}`);
+    const url = await start(
+      { plan: 'free', dailyShare, syncMs: 0 },
+      { ETCD_INITIAL_CLUSTER: members.join() },
+    );
+    const send = (key: string, init: RequestInit = {}) =>
+      fetch(`${url}/v3/keys/${key}`, { ...init, headers: { 'grpc-timeout': '5S' } });
+    const put = (key: string) => send(key, { method: 'PUT', body: key });
+    // The day must not end by itself.
+    await fetch(`${url}/midnight`);
+    await expect.poll(async () => (await put('0')).ok, UNTIL_SERVED).toBe(true);
+    const limit = dailyShare * platformLimits.freeDaily[kind];
+    let last = 0;
+    for (let i = 1; i <= limit; i++) {
+      if (!(await (kind === 'requests' ? send('0') : put(`${i}`))).ok) break;
+      if (kind !== 'requests') last = i;
+    }
+    const bills = (await (await fetch(url + BILL_PATH)).json()) as Record<string, Bill>;
+    expect(Object.values(bills).reduce((sum, bill) => sum + bill[kind], 0)).toBeGreaterThanOrEqual(
+      limit,
+    );
+    expect((await put('refused')).ok).toBe(false);
+
+    await fetch(`${url}/midnight`);
+    await expect.poll(async () => (await put('next')).ok, UNTIL_SERVED).toBe(true);
+    const { kvs } = (await (await send('?prefix&limit=1000')).json()) as {
+      kvs: { value_utf8: string }[];
+    };
+    const written = Array.from({ length: last + 1 }, (_, i) => `${i}`);
+    expect(kvs.map((kv) => kv.value_utf8)).toEqual(expect.arrayContaining([...written, 'next']));
+  },
+);
 
 it.each([
   ['one member', 'm1=do://m1'],
