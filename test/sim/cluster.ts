@@ -43,6 +43,12 @@ export class Cluster {
     return currents.filter(({ node }) => node.soft.role === 'leader');
   }
 
+  /** Sets every member's wall clock to the one that is furthest ahead. */
+  alignWallClocks(): void {
+    const jumpMs = Math.max(...this.members.map(({ wallClockJumpMs }) => wallClockJumpMs));
+    for (const member of this.members) member.wallClockJumpMs = jumpMs;
+  }
+
   /** Starts a new member with an empty disk. It learns the other members from a leader. */
   join(): Member {
     const id = (this.#members.length + 1).toString(16).padStart(16, '0');

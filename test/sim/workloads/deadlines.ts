@@ -39,10 +39,8 @@ export class DeadlineWorkload implements Workload {
 
   /** The clocks agree again, because a follower wakes at each sweep that its leader skips. */
   async finish(): Promise<void> {
-    const { members } = this.#cluster;
-    const jumpMs = Math.max(...members.map(({ wallClockJumpMs }) => wallClockJumpMs));
-    for (const member of members) member.wallClockJumpMs = jumpMs;
-    this.#lastMs = TTL_MS_MAX + (members[0]?.wallClockMs() ?? 0);
+    this.#cluster.alignWallClocks();
+    this.#lastMs = TTL_MS_MAX + (this.#cluster.members[0]?.wallClockMs() ?? 0);
   }
 
   /** D2: an overdue key is deleted without a request that meets it. */

@@ -69,6 +69,11 @@ export class V2Workload implements Workload {
     for (let i = 0; i < WATCHERS; i++) this.#watch(0);
   }
 
+  /** A follower whose clock is ahead takes a node for overdue, and keeps the cluster awake. */
+  async finish(): Promise<void> {
+    if (this.#scene.world.plan.quiesceAfterMs > 0) this.#cluster.alignWallClocks();
+  }
+
   /** T4: nodes whose time to live is over by the leader's clock expire. */
   get goals(): readonly Goal[] {
     const missing = () => {
