@@ -67,9 +67,11 @@ export function maybeQuiesce(state: RaftState): void {
   const { quiesceAfterMs } = state.options;
   if (quiesceAfterMs === 0 || state.quiescent) return;
   if (hasWork(state)) {
-    state.busyMs = state.nowMs;
+    state.busyMs = null;
     return;
   }
+  // A slow write must not use up the idle time, or its response would wait for the sleep's row.
+  state.busyMs ??= state.nowMs;
   if (state.nowMs < state.busyMs + state.idleMs) return;
   broadcastHeartbeat(state);
   state.quiescent = true;
@@ -78,9 +80,9 @@ export function maybeQuiesce(state: RaftState): void {
 
 /** When an idle leader may fall silent. */
 export function quiesceDeadlineMs(state: RaftState): number {
-  const { quiesceAfterMs } = state.options;
-  if (quiesceAfterMs === 0 || hasWork(state)) return Number.POSITIVE_INFINITY;
-  return state.busyMs + state.idleMs;
+  const { options, busyMs, idleMs } = state;
+  if (options.quiesceAfterMs === 0 || busyMs === null) return Number.POSITIVE_INFINITY;
+  return busyMs + idleMs;
 }
 
 function hasWork(state: RaftState): boolean {

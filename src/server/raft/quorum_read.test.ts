@@ -97,6 +97,15 @@ describe('a leader', () => {
     expect(pass(solo, 2 * BRIEF_MS)).toBe(1);
   });
 
+  test('does not sleep in the step that commits a slow write', () => {
+    const solo = sleepingLeader();
+    solo.member.propose('a');
+    solo.network.nowMs += 2 * BRIEF_MS;
+    solo.settle(B, C);
+    expect(solo.status).toMatchObject({ commit: solo.status.lastIndex, quiescent: false });
+    expect(pass(solo, BRIEF_MS)).toBe(1);
+  });
+
   test('stays awake for the whole time after a read index', () => {
     const solo = sleepingLeader();
     solo.member.step({ type: 'read', id: 1 });

@@ -146,8 +146,8 @@ export interface RaftState {
   quorumReadsInRow: number;
 
   quiescent: boolean;
-  /** When there was last work to do. */
-  busyMs: number;
+  /** When the last work ended; null while the leader has some. */
+  busyMs: number | null;
   /** The time without work after which this member, as the leader, ends the current wake. */
   idleMs: number;
   /** When this member, as the leader, last let the group sleep. */
