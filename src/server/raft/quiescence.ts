@@ -52,7 +52,7 @@ function nextIdleMs(state: RaftState): number {
   return Math.min(wantedMs, quiesceAfterMs);
 }
 
-/** A message has arrived. A late response to the last round does not end the silence. */
+/** A message has arrived. A late acknowledgement does not end the silence. */
 export function wakeOnMessage(state: RaftState, message: Message): void {
   if (!state.quiescent) return;
   if (isLeader(state) && isEchoOfSilence(state, message)) return;
@@ -90,7 +90,8 @@ function hasWork(state: RaftState): boolean {
   return state.log.applying !== state.log.commit || !isFullyReplicated(state);
 }
 
+/** Every peer has acknowledged the whole log, so an acknowledgement of less is only late. */
 function isEchoOfSilence(state: RaftState, message: Message): boolean {
   if (message.type !== 'appendReply' || message.term !== state.term) return false;
-  return message.accepted && message.index === state.log.lastIndex;
+  return message.accepted && message.index <= state.log.lastIndex;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ELECTION_MS, entry, HEARTBEAT_MS } from '../../../test/support/raft/cluster.ts';
-import { append, B, C, ME, ofType, Solo } from '../../../test/support/raft/solo.ts';
+import { append, appendReply, B, C, ME, ofType, Solo } from '../../../test/support/raft/solo.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { Message } from './message.ts';
 
@@ -104,6 +104,15 @@ describe('a leader', () => {
     solo.settle(B, C);
     expect(solo.status).toMatchObject({ commit: solo.status.lastIndex, quiescent: false });
     expect(pass(solo, BRIEF_MS)).toBe(1);
+  });
+
+  test('sleeps on when a distant peer acknowledges a heartbeat from before the last write', () => {
+    const solo = sleepingLeader();
+    const { term, lastIndex: index } = solo.status;
+    solo.member.propose('a');
+    pass(solo, 2 * BRIEF_MS);
+    solo.receive(appendReply({ from: C, term, index }));
+    expect(solo.status.quiescent).toBe(true);
   });
 
   test('stays awake for the whole time after a read index', () => {
