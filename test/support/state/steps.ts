@@ -23,6 +23,12 @@ const command: fc.Arbitrary<Step> = fc
         rig.command(make(rig.revision), repeated, onlyInTerm),
   );
 
+/** Random puts rarely attach two keys to a lease before it ends. */
+const sharedLease: fc.Arbitrary<Step> = fc.constant((rig) => {
+  rig.command({ case: 'leaseGrant', value: create(LeaseGrantRequestSchema, { ID: 1n, TTL: 9n }) });
+  for (const key of ['a', 'b']) rig.command({ case: 'put', value: put(key, '', { lease: 1n }) });
+});
+
 const read: fc.Arbitrary<Step> = rangeRequest.map((make) => (rig) => rig.check(make(rig.revision)));
 
 const upkeep: fc.Arbitrary<Step> = fc.constantFrom<Step>(
@@ -46,9 +52,10 @@ const upkeep: fc.Arbitrary<Step> = fc.constantFrom<Step>(
 /** Mostly commands, with reads, flushes, crashes, compaction and snapshots in between. */
 export const life: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
-    { weight: 8, arbitrary: command },
-    { weight: 3, arbitrary: read },
-    { weight: 6, arbitrary: upkeep },
+    { weight: 24, arbitrary: command },
+    { weight: 1, arbitrary: sharedLease },
+    { weight: 9, arbitrary: read },
+    { weight: 18, arbitrary: upkeep },
   ),
   { minLength: 1, maxLength: 80, size: 'max' },
 );
