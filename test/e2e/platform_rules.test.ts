@@ -88,6 +88,7 @@ it('the conditions enforce the limits of the platform', async () => {
   expect(await attempt({ bytes: 2_000_000 })).toBe('done');
   expect(await (await fetch(`${url}/version?${LIMITS_QUERY}`)).json()).toEqual({
     limits: {
+      connections: { allowed: 12, refusal: null },
       depth: { allowed: 16, refusal: expect.stringContaining('depth limit') },
       subrequests: { allowed: 1_000, refusal: 'Too many subrequests.' },
       rowBytes: { allowed: 2_000_000, refusal: null },

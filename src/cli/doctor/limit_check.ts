@@ -11,7 +11,7 @@ import type { Report } from './report.ts';
 /** The probes make a thousand calls between objects. */
 const PROBES_MS = 60_000;
 
-/** Lets the deployment try the depth of calls, their number, and the size of a row. */
+/** Lets the deployment try concurrent calls, their depth, their number, and the size of a row. */
 export async function checkLimits(task: Task, report: Report): Promise<void> {
   const token = await task.target.token();
   const headers = token === null ? {} : { authorization: `Bearer ${token}` };
@@ -30,11 +30,12 @@ export async function checkLimits(task: Task, report: Report): Promise<void> {
 
 /** Compares the results with what edgetcd assumes. */
 export function describeLimits({
+  connections,
   depth,
   subrequests,
   rowBytes,
 }: ProbedLimits['limits']): Parameters<Report['line']>[] {
-  const { depthMax, subrequestsMax, rowBytesMax } = platformLimits;
+  const { connectionsMax, depthMax, subrequestsMax, rowBytesMax } = platformLimits;
   const found = ({ allowed, refusal }: typeof depth, unit: string) =>
     refusal === null ? `${allowed} ${unit} or more` : `${allowed} ${unit}, then "${refusal}"`;
   const chain = `a chain of calls may have ${found(depth, 'levels')}`;
@@ -43,7 +44,11 @@ export function describeLimits({
     subrequests.refusal === null ||
     (subrequests.allowed >= subrequestsMax.free && isOutOfSubrequests(subrequests.refusal));
   const row = `a row of ${sizeText(rowBytesMax)}`;
+  const atOnce = `an object has had ${connections.allowed} calls open at once`;
   return [
+    connections.allowed > connectionsMax
+      ? ['ok', atOnce]
+      : ['note', `${atOnce}; edgetcd assumes no limit, so many replicas may lag`],
     depth.allowed >= depthMax
       ? ['ok', chain]
       : ['note', `${chain}; edgetcd assumes ${depthMax}, so replicas may lag`],

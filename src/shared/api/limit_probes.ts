@@ -4,13 +4,13 @@ export const LIMITS_QUERY = 'limits=true';
 /** The path of `inspect` by which an object runs a probe. No client reaches it. */
 export const PROBE_PATH = '/probe';
 
-export const PROBES = ['depth', 'subrequests', 'rowBytes'] as const;
+export const PROBES = ['connections', 'depth', 'subrequests', 'rowBytes'] as const;
 export type Probe = (typeof PROBES)[number];
 
 /** The query of {@link PROBE_PATH}, as JSON. */
 export interface ProbeRequest {
-  /** `echo` only responds. */
-  readonly probe: Probe | 'echo';
+  /** `echo` only responds. `hold` waits first, and responds with the time of its arrival. */
+  readonly probe: Probe | 'echo' | 'hold';
   /** The names of the probes' objects begin with this one. */
   readonly cluster: string;
   /** The level of this call, with the Worker as the first. */

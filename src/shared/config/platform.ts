@@ -4,6 +4,8 @@ export const platformLimits = {
   subrequestsMax: { free: 1_000, paid: 10_000 },
   /** The length of a chain of calls, with the Worker as the first. */
   depthMax: 16,
+  /** Open connections of an invocation. edgetcd assumes that calls to objects do not count. */
+  connectionsMax: 6,
   /** How long work may continue after the response. */
   waitUntilMs: 30_000,
   /** The lower of the two limits that the platform has documented. */

@@ -10,12 +10,15 @@ import { platformLimits } from '../../../shared/config/platform.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { jurisdictionOf } from '../clusters/cluster_variables.ts';
 import type { MemberBindings } from '../config/bindings.ts';
+import { Timers } from '../platform/timers.ts';
 
 /** Enough to tell a higher limit from the assumed one. */
 const DEPTH_TRIED = 2 * platformLimits.depthMax;
 /** Each call is billed, so the probe does not go on to the limit of the paid plan. */
 const CALLS_TRIED = platformLimits.subrequestsMax.free + 1;
 const CALLS_AT_ONCE = 50;
+/** Far longer than calls take to arrive that were sent together. */
+const HOLD_MS = 2_000;
 
 /** Tries one limit of the platform, in an object that is no member and keeps nothing. */
 export async function serveProbe(
@@ -28,13 +31,15 @@ export async function serveProbe(
   const objects = objectsIn(bindings.MEMBER, jurisdictionOf(bindings));
   // Two objects call each other in turn, as a replica and its parent do.
   const next = probeObject(request.cluster, 1 + (depth % 2));
-  const call = async (probe: ProbeRequest['probe']): Promise<ProbeResult> => {
+  const call = async <T = ProbeResult>(probe: ProbeRequest['probe']): Promise<T> => {
     const own = JSON.stringify({ ...request, probe, depth });
     return JSON.parse((await objects.getByName(next).inspect(PROBE_PATH, own)).body);
   };
   const echo = async () => ({ allowed: request.depth, refusal: null });
-  const probes: Record<ProbeRequest['probe'], () => Promise<ProbeResult>> = {
+  const probes: Record<ProbeRequest['probe'], () => Promise<ProbeResult | number>> = {
     echo,
+    hold,
+    connections: () => tryAtOnce(() => call<number>('hold')).catch(refusedAfter(0)),
     depth: () => (depth > DEPTH_TRIED ? echo() : call('depth').catch(refusedAfter(request.depth))),
     subrequests: () => tryCalls(() => call('echo')),
     rowBytes: () => tryRow(storage).catch(refusedAfter(0)),
@@ -45,6 +50,20 @@ export async function serveProbe(
 
 function refusedAfter(allowed: number): (error: unknown) => ProbeResult {
   return (error) => ({ allowed, refusal: messageOf(error) });
+}
+
+async function hold(): Promise<number> {
+  const arrivedMs = Date.now();
+  await new Timers(Date.now, { begin() {}, end() {} }).sleep(HOLD_MS);
+  return arrivedMs;
+}
+
+/** The platform would not refuse a call beyond its limit, but keep it until another has ended. */
+async function tryAtOnce(call: () => Promise<number>): Promise<ProbeResult> {
+  const length = 2 * platformLimits.connectionsMax;
+  const arrivalsMs = await Promise.all(Array.from({ length }, call));
+  const firstEndMs = Math.min(...arrivalsMs) + HOLD_MS;
+  return { allowed: arrivalsMs.filter((atMs) => atMs < firstEndMs).length, refusal: null };
 }
 
 async function tryCalls(call: () => Promise<unknown>): Promise<ProbeResult> {
