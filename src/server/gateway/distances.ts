@@ -115,7 +115,7 @@ class Samples {
     this.#latest.set(member, { timesMs, atMs: overlaps ? atMs : nowMs });
   }
 
-  /** The minimum of the recent latencies, because a start, a queue or an election only adds time. */
+  /** The minimum recent latency, because a start, a queue or an election only adds time. */
   correct(member: string, tableMs: number, callsMin: number, nowMs: number): number {
     const timesMs = this.#of(member, nowMs);
     if (timesMs.length < callsMin) return tableMs;
