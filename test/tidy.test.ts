@@ -599,7 +599,9 @@ it('npm scripts replace their shell, which would otherwise swallow signals', () 
 });
 
 describe('text', () => {
-  const text = files.filter((path) => !/\.(png|jpg|ico|woff2?|wasm)$/.test(path) && path !== self);
+  const text = files.filter(
+    (path) => !/\.(png|jpg|ico|woff2?|wasm|t?gz)$/.test(path) && path !== self,
+  );
 
   it('contains no unfinished work', () => {
     const marker = /\b(TODO|FIXME|XXX|HACK)\b/;
