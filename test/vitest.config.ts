@@ -1,57 +1,134 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, parseCLI, type TestSpecification } from 'vitest/node';
-import { ALL_CASES } from './support/cases.ts';
+import { NIGHTLY_FILES, NIGHTLY_TITLES } from './nightly.ts';
+import { ALL_CASES, QUICK } from './support/cases.ts';
 
 const root = new URL('..', import.meta.url).pathname;
-const setupFiles = ['test/support/property_seed.ts', 'test/support/restore_globals.ts'];
-export const shared = { root, testTimeout: 60_000, setupFiles };
+const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
+  allowUnknownOptions: true,
+});
 
 const IN_NODE =
   /^(src\/.*|test\/((integration|self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
-/** These files run the compiler or a build in another process, and check what is published. */
-const BUILDS = /^(src\/(client|testing)\/package|test\/(console_)?build)\.test\.ts$/;
-/** These files run whole clusters for hours of their clock, and take ten seconds each. */
-const LONG =
-  /\/(testing\/cluster|integration\/(deadlines|full_store|lease_checkpoints|move|named_clusters|replicas))\./;
+/** These files run whole test clusters, or the compiler or a build in another process. */
+const INTEGRATION =
+  /^(src\/(testing\/cluster|(client|testing)\/package)|test\/(integration\/.*|watch_places|(console_)?build))\.test\.ts$/;
 /** restore_globals.ts undoes spies, stubs and fake timers, but it cannot undo these. */
 const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
-/** These files mostly wait for real timers, during which other files can use the CPU. */
-const WAITS = /\/(proxy_server|grpc_proxy|admission|member_process|client_suite)\.test\.ts$/;
+/** These files take longest, or mostly wait, during which other files can use the CPU. */
+const FIRST =
+  /\/(proxy_server|grpc_proxy|admission|member_process|client_suite|tidy|doors|sim_\w+)\.test\.ts$/;
 
-const runsAll = ALL_CASES || parseCLI(['vitest', ...process.argv.slice(2)]).filter.length > 0;
-const files = ['src', 'test']
+const inNode = ['src', 'test']
   .flatMap((folder) =>
     readdirSync(root + folder, { recursive: true }).map((name) => `${folder}/${name}`),
   )
-  .filter((path) => IN_NODE.test(path) && (runsAll || !(BUILDS.test(path) || LONG.test(path))));
-const isolated = files.filter((path) => NEEDS_OWN_PROCESS.test(readFileSync(root + path, 'utf8')));
+  .filter((path) => IN_NODE.test(path));
+const setupFiles = ['test/support/property_seed.ts', 'test/support/restore_globals.ts'];
 
-/** Starts the files that wait before the others of their project. */
-class WaitingFirst extends BaseSequencer {
+/** Most files share their imports, which take longer to load than their tests take to run. */
+function nodeProjects(files: string[]): Project[] {
+  const isolated = files.filter((path) =>
+    NEEDS_OWN_PROCESS.test(readFileSync(root + path, 'utf8')),
+  );
+  // Some files mostly wait for leases and elections.
+  const test = { setupFiles, testTimeout: 60_000, maxWorkers: availableParallelism() + 1 };
+  return [
+    { test: { ...test, isolate: false, include: files, exclude: isolated } },
+    { test: { ...test, name: 'isolated', include: isolated } },
+  ];
+}
+
+/** The mutants are projects of their own, so that the seeds run the unchanged source. */
+async function simulatorProjects(): Promise<Project[]> {
+  const { mutantsPlugin } = await import('./mutants/load.ts');
+  const { NAMED_TESTS } = await import('./mutants/named_tests.ts');
+  // `.ci/run` gives these tests only the CPU that others leave.
+  const test = { setupFiles, testTimeout: 900_000, hookTimeout: 900_000, maxWorkers: 2 };
+  const named = {
+    name: 'named tests',
+    include: NAMED_TESTS.map(({ file }) => file),
+    setupFiles: [...setupFiles, 'test/mutants/must_fail.ts'],
+  };
+  return [
+    {
+      test: {
+        ...test,
+        name: 'seeds',
+        include: ['test/sim/sim.*.test.ts'],
+        env: { ALL_SEEDS: 'yes' },
+      },
+    },
+    { plugins: [mutantsPlugin], test: { ...test, name: 'mutants', include: filesIn('mutants') } },
+    { plugins: [mutantsPlugin], test: { ...test, ...named } },
+  ];
+}
+
+function filesIn(folder: string): string[] {
+  return [`test/${folder}/**/*.test.ts`];
+}
+
+/** Tests that start real processes. e2e/cluster.ts has ports for three workers. */
+function processes(include: string[], maxWorkers: number, testS: number, hookS: number): Project[] {
+  const globalSetup = 'test/support/node/build_program.ts';
+  const limits = { testTimeout: testS * 1_000, hookTimeout: hookS * 1_000 };
+  return [{ test: { include, maxWorkers, globalSetup, ...limits } }];
+}
+
+/** The suites, which `npm run test:SUITE` runs. docs/internals/development.md describes them. */
+const SUITES: Record<string, () => Project[] | Promise<Project[]>> = {
+  // `npm test -- FILE` also finds the files of the next suite.
+  unit: () =>
+    nodeProjects(inNode.filter((path) => ALL_CASES || filter.length || !INTEGRATION.test(path))),
+  integration: () => nodeProjects(inNode.filter((path) => INTEGRATION.test(path))),
+  sim: simulatorProjects,
+  workerd: async () => (await import('./workerd/projects.ts')).workerdProjects(),
+  // They mostly wait, so there may be more of them than cores.
+  e2e: () => processes([...filesIn('e2e'), 'test/doors/doors.test.ts'], 3, 120, 30),
+  'held-clock': () => processes(filesIn('held_clock'), 1, 80, 80),
+  upgrade: () => processes(filesIn('upgrade'), 1, 180, 60),
+  releases: () => processes(filesIn('releases'), 1, 240, 240),
+  console: () => processes(filesIn('console'), 2, 90, 90),
+  package: () => processes(filesIn('package'), 1, 360, 480),
+  manual: () => processes(filesIn('manual'), 1, 60, 120),
+};
+
+/** The projects of a suite have its name as a prefix, and no other suite runs beside them. */
+async function projectsOf(suite: string, groupOrder: number): Promise<Project[]> {
+  // Some suites take seconds to prepare, so a run loads only those that it names.
+  const named = [options.project ?? []].flat().map((name) => name.split(/[:*]/)[0]);
+  if (named.length > 0 && !named.includes(suite)) return [];
+  return ((await SUITES[suite]?.()) ?? []).map(({ test, ...project }) => ({
+    ...project,
+    extends: false,
+    test: {
+      ...test,
+      root,
+      name: test?.name === undefined ? suite : `${suite}:${test.name}`,
+      exclude: [...(test?.exclude ?? []), ...(QUICK ? NIGHTLY_FILES : [])],
+      sequence: { groupOrder },
+    },
+  }));
+}
+
+class LongestFirst extends BaseSequencer {
   override async sort(specifications: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ project, moduleId }: TestSpecification) =>
-      project.config.isolate ? 0 : WAITS.test(moduleId) ? 1 : 2;
+      (project.config.isolate ? 0 : 2) + (FIRST.test(moduleId) ? 0 : 1);
     return (await super.sort(specifications)).sort((a, b) => rank(a) - rank(b));
   }
 }
 
-/**
- * The quick tests that run in plain Node: unit, property and scenario tests, a few seeds of the
- * simulator, and the project's own rules. Most files share their imports, which take longer to load
- * than their tests take to run. The builds and the long files run with `ALL_CASES`, or when the
- * command names them.
- */
+const suites = await Promise.all(Object.keys(SUITES).map((suite, i) => projectsOf(suite, i + 1)));
+const nightlyTitles = NIGHTLY_TITLES.map(({ source }) => source).join('|');
+
 export default defineConfig({
   root,
   test: {
-    // Some files mostly wait for leases and elections.
-    maxWorkers: availableParallelism() + 1,
-    sequence: { sequencer: WaitingFirst },
-    projects: [
-      { test: { ...shared, name: 'shared', isolate: false, include: files, exclude: isolated } },
-      { test: { ...shared, name: 'isolated', include: isolated } },
-    ],
+    sequence: { sequencer: LongestFirst },
+    projects: suites.flat(),
+    ...(QUICK && { testNamePattern: `^(?!.*(${nightlyTitles}))` }),
   },
 });

@@ -22,40 +22,20 @@ const commands = {
   year: { typescript: 'test/year/main.ts' },
   hunt: { typescript: 'test/hunt.ts' },
   'test:system': { typescript: 'test/system/main.ts' },
-  test: { program: 'vitest/vitest.mjs', args: ['run', '--config', 'test/vitest.config.ts'] },
-  'test:sim': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/mutants/vitest.config.ts'],
-  },
-  'test:e2e': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/e2e/vitest.config.ts'],
-  },
+  'record-release': { typescript: 'test/releases/record.ts' },
+  test: suite('unit'),
+  'test:integration': suite('integration'),
+  'test:sim': suite('sim'),
+  // Members log an invalid configuration, which many tests use on purpose.
+  'test:workerd': suite('workerd', '--silent=passed-only'),
+  'test:e2e': suite('e2e'),
+  'test:held-clock': suite('held-clock'),
+  'test:upgrade': suite('upgrade'),
+  'test:releases': suite('releases'),
+  'test:console': suite('console'),
+  'test:package': suite('package'),
+  'test:manual': suite('manual'),
   'document:console': { typescript: 'test/console/pictures.ts' },
-  'test:console': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/console/vitest.config.ts'],
-  },
-  'test:held-clock': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/held_clock/vitest.config.ts'],
-  },
-  'test:manual': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/manual/vitest.config.ts'],
-  },
-  'test:package': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/package/vitest.config.ts'],
-  },
-  'test:upgrade': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/upgrade/vitest.config.ts'],
-  },
-  'test:workerd': {
-    program: 'vitest/vitest.mjs',
-    args: ['run', '--config', 'test/workerd/vitest.config.ts'],
-  },
   check: { program: '@biomejs/biome/bin/biome', args: ['ci', '--config-path=.ci', '.'] },
   types: { program: 'typescript/bin/tsc', args: ['-b', '.', 'src/console'] },
   format: {
@@ -63,6 +43,12 @@ const commands = {
     args: ['check', '--config-path=.ci', '--write', '.'],
   },
 };
+
+/** Runs the projects of one suite of test/vitest.config.ts. */
+function suite(name, ...flags) {
+  const args = ['run', '--config', 'test/vitest.config.ts', `--project=${name}*`, ...flags];
+  return { program: 'vitest/vitest.mjs', args };
+}
 
 /** Prints the reason in one line and exits. */
 function fail(message, code = 1) {

@@ -3,6 +3,7 @@ import { create } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WatchCreateRequestSchema, type WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
 import { freeFirstPort } from '../e2e/cluster.ts';
+import { QUICK } from '../support/cases.ts';
 import type { WatchTransport } from '../system/doors/door.ts';
 import { WATCH_TRANSPORTS } from '../system/doors/doors.ts';
 import { prefixRange } from '../system/keys.ts';
@@ -34,9 +35,12 @@ afterAll(async () => {
   await Promise.all(sites.map((site) => site.stop()));
 });
 
+/** A quick run tries each rule only in its first situation. */
 const rowsOf = (rules: typeof CALLER_RULES) =>
   Object.entries(rules).flatMap(([rule, cases]) =>
-    Object.entries(cases).map(([where, arrange]) => ({ name: `${rule}: ${where}`, arrange })),
+    Object.entries(cases)
+      .slice(0, QUICK ? 1 : undefined)
+      .map(([where, arrange]) => ({ name: `${rule}: ${where}`, arrange })),
   );
 
 for (const [rules, concurrent] of [

@@ -2,8 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isInstalled } from '../support/node/installed.ts';
 
-export const hasOpenssl = spawnSync('openssl', ['version']).error === undefined;
+export const hasOpenssl = isInstalled('openssl', 'version');
 
 /** The paths of a certificate and of its key. */
 export interface Issued {

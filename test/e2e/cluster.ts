@@ -4,13 +4,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { planPeerPorts, planPorts, portIsFree } from '../../src/node/supervisor/ports.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
-
-const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
+import { program } from '../support/node/program.ts';
 
 export interface LaunchOptions {
   readonly dataDir: string;
@@ -98,7 +96,7 @@ export class StartedCommand extends StartedProgram {
     env: Readonly<Record<string, string>> = {},
     command = 'start',
   ) {
-    super(process.execPath, [bootstrap, command, ...flags], env);
+    super(process.execPath, [program, command, ...flags], env);
   }
 }
 
@@ -214,7 +212,7 @@ export class Workshop {
 
 /**
  * The test workers run concurrently, and the port of a killed member is free for a moment, so each
- * worker has its own range. There are three workers (vitest.config.ts).
+ * worker has its own range. There are three workers (test/vitest.config.ts).
  */
 export const workerNumber = Number(process.env['VITEST_POOL_ID'] ?? 1) - 1;
 const portsOfWorker = 540;

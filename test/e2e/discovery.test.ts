@@ -2,11 +2,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
+import { program } from '../support/node/program.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';
 import { v2 } from './v2_client.ts';
-
-const program = new URL('../../src/node/bootstrap.mjs', import.meta.url).pathname;
 
 /** An unmodified etcd 3.4 with our discovery service. */
 describe.skipIf(withoutEtcd)(`real etcd members with our discovery service${skipNote}`, () => {

@@ -1,6 +1,7 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { must } from '../../src/shared/lib/assert.ts';
+import { isInstalled } from '../support/node/installed.ts';
 import { eventually } from './cluster.ts';
 
 /** The result of a run of etcdctl. */
@@ -11,8 +12,8 @@ export interface Ran {
 }
 
 /** Whether etcdctl is installed. Debian's package is etcd-client. */
-export const hasEtcdctl = spawnSync('etcdctl', ['version']).error === undefined;
-export const hasEtcd = spawnSync('etcd', ['--version']).error === undefined;
+export const hasEtcdctl = isInstalled('etcdctl', 'version');
+export const hasEtcd = isInstalled('etcd', '--version');
 
 /** Runs etcdctl with the v3 API against these endpoints (`host:port`). */
 export class Etcdctl {

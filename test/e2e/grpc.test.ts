@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,6 +11,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { Counter } from '../../src/shared/api/gen/counter_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { isInstalled } from '../support/node/installed.ts';
+import { program } from '../support/node/program.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
 import { Etcdctl, hasEtcd, hasEtcdctl } from './etcdctl.ts';
@@ -18,7 +20,6 @@ import { freePorts } from './real_etcd.ts';
 
 /** gRPC with independent clients and tools. */
 
-const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
 const workshop = new Workshop();
 const children = new Set<ChildProcess>();
 let cluster: RunningCluster;
@@ -54,7 +55,7 @@ async function end(child: ChildProcess): Promise<void> {
 async function startProxy(port: number): Promise<ChildProcess> {
   const endpoints = cluster.endpoints.join(',');
   const flags = ['--endpoints', endpoints, '--listen', `127.0.0.1:${port}`];
-  const child = start(process.execPath, [bootstrap, 'grpc-proxy', ...flags]);
+  const child = start(process.execPath, [program, 'grpc-proxy', ...flags]);
   await eventually('the bridge is up', 20_000, () => isUp(`http://127.0.0.1:${port}/health`));
   return child;
 }
@@ -310,14 +311,11 @@ async function outputOf(command: string, args: readonly string[]): Promise<strin
   return output;
 }
 
-const isThere = (command: string, ...args: string[]): boolean =>
-  spawnSync(command, args).status === 0;
-
 describe('the HTTP/2 server works with', () => {
   const python = '/usr/bin/python3';
   const script = fileURLToPath(new URL('clients/grpcio.py', import.meta.url));
 
-  it.skipIf(!isThere(python, '-c', 'import grpc'))(
+  it.skipIf(!isInstalled(python, '-c', 'import grpc'))(
     'grpcio (skipped without python3-grpcio)',
     async () => {
       const address = must(cluster.endpoints[0], 'an endpoint').replace('http://', '');
@@ -326,7 +324,7 @@ describe('the HTTP/2 server works with', () => {
     240_000,
   );
 
-  it.skipIf(!isThere('h2load', '--version')).each([
+  it.skipIf(!isInstalled('h2load', '--version')).each([
     ['default settings', []],
     ['small windows', ['-w', '10', '-W', '16']],
     ['no header tables', ['--header-table-size=0', '--encoder-header-table-size=0']],
@@ -371,7 +369,7 @@ describe.skipIf(!hasEtcd || !hasEtcdctl)('the tools of etcd', () => {
     const dataDir = join(place, 'again');
     const port = await freeFirstPort(1);
     const flags = ['--data-dir', dataDir, '--size', '1', '--port', String(port)];
-    const restore = start(process.execPath, [bootstrap, 'restore', '--snapshot', theirs, ...flags]);
+    const restore = start(process.execPath, [program, 'restore', '--snapshot', theirs, ...flags]);
     await once(restore, 'exit');
     expect(restore.exitCode).toBe(0);
     expect(existsSync(join(dataDir, 'cluster.json'))).toBe(true);

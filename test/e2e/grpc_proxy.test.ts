@@ -3,18 +3,17 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { request } from 'node:https';
-import { fileURLToPath } from 'node:url';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { program } from '../support/node/program.ts';
 import { Certificates, hasOpenssl } from './certificates.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
 import { Etcdctl, hasEtcdctl } from './etcdctl.ts';
 
 /** `npm run grpc-proxy` from its operator's perspective: certificates, pages, signals. */
 
-const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
 const workshop = new Workshop();
 const children: ChildProcess[] = [];
 let endpoint: string;
@@ -46,7 +45,7 @@ interface Proxy {
 async function startProxy(flags: readonly string[], endpoints = endpoint): Promise<Proxy> {
   const port = await freePort();
   const listen = ['--endpoints', endpoints, '--listen', `127.0.0.1:${port}`];
-  const child = spawn(process.execPath, [bootstrap, 'grpc-proxy', ...listen, ...flags]);
+  const child = spawn(process.execPath, [program, 'grpc-proxy', ...listen, ...flags]);
   children.push(child);
   let output = '';
   const collect = (chunk: Buffer): void => {
@@ -183,7 +182,7 @@ describe('the gRPC proxy', () => {
 
   it('rejects an invalid command line', async () => {
     const flags = ['--endpoints', 'ftp://nowhere'];
-    const { status, stderr } = spawnSync(process.execPath, [bootstrap, 'grpc-proxy', ...flags], {
+    const { status, stderr } = spawnSync(process.execPath, [program, 'grpc-proxy', ...flags], {
       encoding: 'utf8',
     });
     expect(status).toBe(2);

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
+import { program } from '../support/node/program.ts';
 import { Certificates, hasOpenssl } from './certificates.ts';
 import { put } from './client.ts';
 import { freeFirstPort, Workshop } from './cluster.ts';
@@ -35,7 +35,6 @@ const STOPPED = 4;
 /** More than the socket buffers hold of an unread response. */
 const LONG = { prefix: 'long/', keys: 12, valueBytes: 150_000 };
 
-const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
 const workshop = new Workshop();
 const urls = { member: '', named: '', proxy: '', tls: '' };
 let authority: Buffer | undefined;
@@ -65,7 +64,7 @@ async function startTls(): Promise<void> {
   const { cert, key } = certificates.issue('server');
   const port = await freePort();
   const flags = ['--cert-file', cert, '--key-file', key, '--listen', `127.0.0.1:${port}`];
-  const command = [bootstrap, 'grpc-proxy', '--endpoints', urls.member, ...flags];
+  const command = [program, 'grpc-proxy', '--endpoints', urls.member, ...flags];
   await workshop.program(process.execPath, command).waitFor(/gRPC at/, 20_000);
   authority = readFileSync(certificates.ca);
   urls.tls = `https://127.0.0.1:${port}`;

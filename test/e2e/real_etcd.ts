@@ -1,12 +1,14 @@
-import { existsSync } from 'node:fs';
 import { portIsFree } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { isInstalled } from '../support/node/installed.ts';
 import { eventually, type StartedProgram, type Workshop, workerNumber } from './cluster.ts';
 
 const PROGRAM = '/usr/bin/etcd';
 
 /** Why the tests with a real etcd are skipped; null if they run. */
-export const withoutEtcd: string | null = existsSync(PROGRAM) ? null : 'there is no etcd here';
+export const withoutEtcd: string | null = isInstalled(PROGRAM, '--version')
+  ? null
+  : 'there is no etcd here';
 
 /** The reason, for the title of a skipped test. */
 export const skipNote = withoutEtcd === null ? '' : ` (skipped: ${withoutEtcd})`;

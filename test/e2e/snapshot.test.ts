@@ -2,18 +2,16 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
+import { program } from '../support/node/program.ts';
 import { call, currentRevision, encode, get, hashAgreement, put } from './client.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
 import { freePorts, RealEtcd, skipNote, withoutEtcd } from './real_etcd.ts';
 
-const bootstrap = fileURLToPath(new URL('../../src/node/bootstrap.mjs', import.meta.url));
-
 /** Runs an npm command to its end. */
 async function run(...args: string[]): Promise<{ code: number | null; output: string }> {
-  const child = spawn(process.execPath, [bootstrap, ...args], {
+  const child = spawn(process.execPath, [program, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';
@@ -133,7 +131,7 @@ describe('a snapshot', () => {
     });
     writeFileSync(file, bytes);
     // Killed once a database exists. No member starts on it until the restore is repeated.
-    const killed = spawn(process.execPath, [bootstrap, ...restoring], { stdio: 'ignore' });
+    const killed = spawn(process.execPath, [program, ...restoring], { stdio: 'ignore' });
     const exited = once(killed, 'exit');
     await eventually('a database is begun', 30_000, () =>
       existsSync(join(restored, 'm1', 'edgetcd-EtcdMember')),

@@ -1,8 +1,9 @@
-import { execFile, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { isInstalled } from '../support/node/installed.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 
 /** Clients that were written for etcd, as packaged by Debian. */
@@ -18,10 +19,10 @@ beforeAll(async () => {
 afterAll(() => workshop.clear());
 
 const ENV = { ...process.env, ETCDCTL_API: '2' };
-const hasEtcdctl = spawnSync('etcdctl', ['--version'], { env: ENV }).status === 0;
+const hasEtcdctl = isInstalled('etcdctl', 'version');
 /** Debian's Python, even if another one comes first in the path. */
 const PYTHON = '/usr/bin/python3';
-const hasPythonEtcd = spawnSync(PYTHON, ['-c', 'import etcd']).status === 0;
+const hasPythonEtcd = isInstalled(PYTHON, '-c', 'import etcd');
 
 interface Outcome {
   readonly out: string;

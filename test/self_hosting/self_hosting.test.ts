@@ -6,6 +6,7 @@ import { readMemberCommandLine } from '../../src/cli/local/member_options.ts';
 import { readProxyOptions } from '../../src/cli/local/proxy_options.ts';
 import { memberConfig } from '../../src/server/member/config/member_config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { isInstalled } from '../support/node/installed.ts';
 import { readCompose } from './compose_file.ts';
 import { environmentOf, readEnvironment, readUnit, valuesOf } from './unit_file.ts';
 
@@ -146,7 +147,7 @@ describe('the systemd unit', () => {
     expect(example['ETCD_INITIAL_CLUSTER']?.split(',')).toContain(own(example));
   });
 
-  const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
+  const hasSystemd = isInstalled('systemd-analyze', '--version');
   if (!hasSystemd) console.log('there is no systemd here to verify its unit');
 
   test.skipIf(!hasSystemd)('passes systemd-analyze verify', () => {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Deploy } from '../../../src/cli/conditions/conditions.ts';
 import type { Issued } from '../../e2e/certificates.ts';
+import { builtProgram } from '../../support/node/program.ts';
 import { ends } from '../patience.ts';
 import type { Plan } from '../plan.ts';
 import { authority } from '../tls.ts';
@@ -151,7 +152,7 @@ export abstract class Shape {
   }
 }
 
-export const BOOTSTRAP = 'src/node/bootstrap.mjs';
+export const BOOTSTRAP = builtProgram ?? 'src/node/bootstrap.mjs';
 
 export function memberName(member: number): string {
   return `m${member + 1}`;
