@@ -1,0 +1,69 @@
+# Runs each step of .ci/run as a job of its own.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+    inputs:
+      flags:
+        description: The flags of .ci/run
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+env:
+  FLAGS: ${{ inputs.flags }}
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        shell: bash
+        run: |
+          steps=$(.ci/run ${FLAGS:+"$FLAGS"} --list | jq -Rnc '[inputs] - ["the workflows"]')
+          echo "steps=$steps" >>"$GITHUB_OUTPUT"
+
+  step:
+    name: ${{ matrix.step }}
+    needs: list
+    runs-on: ubuntu-latest
+    timeout-minutes: 70
+    # The tests compare with etcd 3.4.23, which is Debian 12's. `--init` reaps killed members.
+    container:
+      image: node:24-bookworm
+      options: --init
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade test builds the previous release from the history.
+          fetch-depth: 0
+      # The checkout belongs to another user than the container's.
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/run ${FLAGS:+"$FLAGS"} "^$STEP\$"
+        env:
+          STEP: ${{ matrix.step }}
+
+  # The container has no conda, from whose channel conda-forge actionlint comes. The runner has.
+  workflows:
+    name: the workflows
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: |
+          "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge actionlint
+          PATH="$PATH:$RUNNER_TEMP/tools/bin" .ci/run '^the workflows$'

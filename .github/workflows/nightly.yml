@@ -1,0 +1,16 @@
+# The same jobs with their long repetitions.
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    uses: ./.github/workflows/ci.yml
+    with:
+      flags: --nightly
