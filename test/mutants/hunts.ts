@@ -133,7 +133,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'uncommitted-entry-fed': { seed: 882, breaks: ['S2', 'S1', 'S3', 'assert'] },
   'gap-accepted': { seed: 880, breaks: ['S3', 'S5', 'S6', 'S1', 'S7', 'assert'] },
   'shown-before-durable': { seed: 880, breaks: ['F8'] },
-  'permissions-not-pushed': { seed: 1_024, breaks: ['V10'] },
+  'permissions-not-pushed': { seed: 1_176, breaks: ['V10'] },
   'subscription-in-memory': { seed: 940, breaks: ['V6', 'V10'] },
   'last-push-lost': { seed: 900, breaks: ['V6', 'V10'] },
   'proofs-never-stop': { seed: 880, breaks: ['P4'] },

@@ -142,7 +142,7 @@ export class Checkers implements Observer {
 
   sending(instance: Instance, messages: readonly Message[]): void {
     this.#durability.sending(instance, messages);
-    this.#rounds.sending(messages);
+    this.#rounds.sending(instance, messages);
     if (messages.some(({ type }) => type === 'propose'))
       this.#world.coverage.add('commandsForwarded');
   }
@@ -150,6 +150,7 @@ export class Checkers implements Observer {
   receiving(instance: Instance, messages: readonly Message[]): void {
     this.#contact.receiving(this.#view(instance), messages);
     this.#votes.receiving(instance, messages);
+    this.#rounds.receiving(instance, messages);
   }
 
   applied(instance: Instance, result: ApplyResult): void {

@@ -17,15 +17,30 @@ export class RoundChecker {
   readonly #configurations: ConfigurationChecker;
   /** By term and member, the time of the last message that the member sent in the term. */
   readonly #spokenUs = new Map<number, Map<MemberId, number>>();
+  /** By id: whether the instance was superseded when it first got the quorum read. */
+  readonly #askedLate = new WeakMap<Instance, Map<number, boolean>>();
 
   constructor(world: World, configurations: ConfigurationChecker) {
     this.#world = world;
     this.#configurations = configurations;
   }
 
-  sending(messages: readonly Message[]): void {
+  receiving(instance: Instance, messages: readonly Message[]): void {
+    for (const message of messages) {
+      if (message.type !== 'quorumRead') continue;
+      const asked = this.#askedLate.get(instance) ?? new Map<number, boolean>();
+      const isLate = instance.state === 'superseded' && !instance.unfenced;
+      if (!asked.has(message.id)) this.#askedLate.set(instance, asked.set(message.id, isLate));
+    }
+  }
+
+  sending(instance: Instance, messages: readonly Message[]): void {
     for (const message of messages) {
       const { type, from } = message;
+      if (type === 'quorumReadReply') {
+        const isLate = this.#askedLate.get(instance)?.get(message.id);
+        holds(!isLate, 'R10', () => `${instance.name} reports a log that may be outdated`);
+      }
       // A pre-vote names a term that no member may have reached.
       if (type === 'vote' && message.pre) continue;
       if (type === 'voteReply' && message.pre) continue;
