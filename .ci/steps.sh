@@ -110,6 +110,16 @@ for (const deadline = Date.now() + 30_000; ; ) {
   if (Date.now() > deadline) throw failure;
   await new Promise((resolve) => setTimeout(resolve, 200));
 }
+const { kvs } = await call('/v3/kv/range', { key: 'Y2k=' });
+if (kvs?.[0]?.value !== 'eWVz') throw new Error(`the get found ${JSON.stringify(kvs)}`);
+console.log(`a put and a get through ${url}`);
+END
+  [ "$status" -eq 0 ] || tail -n 20 "$log"
+  [ "$status" -ne 0 ] || [ $# -eq 0 ] || "$1" "http://127.0.0.1:$port" || status=$?
+  kill "$server"
+  wait "$server" || true
+  return "$status"
+}
 
 # Every isolate of an app that embeds the Worker parses all of it, so its growth must be a decision.
 build_deployment() {
