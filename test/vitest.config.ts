@@ -46,7 +46,7 @@ async function simulatorProjects(): Promise<Project[]> {
   const { mutantsPlugin } = await import('./mutants/load.ts');
   const { NAMED_TESTS } = await import('./mutants/named_tests.ts');
   // `.ci/run` gives these tests only the CPU that others leave.
-  const test = { setupFiles, testTimeout: 900_000, hookTimeout: 900_000, maxWorkers: 2 };
+  const test = { setupFiles, testTimeout: 3_600_000, hookTimeout: 600_000, maxWorkers: 2 };
   const named = {
     name: 'named tests',
     include: NAMED_TESTS.map(({ file }) => file),

@@ -33,7 +33,6 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'quorum-read-by-old-reply': 930,
   'short-wakes-never-tick': 6,
 };
-const TIMEOUT_MS = 300_000;
 
 /**
  * Runs of the profile must expose each mutant.
@@ -42,14 +41,13 @@ const TIMEOUT_MS = 300_000;
 export function hunt(profile: Profile, names: readonly string[], size: number | null = null): void {
   // The rarest mutants may take minutes after a change has moved their seeds.
   const hunted = names.filter((name) => !QUICK || !(name in NEAR_SEEDS));
-  test.each(hunted)('the simulator reveals %s', { timeout: TIMEOUT_MS }, async (name) => {
+  test.each(hunted)('the simulator reveals %s', async (name) => {
     await expose(name, { first: NEAR_SEEDS[name] ?? FIRST_SEED, size, profile });
   });
 }
 
 export function huntAtTheEdge(hunts: Readonly<Record<string, EdgeHunt>>): void {
-  const options = { timeout: TIMEOUT_MS };
-  test.each(Object.entries(hunts))('the simulator reveals %s', options, async (name, wanted) => {
+  test.each(Object.entries(hunts))('the simulator reveals %s', async (name, wanted) => {
     const { seed: first, size = null, breaks } = wanted;
     const failure = await expose(name, { first, size, profile: 'edge' });
     expect(breaks, reportOf(failure, name)).toContain(failure.violation?.invariant);

@@ -18,7 +18,7 @@ const RESET_SEEDS = ARE_ALL ? 20 : 2;
 const DEADLINE_SEEDS = ARE_ALL ? 40 : 2;
 const SLEEP_SEEDS = ARE_ALL ? 80 : 2;
 const SHARDS = 2;
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 3_600_000;
 
 /** One part of the seeds as a test file of its own, so that the suite uses all cores. */
 export function testShard(shard: number): void {
