@@ -17,9 +17,9 @@ const source = (path: string) => JSON.stringify(join(dirname(workerEntry), path)
 
 /** The Worker with a slice for each key, which takes as long as one of a large store. */
 const ENTRY = `
-import { limits } from ${source('config.ts')};
-import { EventReader } from ${source('state/mvcc/event.ts')};
-import { KvHasher } from ${source('state/mvcc/kv_hash.ts')};
+import { limits } from ${source('shared/config.ts')};
+import { EventReader } from ${source('server/state/mvcc/event.ts')};
+import { KvHasher } from ${source('server/state/mvcc/kv_hash.ts')};
 export { default, EtcdMember } from ${source('worker.ts')};
 Object.assign(limits, { watchReplayRevisionsMax: 1, hashSliceKeysMax: 1 });
 for (const [{ prototype }, name] of [[EventReader, 'versionsFrom'], [KvHasher, 'next']]) {
