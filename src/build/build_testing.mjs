@@ -84,7 +84,7 @@ const wholeApi = {
           .filter((name) => /^\w+\.ts$/.test(name))
           .map((name) => `./${folder}/${name}`),
       );
-      const names = [...files, 'cbor-x/index-no-eval'];
+      const names = [...files, 'cbor-x/decode', 'cbor-x/encode'];
       const contents = names.map((name, i) => `export * as m${i} from '${name}';`).join('\n');
       return { contents, resolveDir: root };
     });

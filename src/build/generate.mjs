@@ -6,6 +6,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { fromBinary } from '@bufbuild/protobuf';
+import { protoCamelCase } from '@bufbuild/protobuf/reflect';
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const protoDir = join(root, 'proto');
@@ -30,7 +33,7 @@ function generate(outDir) {
   }
   if (error) fail(error.message);
   if (status !== 0) fail(`protoc ended with status ${status}`);
-  for (const name of readdirSync(outDir)) if (name.endsWith('_pb.ts')) keepText(join(outDir, name));
+  for (const name of readdirSync(outDir)) if (name.endsWith('_pb.ts')) adapt(join(outDir, name));
   // It reads the generated files in the repository, which --check compares as well.
   const messages = join(root, 'src', 'build', 'generate_messages.mjs');
   const args = ['--import', 'tsx', messages, outDir];
@@ -38,13 +41,28 @@ function generate(outDir) {
   if (made.status !== 0) fail('messages.ts could not be generated');
 }
 
-/** Makes every message decode its strings unchanged: see text_encoding.ts. */
-function keepText(path) {
-  const source = readFileSync(path, 'utf8');
-  writeFileSync(
-    path,
-    source.replace(/^import /m, 'import "../protobuf/text_encoding.ts";\nimport '),
-  );
+/** Makes a generated file use text_encoding.ts and file_descriptor.ts, which give the reasons. */
+function adapt(path) {
+  const imports =
+    'import "../protobuf/text_encoding.ts";\n' +
+    'import { fileDesc } from "../protobuf/file_descriptor.ts";\n';
+  const source = readFileSync(path, 'utf8')
+    .replace(/^(import \{.*)fileDesc, /m, '$1')
+    .replace(/^import /m, `${imports}import `)
+    .replace(/fileDesc\("(.*?)"/, (_, base64) => `fileDesc('${descriptorJson(base64)}'`);
+  writeFileSync(path, source);
+}
+
+/** The library's registry never reads these lists, so the JSON omits empty ones. */
+const UNREAD = /^(reserved|extensionRange|\w+Dependency)/;
+
+function descriptorJson(base64) {
+  const file = fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64'));
+  return JSON.stringify(file, (name, value) => {
+    if (name === '$typeName' || (UNREAD.test(name) && value.length === 0)) return undefined;
+    if (value.$typeName !== 'google.protobuf.FieldDescriptorProto') return value;
+    return { jsonName: protoCamelCase(value.name), ...value };
+  });
 }
 
 function check() {

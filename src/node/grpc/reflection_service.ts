@@ -111,8 +111,9 @@ function fileNamed(path: string): DescFile | undefined {
 
 function descriptorOf(file: DescFile | undefined): Answer {
   if (file === undefined) return failure(Code.notFound, 'not found');
-  const fileDescriptorProto = withImports(file).map(({ proto }) =>
-    toBinary(FileDescriptorProtoSchema, proto),
+  // The parts of a descriptor are plain objects, which `create` turns into messages.
+  const fileDescriptorProto = withImports(file).map(({ proto: { $typeName: _, ...parts } }) =>
+    toBinary(FileDescriptorProtoSchema, create(FileDescriptorProtoSchema, parts)),
   );
   return { case: 'fileDescriptorResponse', value: { fileDescriptorProto } };
 }

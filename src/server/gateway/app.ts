@@ -1,4 +1,6 @@
-import { type Context, Hono } from 'hono';
+import type { Context } from 'hono';
+import { HonoBase } from 'hono/hono-base';
+import { TrieRouter } from 'hono/router/trie-router';
 import { ANONYMOUS, type MemberRpc } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
@@ -131,7 +133,9 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
 
   // Each kind of request has exactly one route, so Hono calls the handler directly without a
   // middleware chain. The API's own table determines which methods exist.
-  const app = new Hono<Bindings>({ getPath: requestPath });
+  // Hono's default router would compile its routes during the first request of an isolate.
+  const app = new HonoBase<Bindings>({ getPath: requestPath });
+  app.router = new TrieRouter();
   app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
   app.on(['POST', 'PUT'], '/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
   app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { EtcdError } from '../../shared/api/errors/error.ts';
+import { ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
@@ -65,7 +65,7 @@ export function refuseWhenCorrupt(alarms: Alarms): void {
 }
 
 /** The error of a command that NOSPACE has refused. Its proposer may make room and try again. */
-export const NO_SPACE = EtcdError.of('noSpace');
+export const NO_SPACE = EtcdError.constant(...ERRORS.noSpace);
 
 /** Rejects commands that need space. */
 export function refuseWhenFull(alarms: Alarms): void {

@@ -1,5 +1,5 @@
 import { decodeCommand, needsDeadlines } from '../../shared/api/command.ts';
-import { EtcdError } from '../../shared/api/errors/error.ts';
+import { ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
 import type { Command } from '../../shared/api/gen/command_pb.ts';
 import { isEncodedPut, LEVEL_MARK } from '../../shared/api/protobuf/command_codec.ts';
 import { withoutIncrements } from '../../shared/api/protobuf/without_increments.ts';
@@ -38,7 +38,7 @@ export function isStaleTerm(
   return isMembershipChange(command.request) !== confChange;
 }
 
-export const STALE_TERM: CommandResult = failure(EtcdError.of('notLeader'));
+export const STALE_TERM: CommandResult = failure(EtcdError.constant(...ERRORS.notLeader));
 
 /** Null when the bytes are no command. @param likelyMemberId the proposer of the command before */
 export function decodeEntry(

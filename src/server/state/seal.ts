@@ -22,7 +22,10 @@ export interface SealRecord {
 }
 
 /** The outcome of a command that must wait for the read leases. Its member proposes it again. */
-export const SEALED = new EtcdError(Code.unavailable, 'edgetcd: the write waits for read leases');
+export const SEALED = EtcdError.constant(
+  Code.unavailable,
+  'edgetcd: the write waits for read leases',
+);
 
 const KEY = utf8('seal');
 

@@ -1,4 +1,5 @@
-import { Decoder, Encoder } from 'cbor-x/index-no-eval';
+import { Decoder } from 'cbor-x/decode';
+import { Encoder } from 'cbor-x/encode';
 import { BinaryReader, BinaryWriter, isMostOfBuffer } from '../../shared/lib/binary.ts';
 import { ownBytes } from '../../shared/lib/bytes.ts';
 import { messageOf } from '../../shared/lib/error.ts';
@@ -9,9 +10,9 @@ import type { ConfState, Entry, EntryKind, Message, SnapshotMeta } from '../raft
  * the fields in the order below. New fields only go at the end, so that members of different
  * releases understand each other during a deployment.
  *
- * The no-eval build of cbor-x, because the default one compiles decoders with `new Function`, which
- * Workers forbid. Byte strings are untagged. Decoded ones are views of the request, and must be
- * copied where they are kept.
+ * cbor-x compiles code only for records, which members never send. Its no-eval build would throw an
+ * error while it loads (see `constantError`). Byte strings are untagged. Decoded ones are views of
+ * the request, and must be copied where they are kept.
  */
 const encoder = new Encoder({ useRecords: false, tagUint8Array: false, mapsAsObjects: true });
 const decoder = new Decoder({ useRecords: false, mapsAsObjects: true });

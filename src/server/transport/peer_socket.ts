@@ -6,9 +6,11 @@
  * each of them at once with an empty message of that number. The platform does not report what is
  * unsent, so only these responses tell a slow link from a dead one.
  */
+
 import { peerLinkLimits, timeoutsForWhole } from '../../shared/config/peer_link.ts';
 import { limits } from '../../shared/config.ts';
 import { concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
+import { constantError } from '../../shared/lib/error.ts';
 import type { LinkOptions } from './peer_link.ts';
 
 interface PendingRequest {
@@ -22,8 +24,8 @@ interface PendingRequest {
   heardBefore: number;
 }
 
-const LATE = new Error('the peer did not answer in time');
-export const LOST = new Error('the connection to the peer was lost');
+const LATE = constantError('the peer did not answer in time');
+export const LOST = constantError('the connection to the peer was lost');
 const ID_BYTES = 4;
 const PIECE = 0;
 

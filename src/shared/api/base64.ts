@@ -14,7 +14,6 @@ const INVALID = 0xff;
 const LONG_BYTES = 1_024;
 
 const VALUES = valuesOfCharacters();
-const PAIRS = pairsOfCharacters();
 
 /** Newer engines have native functions; the tables serve all others. */
 interface NativeBase64 {
@@ -176,13 +175,13 @@ export function encodeByTable(bytes: Uint8Array): string {
   let text = start === 0 ? '' : encodeLong(bytes.subarray(0, start));
   for (let i = start; i < wholeEnd; i += 3) {
     const group = (byteAt(bytes, i) << 16) | (byteAt(bytes, i + 1) << 8) | byteAt(bytes, i + 2);
-    text += (PAIRS[group >> 12] as string) + (PAIRS[group & 0xfff] as string);
+    text += pair(group >> 12) + pair(group & 0xfff);
   }
   if (length - wholeEnd === 1) {
-    text += `${PAIRS[byteAt(bytes, wholeEnd) << 4] as string}==`;
+    text += `${pair(byteAt(bytes, wholeEnd) << 4)}==`;
   } else if (length - wholeEnd === 2) {
     const group = (byteAt(bytes, wholeEnd) << 16) | (byteAt(bytes, wholeEnd + 1) << 8);
-    text += `${PAIRS[group >> 12] as string}${ALPHABET[(group >> 6) & 0x3f] as string}=`;
+    text += `${pair(group >> 12)}${ALPHABET[(group >> 6) & 0x3f] as string}=`;
   }
   return text;
 }
@@ -207,9 +206,7 @@ function valuesOfCharacters(): Uint8Array {
   return values;
 }
 
-/** Two characters for each value of twelve bits. */
-function pairsOfCharacters(): readonly string[] {
-  const pairs: string[] = [];
-  for (const high of ALPHABET) for (const low of ALPHABET) pairs.push(high + low);
-  return pairs;
+/** The two characters for twelve bits. */
+function pair(bits: number): string {
+  return ALPHABET.charAt(bits >> 6) + ALPHABET.charAt(bits & 0x3f);
 }

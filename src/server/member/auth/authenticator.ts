@@ -2,7 +2,7 @@ import { admitAs, sponsorName } from '../../../shared/api/auth/admission.ts';
 import { type Caller, NOBODY } from '../../../shared/api/auth/caller.ts';
 import { certifiedName, isCertificateToken } from '../../../shared/api/auth/certificate_token.ts';
 import type { Admission, CallContext, Credential } from '../../../shared/api/call.ts';
-import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { toHex } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
@@ -241,7 +241,10 @@ export class Authenticator {
   }
 }
 
-const INVALID: Credential = { kind: 'refused', error: EtcdError.of('invalidAuthToken') };
+const INVALID: Credential = {
+  kind: 'refused',
+  error: EtcdError.constant(...ERRORS.invalidAuthToken),
+};
 
 /** @param user of the cluster, as which the admitted client acts */
 function callerOf(

@@ -166,12 +166,12 @@ export class SnapshotStream {
   }
 }
 
-const REPLACED = new EtcdError(
+const REPLACED = EtcdError.constant(
   Code.unavailable,
   'etcdserver: the member was sent a snapshot itself meanwhile; ask again',
 );
 
-const STALLED = new EtcdError(
+const STALLED = EtcdError.constant(
   Code.unavailable,
   'etcdserver: the snapshot was not taken by its client for too long',
 );

@@ -7,7 +7,7 @@ import {
 } from '../../../shared/api/backup/restore_step.ts';
 import { SnapshotStream } from '../../../shared/api/backup/snapshot_stream.ts';
 import { limits } from '../../../shared/config.ts';
-import { messageOf } from '../../../shared/lib/error.ts';
+import { constantError, messageOf } from '../../../shared/lib/error.ts';
 import { writeInitialState } from '../../state/member_commands.ts';
 import { readMeta } from '../../state/meta.ts';
 import { installBackup, receiveBackup } from '../../state/restore.ts';
@@ -44,7 +44,7 @@ const DEADLINE_ROW = 'restoreUntil';
 const NEXT_INSTANCE_MS = 1_000;
 
 /** Rolls the transaction of a trial back. */
-const TRIED = new Error('the trial has succeeded');
+const TRIED = constantError('the trial has succeeded');
 
 interface Plan {
   readonly id: string;

@@ -20,7 +20,10 @@ import { watchService } from '../rpc/watch_service.ts';
 import { TaskSchedule } from './task_schedule.ts';
 
 /** The gateway sends the read to a member, and does not avoid the replica for it. */
-const MEMBER_ONLY = new EtcdError(Code.failedPrecondition, 'edgetcd: a key has to expire first');
+const MEMBER_ONLY = EtcdError.constant(
+  Code.failedPrecondition,
+  'edgetcd: a key has to expire first',
+);
 
 /** Starts a replica: the reads and watches of a member, on a node that follows a parent. */
 export class ReplicaServer extends StateReader implements ServingMember {

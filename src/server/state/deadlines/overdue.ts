@@ -20,7 +20,10 @@ import { timeOfId } from './deadline_page.ts';
  */
 
 /** The outcome of a command that meets an overdue key. Its proposer deletes the key first. */
-export const OVERDUE = new EtcdError(Code.unavailable, 'edgetcd: the write waits for an expiry');
+export const OVERDUE = EtcdError.constant(
+  Code.unavailable,
+  'edgetcd: the write waits for an expiry',
+);
 
 /** A command, or a read outside the log. */
 export type KeyRequest =

@@ -1,3 +1,4 @@
+import { constantError } from '../../lib/error.ts';
 import { LEASE_PROVIDED } from '../deadline.ts';
 import { CLIENT_ERRORS, CLOSED, Code } from './client_errors.ts';
 import { LIMIT_ERRORS } from './limit_errors.ts';
@@ -295,6 +296,12 @@ export class EtcdError extends Error {
   static of(name: ErrorName): EtcdError {
     const [code, message] = ERRORS[name];
     return new EtcdError(code, message);
+  }
+
+  /** For a constant of a module: see {@link constantError}. */
+  static constant(code: Code, message: string): EtcdError {
+    const error = constantError(message, EtcdError.prototype);
+    return Object.assign(error, { name: 'EtcdError', code }) as EtcdError;
   }
 
   /**

@@ -5,15 +5,16 @@
 // Users, roles and permissions.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file auth.proto.
  */
 export const file_auth: GenFile = /*@__PURE__*/
-  fileDesc("CgphdXRoLnByb3RvEgZhdXRocGIiJQoOVXNlckFkZE9wdGlvbnMSEwoLbm9fcGFzc3dvcmQYASABKAgiXgoEVXNlchIMCgRuYW1lGAEgASgMEhAKCHBhc3N3b3JkGAIgASgMEg0KBXJvbGVzGAMgAygJEicKB29wdGlvbnMYBCABKAsyFi5hdXRocGIuVXNlckFkZE9wdGlvbnMigwEKClBlcm1pc3Npb24SKQoIcGVybVR5cGUYASABKA4yFy5hdXRocGIuUGVybWlzc2lvbi5UeXBlEgsKA2tleRgCIAEoDBIRCglyYW5nZV9lbmQYAyABKAwiKgoEVHlwZRIICgRSRUFEEAASCQoFV1JJVEUQARINCglSRUFEV1JJVEUQAiI/CgRSb2xlEgwKBG5hbWUYASABKAwSKQoNa2V5UGVybWlzc2lvbhgCIAMoCzISLmF1dGhwYi5QZXJtaXNzaW9uYgZwcm90bzM");
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"noPassword","name":"no_password","number":1,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"UserAddOptions"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":12},{"jsonName":"password","name":"password","number":2,"label":1,"type":12},{"jsonName":"roles","name":"roles","number":3,"label":3,"type":9},{"jsonName":"options","name":"options","number":4,"label":1,"type":11,"typeName":".authpb.UserAddOptions"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"User"},{"field":[{"jsonName":"permType","name":"permType","number":1,"label":1,"type":14,"typeName":".authpb.Permission.Type"},{"jsonName":"key","name":"key","number":2,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":3,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"READ","number":0},{"name":"WRITE","number":1},{"name":"READWRITE","number":2}],"name":"Type"}],"oneofDecl":[],"name":"Permission"},{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":12},{"jsonName":"keyPermission","name":"keyPermission","number":2,"label":3,"type":11,"typeName":".authpb.Permission"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Role"}],"enumType":[],"service":[],"extension":[],"name":"auth.proto","package":"authpb","syntax":"proto3"}');
 
 /**
  * @generated from message authpb.UserAddOptions

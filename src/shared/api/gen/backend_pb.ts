@@ -5,15 +5,16 @@
 // The leases in etcd's backend. (Users and roles: auth.proto; keys: kv.proto.)
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import { messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file backend.proto.
  */
 export const file_backend: GenFile = /*@__PURE__*/
-  fileDesc("Cg1iYWNrZW5kLnByb3RvEgdsZWFzZXBiIjYKBUxlYXNlEgoKAklEGAEgASgDEgsKA1RUTBgCIAEoAxIUCgxSZW1haW5pbmdUVEwYAyABKANiBnByb3RvMw");
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":2,"label":1,"type":3},{"jsonName":"RemainingTTL","name":"RemainingTTL","number":3,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Lease"}],"enumType":[],"service":[],"extension":[],"name":"backend.proto","package":"leasepb","syntax":"proto3"}');
 
 /**
  * @generated from message leasepb.Lease

@@ -5,8 +5,9 @@
 // Counters, which etcd does not have. The messages are in rpc.proto, because transactions use them.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenFile, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { IncrementRequestSchema, IncrementResponseSchema } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 
@@ -14,7 +15,7 @@ import { file_rpc } from "./rpc_pb.ts";
  * Describes the file counter.proto.
  */
 export const file_counter: GenFile = /*@__PURE__*/
-  fileDesc("Cg1jb3VudGVyLnByb3RvEgdlZGdldGNkMlcKB0NvdW50ZXISTAoJSW5jcmVtZW50Eh4uZXRjZHNlcnZlcnBiLkluY3JlbWVudFJlcXVlc3QaHy5ldGNkc2VydmVycGIuSW5jcmVtZW50UmVzcG9uc2ViBnByb3RvMw", [file_rpc]);
+  fileDesc('{"dependency":[],"messageType":[],"enumType":[],"service":[{"method":[{"name":"Increment","inputType":".etcdserverpb.IncrementRequest","outputType":".etcdserverpb.IncrementResponse"}],"name":"Counter"}],"extension":[],"name":"counter.proto","package":"edgetcd","syntax":"proto3"}', [file_rpc]);
 
 /**
  * @generated from service edgetcd.Counter

@@ -5,15 +5,16 @@
 // gRPC's health checking protocol for load balancers and probes.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file health.proto.
  */
 export const file_health: GenFile = /*@__PURE__*/
-  fileDesc("CgxoZWFsdGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIiUKEkhlYWx0aENoZWNrUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJIqkBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkEKBnN0YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UuU2VydmluZ1N0YXR1cyJPCg1TZXJ2aW5nU3RhdHVzEgsKB1VOS05PV04QABILCgdTRVJWSU5HEAESDwoLTk9UX1NFUlZJTkcQAhITCg9TRVJWSUNFX1VOS05PV04QAzKuAQoGSGVhbHRoElAKBUNoZWNrEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZRJSCgVXYXRjaBIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UwAWIGcHJvdG8z");
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"service","name":"service","number":1,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HealthCheckRequest"},{"field":[{"jsonName":"status","name":"status","number":1,"label":1,"type":14,"typeName":".grpc.health.v1.HealthCheckResponse.ServingStatus"}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"UNKNOWN","number":0},{"name":"SERVING","number":1},{"name":"NOT_SERVING","number":2},{"name":"SERVICE_UNKNOWN","number":3}],"name":"ServingStatus"}],"oneofDecl":[],"name":"HealthCheckResponse"}],"enumType":[],"service":[{"method":[{"name":"Check","inputType":".grpc.health.v1.HealthCheckRequest","outputType":".grpc.health.v1.HealthCheckResponse"},{"name":"Watch","inputType":".grpc.health.v1.HealthCheckRequest","outputType":".grpc.health.v1.HealthCheckResponse","serverStreaming":true}],"name":"Health"}],"extension":[],"name":"health.proto","package":"grpc.health.v1","syntax":"proto3"}');
 
 /**
  * @generated from message grpc.health.v1.HealthCheckRequest

@@ -5,8 +5,9 @@
 // The changes of keys, newest first. etcd has no such service: it replays them by a watch.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Event_EventType, KeyValue } from "./kv_pb.ts";
 import { file_kv } from "./kv_pb.ts";
 import type { ResponseHeader } from "./rpc_pb.ts";
@@ -17,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file history.proto.
  */
 export const file_history: GenFile = /*@__PURE__*/
-  fileDesc("Cg1oaXN0b3J5LnByb3RvEgdlZGdldGNkIqcBCg5IaXN0b3J5UmVxdWVzdBILCgNrZXkYASABKAwSEQoJcmFuZ2VfZW5kGAIgASgMEhQKDG1pbl9yZXZpc2lvbhgDIAEoAxIUCgxtYXhfcmV2aXNpb24YBCABKAMSDQoFbGltaXQYBSABKAMSEQoJa2V5c19vbmx5GAYgASgIEhQKDHNlcmlhbGl6YWJsZRgHIAEoCBIRCglhZnRlcl9rZXkYCCABKAwiowEKD0hpc3RvcnlSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISIwoHY2hhbmdlcxgCIAMoCzISLmVkZ2V0Y2QuS2V5Q2hhbmdlEhUKDW5leHRfcmV2aXNpb24YAyABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgEIAEoAxIMCgRtb3JlGAUgASgIIpIBCglLZXlDaGFuZ2USJQoEdHlwZRgBIAEoDjIXLm12Y2NwYi5FdmVudC5FdmVudFR5cGUSHAoCa3YYAiABKAsyEC5tdmNjcGIuS2V5VmFsdWUSIQoHcHJldl9rdhgDIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRIPCgd0aW1lX21zGAQgASgDEgwKBHVzZXIYBSABKAkyRAoHSGlzdG9yeRI5CgRMaXN0EhcuZWRnZXRjZC5IaXN0b3J5UmVxdWVzdBoYLmVkZ2V0Y2QuSGlzdG9yeVJlc3BvbnNlYgZwcm90bzM", [file_kv, file_rpc]);
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"rangeEnd","name":"range_end","number":2,"label":1,"type":12},{"jsonName":"minRevision","name":"min_revision","number":3,"label":1,"type":3},{"jsonName":"maxRevision","name":"max_revision","number":4,"label":1,"type":3},{"jsonName":"limit","name":"limit","number":5,"label":1,"type":3},{"jsonName":"keysOnly","name":"keys_only","number":6,"label":1,"type":8},{"jsonName":"serializable","name":"serializable","number":7,"label":1,"type":8},{"jsonName":"afterKey","name":"after_key","number":8,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HistoryRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"changes","name":"changes","number":2,"label":3,"type":11,"typeName":".edgetcd.KeyChange"},{"jsonName":"nextRevision","name":"next_revision","number":3,"label":1,"type":3},{"jsonName":"compactRevision","name":"compact_revision","number":4,"label":1,"type":3},{"jsonName":"more","name":"more","number":5,"label":1,"type":8}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"HistoryResponse"},{"field":[{"jsonName":"type","name":"type","number":1,"label":1,"type":14,"typeName":".mvccpb.Event.EventType"},{"jsonName":"kv","name":"kv","number":2,"label":1,"type":11,"typeName":".mvccpb.KeyValue"},{"jsonName":"prevKv","name":"prev_kv","number":3,"label":1,"type":11,"typeName":".mvccpb.KeyValue"},{"jsonName":"timeMs","name":"time_ms","number":4,"label":1,"type":3},{"jsonName":"user","name":"user","number":5,"label":1,"type":9}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"KeyChange"}],"enumType":[],"service":[{"method":[{"name":"List","inputType":".edgetcd.HistoryRequest","outputType":".edgetcd.HistoryResponse"}],"name":"History"}],"extension":[],"name":"history.proto","package":"edgetcd","syntax":"proto3"}', [file_kv, file_rpc]);
 
 /**
  * @generated from message edgetcd.HistoryRequest

@@ -5,15 +5,16 @@
 // Keys, their versions and the events of their history.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file kv.proto.
  */
 export const file_kv: GenFile = /*@__PURE__*/
-  fileDesc("Cghrdi5wcm90bxIGbXZjY3BiIosBCghLZXlWYWx1ZRILCgNrZXkYASABKAwSFwoPY3JlYXRlX3JldmlzaW9uGAIgASgDEhQKDG1vZF9yZXZpc2lvbhgDIAEoAxIPCgd2ZXJzaW9uGAQgASgDEg0KBXZhbHVlGAUgASgMEg0KBWxlYXNlGAYgASgDEhQKC2RlYWRsaW5lX21zGOgHIAEoAyKRAQoFRXZlbnQSJQoEdHlwZRgBIAEoDjIXLm12Y2NwYi5FdmVudC5FdmVudFR5cGUSHAoCa3YYAiABKAsyEC5tdmNjcGIuS2V5VmFsdWUSIQoHcHJldl9rdhgDIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZSIgCglFdmVudFR5cGUSBwoDUFVUEAASCgoGREVMRVRFEAFiBnByb3RvMw");
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12},{"jsonName":"createRevision","name":"create_revision","number":2,"label":1,"type":3},{"jsonName":"modRevision","name":"mod_revision","number":3,"label":1,"type":3},{"jsonName":"version","name":"version","number":4,"label":1,"type":3},{"jsonName":"value","name":"value","number":5,"label":1,"type":12},{"jsonName":"lease","name":"lease","number":6,"label":1,"type":3},{"jsonName":"deadlineMs","name":"deadline_ms","number":1000,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"KeyValue"},{"field":[{"jsonName":"type","name":"type","number":1,"label":1,"type":14,"typeName":".mvccpb.Event.EventType"},{"jsonName":"kv","name":"kv","number":2,"label":1,"type":11,"typeName":".mvccpb.KeyValue"},{"jsonName":"prevKv","name":"prev_kv","number":3,"label":1,"type":11,"typeName":".mvccpb.KeyValue"}],"extension":[],"nestedType":[],"enumType":[{"value":[{"name":"PUT","number":0},{"name":"DELETE","number":1}],"name":"EventType"}],"oneofDecl":[],"name":"Event"}],"enumType":[],"service":[],"extension":[],"name":"kv.proto","package":"mvccpb","syntax":"proto3"}');
 
 /**
  * @generated from message mvccpb.KeyValue

@@ -5,8 +5,9 @@
 // Distributed locks, served by the cluster on top of keys and leases.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ResponseHeader } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -15,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file lock.proto.
  */
 export const file_lock: GenFile = /*@__PURE__*/
-  fileDesc("Cgpsb2NrLnByb3RvEgh2M2xvY2twYiIqCgtMb2NrUmVxdWVzdBIMCgRuYW1lGAEgASgMEg0KBWxlYXNlGAIgASgDIkkKDExvY2tSZXNwb25zZRIsCgZoZWFkZXIYASABKAsyHC5ldGNkc2VydmVycGIuUmVzcG9uc2VIZWFkZXISCwoDa2V5GAIgASgMIhwKDVVubG9ja1JlcXVlc3QSCwoDa2V5GAEgASgMIj4KDlVubG9ja1Jlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlcjJ6CgRMb2NrEjUKBExvY2sSFS52M2xvY2twYi5Mb2NrUmVxdWVzdBoWLnYzbG9ja3BiLkxvY2tSZXNwb25zZRI7CgZVbmxvY2sSFy52M2xvY2twYi5VbmxvY2tSZXF1ZXN0GhgudjNsb2NrcGIuVW5sb2NrUmVzcG9uc2ViBnByb3RvMw", [file_rpc]);
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"name","name":"name","number":1,"label":1,"type":12},{"jsonName":"lease","name":"lease","number":2,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LockRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"key","name":"key","number":2,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"LockResponse"},{"field":[{"jsonName":"key","name":"key","number":1,"label":1,"type":12}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"UnlockRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"UnlockResponse"}],"enumType":[],"service":[{"method":[{"name":"Lock","inputType":".v3lockpb.LockRequest","outputType":".v3lockpb.LockResponse"},{"name":"Unlock","inputType":".v3lockpb.UnlockRequest","outputType":".v3lockpb.UnlockResponse"}],"name":"Lock"}],"extension":[],"name":"lock.proto","package":"v3lockpb","syntax":"proto3"}', [file_rpc]);
 
 /**
  * @generated from message v3lockpb.LockRequest

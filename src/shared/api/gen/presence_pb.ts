@@ -5,8 +5,9 @@
 // Leases that live as long as their client's WebSocket. etcd has no such service.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenFile, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { LeaseGrantRequestSchema, LeaseGrantResponseSchema } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 
@@ -14,7 +15,7 @@ import { file_rpc } from "./rpc_pb.ts";
  * Describes the file presence.proto.
  */
 export const file_presence: GenFile = /*@__PURE__*/
-  fileDesc("Cg5wcmVzZW5jZS5wcm90bxIHZWRnZXRjZDJXCghQcmVzZW5jZRJLCgRIb2xkEh8uZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXF1ZXN0GiAuZXRjZHNlcnZlcnBiLkxlYXNlR3JhbnRSZXNwb25zZTABYgZwcm90bzM", [file_rpc]);
+  fileDesc('{"dependency":[],"messageType":[],"enumType":[],"service":[{"method":[{"name":"Hold","inputType":".etcdserverpb.LeaseGrantRequest","outputType":".etcdserverpb.LeaseGrantResponse","serverStreaming":true}],"name":"Presence"}],"extension":[],"name":"presence.proto","package":"edgetcd","syntax":"proto3"}', [file_rpc]);
 
 /**
  * @generated from service edgetcd.Presence

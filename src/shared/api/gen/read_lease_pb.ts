@@ -6,8 +6,9 @@
 // alone, and a write under these prefixes first waits until the leases have ended.
 
 import "../protobuf/text_encoding.ts";
+import { fileDesc } from "../protobuf/file_descriptor.ts";
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ResponseHeader } from "./rpc_pb.ts";
 import { file_rpc } from "./rpc_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -16,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file read_lease.proto.
  */
 export const file_read_lease: GenFile = /*@__PURE__*/
-  fileDesc("ChByZWFkX2xlYXNlLnByb3RvEgdlZGdldGNkIkkKEVJlYWRMZWFzZXNSZXF1ZXN0Eg8KB2RlY2xhcmUYASADKAwSDgoGcmVtb3ZlGAIgAygMEhMKC2R1cmF0aW9uX21zGAMgASgNIowBChJSZWFkTGVhc2VzUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEhAKCHByZWZpeGVzGAIgAygMEhMKC2R1cmF0aW9uX21zGAMgASgNEiEKBXBoYXNlGAQgASgOMhIuZWRnZXRjZC5TZWFsUGhhc2UqLgoJU2VhbFBoYXNlEggKBE9QRU4QABIKCgZTRUFMRUQQARILCgdDTE9TSU5HEAIyUgoKUmVhZExlYXNlcxJECglDb25maWd1cmUSGi5lZGdldGNkLlJlYWRMZWFzZXNSZXF1ZXN0GhsuZWRnZXRjZC5SZWFkTGVhc2VzUmVzcG9uc2ViBnByb3RvMw", [file_rpc]);
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"declare","name":"declare","number":1,"label":3,"type":12},{"jsonName":"remove","name":"remove","number":2,"label":3,"type":12},{"jsonName":"durationMs","name":"duration_ms","number":3,"label":1,"type":13}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"ReadLeasesRequest"},{"field":[{"jsonName":"header","name":"header","number":1,"label":1,"type":11,"typeName":".etcdserverpb.ResponseHeader"},{"jsonName":"prefixes","name":"prefixes","number":2,"label":3,"type":12},{"jsonName":"durationMs","name":"duration_ms","number":3,"label":1,"type":13},{"jsonName":"phase","name":"phase","number":4,"label":1,"type":14,"typeName":".edgetcd.SealPhase"}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"ReadLeasesResponse"}],"enumType":[{"value":[{"name":"OPEN","number":0},{"name":"SEALED","number":1},{"name":"CLOSING","number":2}],"name":"SealPhase"}],"service":[{"method":[{"name":"Configure","inputType":".edgetcd.ReadLeasesRequest","outputType":".edgetcd.ReadLeasesResponse"}],"name":"ReadLeases"}],"extension":[],"name":"read_lease.proto","package":"edgetcd","syntax":"proto3"}', [file_rpc]);
 
 /**
  * @generated from message edgetcd.ReadLeasesRequest
