@@ -8,6 +8,11 @@ export class EtcdMember extends Member {
     calls++;
     return super.call(...call);
   }
+
+  override batch(...batch: Parameters<Member['batch']>): ReturnType<Member['batch']> {
+    calls++;
+    return super.batch(...batch);
+  }
 }
 
 const gateway = createGateway();

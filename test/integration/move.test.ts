@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { addNewcomer, commands } from '../../src/cli/admin/move_command.ts';
 import type { Task } from '../../src/cli/task.ts';
 import { Etcd, EtcdError } from '../../src/client/index.ts';
-import { ANONYMOUS, BATCH_PATH, LATE_PATH } from '../../src/shared/api/call.ts';
+import { ANONYMOUS } from '../../src/shared/api/call.ts';
 import { Code } from '../../src/shared/api/errors/client_errors.ts';
 import { newcomerUrl } from '../../src/shared/api/placement/move_plan.ts';
 import { nameInUrl } from '../../src/shared/api/placement/peer_url.ts';
@@ -215,7 +215,7 @@ it('a majority that has moved also leads', async () => {
   const reply = await member.call('/v3/kv/range', '{"key":"AA=="}', ANONYMOUS);
   expect(reply).toMatchObject({ status: 200, servedMs: expect.any(Number) });
   const batch = Array(2).fill(['/v3/kv/range', '{"key":"AA=="}', ANONYMOUS]);
-  expect(await member.call(BATCH_PATH, '', { ...ANONYMOUS, batch })).toHaveProperty('servedMs');
+  expect(await member.batch(batch, false)).toHaveProperty('servedMs');
 });
 
 it('moves the lone member of a named cluster, which can still be changed and deleted', async () => {
@@ -363,10 +363,9 @@ it('looks up the result of a late write at a member that makes way', async () =>
   const cluster = await new Moving(THREE).started();
   await cluster.begin('oc');
   const { isolate } = cluster.site.openGateway();
-  const call = (path: string, body: string) => {
-    const reply = cluster.object('m1').stub(isolate).call(path, body, ANONYMOUS);
-    return cluster.site.clock.hurry(reply, 60_000);
-  };
-  while (!(await call('/v3/kv/range', '{"key":"AA=="}')).retry) await cluster.wait(100);
-  expect(await call(LATE_PATH, 'unknown')).toMatchObject({ retry: false, results: [null] });
+  const member = cluster.object('m1').stub(isolate);
+  const hurry = <T>(reply: Promise<T>) => cluster.site.clock.hurry(reply, 60_000);
+  const get = () => hurry(member.call('/v3/kv/range', '{"key":"AA=="}', ANONYMOUS));
+  while (!(await get()).retry) await cluster.wait(100);
+  expect(await hurry(member.late('unknown'))).toMatchObject({ retry: false, results: [null] });
 });

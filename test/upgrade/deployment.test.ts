@@ -75,6 +75,16 @@ describe.each<readonly [Release, Release]>([
     new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
   clientSuite('a session', openSession, undefined, version);
 
+  it('applies each of many concurrent writes once, which would share a batch', async () => {
+    const keys = Array.from({ length: 64 }, (_, i) => `together/${i}`);
+    await Promise.all(
+      keys.map((key) => call(url, '/v3/kv/put', { key_utf8: key, value_utf8: key })),
+    );
+    expect(await Promise.all(keys.map((key) => get(url, key)))).toEqual(keys);
+    const { kvs } = await call(url, '/v3/kv/range', { key_utf8: 'together/', prefix: true });
+    expect(kvs).toMatchObject(keys.map(() => ({ version: '1' })));
+  });
+
   it('stores a key and a value that are given as text', async () => {
     await call(url, '/v3/kv/put', { key_utf8: 'text', value_utf8: 'blue' });
     expect(await get(url, 'text')).toBe('blue');

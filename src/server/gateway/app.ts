@@ -217,12 +217,12 @@ async function method(
     const body = typeof given === 'string' ? knownBody(site.cluster, called, given) : given;
     return openStream(request, site, { delivery: 'stream', path, body, context });
   }
-  const readBody = async () => knownBody(site.cluster, called, await readText(request, bounds));
   if (waits(path)) {
-    return respondWhenDone(request, site, { path, body: await readBody(), context });
+    const body = knownBody(site.cluster, called, await readText(request, bounds));
+    return respondWhenDone(request, site, { path, body, context });
   }
   const reply = await largeBodies.run(request, async () => {
-    const body = await readBody();
+    const body = await readText(request, bounds);
     return serveCall(request, site, { path, body, context: { ...context, pieces: 'json' } });
   });
   if (reply.retry) return notExecutedResponse(reply);

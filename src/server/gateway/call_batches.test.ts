@@ -1,10 +1,8 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   ANONYMOUS,
-  BATCH_PATH,
-  type CallContext,
+  type BatchedCall,
   type CallReply,
-  LATE_PATH,
   type MemberRpc,
 } from '../../shared/api/call.ts';
 import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
@@ -17,26 +15,29 @@ import type { GatewayEnv } from './gateway_config.ts';
 import { SubrequestsSpent } from './subrequests.ts';
 
 const ok = (body: string): CallReply => ({ status: 200, body, leader: 'm1', retry: false });
-const echo = ({ batch = [] }: CallContext) => ({
+const echo = async (batch: readonly BatchedCall[]) => ({
   ...ok(''),
   results: batch.map(([, body, { token }]) => ok(`${body}${token ?? ''}`)),
 });
 
-type Call = MemberRpc['call'];
-
-function deployment(
-  call: Call = async (_, body, context) => (context.batch ? echo(context) : ok(body)),
-) {
+/** @returns in `paths` the path of each call, or else the name of the member's method */
+function deployment(methods: Partial<MemberRpc> = {}) {
   const paths: string[] = [];
-  const seen: Call = (...args) => {
-    paths.push(args[0]);
-    return call(...args);
+  const { call = async (_: string, body: string) => ok(body), batch = echo, late } = methods;
+  const seen = <T>(path: string, reply: () => T): T => {
+    paths.push(path);
+    return reply();
   };
+  const member = {
+    call: (...args) => seen(args[0], () => call(...args)),
+    batch: (...args) => seen('batch', () => batch(...args)),
+    late: (ticket) => seen('late', () => late?.(ticket)),
+  } as MemberRpc;
   const env: GatewayEnv = {
     ALLOW_NONE_AUTHENTICATION: 'yes',
     EDGETCD_ACCESS_LOG: 'off',
     ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-    MEMBER: { getByName: () => ({ call: seen }) as MemberRpc },
+    MEMBER: { getByName: () => member },
   };
   const binding = createGateway().binding(env);
   const post = (path: string, body: string, headers = {}) =>
@@ -55,9 +56,9 @@ afterEach(() => vi.useRealTimers());
 describe('concurrent calls of one request', () => {
   it.each([
     ['range', numbers(1), ['/v3/kv/range']],
-    ['range', numbers(10), [BATCH_PATH]],
-    ['put', numbers(batchLimits.callsMax + 2), [BATCH_PATH, BATCH_PATH]],
-    ['put', ['"prev_kv"', '"\\u0070revKv"'], ['/v3/kv/put', '/v3/kv/put']],
+    ['range', numbers(10), ['batch']],
+    ['put', numbers(batchLimits.callsMax + 2), ['batch', 'batch']],
+    ['put', ['{"prev_kv":true}', '{"\\u0070revKv":true}'], ['/v3/kv/put', '/v3/kv/put']],
     ['txn', numbers(2), ['/v3/kv/txn', '/v3/kv/txn']],
   ])('of the method %s get their own responses (%#)', async (path, bodies, expected) => {
     const { paths, all } = deployment();
@@ -79,20 +80,19 @@ describe('concurrent calls of one request', () => {
   });
 
   it('go alone to a member of an earlier release', async () => {
-    const { paths, all } = deployment(async (path, body) =>
-      path === BATCH_PATH ? { ...ok('not served'), status: 501 } : ok(body),
-    );
+    const { paths, all } = deployment({
+      batch: () => Promise.reject(new TypeError('The RPC receiver does not implement "batch".')),
+    });
     expect([await all('put', ['a', 'b']), await all('put', ['c', 'd'])].join()).toBe('a,b,c,d');
-    expect(paths).toEqual([BATCH_PATH, ...Array(4).fill('/v3/kv/put')]);
+    expect(paths).toEqual(['batch', ...Array(4).fill('/v3/kv/put')]);
   });
 
   it.each([
     ['range', 200, 2],
     ['put', 503, 1],
   ])('of the method %s get %i after a lost batch', async (path, status, calls) => {
-    const { paths, post } = deployment(async (_path, _body, context) => {
-      if (paths.length === 1) throw new Error('lost');
-      return echo(context);
+    const { paths, post } = deployment({
+      batch: (calls) => (paths.length === 1 ? Promise.reject(new Error('lost')) : echo(calls)),
     });
     for (const response of await Promise.all([post(path, 'a'), post(path, 'b')])) {
       expect([response.status, response.headers.get(NOTHING_DONE[0])]).toEqual([status, null]);
@@ -106,18 +106,22 @@ describe('concurrent calls of one request', () => {
     ['no service', { ...ok(''), status: 503, retry: true }, 503],
   ])('never call a late write undone, if its member has %s', async (_, late, status) => {
     const results = [ok('a'), { member: 'm2', ticket: 't' }];
-    const { paths, post } = deployment(async (path) =>
-      path === LATE_PATH ? late : { ...ok(''), results },
-    );
+    const { paths, post } = deployment({
+      batch: async () => ({ ...ok(''), results }),
+      late: async () => late,
+    });
     const [, response] = await Promise.all([post('put', 'a'), post('put', 'b')]);
     expect([response.status, response.headers.get(NOTHING_DONE[0])]).toEqual([status, null]);
-    expect(paths).toEqual([BATCH_PATH, LATE_PATH]);
+    expect(paths).toEqual(['batch', 'late']);
   });
 });
 
 describe('a call in the batch of another request', () => {
   const call = (body: string) => ['/v3/kv/range', body, ANONYMOUS] as const;
-  const send: Send = async (_path, _body, context) => echo(context);
+  const member = { batch: vi.fn(echo), call: vi.fn(async () => ok('alone')) };
+  const send: Send = (ask) => ask(member as unknown as MemberRpc);
+  const sentBatches = () => member.batch.mock.calls.map(([batch]) => batch);
+  beforeEach(() => void vi.clearAllMocks());
 
   it('sends the batch itself if the platform has ended that request', async () => {
     vi.useFakeTimers();
@@ -132,25 +136,23 @@ describe('a call in the batch of another request', () => {
   it('does not send a call of a request that ended long ago', async () => {
     vi.useFakeTimers();
     const batches = new CallBatches();
-    const sent = vi.fn(send);
-    void batches.call('', true, call('a'), sent);
+    void batches.call('', true, call('a'), send);
     vi.clearAllTimers();
     await vi.advanceTimersByTimeAsync(3_600_000);
-    const later = Promise.all(['b', 'c'].map((body) => batches.call('', true, call(body), sent)));
+    const later = Promise.all(['b', 'c'].map((body) => batches.call('', true, call(body), send)));
     await vi.advanceTimersByTimeAsync(batchLimits.checkMs);
     await later;
-    expect(sent.mock.calls.map(([, , { batch }]) => batch)).toEqual([[call('b'), call('c')]]);
+    expect(sentBatches()).toEqual([[call('b'), call('c')]]);
   });
 
   it('waits for more calls only under load, and not beyond their usual number', async () => {
     vi.useFakeTimers();
     const batches = new CallBatches();
-    const sent = vi.fn(send);
     const sentAfter = async (calls: number, ms: number) => {
-      sent.mockClear();
-      for (const body of numbers(calls)) void batches.call('', true, call(body), sent);
+      vi.clearAllMocks();
+      for (const body of numbers(calls)) void batches.call('', true, call(body), send);
       await vi.advanceTimersByTimeAsync(ms);
-      return sent.mock.calls.map(([, , { batch }]) => batch?.length);
+      return [...member.call.mock.calls.map(() => 1), ...sentBatches().map(({ length }) => length)];
     };
     expect(await sentAfter(10, 0)).toEqual([10]);
     expect(await sentAfter(9, batchLimits.gatherMs - 1)).toEqual([]);
@@ -160,7 +162,7 @@ describe('a call in the batch of another request', () => {
     expect(await sentAfter(2, 0)).toEqual([2]);
     // After a lone call the next one goes at once, and those that overlap it form a batch again.
     await sentAfter(1, 0);
-    expect(await sentAfter(4, 0)).toEqual([undefined, 3]);
+    expect(await sentAfter(4, 0)).toEqual([1, 3]);
   });
 
   /** Joins a batch whose sender is ended. @returns the result and when it came */
@@ -209,38 +211,40 @@ describe('a call in the batch of another request', () => {
 
   it('does not exist if the deployment has turned sharing off', async () => {
     const batches = new CallBatches(false);
-    const sent = vi.fn(send);
     await Promise.all([
-      batches.call('', true, call('a'), sent),
-      pause(0).then(() => batches.call('', true, call('b'), sent)),
-      batches.call('', true, call('c'), sent),
+      batches.call('', true, call('a'), send),
+      pause(0).then(() => batches.call('', true, call('b'), send)),
+      batches.call('', true, call('c'), send),
     ]);
-    expect(sent.mock.calls.map(([, , { batch }]) => batch)).toEqual([[call('a'), call('c')]]);
+    expect(sentBatches()).toEqual([[call('a'), call('c')]]);
   });
 });
 
 describe('a call alone', () => {
   it('ends at its deadline if its member is silent', async () => {
     vi.useFakeTimers();
-    const { post } = deployment(() => new Promise(() => {}));
+    const { post } = deployment({ call: () => new Promise(() => {}) });
     const response = post('txn', '', { 'grpc-timeout': '2S' });
     await vi.advanceTimersByTimeAsync(2_000 + limits.deadlineGraceMs);
     expect((await response).status).toBe(504);
   });
 
   it('names the limit on subrequests, and blames no member for it', async () => {
-    const { paths, post } = deployment(() => Promise.reject(new Error('Too many subrequests.')));
+    const { paths, post } = deployment({
+      call: () => Promise.reject(new Error('Too many subrequests.')),
+    });
     const response = await post('range', '');
     expect([response.status, paths.length]).toEqual([429, 1]);
     expect(await response.text()).toContain('limit on subrequests');
   });
 
   it('is repeated with a revision from before it, if the cluster has dropped keys', async () => {
-    const { post } = deployment(async (path, _, { idempotency }) => {
+    const call: MemberRpc['call'] = async (path, _, { idempotency }) => {
       if (path.endsWith('/status')) return ok('{"earlier_revision":"7"}');
       if (!idempotency?.since) throw new Error('lost');
       return idempotency.since === 7 ? ok('done') : { ...ok('{"code":2}'), status: 500 };
-    });
+    };
+    const { post } = deployment({ call });
     expect(await (await post('put', '', { 'idempotency-key': 'k' })).text()).toBe('done');
   });
 });

@@ -1,18 +1,13 @@
-import {
-  ANONYMOUS,
-  BATCH_PATH,
-  type BatchedCall,
-  type BatchResult,
-  type CallReply,
-} from '../../shared/api/call.ts';
+import type { BatchedCall, BatchResult, CallReply, MemberRpc } from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
+import { isUnknownMethod } from '../../shared/api/errors/outcome.ts';
 import { isRead } from '../../shared/api/read_methods.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { SubrequestsSpent } from './subrequests.ts';
 
-/** Sends one call to a member. @throws EtcdError if there is no reply */
-export type Send = (...call: BatchedCall) => Promise<CallReply>;
+/** Chooses a member, and asks it. @throws EtcdError if there is no reply */
+export type Send = (ask: (member: MemberRpc) => Promise<CallReply>) => Promise<CallReply>;
 
 /** Sends a write again under its idempotency key. Null: the reply proves nothing. */
 export type Repeat = () => Promise<CallReply | null>;
@@ -49,8 +44,9 @@ const WRITES: ReadonlySet<string> = new Set([
   '/v3/kv/deleterange',
   '/v3/kv/increment',
 ]);
-/** The gateway does not parse a body, whose names may have escapes. */
-const MAY_ASK_FOR_VALUES = /prev|\\/i;
+
+/** Stands for the reply of a member of an earlier release, which has served none of the calls. */
+const UNSUPPORTED: CallReply = { status: 501, body: '', leader: null, retry: false };
 
 /** Calls that a request begins together reach this point within so many microtasks. */
 const MICROTASKS = 8;
@@ -59,9 +55,9 @@ const MICROTASKS = 8;
 const ROUTES_MAX = 32;
 
 /** Whether the call may share a batch. */
-export function isBatched(path: string, body: string): boolean {
+export function isBatched([path, body]: BatchedCall, asksForValues = false): boolean {
   if (body.length > batchLimits.bodyCharsMax) return false;
-  return path === '/v3/kv/range' || (WRITES.has(path) && !MAY_ASK_FOR_VALUES.test(body));
+  return path === '/v3/kv/range' || (WRITES.has(path) && !asksForValues);
 }
 
 /**
@@ -104,7 +100,10 @@ export class CallBatches {
     const load = isShared ? this.#loadOf(key, nowMs) : null;
     const expected = load?.expected ?? 0;
     // Calls that come one after another would only wait for the timer.
-    if (load?.open === 0 && expected === 1 && !known) return counted(load, 1, send(...call));
+    if (load?.open === 0 && expected === 1 && !known) {
+      const sent = send((member) => member.call(...call));
+      return counted(load, 1, sent);
+    }
     const batch = known ?? { waiting: [], isShared, expected, openedMs: nowMs, isSent: false };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
@@ -159,7 +158,14 @@ export class CallBatches {
   async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
     if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
     const batch = waiting.map(({ call }) => call);
-    const reply = await send(BATCH_PATH, '', { ...ANONYMOUS, batch, isShared });
+    const reply = await send(async (member) => {
+      try {
+        return await member.batch(batch, isShared);
+      } catch (error) {
+        if (isUnknownMethod(error)) return UNSUPPORTED;
+        throw error;
+      }
+    });
     if (reply.retry) return batch.map(() => reply);
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
     return reply.results ?? [];

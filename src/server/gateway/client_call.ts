@@ -1,10 +1,14 @@
 import type { CallContext, CallReply } from '../../shared/api/call.ts';
 import { takesFreshness } from '../../shared/api/freshness.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { traitsOf } from './body_traits.ts';
 import type { Deployment } from './deployment.ts';
 import { linearizableBody, withProvenance } from './earlier_reads.ts';
 import { invocationOf, workerContext } from './invocation.ts';
 import { callDestination } from './member_call.ts';
 import { callMethod } from './method_call.ts';
+import { knownBody } from './text_fields.ts';
 
 /**
  * Serves a client's unary call that does not wait for events, whichever door it came through. The
@@ -14,16 +18,19 @@ import { callMethod } from './method_call.ts';
 export function serveCall(
   request: Request,
   { cluster, cache }: Deployment,
-  { path, body, context }: { path: string; body: string; context: CallContext },
+  { path, body: given, context }: { path: string; body: string; context: CallContext },
 ): Promise<CallReply> {
+  const traits = traitsOf(given);
+  const body = knownBody(cluster, must(methodOf(path), 'a method has this path'), given, traits);
   const { freshness } = context;
   if (freshness === undefined || !takesFreshness(path)) {
-    return callMethod(cluster, callDestination(request, path, body), path, body, context);
+    return callMethod(cluster, callDestination(request, path, traits), path, body, context);
   }
   const send = async (own: CallContext) => {
     // Most of these reads need no read index, so the nearest member is the fastest.
-    const destination = { ...callDestination(request, path, body), confirms: false };
-    const reply = await callMethod(cluster, destination, path, linearizableBody(path, body), own);
+    const destination = { ...callDestination(request, path, traits), confirms: false };
+    const sent = traits.isSerializable ? linearizableBody(path, body) : body;
+    const reply = await callMethod(cluster, destination, path, sent, own);
     return withProvenance(path, own, reply);
   };
   if (request.headers.has('x-etcd-endpoint')) return send(context);

@@ -12,12 +12,8 @@ import { must } from '../../shared/lib/assert.ts';
  * makes the read linearizable, checks the floor, and states the provenance.
  */
 
-/** JSON may spell the name of a field with escapes. */
-const MAY_BE_SERIALIZABLE = /serializable|\\u/;
-
-/** The body of a read with a freshness, as any member may get it. @throws EtcdError */
+/** The body of a serializable read with a freshness, as any member may get it. @throws EtcdError */
 export function linearizableBody(path: string, body: string): string {
-  if (!MAY_BE_SERIALIZABLE.test(body)) return body;
   const { input } = must(methodOf(path), 'the path is that of a method');
   const request = decodeJson(input, body);
   return clearSerializable(request) ? encodeJson(input, request) : body;

@@ -10,6 +10,7 @@ import { isRead } from '../../shared/api/read_methods.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { pause } from '../../shared/lib/timers.ts';
+import type { BodyTraits } from './body_traits.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
 import { releaseOf } from './http/large_bodies.ts';
 import { invocationOf, originOf, workerContext } from './invocation.ts';
@@ -43,6 +44,8 @@ export interface RoutingHints {
   readonly shared: boolean;
   /** The call may share a batch with those of other requests: see call_batches.ts. */
   readonly isKeptAlive?: boolean;
+  /** Of a client's unary call. */
+  readonly traits?: BodyTraits | undefined;
   /** For a large body: the gateway calls it when the write waits for read leases at a member. */
   readonly release?: (() => void) | undefined;
 }
@@ -56,9 +59,6 @@ export const ANYWHERE: RoutingHints = {
   shared: false,
 };
 
-/** The gateway does not parse a body. A wrong guess only costs time. */
-const SERIALIZABLE = /"serializable"\s*:\s*true/;
-
 /**
  * Whether a request continues as itself after another one has resolved its promise. The platform's
  * plugin for Vitest turns that off.
@@ -68,13 +68,13 @@ const RESUMES_IN_OWN_REQUEST =
   Cloudflare.compatibilityFlags['handle_cross_request_promise_resolution'] === true;
 
 /** Where a unary call of the v3 API should go. */
-export function callDestination(request: Request, path: string, body: string): RoutingHints {
+export function callDestination(request: Request, path: string, traits?: BodyTraits): RoutingHints {
   const read = isRead(path);
-  const confirms = read && !SERIALIZABLE.test(body);
+  const confirms = read && !traits?.isSerializable;
   const isKeptAlive = RESUMES_IN_OWN_REQUEST && workerContext(invocationOf(request)) !== undefined;
   const avoidLeader = isCpuHeavy(path);
   const own = { avoidLeader, shared: read, confirms, isKeptAlive, release: releaseOf(request) };
-  return { ...destinationOf(request, read), ...own };
+  return { ...destinationOf(request, read), ...own, traits };
 }
 
 /** Reads the destination from a request. */

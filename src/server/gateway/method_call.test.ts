@@ -5,7 +5,7 @@ import {
   platformError,
   REFUSED,
 } from '../../../test/support/gateway/fake_members.ts';
-import { ANONYMOUS, BATCH_PATH, type CallReply, type MemberRpc } from '../../shared/api/call.ts';
+import { ANONYMOUS, type CallReply, type MemberRpc } from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { encodeError } from '../../shared/api/errors/error_body.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
@@ -101,10 +101,12 @@ describe('a write in a slow batch, which a member refuses while its repeat is on
   ])('%s', async (_, first, repeat, expected) => {
     vi.useFakeTimers();
     const batch = first instanceof Error ? first : { ...OK, results: [first, first] };
-    const call: MemberRpc['call'] = (path) =>
-      path === BATCH_PATH ? late(batchLimits.checkMs + 100, batch) : late(500, repeat);
+    const member: Partial<MemberRpc> = {
+      batch: () => late(batchLimits.checkMs + 100, batch),
+      call: () => late(500, repeat),
+    };
     const settings = settingsOf({ ETCD_INITIAL_CLUSTER: 'm1=do://m1' });
-    const cluster = new Cluster({ getByName: () => ({ call }) as MemberRpc }, settings);
+    const cluster = new Cluster({ getByName: () => member as MemberRpc }, settings);
     const put = (key: string) =>
       callMethod(cluster, { ...ANYWHERE, read: false, isKeptAlive: true }, '/v3/kv/put', '{}', {
         ...ANONYMOUS,

@@ -1,11 +1,8 @@
 import {
-  ANONYMOUS,
   type BatchedCall,
   type CallContext,
   type CallReply,
-  LATE_PATH,
   type LateWrite,
-  type MemberRpc,
   REPEAT_PREFIX,
 } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
@@ -139,26 +136,31 @@ async function deliver(
   call: BatchedCall,
   repeat?: Repeat,
 ): Promise<CallReply> {
-  const send: Send = (...own) => callWithFailover(cluster, to, (member) => member.call(...own));
-  if (to.release && !to.read) return deliverLarge(cluster, call, send, to.release);
-  if (!isBatched(call[0], call[1])) return send(...call);
+  const send: Send = (ask) => callWithFailover(cluster, to, ask);
+  const alone = (own: BatchedCall) => send((member) => member.call(...own));
+  if (to.release && !to.read) return deliverLarge(cluster, call, alone, to.release);
+  if (!isBatched(call, to.traits?.asksForValues)) return alone(call);
   const way = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
   const startMs = Date.now();
   const result = await cluster.batches.call(way, to.isKeptAlive === true, call, send, repeat);
   if (result) return 'ticket' in result ? lateReply(cluster, result) : result;
   const [path, body, context] = call;
   const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
-  return send(path, body, { ...context, timeoutMs, ...(result === null && { isCounted: true }) });
+  return alone([
+    path,
+    body,
+    { ...context, timeoutMs, ...(result === null && { isCounted: true }) },
+  ]);
 }
 
 /** A write that waits for read leases takes the member's room, and no longer the gateway's. */
 async function deliverLarge(
   cluster: Cluster,
   [path, body, context]: BatchedCall,
-  send: Send,
+  send: (call: BatchedCall) => Promise<CallReply>,
   release: () => void,
 ): Promise<CallReply> {
-  const reply = await send(path, body, { ...context, takesTicket: true });
+  const reply = await send([path, body, { ...context, mayDefer: true }]);
   const late = reply.results?.[0];
   if (!late || !('ticket' in late)) return reply;
   release();
@@ -168,8 +170,9 @@ async function deliverLarge(
 /** The write has begun, so no failure may say that it had no effect. */
 async function lateReply(cluster: Cluster, { member, ticket }: LateWrite): Promise<CallReply> {
   const to = { ...ANYWHERE, endpoint: member, mustExist: true };
-  const ask = (object: MemberRpc) => object.call(LATE_PATH, ticket, ANONYMOUS);
-  const reply = await callWithFailover(cluster, to, ask).catch(() => null);
+  const reply = await callWithFailover(cluster, to, (object) => object.late(ticket)).catch(
+    () => null,
+  );
   if (!reply?.results?.[0] || 'ticket' in reply.results[0]) {
     throw EtcdError.of('timeoutDueToConnectionLost');
   }

@@ -14,6 +14,7 @@ describe('text fields', () => {
 
   it.each([
     ['/v3/kv/put', PUT, '{"key":"YQ==","value":"Yg=="}'],
+    ['/v3/kv/put', '{"keyUtf8":"a","valueUtf8":"b"}', '{"key":"YQ==","value":"Yg=="}'],
     ['/v3/kv/range', '{"key_utf8":"a","prefix":true}', '{"key":"YQ==","range_end":"Yg=="}'],
     [
       '/v3/kv/txn',

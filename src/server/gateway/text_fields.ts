@@ -1,20 +1,25 @@
 import type { CallReply } from '../../shared/api/call.ts';
 import { decodeJson, decodeJsonNext, encodeJson } from '../../shared/api/json/json.ts';
 import type { Method } from '../../shared/api/methods.ts';
+import { type BodyTraits, traitsOf } from './body_traits.ts';
 import type { Cluster } from './cluster_members.ts';
 
 /**
  * Members of feature level 0 ignore `key_utf8`, `value_utf8` and `prefix`: a put would store an
  * empty value. Until all members know these fields, the gateway replaces them by those of etcd.
  */
-const TEXT_FIELD = /_utf8"|"prefix"/;
 
 /**
  * Returns the body in a form that every member understands. A stream's body may hold several
  * messages. @throws EtcdError for an invalid body
  */
-export function knownBody(cluster: Cluster, { input, kind }: Method, body: string): string {
-  if (cluster.supports('textFields') || !TEXT_FIELD.test(body)) return body;
+export function knownBody(
+  cluster: Cluster,
+  { input, kind }: Method,
+  body: string,
+  traits?: BodyTraits,
+): string {
+  if (cluster.supports('textFields') || !(traits ?? traitsOf(body)).hasText) return body;
   if (kind === 'unary') return encodeJson(input, decodeJson(input, body));
   let known = '';
   for (let end = 0; ; ) {
@@ -31,6 +36,6 @@ export function withText(
   { output }: Method,
   { status, body }: CallReply,
 ): string {
-  if (cluster.supports('textFields') || status !== 200 || TEXT_FIELD.test(body)) return body;
+  if (cluster.supports('textFields') || status !== 200 || traitsOf(body).hasText) return body;
   return encodeJson(output, decodeJson(output, body), true);
 }

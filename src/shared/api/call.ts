@@ -22,14 +22,6 @@ import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
  */
 export const REPEAT_PREFIX = 'repeat:';
 
-/**
- * Several calls in one, because a call to an object costs more time and money than a get or a put.
- * They are in `batch` of the context. A member of an earlier release does not know this path.
- */
-export const BATCH_PATH = 'batch';
-/** Waits for the reply to a late write. The body is its ticket. */
-export const LATE_PATH = 'batch/late';
-
 export type BatchedCall = readonly [path: string, body: string, context: CallContext];
 
 /** A write that goes on after the reply to its batch. Only this member knows the ticket. */
@@ -90,13 +82,9 @@ export interface CallContext {
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
   /** If the write waits for read leases, the member replies at once with a {@link LateWrite}. */
-  readonly takesTicket?: boolean;
+  readonly mayDefer?: boolean;
   /** Set by the member for such a call: its write has begun to wait. */
   readonly onKept?: () => void;
-  /** The calls of a batch, each with its own context. */
-  readonly batch?: readonly BatchedCall[];
-  /** Each call of the batch is of a Worker request of its own, which the platform bills. */
-  readonly isShared?: boolean;
 }
 
 /** The context of a call that has no token and no deadline. */
@@ -190,6 +178,14 @@ export interface PlainReply {
 export interface MemberRpc extends PoolRpc {
   /** Calls one unary gateway method, with a path such as "/v3/kv/put" and the body as text. */
   call(path: string, body: string, context: CallContext): Promise<CallReply>;
+  /**
+   * Several calls in one, because a call to an object costs more time and money than a get or a
+   * put. Members of earlier releases lack this method.
+   * @param isShared each call is of a Worker request of its own, which the platform bills
+   */
+  batch(calls: readonly BatchedCall[], isShared: boolean): Promise<CallReply>;
+  /** Waits for the reply to a {@link LateWrite}, which is the only one of the `results`. */
+  late(ticket: string): Promise<CallReply>;
   /** Calls the v2 API, except for requests that wait, which are streams. */
   v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply>;
   /**

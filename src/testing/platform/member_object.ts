@@ -90,6 +90,8 @@ export class MemberObject {
           if (content.body instanceof Uint8Array) return { ...reply, content };
           return { ...reply, content: { ...content, body: endingWith(isolate, content.body) } };
         }),
+      batch: (...values) => call((object) => object.batch(...structuredClone(values))),
+      late: (ticket) => call((object) => object.late(ticket)),
       v2: (...values) => call((object) => object.v2(...structuredClone(values))),
       inspect: (path, query, caller) =>
         call((object) => object.inspect(path, query, structuredClone(caller))),

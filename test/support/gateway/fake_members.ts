@@ -111,6 +111,8 @@ export class FakeMembers {
     };
     return {
       call: async (path, body, context) => answer({ path, body, context }),
+      batch: async () => answer({ path: '/batch', body: '', context: null }),
+      late: async (ticket) => answer({ path: '/late', body: ticket, context: null }),
       v2: async (call, credentials) => {
         this.v2Calls.push({ call, credentials });
         const { body, leader, retry, status } = answer({

@@ -1,5 +1,4 @@
 import { type Delay, delaySocket, pass, sleep } from '../../../src/cli/conditions/delivery.ts';
-import { BATCH_PATH, type CallContext } from '../../../src/shared/api/call.ts';
 import type { LinkFault } from './shape.ts';
 
 /** Runs in workerd, around the unchanged Worker. The test posts faults here, and gets the last. */
@@ -58,14 +57,14 @@ export function withFaults(worker: WorkerModule): WorkerModule {
     call: () => Promise<unknown>,
     method: string,
     _: string,
-    [path, , context]: unknown[],
+    [calls]: unknown[],
   ) => {
-    const batchSize = path === BATCH_PATH ? ((context as CallContext).batch?.length ?? 0) : 0;
+    const batchSize = method === 'batch' ? (calls as unknown[]).length : 0;
     if (faults.endsSender && batchSize >= LARGE_BATCH) {
       faults.endsSender = false;
       return endSender(call);
     }
-    if (path === BATCH_PATH && Math.random() < faults.errorShare) return endSender(call);
+    if (batchSize > 0 && Math.random() < faults.errorShare) return endSender(call);
     if (Math.random() < faults.errorShare / 2) throw platformError(BEFORE);
     const result = await call();
     // A stream that has begun fails in its body instead.

@@ -3,23 +3,20 @@ import { takesFreshness } from '../../../shared/api/freshness.ts';
 import type { Cluster } from '../cluster_members.ts';
 import type { RoutingHints } from '../member_call.ts';
 
-/** The gateway does not parse a body. A replica refuses a write, so a wrong guess costs time. */
-const WRITES = /"request_?(put|delete|increment)/i;
-
 /**
  * Sends a read that a copy may answer to a near replica, and to the members if none serves it.
  * @param atMembers gets what is left of the deadline
  */
 export async function readNear(
   cluster: Cluster,
-  { endpoint, origin }: RoutingHints,
+  { endpoint, origin, traits }: RoutingHints,
   call: BatchedCall,
   atMembers: (call: BatchedCall) => Promise<CallReply>,
 ): Promise<CallReply> {
   const [path, body, context] = call;
   const { freshness, requireLeader, timeoutMs } = context;
   const needsMember = endpoint !== null || requireLeader || freshness?.maxStalenessMs === 0;
-  const isRead = takesFreshness(path) && !(path === '/v3/kv/txn' && WRITES.test(body));
+  const isRead = takesFreshness(path) && !traits?.writes;
   const replicas = isRead && !needsMember ? cluster.replicas.near(origin) : null;
   if (replicas === null) return atMembers(call);
   const startMs = Date.now();

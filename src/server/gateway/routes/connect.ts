@@ -96,12 +96,10 @@ async function call(
     throw new EtcdError(Code.unimplemented, 'a compressed request is not taken');
   }
   const bytes = protocol.message(new Uint8Array(await readBuffer(request, bounds)));
-  const body = protocol.isJson
-    ? knownBody(site.cluster, method, textOf(bytes))
-    : jsonOfBinary(method.input, bytes);
+  const body = protocol.isJson ? textOf(bytes) : jsonOfBinary(method.input, bytes);
   const context = admitted(contextOf(request.headers), site);
   const pieces = protocol.isJson ? 'json' : 'protobuf';
-  const reply = await ask(request, site, { path: method.path, body, context }, pieces);
+  const reply = await ask(request, site, { method, body, context }, pieces);
   if (reply.status !== 200) throw decodeError(reply.body);
   const { content, provenance } = reply;
   if (protocol.isJson) return { body: content?.body ?? reply.body, provenance };
@@ -141,13 +139,15 @@ function enveloped(protocol: WebProtocol, { body, bytes }: Content): BodyInit {
 function ask(
   request: Request,
   site: Deployment,
-  { path, body, context }: { path: string; body: string; context: CallContext },
+  { method, body, context }: { method: Method; body: string; context: CallContext },
   pieces: NonNullable<CallContext['pieces']>,
 ): Promise<CallReply> {
+  const { path } = method;
   if (!waits(path))
     return serveCall(request, site, { path, body, context: { ...context, pieces } });
-  return callWithFailover(site.cluster, callDestination(request, path, body), (member) =>
-    askWaiting(member, { path, body, context }, request.signal),
+  const known = knownBody(site.cluster, method, body);
+  return callWithFailover(site.cluster, callDestination(request, path), (member) =>
+    askWaiting(member, { path, body: known, context }, request.signal),
   );
 }
 

@@ -19,14 +19,15 @@ describe('a batch at a member', () => {
     prng: seededPrng(1),
     setTimer: (...timer: [() => void, number]) => setTimeout(...timer),
   };
-  const batches = new CallBatches(environment as never, async (_, body) => {
+  const call = async (_: string, body: string) => {
     if (body === 'slow') await pause(2_500);
     if (body !== 'stream') return ok(body);
     const stream = new ReadableStream({ cancel });
     return { ...ok(''), content: { body: stream, bytes: 1 } };
-  });
+  };
+  const batches = new CallBatches(environment as never, { member: { leaderName: null }, call });
   const serve = (path: string, ...bodies: string[]) =>
-    batches.serve(bodies.map((body) => [path, body, ANONYMOUS]));
+    batches.serve(bodies.map((body) => [path, body, ANONYMOUS])).then(({ results }) => results);
 
   it('returns a slow or large read to the gateway', async () => {
     const large = 'x'.repeat(batchLimits.replyCharsMax / 2);
@@ -42,9 +43,9 @@ describe('a batch at a member', () => {
     const [first, late] = (await results) as [CallReply, LateWrite];
     expect([first, late.member]).toEqual([ok('a'), 'm2']);
     await vi.advanceTimersByTimeAsync(2_500);
-    expect(await batches.late(late.ticket)).toEqual(ok('slow'));
+    expect((await batches.late(late.ticket)).results).toEqual([ok('slow')]);
     await vi.advanceTimersByTimeAsync(batchLimits.ticketMs);
-    expect(batches.late(late.ticket)).toBeNull();
+    expect((await batches.late(late.ticket)).results).toEqual([null]);
   });
 
   it('waits for calls that are all slow', async () => {

@@ -9,7 +9,11 @@ import { isRead } from '../../../shared/api/read_methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
-type Serve = (path: string, body: string, context: CallContext) => Promise<CallReply>;
+/** The part of the dispatcher that a batch needs. */
+interface Calls {
+  readonly member: { readonly leaderName: string | null };
+  call(path: string, body: string, context: CallContext): Promise<CallReply>;
+}
 
 type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer'>;
 
@@ -19,16 +23,15 @@ type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer'>;
  */
 export class CallBatches {
   readonly #environment: Environment;
-  readonly #serve: Serve;
+  readonly #dispatcher: Calls;
   readonly #late = new Map<string, Promise<CallReply>>();
 
-  /** @param serve never throws */
-  constructor(environment: Environment, serve: Serve) {
+  constructor(environment: Environment, dispatcher: Calls) {
     this.#environment = environment;
-    this.#serve = serve;
+    this.#dispatcher = dispatcher;
   }
 
-  serve(calls: readonly BatchedCall[]): Promise<BatchResult[]> {
+  serve(calls: readonly BatchedCall[]): Promise<CallReply> {
     return new Promise((resolve) => {
       const results: (BatchResult | undefined)[] = [];
       let open = calls.length;
@@ -37,10 +40,11 @@ export class CallBatches {
       const end = () => {
         if (isOver) return;
         isOver = true;
-        resolve(served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply)));
+        const all = served.map(({ path, reply }, i) => results[i] ?? this.#defer(path, reply));
+        resolve(this.#replyOf(all));
       };
       const served = calls.map(([path, body, context], i) => {
-        const reply = this.#serve(path, body, context);
+        const reply = this.#dispatcher.call(path, body, context);
         void reply.then((done) => {
           const stream = done.content?.body;
           // A stream belongs to the request that receives it, which may be another client's.
@@ -59,18 +63,28 @@ export class CallBatches {
     });
   }
 
-  /** Serves a call that takes a ticket. */
-  serveAlone([path, body, context]: BatchedCall): Promise<BatchResult> {
+  /** Serves a write that may be deferred. */
+  serveAlone([path, body, context]: BatchedCall): Promise<CallReply> {
     return new Promise<CallReply | { reply: Promise<CallReply> }>((resolve) => {
       const onKept = () => resolve({ reply });
-      const reply = this.#serve(path, body, { ...context, takesTicket: false, onKept });
+      const reply = this.#dispatcher.call(path, body, { ...context, onKept });
       void reply.then(resolve);
-    }).then((first) => ('reply' in first ? this.#defer(path, first.reply) : first));
+    }).then((first) =>
+      'reply' in first ? this.#replyOf([this.#defer(path, first.reply)]) : first,
+    );
   }
 
-  /** The reply to a late write; null if this instance does not know the ticket, or no longer. */
-  late(ticket: string): Promise<CallReply> | null {
-    return this.#late.get(ticket) ?? null;
+  /** The result of a late write; null if this instance does not know the ticket, or no longer. */
+  async late(ticket: string): Promise<CallReply> {
+    return this.#replyOf([(await this.#late.get(ticket)) ?? null]);
+  }
+
+  /** The gateway takes the hints of a batch from its outer reply. */
+  #replyOf(results: readonly BatchResult[]): CallReply {
+    const done = results.find((result): result is CallReply => result !== null && 'body' in result);
+    const { leaderName: leader } = this.#dispatcher.member;
+    const { content: _, ...hints } = done ?? { leader, content: null };
+    return { ...hints, status: 200, body: '', retry: false, results };
   }
 
   #defer(path: string, reply: Promise<CallReply>): LateWrite | null {

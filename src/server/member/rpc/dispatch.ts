@@ -1,13 +1,6 @@
 import type { DescMessage, Message } from '@bufbuild/protobuf';
 import type { Caller } from '../../../shared/api/auth/caller.ts';
-import {
-  BATCH_PATH,
-  type BatchResult,
-  type CallContext,
-  type CallReply,
-  LATE_PATH,
-  REPEAT_PREFIX,
-} from '../../../shared/api/call.ts';
+import { type CallContext, type CallReply, REPEAT_PREFIX } from '../../../shared/api/call.ts';
 import type { CommandRequest } from '../../../shared/api/command.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError, messageTooLarge } from '../../../shared/api/errors/error_body.ts';
@@ -23,7 +16,6 @@ import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { isRead } from '../../../shared/api/read_methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
-import { CallBatches } from './call_batches.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
@@ -119,7 +111,6 @@ export class Dispatcher {
   readonly host: Host;
   readonly largeReads: LargeReads;
   readonly responses: ResponseEncoder;
-  readonly #batches: CallBatches;
   readonly #unary = new Map<string, { readonly method: Method; readonly route: Route }>();
 
   constructor(member: ServingMember, host: Host) {
@@ -127,7 +118,6 @@ export class Dispatcher {
     this.host = host;
     this.largeReads = new LargeReads(member.environment);
     this.responses = new ResponseEncoder(member.environment);
-    this.#batches = new CallBatches(member.environment, (...call) => this.call(...call));
     for (const method of METHODS) {
       const route = member.routes.get(`${method.service}/${method.name}`);
       if (route) this.#unary.set(method.path, { method, route });
@@ -169,12 +159,6 @@ export class Dispatcher {
   ): Promise<CallReply> {
     const { member, host } = this;
     if (host.unavailable !== null) return unavailableReply(host.unavailable);
-    if (path === BATCH_PATH) return this.#replyOf(await this.#batches.serve(context.batch ?? []));
-    if (path === LATE_PATH) return this.#replyOf([await this.#batches.late(body)]);
-    if (context.takesTicket) {
-      const result = await this.#batches.serveAlone([path, body, context]);
-      return result !== null && 'body' in result ? result : this.#replyOf([result]);
-    }
     host.active.begin();
     let call: ReturnType<Dispatcher['begin']> | undefined;
     const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
@@ -193,13 +177,6 @@ export class Dispatcher {
     if (call?.caller) return { ...reply, user: call.caller.username, subject: call.caller.subject };
     const { memberHints: members } = member.membership;
     return members === null ? reply : { ...reply, members };
-  }
-
-  /** The gateway takes the hints of a batch from its outer reply. */
-  #replyOf(results: readonly BatchResult[]): CallReply {
-    const done = results.find((result): result is CallReply => result !== null && 'body' in result);
-    const { content: _, ...hints } = done ?? { leader: this.member.leaderName, content: null };
-    return { ...hints, status: 200, body: '', retry: false, results };
   }
 
   /** The route of a stream that this member may open. @throws EtcdError */

@@ -2,6 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../shared/config.ts';
 import type { MemberBindings } from '../config/bindings.ts';
 import { MemberLifecycle } from './member_lifecycle.ts';
+import { ObjectPlatform } from './object_platform.ts';
 
 afterEach(() => {
   vi.useRealTimers();
@@ -16,7 +17,7 @@ it('closes the sockets that an object has kept after its cluster was deleted', a
   };
   const ctx = { storage: { sql: {} }, getWebSockets: () => [socket] };
   const platform = ctx as unknown as DurableObjectState;
-  const lifecycle = new MemberLifecycle(platform);
+  const lifecycle = new MemberLifecycle(new ObjectPlatform(platform));
   await lifecycle.open('edgetcd/clusters/room-1/m1', null);
   expect([lifecycle.status.kind, closed]).toEqual(['absent', ['etcdserver: server stopped']]);
 });
@@ -33,7 +34,7 @@ async function endsOfStart(variables: Record<string, string>) {
   const abort = (reason: string) => ends.push(reason);
   const ctx = { storage: { sql: { exec, databaseSize: 0 } }, getWebSockets: () => [], abort };
   const bindings = { ALLOW_NONE_AUTHENTICATION: 'yes', ...variables } as unknown as MemberBindings;
-  const lifecycle = new MemberLifecycle(ctx as unknown as DurableObjectState);
+  const lifecycle = new MemberLifecycle(new ObjectPlatform(ctx as unknown as DurableObjectState));
   await lifecycle.open('edgetcd/default', bindings);
   expect([lifecycle.status.kind, ends]).toEqual(['failed', []]);
   vi.advanceTimersByTime(limits.storageRetryMs);

@@ -23,6 +23,7 @@ import {
   recordDamage,
   stopMember,
 } from '../platform/database_damage.ts';
+import { CallBatches } from '../rpc/call_batches.ts';
 import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { socketIdOf } from '../streams/client_sockets.ts';
 import { StreamEndpoint } from '../streams/stream_endpoint.ts';
@@ -30,7 +31,7 @@ import { EtcdServer } from './etcd_server.ts';
 import { MemberData } from './member_data.ts';
 import type { MemberStatus, SettledStatus } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
-import { type Instance, ObjectPlatform, type OpenData } from './object_platform.ts';
+import type { Instance, ObjectPlatform, OpenData } from './object_platform.ts';
 import { handlePeerFrame } from './peer_handler.ts';
 
 const STARTING = 'the member is starting';
@@ -52,12 +53,12 @@ export class MemberLifecycle implements Host, Instance {
   /** The alarm fired while the member was starting. */
   #isWakeDue = false;
 
-  constructor(ctx: DurableObjectState, env: AccessEnv = {}) {
-    this.platform = new ObjectPlatform(ctx);
+  constructor(platform: ObjectPlatform, env: AccessEnv = {}) {
+    this.platform = platform;
     this.meter = this.platform.meter;
     this.data = new MemberData(this.platform, this);
     const access = new AccessVariables(env);
-    this.streams = new StreamEndpoint(ctx, () => this.#checkCurrent(), this.platform, access);
+    this.streams = new StreamEndpoint(platform.ctx, () => this.#checkCurrent(), platform, access);
   }
 
   get active(): ActiveTime {
@@ -263,7 +264,8 @@ export class MemberLifecycle implements Host, Instance {
     started.readiness.whenReady(() => {
       if (this.#status.kind !== 'catchingUp') return;
       const dispatcher = new Dispatcher(started, this);
-      this.#status = { kind: 'running', server: started, dispatcher };
+      const batches = new CallBatches(environment, dispatcher);
+      this.#status = { kind: 'running', server: started, dispatcher, batches };
       this.streams.start(dispatcher, started.v2);
       if (this.#isWakeDue) void started.alarm();
     });

@@ -1,5 +1,6 @@
 import type { MemberState } from '../../../shared/api/member_state.ts';
 import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
+import type { CallBatches } from '../rpc/call_batches.ts';
 import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { EtcdServer } from './etcd_server.ts';
 
@@ -20,7 +21,12 @@ interface Refusing {
 
 export type SettledStatus =
   | ({ readonly kind: 'starting' } & Refusing)
-  | { readonly kind: 'running'; readonly server: EtcdServer; readonly dispatcher: Dispatcher }
+  | {
+      readonly kind: 'running';
+      readonly server: EtcdServer;
+      readonly dispatcher: Dispatcher;
+      readonly batches: CallBatches;
+    }
   /** The object belongs to no cluster yet, or to none any more. */
   | ({ readonly kind: 'absent' } & Refusing)
   /** The member may not take part in the cluster, and only an operator can help. */

@@ -60,6 +60,11 @@ export function outcomeOfLoss(isSent: boolean): Outcome {
   return isSent ? 'unknown' : 'none';
 }
 
+/** Whether the platform has refused a call because the object's release lacks the method. */
+export function isUnknownMethod(error: unknown): boolean {
+  return error instanceof TypeError && error.message.includes('does not implement');
+}
+
 /** The platform's messages for a call that it has dropped from the queue of an object. */
 const DROPPED = /is overloaded\. (Too many requests|Too much data queued|Requests queued)/;
 
