@@ -8,12 +8,15 @@ interface Body {
 
 /** The store that an app would write by hand: no revisions, no history and no permissions. */
 export class Store extends DurableObject {
+  /** The load repeats its values, and SQLite neither writes nor syncs a row that stays the same. */
+  #writes = 0;
+
   get(key: string): string | undefined {
-    return this.ctx.storage.kv.get(key);
+    return this.ctx.storage.kv.get<[string, number]>(key)?.[0];
   }
 
   put(key: string, value: string): void {
-    this.ctx.storage.kv.put(key, value);
+    this.ctx.storage.kv.put(key, [value, ++this.#writes]);
   }
 }
 
