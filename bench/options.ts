@@ -123,7 +123,7 @@ measures sessions, and compares them with the best result of etcd's gateway.
                           deployed: Worker, Hono and object, at the members' own ports
                           client: the same with a token, through edgetcd/client
                           object: one member under Miniflare, beside a hand-written Durable Object
-                          gateway: its own time for a request, in a new isolate
+                          gateway: the CPU time of its start and first requests
                           front: the client ports of npm start, with sessions and gRPC
   --target URL[,URL...]   measure a running cluster (default: start one and remove it afterwards)
   --vs-etcd | --no-etcd   require the comparison with etcd, or skip it (default: if it is on the PATH)

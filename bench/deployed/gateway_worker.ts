@@ -1,6 +1,8 @@
 import { createGateway } from '../../src/index.ts';
 import type { MemberRpc } from '../../src/shared/api/call.ts';
 
+export { EtcdMember } from '../../src/index.ts';
+
 const reply = { status: 200, body: '{}', leader: 'm1', retry: false };
 const member = { call: async () => reply } as unknown as MemberRpc;
 const env = {
