@@ -17,7 +17,7 @@ it('the Worker loads without an error whose stack trace would slow its start', (
   const saw = vi.fn();
   const module = { exports: {} };
   const require = () => ({ DurableObject: class {} });
-  const globals = { saw, module, require, TextEncoder, TextDecoder, Headers };
+  const globals = { saw, module, require, TextEncoder, TextDecoder, Headers, Request };
   runInNewContext(watched(outputFiles[0]?.text ?? ''), globals);
   expect(module.exports).toHaveProperty('createGateway');
   expect(saw.mock.calls).toEqual([]);

@@ -38,6 +38,7 @@ import { callWithFailover, destinationOf } from './member_call.ts';
 import { openSocket, openStream } from './open_stream.ts';
 import { showOpenApi } from './openapi/document.ts';
 import { readPieces } from './pieces.ts';
+import { rehearse } from './rehearsal.ts';
 import { billOf } from './routes/bill.ts';
 import { answerWebRpc, isWebRpc, preflight } from './routes/connect.ts';
 import { showMembers } from './routes/members_page.ts';
@@ -84,6 +85,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const deployments = new Deployments();
   const siteOf = (env: GatewayEnv) => deployments.of(env);
   const { app, clusters } = createRouter(deployments, options);
+  rehearse(app.router);
   const route = async (
     request: Request,
     env: GatewayEnv,
