@@ -217,7 +217,6 @@ describe('the fast path', () => {
           expect(await expectSame([sent])).toContain(`HTTP/1.1 ${status} `);
         }
       }
-      // The login has passed the client's connection to the member, from where it returns.
       await expectFast(async () => {
         await etcd.put('own', 'client');
         await etcd.get('own');

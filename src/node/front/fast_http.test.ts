@@ -1,7 +1,8 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { create, toBinary } from '@bufbuild/protobuf';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { FakeMember } from '../../../test/support/node/fake_member.ts';
 import { Code } from '../../shared/api/errors/error.ts';
 import {
   LeaseKeepAliveResponseSchema,
@@ -10,8 +11,11 @@ import {
   RangeResponseSchema,
 } from '../../shared/api/gen/rpc_pb.ts';
 import { decodeBinary } from '../../shared/api/protobuf/protobuf.ts';
+import { httpLimits } from '../../shared/config/http.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
-import { FastConnection, type FastPath } from './fast_http.ts';
+import { FixedEndpoints } from './endpoints.ts';
+import type { FastPath } from './fast_http.ts';
+import { MemberHttp } from './member_http.ts';
 import type { Operation } from './session_client.ts';
 
 /** The server's side of a connection whose client reads only when the test allows it. */
@@ -28,6 +32,10 @@ class SlowSocket extends Duplex {
   override _write(bytes: Buffer, _encoding: BufferEncoding, taken: () => void): void {
     this.answers += bytes.toString('latin1');
     this.#taken = taken;
+  }
+
+  override _writev(pieces: { chunk: Buffer }[], taken: () => void): void {
+    this._write(Buffer.concat(pieces.map(({ chunk }) => chunk)), 'latin1', taken);
   }
 
   async arrives(...requests: string[]): Promise<void> {
@@ -47,16 +55,28 @@ class SlowSocket extends Duplex {
 
 const PUT_RESPONSE = toBinary(PutResponseSchema, create(PutResponseSchema));
 
+let member: FakeMember;
+beforeAll(async () => {
+  member = await FakeMember.start();
+});
+afterAll(() => member.stop());
+
 function connection() {
   const socket = new SlowSocket();
   const calls: { request: Uint8Array; operation: Operation }[] = [];
-  const spliced: string[] = [];
+  const before = member.seen.length;
+  const forwarded = () => member.seen.slice(before).map(({ url, body }) => post(url, body));
   const begin = (_method: number, request: Uint8Array, _timeoutMs: number, operation: Operation) =>
     calls.push({ request, operation });
   const pool: FastPath['pool'] = {
     whenAccepted: (_identity, _lane, use) => use({ begin } as never),
   };
-  new FastConnection(socket, { pool, isLoopback: false }, (first) => spliced.push(textOf(first)));
+  const http = new MemberHttp(new FixedEndpoints([member.url]), { pool, isLoopback: false });
+  http.take(socket);
+  onTestFinished(() => {
+    socket.destroy();
+    http.close();
+  });
   const listener = (i: number) => {
     const operation = calls[i]?.operation;
     const last = { id: i, response: null, more: false, failure: null };
@@ -69,7 +89,7 @@ function connection() {
   };
   const keys = () =>
     calls.map(({ request }) => textOf(decodeBinary(PutRequestSchema, request).key));
-  return { socket, spliced, keys, listener };
+  return { socket, forwarded, keys, listener };
 }
 
 function post(path: string, body: string): string {
@@ -84,31 +104,30 @@ const countResponses = (text: string): number => text.split('HTTP/1.1 200 ').len
 describe('a client that pipelines requests and reads slowly', () => {
   it('gets one response to each request, in order', async () => {
     const { socket, keys, listener } = connection();
-    await socket.arrives(put('a'));
-    listener(0).answered(PUT_RESPONSE);
-    await socket.arrives(put('b'), put('c'));
-    listener(1).answered(PUT_RESPONSE);
-    // The client has not read the response to `a`. The one to `b` waits for it, and `c` for both.
-    expect(keys()).toEqual(['a', 'b']);
-    expect(countResponses(socket.answers)).toBe(1);
-    await socket.clientReads();
-    expect(keys()).toEqual(['a', 'b', 'c']);
-    listener(2).answered(PUT_RESPONSE);
-    await socket.clientReads();
-    await socket.clientReads();
+    await socket.arrives(put('a') + put('b'), put('c'));
+    for (const [i, begun] of [['a'], ['a', 'b'], ['a', 'b', 'c']].entries()) {
+      listener(i).answered(PUT_RESPONSE);
+      await turn();
+      // The next request waits until the client has read this response.
+      expect(keys()).toEqual(begun);
+      expect(countResponses(socket.answers)).toBe(i + 1);
+      await socket.clientReads();
+    }
     expect(keys()).toEqual(['a', 'b', 'c']);
     expect(countResponses(socket.answers)).toBe(3);
   });
 
-  it('has no request sent twice when the connection is passed through', async () => {
-    const { socket, keys, listener, spliced } = connection();
+  it('has no request sent twice, or early, when one is forwarded', async () => {
+    const { socket, keys, listener, forwarded } = connection();
     await socket.arrives(put('a'));
     listener(0).answered(PUT_RESPONSE);
     await socket.arrives(put('b'), put('c'));
-    listener(1).unsent();
     await socket.clientReads();
+    listener(1).unsent();
+    await expect.poll(() => countResponses(socket.answers)).toBe(2);
     expect(keys()).toEqual(['a', 'b']);
-    expect([...spliced, textOf(socket.read())]).toEqual([put('b'), put('c')]);
+    await expect.poll(() => socket.clientReads().then(keys)).toEqual(['a', 'b', 'c']);
+    expect(forwarded()).toEqual([put('b')]);
   });
 
   it('gets the last response after it has ended its side', async () => {
@@ -124,7 +143,35 @@ describe('a client that pipelines requests and reads slowly', () => {
     listener(1).answered(PUT_RESPONSE);
     await socket.clientReads();
     expect(countResponses(socket.answers)).toBe(2);
+    await socket.clientReads();
     expect(socket.writableEnded).toBe(true);
+  });
+
+  it('is not read further while many of its requests wait', async () => {
+    const { socket, keys, listener } = connection();
+    const names = Array.from({ length: 3 * httpLimits.pipelinedMax }, (_, i) => `${100 + i}`);
+    await socket.arrives(...names.map(put));
+    expect(socket.readableLength).toBe((2 * httpLimits.pipelinedMax - 1) * put('100').length);
+    for (const i of names.keys()) {
+      listener(i).answered(PUT_RESPONSE);
+      await socket.clientReads();
+    }
+    expect(keys()).toEqual(names);
+  });
+});
+
+describe('a body in pieces', () => {
+  const [start, end] = [put('a').slice(0, -3), put('a').slice(-3)];
+
+  it.each(['in time', 'late'])('is sent once if it is %s', async (when) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const { socket, keys, forwarded } = connection();
+    await socket.arrives(start);
+    vi.advanceTimersByTime(httpLimits.callBodyMs - (when === 'late' ? 0 : 1));
+    vi.useRealTimers();
+    await socket.arrives(end);
+    const expected = when === 'late' ? [[], [put('a')]] : [['a'], []];
+    await expect.poll(() => [keys(), forwarded()]).toEqual(expected);
   });
 });
 
@@ -134,17 +181,17 @@ describe('a list', () => {
   };
 
   it.each([{ limit: 100 }, { countOnly: true }])('with %j uses a session', async (fields) => {
-    const { socket, listener, spliced } = connection();
+    const { socket, listener, forwarded } = connection();
     await socket.arrives(list(fields));
     listener(0).answered(toBinary(RangeResponseSchema, create(RangeResponseSchema)));
     expect(countResponses(socket.answers)).toBe(1);
-    expect(spliced).toEqual([]);
+    expect(forwarded()).toEqual([]);
   });
 
   it.each([{}, { limit: 101 }, { limit: -1 }])('with %j goes to the member', async (fields) => {
-    const { socket, spliced } = connection();
+    const { socket, forwarded } = connection();
     await socket.arrives(list(fields));
-    expect(spliced).toEqual([list(fields)]);
+    await expect.poll(forwarded).toEqual([list(fields)]);
   });
 });
 
@@ -165,10 +212,10 @@ describe('a keepalive', () => {
   it('is sent to the member as received if it has several requests, or fails', async () => {
     const several = connection();
     await several.socket.arrives(keepAlive('{"ID":7}{"ID":8}'));
-    expect(several.spliced).toEqual([keepAlive('{"ID":7}{"ID":8}')]);
+    await expect.poll(several.forwarded).toEqual([keepAlive('{"ID":7}{"ID":8}')]);
     const failing = connection();
     await failing.socket.arrives(keepAlive('{"ID":7}'));
     failing.listener(0).failed();
-    expect(failing.spliced).toEqual([keepAlive('{"ID":7}')]);
+    await expect.poll(failing.forwarded).toEqual([keepAlive('{"ID":7}')]);
   });
 });

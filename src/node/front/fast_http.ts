@@ -1,9 +1,7 @@
-import { STATUS_CODES } from 'node:http';
-import type { Duplex } from 'node:stream';
+import { type ServerResponse, STATUS_CODES } from 'node:http';
 import { exposedProvenance } from '../../server/gateway/http/cors.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { encodeError } from '../../shared/api/errors/error_body.ts';
-import type { Provenance } from '../../shared/api/freshness.ts';
 import type {
   DeleteRangeRequest,
   RangeRequest,
@@ -17,12 +15,11 @@ import { clearSerializable } from '../../shared/api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
 import type { Answer } from '../../shared/api/session/response.ts';
-import { must } from '../../shared/lib/assert.ts';
 import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { credentials } from './connection.ts';
-import { HeadReader } from './http_head.ts';
+import type { HttpCall } from './http_call.ts';
 import type { Operation } from './session_client.ts';
-import type { SessionPool } from './session_pool.ts';
+import type { Lane, SessionPool } from './session_pool.ts';
 
 /** The most operations of a transaction on the fast path: more are not worth the check. */
 const OPERATIONS_MAX = 8;
@@ -34,24 +31,23 @@ const KEYS_MAX = 100;
 const ONE_OBJECT = /^\s*\{[^{}]*\}\s*$/;
 
 /** The headers that the gateway sets on every response. */
-const HEADERS = [
-  'Content-Type: application/json',
-  'Access-Control-Allow-Origin: *',
-  'Access-Control-Allow-Headers: accept, content-type, authorization',
-  'Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE',
-].join('\r\n');
+const HEADERS = Object.entries({
+  'Content-Type': 'application/json',
+  'Access-Control-Allow-Origin': '*',
+  'Access-Control-Allow-Headers': 'accept, content-type, authorization',
+  'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
+}).flat();
 
-const SUCCESS_END = `\r\n${HEADERS}\r\nGrpc-Metadata-Content-Type: application/grpc\r\n\r\n`;
+const SUCCESS_HEADERS = [...HEADERS, 'Grpc-Metadata-Content-Type', 'application/grpc'];
 
-const STREAM_END = [
-  '',
-  HEADERS,
-  'Cache-Control: no-store, no-transform',
-  'Content-Encoding: identity',
-  'Grpc-Metadata-Content-Type: application/grpc',
-  'X-Accel-Buffering: no',
-  '\r\n',
-].join('\r\n');
+const STREAM_HEADERS = [
+  ...['Transfer-Encoding', 'chunked'],
+  ...HEADERS,
+  ...['Cache-Control', 'no-store, no-transform'],
+  ...['Content-Encoding', 'identity'],
+  ...['Grpc-Metadata-Content-Type', 'application/grpc'],
+  ...['X-Accel-Buffering', 'no'],
+];
 
 export interface FastPath {
   readonly pool: Pick<SessionPool, 'whenAccepted'>;
@@ -60,132 +56,98 @@ export interface FastPath {
 }
 
 /**
- * An HTTP connection whose requests go to the member over sessions that all clients with the same
- * token share: a third of the cost of the runtime's own HTTP and the call into the object. It
- * serves the most common calls, if each arrives in one read, and gives the connection up at the
- * first request of any other kind.
+ * Sends one of the most common calls to the member over a session that all clients with the same
+ * token share, which costs less than the runtime's own HTTP and the call into the object.
+ * @returns false if the member must see the original request, which is then safe to send
  */
-export class FastConnection implements Operation {
-  readonly #socket: Duplex;
-  readonly #pool: FastPath['pool'];
-  readonly #declined: (unanswered: Buffer) => void;
-  readonly #heads: HeadReader;
-  /** The request in flight as received, and its method. */
-  #bytes: Buffer | null = null;
-  #method: Method | null = null;
-  /** The response of a stream, until the stream ends. */
-  #response: Uint8Array = EMPTY_BYTES;
-  readonly #onData = (bytes: Buffer): void => this.#received(bytes);
-  readonly #onEnd = (): void => this.#clientEnded();
-
-  /** @param declined takes over the connection, which is paused */
-  constructor(socket: Duplex, fast: FastPath, declined: (unanswered: Buffer) => void) {
-    this.#socket = socket;
-    this.#pool = fast.pool;
-    this.#declined = declined;
-    this.#heads = new HeadReader(fast.isLoopback);
-    socket.on('data', this.#onData).on('end', this.#onEnd).resume();
-  }
-
-  answered({ response, failure, more, provenance }: Answer): void {
-    if (failure !== null) return this.#failed(EtcdError.reported(failure.code, failure.message));
-    if (response !== null) this.#response = response;
-    if (more) return;
-    const { output, kind } = must(this.#method, 'a call is under way');
-    const json = encodeJson(output, decodeBinary(output, this.#response));
-    this.#response = EMPTY_BYTES;
-    this.#answer(kind === 'unary' ? successAnswer(json, provenance) : streamAnswer(json), 'latin1');
-  }
-
-  lost(sent: boolean): void {
-    if (sent) this.#failed(EtcdError.of('timeoutDueToConnectionLost'));
-    else this.#decline();
-  }
-
-  #failed(error: EtcdError): void {
-    // A stream reports errors in another way. The only one here is a keepalive, which may be sent
-    // twice.
-    if (this.#method?.kind !== 'unary') return this.#decline();
-    this.#answer(errorAnswer(error), 'utf8');
-  }
-
-  #received(bytes: Buffer): void {
-    if (this.#bytes !== null) {
-      // One request at a time. While the next waits in the socket, the client's end waits too.
-      this.#socket.pause().unshift(bytes);
-      return;
-    }
-    this.#bytes = bytes;
-    if (!this.#call(bytes)) this.#decline();
-  }
-
-  /** @returns false when the member must see the original request */
-  #call(bytes: Buffer): boolean {
-    const read = this.#heads.read(bytes);
-    if (!read?.head.call || bytes.length !== read.end + read.head.bodyBytes) return false;
-    const { method, context } = read.head.call;
-    const body = bytes.toString('utf8', read.end);
-    if (method.kind !== 'unary' && !ONE_OBJECT.test(body)) return false;
-    let request: Uint8Array;
-    let isList = false;
-    try {
-      const message = decodeJson(method.input, body);
-      isList = isPage(message);
-      if (!isList && !isFastPath(message)) return false;
-      if (context.freshness) clearSerializable(message);
-      request = encodeBinary(method.input, message);
-    } catch {
-      // The member responds with etcd's error.
-      return false;
-    }
-    this.#method = method;
-    // Separate sessions, so that the responses of one kind do not delay those of another.
-    const lane = method.path !== '/v3/kv/range' ? 'writes' : isList ? 'lists' : 'reads';
-    const token = context.token ?? credentials.get(this.#socket) ?? null;
-    this.#pool.whenAccepted({ token, requireLeader: context.requireLeader }, lane, (session) => {
-      if (session === null) return this.#decline();
-      const timeoutMs = Math.ceil(context.timeoutMs ?? 0);
+export function serveBySession(
+  { method, context }: HttpCall,
+  body: Buffer,
+  response: ServerResponse,
+  pool: FastPath['pool'],
+): Promise<boolean> | false {
+  const encoded = encodeRequest(method, body.toString(), context.freshness !== undefined);
+  if (encoded === null) return false;
+  const token = context.token ?? credentials.get(response.req.socket) ?? null;
+  return new Promise((settle) => {
+    pool.whenAccepted({ token, requireLeader: context.requireLeader }, encoded.lane, (session) => {
+      if (session === null) return settle(false);
       // The request is the only one, also of a method that is a stream.
       session.begin(
         methodNumber(method.path as SessionPath),
-        request,
-        timeoutMs,
-        this,
+        encoded.request,
+        Math.ceil(context.timeoutMs ?? 0),
+        new Reply(method, response, settle),
         Action.finish,
         context.idempotency,
         context.freshness,
       );
     });
-    return true;
+  });
+}
+
+function encodeRequest(
+  method: Method,
+  body: string,
+  hasFreshness: boolean,
+): { readonly request: Uint8Array; readonly lane: Lane } | null {
+  if (method.kind !== 'unary' && !ONE_OBJECT.test(body)) return null;
+  try {
+    const message = decodeJson(method.input, body);
+    const isList = isPage(message);
+    if (!isList && !isFastPath(message)) return null;
+    if (hasFreshness) clearSerializable(message);
+    // Separate sessions, so that the responses of one kind do not delay those of another.
+    const lane = method.path !== '/v3/kv/range' ? 'writes' : isList ? 'lists' : 'reads';
+    return { request: encodeBinary(method.input, message), lane };
+  } catch {
+    // The member responds with etcd's error.
+    return null;
+  }
+}
+
+/** Turns the outcome of an operation into the response that the gateway would give. */
+class Reply implements Operation {
+  readonly #method: Method;
+  readonly #response: ServerResponse;
+  readonly #settle: (isAnswered: boolean) => void;
+  /** The message of a stream, until the stream ends. */
+  #message: Uint8Array = EMPTY_BYTES;
+
+  constructor(method: Method, response: ServerResponse, settle: (isAnswered: boolean) => void) {
+    this.#method = method;
+    this.#response = response;
+    this.#settle = settle;
   }
 
-  /**
-   * If the client reads slowly, one response is in the socket's buffer and one waits here. The next
-   * request is read after that.
-   */
-  #answer(text: string, encoding: 'latin1' | 'utf8'): void {
-    const socket = this.#socket;
-    if (socket.destroyed) return;
-    if (socket.writableNeedDrain) {
-      socket.once('drain', () => this.#answer(text, encoding));
-      return;
-    }
-    this.#bytes = null;
-    socket.write(text, encoding);
-    if (socket.readableEnded) socket.end();
-    else socket.resume();
+  answered({ response, failure, more, provenance }: Answer): void {
+    if (failure !== null) return this.#failed(EtcdError.reported(failure.code, failure.message));
+    if (response !== null) this.#message = response;
+    if (more) return;
+    const { output, kind } = this.#method;
+    // It is ASCII, because keys and values are base64.
+    const json = encodeJson(output, decodeBinary(output, this.#message));
+    if (kind !== 'unary') return this.#send(200, STREAM_HEADERS, `{"result":${json}}\n`);
+    const stated = provenance ? Object.entries(exposedProvenance(provenance)).flat() : [];
+    this.#send(200, ['Content-Length', `${json.length}`, ...stated, ...SUCCESS_HEADERS], json);
   }
 
-  #clientEnded(): void {
-    if (this.#bytes === null) this.#socket.end();
+  lost(sent: boolean): void {
+    if (sent) this.#failed(EtcdError.of('timeoutDueToConnectionLost'));
+    else this.#settle(false);
   }
 
-  /** Gives the connection up, from the request in flight on. */
-  #decline(): void {
-    const socket = this.#socket.off('data', this.#onData).off('end', this.#onEnd).pause();
-    const unanswered = must(this.#bytes, 'a request is under way');
-    this.#bytes = null;
-    if (!socket.destroyed) this.#declined(unanswered);
+  #failed(error: EtcdError): void {
+    // A stream reports errors in another way. The only one here is a keepalive, which may be sent
+    // twice.
+    if (this.#method.kind !== 'unary') return this.#settle(false);
+    const { status, body } = encodeError(error);
+    this.#send(status, ['Content-Length', `${Buffer.byteLength(body)}`, ...HEADERS], body);
+  }
+
+  #send(status: number, headers: string[], body: string): void {
+    this.#response.writeHead(status, STATUS_CODES[status] ?? '', headers).end(body);
+    this.#settle(true);
   }
 }
 
@@ -226,27 +188,4 @@ function areShort(operations: readonly RequestOp[]): boolean {
       request.value !== undefined && request.case !== 'requestTxn' && isFastPath(request.value)
     );
   });
-}
-
-/** The response of a method. It is ASCII, because keys and values are base64. */
-function successAnswer(json: string, provenance: Provenance | undefined): string {
-  const stated = provenance === undefined ? '' : lines(exposedProvenance(provenance));
-  return `HTTP/1.1 200 OK\r\nContent-Length: ${json.length}${stated}${SUCCESS_END}${json}`;
-}
-
-function lines(headers: Record<string, string>): string {
-  return Object.entries(headers).reduce((all, [name, value]) => `${all}\r\n${name}: ${value}`, '');
-}
-
-/** The only response of a stream. */
-function streamAnswer(json: string): string {
-  const line = `{"result":${json}}\n`;
-  const chunks = `${line.length.toString(16)}\r\n${line}\r\n0\r\n\r\n`;
-  return `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked${STREAM_END}${chunks}`;
-}
-
-function errorAnswer(error: EtcdError): string {
-  const { status, body } = encodeError(error);
-  const line = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`;
-  return `${line}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n${HEADERS}\r\n\r\n${body}`;
 }

@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
-import { type Duplex, pipeline } from 'node:stream';
+import type { Duplex } from 'node:stream';
 import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
 import { isRead } from '../../shared/api/read_methods.ts';
@@ -134,8 +134,11 @@ class Attempt implements RequestInFlight {
     // The body stays unread until there is a connection, so that another member can still get it.
     const send = (): void => {
       this.#isSent = true;
-      if (body === null && hasBody(request)) request.pipe(sent).on('close', () => request.resume());
-      else sent.end(body ?? undefined, this.#within(writeMs));
+      if (body !== null || !hasBody(request))
+        return void sent.end(body ?? undefined, this.#within(writeMs));
+      // The member's time limit for the body begins with the head.
+      if (request.readableLength === 0) sent.flushHeaders();
+      request.pipe(sent).on('close', () => request.resume());
     };
     sent.once('socket', (socket) => {
       if (!socket.connecting) return send();
@@ -181,15 +184,20 @@ function headersOf(request: IncomingMessage, host: string, body: Buffer | null):
  */
 function relay({ answer, switched }: Answered, response: ServerResponse): void {
   if (response.headersSent) return void (switched ?? answer).destroy();
+  const request = response.req;
   const headers = endToEndHeaders(answer.rawHeaders);
   if (switched) headers.push('Connection', 'Upgrade', 'Upgrade', 'websocket');
+  // The member has given up on the body, so the client must not go on with it for ever.
+  else if (!request.complete && request.headers['content-length'])
+    headers.push('Connection', 'close');
   response.writeHead(answer.statusCode ?? 502, answer.statusMessage ?? '', headers);
   // A response without a length may take long, so its head is sent immediately.
   if (answer.headers['content-length'] === undefined) response.flushHeaders();
-  if (!switched) return void pipeline(answer, response, () => undefined);
-  const client = response.req.socket;
+  // Not by pipeline(), which creates an error with its stack for every response.
+  if (!switched) return void answer.on('error', () => response.destroy()).pipe(response);
+  const client = request.socket;
   switched.on('error', () => client.destroy()).on('close', () => closeSoon(client));
   client.on('close', () => switched.destroy());
-  if (isUpgrade(response.req)) client.pipe(switched).pipe(client);
+  if (isUpgrade(request)) client.pipe(switched).pipe(client);
   else switched.destroy();
 }

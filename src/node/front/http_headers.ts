@@ -65,9 +65,7 @@ export function without(raw: RawHeaders, names: RegExp): string[] {
 }
 
 export function values(raw: RawHeaders, wanted: string): string[] {
-  return [...pairs(raw)]
-    .filter(([name]) => name.toLowerCase() === wanted)
-    .map(([, value]) => value);
+  return raw.filter((_, i) => i % 2 === 1 && raw[i - 1]?.toLowerCase() === wanted);
 }
 
 function namedByConnection(raw: RawHeaders): ReadonlySet<string> {

@@ -11,6 +11,7 @@ import { httpLimits } from '../../shared/config/http.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import { hostInUrl } from '../common/listen_url.ts';
 import { closeSoon } from './connection.ts';
+import { respellFirstHead } from './first_head.ts';
 import { pairs, values, without } from './http_headers.ts';
 import type { Adapter } from './port.ts';
 
@@ -22,6 +23,8 @@ export type HttpHandler = (request: IncomingMessage, response: ServerResponse) =
 export interface HttpServerOptions {
   /** How long a client may take to send a request. Without it a body may be an endless stream. */
   readonly requestTimeout?: number;
+  /** How long a connection may stay open without a request; 0 for ever. */
+  readonly keepAliveTimeout?: number;
   /** Whether a client that has ended its side still gets its response. */
   readonly isHalfOpen?: boolean;
   /** Reports an error of the handler, which concerns a single connection and closes it. */
@@ -30,7 +33,8 @@ export interface HttpServerOptions {
 
 /**
  * Node's HTTP server on the connections of a port. It responds to malformed requests and
- * `OPTIONS *` itself. A request for a WebSocket reaches the handler like any other.
+ * `OPTIONS *` itself. A request for a WebSocket reaches the handler like any other. The handler
+ * gets the requests of a connection one at a time, so that pipelined ones take effect in order.
  */
 export class HttpServer implements Adapter {
   readonly #server: Server;
@@ -38,6 +42,8 @@ export class HttpServer implements Adapter {
   readonly #warning: (text: string) => void;
   /** The response to the latest request of each open connection. */
   readonly #newest = new Map<Duplex, ServerResponse>();
+  /** How many pipelined requests of a connection wait for their turn. */
+  readonly #waiting = new WeakMap<Duplex, number>();
 
   constructor(handler: HttpHandler, options: HttpServerOptions = {}) {
     const { requestTimeout = 0, isHalfOpen = false, warning = console.warn } = options;
@@ -49,11 +55,11 @@ export class HttpServer implements Adapter {
       requireHostHeader: false,
       requestTimeout,
       headersTimeout: httpLimits.headMs,
-      keepAliveTimeout: httpLimits.idleClientMs,
+      keepAliveTimeout: options.keepAliveTimeout ?? httpLimits.idleClientMs,
     });
     // Node's types lack the option.
     this.#server = Object.assign(server, { httpAllowHalfOpen: isHalfOpen });
-    server.on('request', (request, response) => this.#serve(request, response));
+    server.on('request', (request, response) => this.#received(request, response));
     server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
     server.on('connect', (_request, socket) => closeWith(socket, 405, 'this is not a proxy'));
     server.on('clientError', (error, socket) => this.#malformed(error, socket));
@@ -62,8 +68,11 @@ export class HttpServer implements Adapter {
   }
 
   take(socket: Duplex): void {
-    this.#server.emit('connection', socket);
-    socket.resume();
+    respellFirstHead(socket, (isLate) => {
+      if (isLate) return closeWith(socket, 408, 'Request timeout');
+      this.#server.emit('connection', socket);
+      socket.resume();
+    });
   }
 
   /** Waits for the responses that have not begun or have an end. Streams could take forever. */
@@ -81,10 +90,37 @@ export class HttpServer implements Adapter {
     this.#server.close();
   }
 
-  #serve(request: IncomingMessage, response: ServerResponse): void {
+  #received(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
-    if (!this.#newest.has(socket)) socket.once('close', () => this.#newest.delete(socket));
+    if (!this.#newest.has(socket)) {
+      socket.once('close', () => this.#newest.delete(socket));
+      // Node forgets that the client has ended its side if a handler removes the Connection header.
+      socket.once('end', () => this.#newest.get(socket)?.once('finish', () => closeSoon(socket)));
+    }
     this.#newest.set(socket, response);
+    if (response.socket !== null) return this.#serve(request, response);
+    this.#countWaiting(socket, 1);
+    // Node gives a response the socket when the one before it is sent, and then flushes it.
+    response.once('socket', () =>
+      process.nextTick(() => {
+        this.#countWaiting(socket, -1);
+        if (!response.headersSent) this.#serve(request, response);
+      }),
+    );
+  }
+
+  /** Stops reading while many requests wait. Node itself stops only for unsent responses. */
+  #countWaiting(socket: Duplex, change: number): void {
+    const isFull = (): boolean => (this.#waiting.get(socket) ?? 0) >= httpLimits.pipelinedMax;
+    // Node resumes the socket after each request.
+    if (!this.#waiting.has(socket)) socket.on('resume', () => isFull() && socket.pause());
+    const wasFull = isFull();
+    this.#waiting.set(socket, (this.#waiting.get(socket) ?? 0) + change);
+    if (isFull()) socket.pause();
+    else if (wasFull) socket.resume();
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse): void {
     const fault = normalize(request);
     if (fault !== null) return refuse(response, 400, fault);
     if (request.url === '*') {
@@ -123,13 +159,15 @@ export class HttpServer implements Adapter {
     response.assignSocket(socket as Socket);
     socket.on('drain', () => response.emit('drain'));
     response.once('finish', () => closeSoon(socket));
-    this.#serve(request, response);
+    this.#received(request, response);
   }
 
   #malformed(error: NodeJS.ErrnoException, socket: Duplex): void {
     const status = STATUS_OF[error.code ?? ''] ?? (error.code?.startsWith('HPE_') ? 400 : null);
     if (status === null) return void socket.destroy();
     const response = this.#newest.get(socket);
+    // A client repeats a request on a new connection if a used one closes, and there it is respelt.
+    if (response?.writableFinished && isBeyondAscii(error)) return closeSoon(socket);
     // The last response of the connection is already being sent, and waits for no body.
     const isLast = response?.headersSent === true && !response.shouldKeepAlive;
     if (isLast && (response.writableEnded || response.req.complete)) return;
@@ -179,6 +217,13 @@ function normalize(request: IncomingMessage): string | null {
   headers.host = host === '' ? `${hostInUrl(localAddress)}:${localPort}` : host;
   request.rawHeaders = [...without(rawHeaders, /^host$/i), 'Host', headers.host];
   return null;
+}
+
+/** Whether the parser has stopped at a character of the URL that is not ASCII. */
+function isBeyondAscii(error: Error & { code?: string; rawPacket?: Buffer; bytesParsed?: number }) {
+  return (
+    error.code === 'HPE_INVALID_URL' && (error.rawPacket?.[error.bytesParsed ?? 0] ?? 0) > 0x7f
+  );
 }
 
 const STATUS_OF: Readonly<Record<string, number>> = {

@@ -2,10 +2,10 @@ import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FakeMember } from '../../../test/support/node/fake_member.ts';
 import { REQUEST_FORMS, statusesFor } from '../../../test/support/node/request_forms.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { FixedEndpoints } from './endpoints.ts';
 import type { FastPath } from './fast_http.ts';
 import { MemberHttp } from './member_http.ts';
@@ -48,6 +48,20 @@ describe('a client port responds to', () => {
     await statusesFor(port, { what: '', text, statuses: [200], closes: true });
     expect(member.seen.at(-1)?.url).toBe('/v2/keys/%C3%BC');
   });
+
+  it('such a URL on a used connection by closing it, so that the client repeats it', async () => {
+    const client = connect(port, '127.0.0.1');
+    client.write('GET /version HTTP/1.1\r\nHost: a\r\n\r\n');
+    await once(client, 'data');
+    const before = member.seen.length;
+    client.write('GET /v2/keys/ü HTTP/1.1\r\nHost: a\r\n\r\n');
+    expect([await text(client), member.seen.length]).toEqual(['', before]);
+  });
+
+  it('the start of a TLS handshake, without waiting for a head', async () => {
+    const form = { what: '', text: '\x16\x03\x01\x02', statuses: [400], closes: true };
+    expect(await statusesFor(port, form)).toEqual([400]);
+  });
 });
 
 it.each(['1.1', '1.0'])(
@@ -87,10 +101,8 @@ it('responds to all requests of a client that has ended its side during a call',
   const [use] = await once(calls, 'call');
   // The port receives the last request and the end of the connection before the call goes on.
   const socket = accepted.mock.calls[0]?.[0];
-  socket?.push('GET /v2/keys/a HTTP/1.0\r\n\r\n');
-  socket?.push(null);
-  socket?.read(0);
-  await turn();
+  client.end('GET /v2/keys/a HTTP/1.0\r\n\r\n');
+  await once(must(socket, 'the port has a connection'), 'end');
   use(null);
   expect((await text(client)).match(/HTTP\/1\.\d 200/g)).toHaveLength(2);
 });

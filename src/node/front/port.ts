@@ -94,7 +94,7 @@ export class Port {
     credentials.set(socket, credential);
     const silence = setTimeout(() => socket.destroy(), httpLimits.firstBytesMs);
     const detect = (): void => {
-      // All bytes go back in one piece, because the fast path needs a whole request in one read.
+      // All bytes go back in one piece. Node's parser reads past a stream that still holds some.
       const start: Buffer | null = socket.read(Math.max(socket.readableLength, PREFACE.length));
       if (start === null) return;
       if (start.length < PREFACE.length) return void socket.destroy();

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { Endpoint } from './endpoints.ts';
-import { type Gate, splice } from './splice.ts';
+import { splice } from './splice.ts';
 
 const HOST = '127.0.0.1';
 const CLIENTS = 12;
@@ -49,8 +49,7 @@ async function isOwn(socket: Socket, byte: number): Promise<boolean> {
 
 it('sends each client its own bytes, even if other clients read slowly', async () => {
   const server = new Endpoint(`http://${HOST}:${await listen(echo)}`);
-  const gate: Gate = { pass: (passed) => ({ passed, rest: null }), stopped: () => undefined };
-  const port = await listen((socket) => splice(socket, server, gate));
+  const port = await listen((socket) => splice(socket, server));
   const clients = Array.from({ length: CLIENTS }, (_, byte) => {
     const socket = connect({ host: HOST, port });
     closing.push(() => socket.destroy());

@@ -11,8 +11,7 @@ const probeTimeoutMs = 2_000;
 
 /**
  * The client port of a member. Like etcd's, it serves gRPC and HTTP: it translates gRPC itself,
- * sends the most common HTTP calls over sessions, and passes all other connections through to the
- * member.
+ * sends the most common HTTP calls over sessions, and forwards all other requests to the member.
  * @param listener the address for clients
  * @param dial connects to the member's own port
  * @param environment the member's variables; some require the gateway to process every request
@@ -41,7 +40,7 @@ export function clientPort(
     upstream: pool,
     named: namedUpstreams([url], pool, dial),
     // Like etcd, the port serves pages by HTTP/2 only with TLS.
-    pages: (socket) => ('encrypted' in socket ? http.server : null),
+    pages: (socket) => ('encrypted' in socket ? http : null),
     isHealthy: async () => (await probeMember(url, probeTimeoutMs, dial)).state === 'ready',
   });
   return new Port(http, grpc);

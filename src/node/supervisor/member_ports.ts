@@ -230,6 +230,5 @@ function dialerOf(to: Address): Dial {
 
 function passingTo(socket: Address): Adapter {
   const endpoint = new Endpoint(`http://${HOST}`, dialerOf(socket));
-  const gate = { pass: (passed: Buffer) => ({ passed, rest: null }), stopped: () => undefined };
-  return { take: (client) => splice(client, endpoint, gate) };
+  return { take: (client) => splice(client, endpoint) };
 }

@@ -17,11 +17,12 @@ export const httpLimits = {
   sessionsMax: 256,
   /** The longest token of a call by WebSocket, with which the member keeps it. */
   tokenCharsMax: 1_024,
-  /**
-   * The most calls in a row that a connection must send before it returns to the WebSockets. A
-   * return costs as much as a few calls.
-   */
-  patienceMax: 256,
+  /** The longest body of a call by WebSocket. A longer one would delay the calls beside it. */
+  callBytesMax: 64 * 1024,
+  /** How long such a body may arrive after its head, before the call is sent as a plain request. */
+  callBodyMs: 250,
+  /** With this many requests that wait for earlier ones, a connection is not read any further. */
+  pipelinedMax: 16,
   /** How long a new connection may take to send the bytes that reveal its protocol. */
   firstBytesMs: 60_000,
   /** The silence after which the operating system probes the other end of a connection. */
