@@ -220,7 +220,9 @@ function normalize(request: IncomingMessage): string | null {
 }
 
 /** Whether the parser has stopped at a character of the URL that is not ASCII. */
-function isBeyondAscii(error: Error & { code?: string; rawPacket?: Buffer; bytesParsed?: number }) {
+function isBeyondAscii(
+  error: NodeJS.ErrnoException & { rawPacket?: Buffer; bytesParsed?: number },
+) {
   return (
     error.code === 'HPE_INVALID_URL' && (error.rawPacket?.[error.bytesParsed ?? 0] ?? 0) > 0x7f
   );
