@@ -1,3 +1,4 @@
+import { type CommandRequest, requestBytes } from '../../../shared/api/command.ts';
 import type { Push, PushReply, Subscription } from '../../../shared/api/feed.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
@@ -111,7 +112,7 @@ export class Pusher implements TimedTask {
     if (mayChange) this.subscriptionsChanged();
     if (this.#subscribers.size === 0) return;
     if (this.#permissions !== this.#currentPermissions) this.#pushToAll();
-    if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(changes);
+    if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(request);
     const isBehind = this.#backlogBytes >= replicaLimits.backlogBytesMax;
     if (isBehind) [this.#backlogBytes, this.#backlogIndex] = [0, index];
     if (changes.length > 0 && index > this.#record.settledIndex) this.#changedIndex = index;
@@ -374,10 +375,9 @@ export class Pusher implements TimedTask {
   }
 }
 
-/** The log is compacted by the size of its entries and by their number. */
-function backlogBytesOf(changes: ApplyResult['changes']): number {
-  const bytes = changes.reduce((sum, { version }) => sum + version.payloadBytes, 0);
-  return Math.max(bytes, replicaLimits.backlogBytesMax / replicaLimits.pushEntries);
+/** The log is compacted by the size of its entries and by their number, whatever they change. */
+function backlogBytesOf(request: CommandRequest): number {
+  return Math.max(requestBytes(request), replicaLimits.backlogBytesMax / replicaLimits.pushEntries);
 }
 
 /** The longer the pushes to a replica fail, the more rarely its parent repeats them. */
