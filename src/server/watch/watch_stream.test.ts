@@ -247,6 +247,20 @@ describe('progress notifications', () => {
     client.stream.notifyProgress();
     expect(client.take()).toEqual(['0@2', '1@2']);
   });
+
+  it('cover an entry in whose turn the member falls asleep', () => {
+    const member = new Member();
+    const client = new Client(member);
+    client.watch('a', '', { progressNotify: true });
+    member.write({ case: 'txn', value: txn({ success: [ops.put('other', '')] }) });
+    const applied = member.hub.applied.bind(member.hub);
+    member.hub.applied = (result) => {
+      applied(result);
+      client.stream.notifyProgress(true);
+    };
+    member.apply();
+    expect(client.take().at(-1)).toBe('0@2');
+  });
 });
 
 describe('responses above the size limit', () => {

@@ -208,6 +208,8 @@ export class WatchStream implements WatchSink {
 
   get #isCaughtUp(): boolean {
     const { hub } = this.#options;
+    // A follower may fall asleep in the turn of its last entry, before the hub has distributed it.
+    if (hub.revision < this.#options.revision()) return false;
     return hub.hasRoom(this) && [...this.#byWatcher.keys()].every(({ synced }) => synced);
   }
 
