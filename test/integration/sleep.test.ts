@@ -25,3 +25,43 @@ describe.each([1, 3] as const)('a sleeping cluster of %i', (members) => {
     await expect(old()).rejects.toThrow('compacted');
   });
 });
+
+it.each(['add', 'remove'])(
+  'a wake hides no failed voter from the check of a member %s',
+  async (change) => {
+    await using cluster = await createCluster();
+    const etcd = cluster.client();
+    const leader = await cluster.leader();
+    const { members } = await etcd.call('/v3/cluster/member/list', {});
+    const [failed, healthy] = members.filter(({ name }) => name !== leader);
+    await cluster.stop(failed?.name ?? '');
+    // The cluster sleeps by then, and its leader is still in memory.
+    await cluster.clock.advance(8_000);
+    const body = JSON.stringify(
+      change === 'add' ? { peerURLs: ['do://m4'] } : { ID: `${healthy?.ID}` },
+    );
+    const response = cluster.binding.fetch(`http://etcd/v3/cluster/member/${change}`, {
+      method: 'POST',
+      body,
+    });
+    await cluster.clock.advance(3_000);
+    expect(await (await response).text()).toContain('etcdserver: unhealthy cluster');
+    await etcd.put('key', 'the quorum is intact');
+  },
+);
+
+it('a follower removes a failed voter before its call to the leader times out', async () => {
+  await using cluster = await createCluster();
+  const leader = await cluster.leader();
+  const { members } = await cluster.client().call('/v3/cluster/member/list', {});
+  const [failed, healthy] = members.filter(({ name }) => name !== leader);
+  await cluster.stop(failed?.name ?? '');
+  await cluster.clock.advance(8_000);
+  const response = cluster.binding.fetch('http://etcd/v3/cluster/member/remove', {
+    method: 'POST',
+    headers: { 'x-etcd-endpoint': healthy?.name ?? '' },
+    body: JSON.stringify({ ID: `${failed?.ID}` }),
+  });
+  await cluster.clock.advance(3_000);
+  expect((await response).status).toBe(200);
+});

@@ -53,6 +53,8 @@ export class Progress {
   roundAcked = 0;
   /** When the peer last responded in this term. */
   lastContactMs: number;
+  /** False from an election or a wake, which set `lastContactMs`, until the peer responds. */
+  hasResponded = false;
   staged: StagedSnapshot | null = null;
   /** The transfer has failed; the next heartbeat starts another one. */
   snapshotFailed = false;

@@ -24,7 +24,10 @@ export function wake(state: RaftState): void {
     return;
   }
   // The peers had nothing to respond to during the silence, so CheckQuorum counts from now on.
-  for (const progress of state.progress.values()) progress.lastContactMs = state.nowMs;
+  for (const progress of state.progress.values()) {
+    progress.lastContactMs = state.nowMs;
+    progress.hasResponded = false;
+  }
   broadcastHeartbeat(state);
 }
 

@@ -200,7 +200,14 @@ test('status contains the member and its peers', () => {
     progress: new Map(
       [2, 3].map((n) => [
         memberId(n),
-        { match: 2, next: 3, state: 'replicate', inflight: 0, lastContactMs: 0 },
+        {
+          match: 2,
+          next: 3,
+          state: 'replicate',
+          inflight: 0,
+          lastContactMs: 0,
+          hasResponded: true,
+        },
       ]),
     ),
   });

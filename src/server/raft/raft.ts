@@ -42,6 +42,8 @@ export interface PeerStatus {
   readonly inflight: number;
   /** When the peer last responded in this term; at first, when the leadership began. */
   readonly lastContactMs: number;
+  /** Whether the peer has responded since the election or the last wake. */
+  readonly hasResponded: boolean;
 }
 
 /** A snapshot of the core for operators, tests and the raft node. */
@@ -160,9 +162,9 @@ export class Raft {
   get status(): RaftStatus {
     const { id, role, term, vote, leader, epoch, log, config, quiescent } = this.#state;
     const progress = new Map<MemberId, PeerStatus>();
-    for (const [peer, { match, next, state, inflight, lastContactMs: heardMs }] of this.#state
-      .progress) {
-      progress.set(peer, { match, next, state, inflight, lastContactMs: heardMs });
+    for (const [peer, known] of this.#state.progress) {
+      const { match, next, state, inflight, lastContactMs, hasResponded } = known;
+      progress.set(peer, { match, next, state, inflight, lastContactMs, hasResponded });
     }
     return {
       id,

@@ -41,6 +41,7 @@ export function handleAppendReply(state: RaftState, message: AppendReply): void 
     return sendLossNotice(state, message.from, proof);
   }
   progress.lastContactMs = state.nowMs;
+  progress.hasResponded = true;
   progress.hasWatchers = message.hasWatchers;
   progress.roundAcked = Math.max(progress.roundAcked, Math.min(message.round, state.round));
   if (message.accepted) {

@@ -39,6 +39,7 @@ function view(others: string, strict = true, match = LAST_INDEX) {
       state: 'replicate',
       inflight: 0,
       lastContactMs: silent ? NOW_MS - ELECTION_MS : NOW_MS - 1,
+      hasResponded: true,
     });
   }
   const confState = confStateOf(all);
@@ -153,7 +154,14 @@ describe('a learner can be promoted', () => {
 
 describe('the target of a leadership transfer', () => {
   const peer = (match: number, heardMs: number): PeerStatus => {
-    return { match, next: match + 1, state: 'replicate', inflight: 0, lastContactMs: heardMs };
+    return {
+      match,
+      next: match + 1,
+      state: 'replicate',
+      inflight: 0,
+      lastContactMs: heardMs,
+      hasResponded: true,
+    };
   };
   const successor = (peers: Record<string, PeerStatus>, learners: string[] = []) => {
     const voters = Object.keys(peers).filter((id) => !learners.includes(id));

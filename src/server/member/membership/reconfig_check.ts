@@ -18,6 +18,26 @@ import type { Node } from '../raft_node/node.ts';
 /** A learner may be promoted when it has this share of the leader's log. */
 const IN_SYNC = 0.9;
 
+/** How often the leader looks for the responses of its voters. */
+const RESPONSE_POLL_MS = 10;
+
+/**
+ * Right after a wake or an election, the leader cannot tell a failed voter from a distant one. It
+ * waits for half an election timeout, because a peer that forwards the request waits for a whole.
+ */
+export async function awaitVoters(environment: MemberEnvironment, node: Node): Promise<void> {
+  const { strictReconfigCheck, electionTimeoutMs } = environment.config;
+  if (!strictReconfigCheck) return;
+  const silent = () => {
+    const { progress, confState } = node.status.raft;
+    return [...progress].filter(([id, peer]) => !peer.hasResponded && isVoter(confState, id));
+  };
+  const sinceMs = Math.max(...silent().map(([, peer]) => peer.lastContactMs));
+  while (silent().length > 0 && environment.nowMs() < sinceMs + electionTimeoutMs / 2) {
+    await new Promise<void>((resolve) => environment.setTimer(resolve, RESPONSE_POLL_MS));
+  }
+}
+
 /**
  * Checks the addition of a member. A new voter raises the quorum at once, before it has started.
  * @throws EtcdError
@@ -119,6 +139,6 @@ export function isActive(environment: MemberEnvironment, node: Node, id: bigint)
   const peerId = idFromUint64(id);
   if (peerId === raft.id) return true;
   const peer = raft.progress.get(peerId);
-  if (peer === undefined || peer.match === 0) return false;
+  if (peer === undefined || peer.match === 0 || !peer.hasResponded) return false;
   return environment.nowMs() - peer.lastContactMs < environment.config.electionTimeoutMs;
 }

@@ -15,6 +15,7 @@ import { prepareAddition } from '../membership/addition.ts';
 import { listMembers } from '../membership/cluster_membership.ts';
 import { checkMove } from '../membership/move.ts';
 import {
+  awaitVoters,
   checkAdd,
   checkPeerUrls,
   checkPromote,
@@ -40,6 +41,7 @@ export function clusterService(member: RunningMember): Route[] {
     }),
     unary(method.memberAdd, async (request, context) => {
       checkUrls(member, request.peerURLs);
+      await awaitVoters(member.environment, member.node);
       if (isLeader(member)) return addMember(member, request, context);
       return forward(member, method.memberAdd, request, context, (all, { member: added }) =>
         all.some(({ id }) => id === added?.ID),
@@ -47,6 +49,7 @@ export function clusterService(member: RunningMember): Route[] {
     }),
     unary(method.memberRemove, async (request, context) => {
       checkFirstStays(member, request.ID, []);
+      await awaitVoters(member.environment, member.node);
       if (isLeader(member)) return removeMember(member, request, context);
       return forwardRemove(member, request, context);
     }),
