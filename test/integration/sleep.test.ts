@@ -8,7 +8,7 @@ const MINUTE_MS = 60_000;
 async function started(members: 1 | 3, variables: ClusterOptions['variables'] = {}) {
   const cluster = await createCluster({ members, variables });
   onTestFinished(() => cluster.close());
-  return { clock: cluster.clock, etcd: cluster.client() };
+  return { cluster, clock: cluster.clock, etcd: cluster.client() };
 }
 
 describe.each([1, 3] as const)('a sleeping cluster of %i', (members) => {
@@ -23,6 +23,16 @@ describe.each([1, 3] as const)('a sleeping cluster of %i', (members) => {
     expect(await old()).toBe('old');
     await clock.advance(100 * MINUTE_MS);
     await expect(old()).rejects.toThrow('compacted');
+  });
+
+  it('tells the TTL of a lease at the path of etcd 3.3 after an eviction', async () => {
+    const { cluster, clock, etcd } = await started(members);
+    const ID = await etcd.lease(3_600, { keepalive: false }).grant();
+    const headers = { 'x-etcd-endpoint': await cluster.leader() };
+    await clock.advance(MINUTE_MS);
+    const init = { method: 'POST', headers, body: `{"ID":"${ID}"}` };
+    const response = await cluster.binding.fetch('http://etcd/v3/kv/lease/timetolive', init);
+    expect(await response.json()).toMatchObject({ grantedTTL: '3600' });
   });
 });
 

@@ -7,7 +7,7 @@ import { encodeError, messageTooLarge } from '../../../shared/api/errors/error_b
 import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
 import type { Provenance } from '../../../shared/api/freshness.ts';
 import type { HistoryRequest } from '../../../shared/api/gen/history_pb.ts';
-import type { RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
+import { Lease, type RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
 import { KEYED } from '../../../shared/api/idempotency.ts';
 import { decodeJson } from '../../../shared/api/json/json.ts';
 import { METHODS, type Method } from '../../../shared/api/methods.ts';
@@ -210,9 +210,10 @@ export class Dispatcher {
 
   /** Most methods need the leader, which a sleeping cluster may have lost. KV wakes it itself. */
   #admitAwake(method: Method, context: CallContext): CallContext | Promise<CallContext> {
-    const { path } = method;
-    const mustWake =
-      this.member.node.isQuiescent && !path.startsWith('/v3/kv/') && path !== STATUS_PATH;
+    const { path, service } = method;
+    // Three methods of leases have a second path there.
+    const isKv = path.startsWith('/v3/kv/') && service !== Lease.typeName;
+    const mustWake = this.member.node.isQuiescent && !isKv && path !== STATUS_PATH;
     if (!mustWake) return this.admit(method, context);
     return this.member.wake().then(() => this.admit(method, context));
   }
