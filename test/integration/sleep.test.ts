@@ -75,3 +75,22 @@ it('a follower removes a failed voter before its call to the leader times out', 
   await cluster.clock.advance(3_000);
   expect((await response).status).toBe(200);
 });
+
+it('meters the rows of the alarm that a lone write sets and removes', async () => {
+  await using cluster = await createCluster({ members: 3 });
+  const etcd = cluster.client();
+  const meteredRows = async () => {
+    const headers = { 'x-etcd-endpoint': 'm2' };
+    const text = await (await cluster.binding.fetch('http://etcd/metrics', { headers })).text();
+    return Number(/^edgetcd_storage_rows_written_total (\d+)$/m.exec(text)?.[1]);
+  };
+  const puts = 10;
+  await cluster.clock.advance(MINUTE_MS);
+  const before = await meteredRows();
+  for (let i = 0; i < puts; i++) {
+    await etcd.put('key', 'value');
+    await cluster.clock.advance(2_000);
+  }
+  // The database alone writes about four rows for each.
+  expect(((await meteredRows()) - before) / puts).toBeGreaterThan(5);
+});

@@ -26,12 +26,20 @@ it("SQLite's clock is the wall clock in milliseconds, and costs no rows", async 
 
 it('the alarm for the longest lease replaces the watchdog', async () => {
   await runInDurableObject(env.MEMBER.getByName('longest'), async (_, { storage }) => {
-    const alarm = new MemberAlarm(storage);
+    const alarm = new MemberAlarm(storage, { rowsRead: 0, rowsWritten: 0 });
     const watchdogAtMs = Date.now() + limits.watchdogMs;
     await alarm.set(watchdogAtMs);
     await alarm.set(Date.now() + 1000 * limits.leaseTtlSecondsMax);
     expect(await storage.getAlarm()).toBeGreaterThan(watchdogAtMs);
     await alarm.set(null);
+  });
+});
+
+it('an alarm for the time 0, at which a first backup is due, is not refused', async () => {
+  await runInDurableObject(env.MEMBER.getByName('at once'), async (_, { storage }) => {
+    await expect(async () => storage.setAlarm(0)).rejects.toThrow('<= 0');
+    const alarm = new MemberAlarm(storage, { rowsRead: 0, rowsWritten: 0 });
+    await Promise.all([alarm.set(0), alarm.set(null)]);
   });
 });
 

@@ -73,8 +73,8 @@ export class ObjectPlatform {
 
   constructor(ctx: DurableObjectState) {
     this.ctx = ctx;
-    this.#alarm = new MemberAlarm(ctx.storage);
     this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
+    this.#alarm = new MemberAlarm(ctx.storage, this.sql.counters);
     this.meter = new MetricsRecorder(this.sql, this.nowMs, undefined, (work) =>
       this.schedule(work, 0),
     );

@@ -256,8 +256,7 @@ export class UsageRecorder {
       alarm: alarms.value,
       joinedRequests: joinedRequests.value,
       rowsRead,
-      // Setting the alarm that rang was a row, which the database does not count.
-      rowsWritten: rowsWritten + alarms.value,
+      rowsWritten,
       activeSeconds: this.active.ms / 1000,
       byteSeconds: 0,
       logBytes: this.#logBytes,
