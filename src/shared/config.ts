@@ -216,6 +216,11 @@ export const limits = {
   /** Election timeouts after the loss of the leader until a stream that requires one ends. */
   streamLeaderLossElections: 3,
   /**
+   * Election timeouts after a wake in which a member without a leader expects one. A follower that
+   * is awake may take as long to notice the loss of its leader.
+   */
+  wakeElections: 2,
+  /**
    * How often messages on clients' sockets make an instance check that it is still the current one
    * of its member. Reads and writes check on their own; a stream without events may notice this
    * late.

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { ClusterOptions } from '../../src/testing/api.ts';
+import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -93,4 +93,67 @@ it('meters the rows of the alarm that a lone write sets and removes', async () =
   }
   // The database alone writes about four rows for each.
   expect(((await meteredRows()) - before) / puts).toBeGreaterThan(5);
+});
+
+describe('the election that ends a sleep', () => {
+  const HAS_LEADER = { 'grpc-metadata-hasleader': 'true' };
+  const PUT = ['/v3/kv/put', '{"key":"YQ=="}'] as const;
+  const TIME_TO_LIVE = ['/v3/lease/timetolive', '{"ID":"8"}'] as const;
+  const WATCH = ['/v3/watch', '{"create_request":{"key":"YQ=="}}'] as const;
+
+  /** @returns the start of the response */
+  async function post(cluster: Cluster, at: string, call: readonly string[], more = {}) {
+    const headers = { 'x-etcd-endpoint': at, ...more };
+    const init = { method: 'POST', headers, body: call[1] ?? '' };
+    const reader = (await cluster.binding.fetch(`http://etcd${call[0]}`, init)).body?.getReader();
+    const text = new TextDecoder().decode((await reader?.read())?.value);
+    await reader?.cancel();
+    return text;
+  }
+
+  it.each([
+    ['timetolive', TIME_TO_LIVE, {}],
+    ['a put that requires a leader', PUT, HAS_LEADER],
+    ['a watch that requires a leader', WATCH, HAS_LEADER],
+  ])('does not fail %s', async (_name, call, headers) => {
+    const { cluster, clock } = await started(3);
+    await post(cluster, 'm1', ['/v3/lease/grant', '{"ID":"8","TTL":"5000"}']);
+    for (const waker of cluster.members) {
+      await clock.advance(MINUTE_MS);
+      const responses = [post(cluster, waker, PUT)];
+      for (let i = 0; i < 15; i++) {
+        for (const at of cluster.members) responses.push(post(cluster, at, call, headers));
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      const texts = await Promise.all(responses);
+      expect(texts.filter((text) => !text.includes('"revision"'))).toEqual([]);
+    }
+  });
+
+  it.each([true, false])(
+    'ends with no leader at a member that is cut off (led: %s)',
+    async (led) => {
+      const { cluster, clock } = await started(3);
+      const leader = await cluster.leader();
+      const left = cluster.members.find((name) => (name === leader) === led) ?? '';
+      await clock.advance(MINUTE_MS);
+      const others = cluster.members.filter((name) => name !== left);
+      await Promise.all(others.map((name) => cluster.stop(name).catch(() => {})));
+      const waking = post(cluster, left, PUT);
+      await clock.advance(led ? 100 : 2_500);
+      const init = { method: 'POST', headers: { 'x-etcd-endpoint': left, ...HAS_LEADER } };
+      const watch = cluster.binding.fetch(`http://etcd${WATCH[0]}`, { ...init, body: WATCH[1] });
+      const watched = watch.then((response) => response.text());
+      const calls = Promise.all(
+        [PUT, TIME_TO_LIVE].map((call) => post(cluster, left, call, HAS_LEADER)),
+      );
+      const startMs = clock.nowMs();
+      const noLeader = expect.stringContaining('etcdserver: no leader');
+      expect(await clock.hurry(calls, MINUTE_MS)).toEqual([noLeader, noLeader]);
+      expect(clock.nowMs() - startMs).toBeLessThan(3_000);
+      expect(await clock.hurry(watched, MINUTE_MS)).toEqual(noLeader);
+      expect(clock.nowMs() - startMs).toBeLessThan(16_000);
+      await clock.hurry(waking, MINUTE_MS);
+    },
+  );
 });

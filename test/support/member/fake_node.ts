@@ -21,6 +21,7 @@ export class FakeNode {
   hasQuorum = true;
   /** Whether the cluster sleeps. */
   isQuiescent = false;
+  wakeElectionMs = 0;
   epoch = 1;
   /** The size of the writes in flight. */
   pendingBytes = 0;

@@ -13,6 +13,7 @@ import type { MemberEnvironment } from '../environment.ts';
 import type { Consensus } from './consensus.ts';
 import type { Node } from './node.ts';
 import type { ResponseHeaders } from './response_headers.ts';
+import { awaitElection } from './wake_election.ts';
 
 /** How often a request is forwarded while the leader knows later changes of users. */
 const ATTEMPTS_MAX = 3;
@@ -65,6 +66,7 @@ export class LeaderClient {
     request: MessageShape<DescMessage>,
     context: CallContext,
   ): Promise<MessageShape<O>> {
+    if (this.#node.wakeElectionMs > 0) await awaitElection(this.#node, context);
     const { links, identity } = this.#environment;
     const { username, subject, authRevision } = this.#authentication.access.caller(context);
     const { leader } = this.#node.soft;

@@ -56,6 +56,7 @@ export class Node {
   readonly #groupCommit = new GroupCommit();
   #soft: SoftState = { role: 'follower', leader: null, term: 0 };
   #isQuiescent: boolean;
+  #wokeMs = Number.NEGATIVE_INFINITY;
   readonly #scheduler: TurnScheduler;
   readonly #checkpoints: Checkpoints;
   readonly #fence: Fence;
@@ -119,6 +120,13 @@ export class Node {
   /** Whether the cluster sleeps: see raft/quiescence.ts. */
   get isQuiescent(): boolean {
     return this.#isQuiescent;
+  }
+
+  /** How long the election that ends a sleep may still take; 0 if the member is in none. */
+  get wakeElectionMs(): number {
+    if (this.#isQuiescent || this.#soft.leader !== null) return 0;
+    const endMs = this.#wokeMs + limits.wakeElections * this.#options.electionTimeoutMs;
+    return Math.max(0, endMs - this.#nowMs);
   }
 
   /** The size of this member's writes that are not applied yet. */
@@ -349,6 +357,7 @@ export class Node {
 
   #quiescenceChanged(): void {
     this.#isQuiescent = this.#raft.isQuiescent;
+    if (!this.#isQuiescent) this.#wokeMs = this.#nowMs;
     const untilMs = this.#options.onQuiescence?.(this.#isQuiescent) ?? null;
     if (!this.#isQuiescent) return this.#sleepRecord.woke();
     this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);

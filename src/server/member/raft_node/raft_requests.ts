@@ -35,6 +35,7 @@ import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import type { KeyExpirer } from './key_expirer.ts';
 import type { Node } from './node.ts';
 import type { ProposalOutcome } from './proposals.ts';
+import { hasLostLeader } from './wake_election.ts';
 
 /** How often a call is proposed, if a change of users or roles is applied before it each time. */
 const AUTH_ATTEMPTS_MAX = 8;
@@ -302,9 +303,7 @@ export class RaftRequests {
   }
 
   #checkLeader({ requireLeader }: CallContext): void {
-    const { soft, isQuiescent } = this.#node;
-    // A sleeping cluster elects its leader again when this request wakes it.
-    if (requireLeader && soft.leader === null && !isQuiescent) throw EtcdError.of('noLeader');
+    if (requireLeader && hasLostLeader(this.#node)) throw EtcdError.of('noLeader');
   }
 
   /** The server's own timeout, or the client's if that is shorter. */

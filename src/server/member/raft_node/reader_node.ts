@@ -9,7 +9,10 @@ import type { Node } from './node.ts';
  */
 
 export interface ReaderNode
-  extends Pick<Node, 'machine' | 'soft' | 'isQuiescent' | 'guard' | 'barrier' | 'proofs'> {
+  extends Pick<
+    Node,
+    'machine' | 'soft' | 'isQuiescent' | 'wakeElectionMs' | 'guard' | 'barrier' | 'proofs'
+  > {
   /** A reader proposes only the renewal of a token, and needs no result. */
   propose(request: CommandRequest, timeoutMs: number, done: () => void): void;
 }

@@ -38,6 +38,7 @@ export class ReplicaNode implements ReaderNode {
   readonly proofs = new Proofs();
   readonly log: ReplicaLog;
   readonly subscription: OwnSubscription;
+  readonly wakeElectionMs = 0;
   readonly #environment: ReplicaEnvironment;
   readonly #observer: ReplicaObserver;
   readonly #origin: string;

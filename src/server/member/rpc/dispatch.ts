@@ -16,6 +16,7 @@ import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { isRead } from '../../../shared/api/read_methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
+import { awaitElection } from '../raft_node/wake_election.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
@@ -213,9 +214,16 @@ export class Dispatcher {
     const { path, service } = method;
     // Three methods of leases have a second path there.
     const isKv = path.startsWith('/v3/kv/') && service !== Lease.typeName;
-    const mustWake = this.member.node.isQuiescent && !isKv && path !== STATUS_PATH;
-    if (!mustWake) return this.admit(method, context);
-    return this.member.wake().then(() => this.admit(method, context));
+    const { node } = this.member;
+    const needsLeader = !isKv && path !== STATUS_PATH;
+    if (needsLeader && node.isQuiescent) {
+      return this.member.wake().then(() => this.admit(method, context));
+    }
+    // Another request has woken the cluster. If that fails, this one is certainly not done.
+    if ((needsLeader || (isKv && context.requireLeader)) && node.wakeElectionMs > 0) {
+      return awaitElection(node, context).then(() => this.admit(method, context));
+    }
+    return this.admit(method, context);
   }
 
   /**

@@ -137,8 +137,7 @@ export function read(
     return member.beforeRead(request, call.context, done);
   }
   // A serializable read needs no quorum, so it shows an overdue key that the member cannot delete.
-  const { soft, isQuiescent } = member.node;
-  if (soft.leader === null && !isQuiescent) return call.read(state);
+  if (member.hasLostLeader) return call.read(state);
   const timeoutMs = member.environment.config.electionTimeoutMs;
   member.keyExpirer.beforeRead(request, timeoutMs, () => call.read(state));
 }

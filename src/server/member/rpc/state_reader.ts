@@ -16,6 +16,7 @@ import type { QuorumCheck } from '../raft_node/quorum_check.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { ResponseHeaders } from '../raft_node/response_headers.ts';
+import { awaitElection, hasLostLeader } from '../raft_node/wake_election.ts';
 import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import { CopyReads } from './copy_reads.ts';
 import { RequestLimit } from './request_limit.ts';
@@ -71,6 +72,10 @@ export abstract class StateReader {
     return this.watching.streams;
   }
 
+  get hasLostLeader(): boolean {
+    return hasLostLeader(this.node);
+  }
+
   get leaderName(): string | null {
     return this.membership.leaderName;
   }
@@ -123,7 +128,7 @@ export abstract class StateReader {
    * evicted. Writes do the same without this call. @throws EtcdError
    */
   async wake(): Promise<void> {
-    if (!this.node.isQuiescent) return;
+    if (!this.node.isQuiescent) return awaitElection(this.node, ANONYMOUS);
     await new Promise<void>((resolve, reject) => {
       this.requests.readBarrier(ANONYMOUS, (error) => (error ? reject(error) : resolve()));
     });

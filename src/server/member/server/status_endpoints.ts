@@ -113,7 +113,7 @@ function probesOf(server: EtcdServer, meter: MetricsRecorder, mayWake: boolean):
     notice: () => server.membership.directory.losses.map(({ reason }) => reason).join('; '),
     downgradeObstacle: () => server.largeValues.obstacle,
     // A sleeping cluster had a leader when it fell asleep. The read finds out whether it still has.
-    hasLeader: () => server.node.soft.leader !== null || server.node.isQuiescent,
+    hasLeader: () => !server.hasLostLeader,
     isLearner: () => server.membership.isLearner,
     read: async (serializable) => {
       try {

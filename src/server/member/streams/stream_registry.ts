@@ -66,7 +66,7 @@ export class StreamRegistry implements StreamOwner {
     return this.#start(method, context, sink, onChange, false, (stream, route) => {
       if (context.requireLeader) {
         const { quorumCheck } = this.#member;
-        if (!this.#hasLeader || !quorumCheck) return stream.end(EtcdError.of('noLeader'));
+        if (this.#member.hasLostLeader || !quorumCheck) return stream.end(EtcdError.of('noLeader'));
         quorumCheck.checkNow();
       }
       stream.open(route);
