@@ -1,4 +1,8 @@
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
+import { Etcd } from '../../src/client/index.ts';
+import { EtcdError } from '../../src/shared/api/errors/error.ts';
+import { encodeError } from '../../src/shared/api/errors/error_body.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import type { Cluster } from '../../src/testing/index.ts';
 import { builtModule } from '../support/testing/build.ts';
@@ -33,3 +37,22 @@ for (const transport of ['fetch', 'session'] as const) {
     }
   });
 }
+
+it('Keyv iterates over values that exceed one response together', async () => {
+  await using cluster = await createCluster({ members: 1 });
+  // A small limit stands in for the server's 24 MiB.
+  const fetch: Cluster['binding']['fetch'] = async (input, init) => {
+    const response = await cluster.binding.fetch(input, init);
+    if ((await response.clone().text()).length < 30_000) return response;
+    const { status, body } = encodeError(EtcdError.of('replyTooLarge'));
+    return new Response(body, { status });
+  };
+  const etcd = new Etcd({ binding: { fetch }, transport: 'fetch' });
+  onTestFinished(() => etcd.close());
+  const store = new KeyvEdgetcd(etcd);
+  const keys = [...'abcdefg'];
+  for (const key of keys) await store.set(key, key.repeat(10_000));
+  const found: string[] = [];
+  for await (const [key, value] of store.iterator<string>()) found.push(key + value.at(-1));
+  expect(found).toEqual(keys.map((key) => key + key));
+});

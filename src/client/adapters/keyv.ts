@@ -1,8 +1,9 @@
 /** A store for Keyv 5: `import { KeyvEdgetcd } from 'edgetcd/keyv'`. See docs/guide/client.md. */
 
+import { Code } from '../../shared/api/errors/client_errors.ts';
 import { kvLimits } from '../../shared/config/workers_kv.ts';
-import type { Namespace } from '../index.ts';
-import { Entries } from './entries.ts';
+import type { EtcdError, Namespace } from '../index.ts';
+import { Entries, type Entry } from './entries.ts';
 
 /** `new Keyv({ store: new KeyvEdgetcd(etcd.namespace('cache/')) })` */
 export class KeyvEdgetcd {
@@ -25,7 +26,7 @@ export class KeyvEdgetcd {
   async getMany<Value>(keys: readonly string[]): Promise<(Value | undefined)[]> {
     const values: (Value | undefined)[] = [];
     for (let at = 0; at < keys.length; at += kvLimits.bulkKeysMax) {
-      const entries = await this.#entries.read(keys.slice(at, at + kvLimits.bulkKeysMax));
+      const entries = await this.#read(keys.slice(at, at + kvLimits.bulkKeysMax));
       values.push(...entries.map((entry) => entry?.kv.string() as Value | undefined));
     }
     return values;
@@ -67,6 +68,17 @@ export class KeyvEdgetcd {
   /** Keyv listens for errors, but each error of this store is that of a call. */
   on(_event: string, _listener: (...args: never[]) => void): this {
     return this;
+  }
+
+  /** Large values may not fit into one response, and a user of Keyv cannot set a limit. */
+  async #read(keys: readonly string[]): Promise<(Entry | null)[]> {
+    try {
+      return await this.#entries.read(keys);
+    } catch (error) {
+      if ((error as EtcdError).code !== Code.resourceExhausted || keys.length === 1) throw error;
+      const half = Math.ceil(keys.length / 2);
+      return [...(await this.#read(keys.slice(0, half))), ...(await this.#read(keys.slice(half)))];
+    }
   }
 }
 
