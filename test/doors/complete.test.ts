@@ -1,4 +1,4 @@
-import { SmartRouter } from 'hono/router/smart-router';
+import { TrieRouter } from 'hono/router/trie-router';
 import { expect, it, vi } from 'vitest';
 import { createGateway } from '../../src/server/gateway/app.ts';
 import { METHODS } from '../../src/shared/api/methods.ts';
@@ -54,7 +54,7 @@ it('has a request for every method', () => {
 });
 
 it('has a door for every route of the gateway', () => {
-  const add = vi.spyOn(SmartRouter.prototype, 'add');
+  const add = vi.spyOn(TrieRouter.prototype, 'add');
   createGateway();
   const routes = add.mock.calls.map(([method, path]) => `${method} ${path.replace(/^\/\*$/, '*')}`);
   expect(routes.sort()).toEqual(Object.keys(ROUTES).sort());

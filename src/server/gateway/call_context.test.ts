@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { FakeMembers } from '../../../test/support/gateway/fake_members.ts';
 import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { callContext, pageContext } from './call_context.ts';
@@ -68,6 +68,8 @@ it('requires a leader only if hasleader is "true"', () => {
 });
 
 it('passes the context to the member', async () => {
+  // The gateway subtracts its own time from the timeout.
+  vi.useFakeTimers({ toFake: ['Date'] });
   const members = new FakeMembers();
   await members.post('/v3/kv/range', '{}', { authorization: 't', 'grpc-timeout': '1S' });
   const context = { token: 't', timeoutMs: 1_000, requireLeader: false, pieces: 'json' };

@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { FakeMembers, OK } from '../../../../test/support/gateway/fake_members.ts';
 import {
   PutRequestSchema,
@@ -70,6 +70,8 @@ describe('Connect', () => {
   });
 
   it('forwards the token, the deadline and the leader requirement', async () => {
+    // The gateway subtracts its own time from the timeout.
+    vi.useFakeTimers({ toFake: ['Date'] });
     const to = members();
     const headers = { authorization: 'Bearer t.1', 'connect-timeout-ms': '250', hasleader: 'true' };
     await send(to, RANGE, 'application/json', '{}', headers);

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
 import { deleteRange, ops, put, Single, txn } from '../../../../test/support/state/single.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import {
   AlarmType,
@@ -10,7 +11,6 @@ import {
   LeaseGrantRequestSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
-import { NO_SPACE } from '../../state/alarm.ts';
 import { quotaPlan } from '../config/quota_plan.ts';
 import { KeyExpirer } from '../raft_node/key_expirer.ts';
 import { CompactionTask } from './compaction_task.ts';
@@ -24,6 +24,7 @@ const request = {
 } satisfies Record<string, Command['request']>;
 
 describe('the backend quota', () => {
+  const NO_SPACE = EtcdError.of('noSpace');
   it('is the default or the configured value, up to the limit of the platform', () => {
     const most = limits.stateBytesMax;
     expect(quotaPlan(0, 2_000)).toEqual({ bytes: 2_000, notice: null });
