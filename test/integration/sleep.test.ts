@@ -157,3 +157,14 @@ describe('the election that ends a sleep', () => {
     },
   );
 });
+
+it('an evicted leader promotes a learner that has its log', async () => {
+  const { cluster, clock, etcd } = await started(1);
+  const learner = { peerURLs: ['do://m2'], isLearner: true };
+  const { member } = await etcd.call('/v3/cluster/member/add', learner);
+  await clock.advance(MINUTE_MS);
+  const init = { method: 'POST', body: `{"ID":"${member?.ID}"}` };
+  const response = cluster.binding.fetch('http://etcd/v3/cluster/member/promote', init);
+  await clock.advance(1_000);
+  expect((await response).status).toBe(200);
+});

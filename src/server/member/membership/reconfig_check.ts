@@ -18,24 +18,31 @@ import type { Node } from '../raft_node/node.ts';
 /** A learner may be promoted when it has this share of the leader's log. */
 const IN_SYNC = 0.9;
 
-/** How often the leader looks for the responses of its voters. */
+/** How often the leader looks for the responses of its peers. */
 const RESPONSE_POLL_MS = 10;
 
 /**
- * Right after a wake or an election, the leader cannot tell a failed voter from a distant one. It
+ * Right after a wake or an election, the leader cannot tell a failed peer from a distant one. It
  * waits for half an election timeout, because a peer that forwards the request waits for a whole.
  */
-export async function awaitVoters(environment: MemberEnvironment, node: Node): Promise<void> {
-  const { strictReconfigCheck, electionTimeoutMs } = environment.config;
-  if (!strictReconfigCheck) return;
-  const silent = () => {
-    const { progress, confState } = node.status.raft;
-    return [...progress].filter(([id, peer]) => !peer.hasResponded && isVoter(confState, id));
-  };
+export async function awaitPeers(
+  environment: MemberEnvironment,
+  node: Node,
+  isNeeded: (id: MemberId) => boolean,
+): Promise<void> {
+  const { electionTimeoutMs } = environment.config;
+  const silent = () =>
+    [...node.status.raft.progress].filter(([id, peer]) => !peer.hasResponded && isNeeded(id));
   const sinceMs = Math.max(...silent().map(([, peer]) => peer.lastContactMs));
   while (silent().length > 0 && environment.nowMs() < sinceMs + electionTimeoutMs / 2) {
     await new Promise<void>((resolve) => environment.setTimer(resolve, RESPONSE_POLL_MS));
   }
+}
+
+/** Waits for the responses that the strict checks of an addition or a removal count. */
+export async function awaitVoters(environment: MemberEnvironment, node: Node): Promise<void> {
+  if (!environment.config.strictReconfigCheck) return;
+  await awaitPeers(environment, node, (id) => isVoter(node.status.raft.confState, id));
 }
 
 /**

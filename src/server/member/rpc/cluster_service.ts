@@ -15,6 +15,7 @@ import { prepareAddition } from '../membership/addition.ts';
 import { listMembers } from '../membership/cluster_membership.ts';
 import { checkMove } from '../membership/move.ts';
 import {
+  awaitPeers,
   awaitVoters,
   checkAdd,
   checkPeerUrls,
@@ -54,6 +55,7 @@ export function clusterService(member: RunningMember): Route[] {
       return forwardRemove(member, request, context);
     }),
     unary(method.memberPromote, async (request, context) => {
+      await awaitPeers(member.environment, member.node, (id) => id === idFromUint64(request.ID));
       if (!isLeader(member)) {
         return forward(member, method.memberPromote, request, context, (all) =>
           all.some(({ id, isLearner }) => id === request.ID && !isLearner),
