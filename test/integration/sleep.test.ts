@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
 import { builtModule } from '../support/testing/build.ts';
+import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 
 const { createCluster } = await builtModule();
 const MINUTE_MS = 60_000;
@@ -168,3 +169,26 @@ it('an evicted leader promotes a learner that has its log', async () => {
   await clock.advance(1_000);
   expect((await response).status).toBe(200);
 });
+
+it.each(['m1=do://m1', 'm1=do://m1,m2=do://m2,m3=do://m3'])(
+  'health probes alone end NOSPACE after a deploy has raised the quota of %s',
+  async (ETCD_INITIAL_CLUSTER) => {
+    const variables = { ETCD_INITIAL_CLUSTER, ETCD_QUOTA_BACKEND_BYTES: '500000' };
+    const site = new NamedClusterSite(variables, reliable);
+    onTestFinished(() => site.close());
+    const ask = async (path: string, init?: RequestInit) => {
+      const text = await (await site.clock.hurry(site.fetchAnew(path, init), MINUTE_MS)).text();
+      await site.clock.advance(2_000);
+      return text;
+    };
+    for (let i = 0; i < 8; i++) {
+      const body = JSON.stringify({ key_utf8: `k${i}`, value_utf8: 'x'.repeat(100_000) });
+      await ask('/v3/kv/put', { method: 'POST', body });
+    }
+    expect(await ask('/health')).toContain('ALARM NOSPACE');
+    await site.clock.advance(MINUTE_MS);
+    site.deploy({ ETCD_QUOTA_BACKEND_BYTES: '10000000' });
+    await ask('/health');
+    expect(await ask('/health')).toContain('"health":"true"');
+  },
+);

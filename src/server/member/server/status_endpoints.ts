@@ -6,6 +6,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import { AlarmType, RangeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { ETCD_VERSION } from '../../../shared/config/etcd_version.ts';
+import { requestTimeoutMs } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { Activity } from '../../../shared/metrics/activity.ts';
 import {
@@ -54,7 +55,11 @@ export async function serveStatus(
     const body = JSON.stringify(server.membership.memberHints ?? []);
     return { status: 200, contentType: 'application/json', body };
   }
-  const mayWake = new URLSearchParams(query).get('wake') !== 'false';
+  const parameters = new URLSearchParams(query);
+  const mayWake = parameters.get('wake') !== 'false';
+  if (path === '/health' && mayWake && parameters.get('serializable') !== 'true') {
+    recheckSpace(server);
+  }
   const reply = await inspectHealth(path, query, probesOf(server, meter, mayWake));
   if (reply === null) {
     return { status: 404, contentType: 'text/plain; charset=utf-8', body: '404 page not found\n' };
@@ -100,6 +105,16 @@ export function usageReply(meter: MetricsRecorder, activity: Activity): PlainRep
   const usage: MemberUsage = { ...meter.usage.usage, activity };
   const body = JSON.stringify(usage);
   return { status: 200, contentType: 'application/json', body };
+}
+
+/**
+ * An alarm ends /health before its read, and keeps the clients of a load balancer away. Nothing
+ * would then wake the leader to disarm NOSPACE after a deploy has raised the quota.
+ */
+function recheckSpace({ environment, node, quota, quorumCheck }: EtcdServer): void {
+  if (!node.isQuiescent || !quota.isDisarmable) return;
+  const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
+  node.barrier(timeoutMs, () => {}, quorumCheck.isConfirmedAsleep);
 }
 
 /** @param mayWake false: a sleeping member does not confirm its quorum, however old it is */
