@@ -149,4 +149,24 @@ describe('a reading of the clock', () => {
     vi.advanceTimersByTime(1);
     expect(timers.trustedNowMs()).toBe(11);
   });
+
+  it('is not held before a delay has ended, although the platform cuts off fractions', () => {
+    const rig = new Rig();
+    rig.set(10.5);
+    vi.runAllTimers();
+    expect(rig.rings).toEqual([11]);
+    expect(rig.timers.trustedNowMs()).toBeNull();
+  });
+
+  it.each([
+    { timer: 'that was set for the past', ms: -5, readings: [0], heldMs: 0 },
+    { timer: 'that was set while the clock advanced', ms: 10, readings: [0, 1], heldMs: 11 },
+  ])('is not trusted in the event of a timer $timer', ({ ms, readings, heldMs }) => {
+    const left = [...readings];
+    const timers = new Timers(() => left.shift() ?? heldMs, new Rig().active);
+    timers.schedule(() => {}, ms);
+    vi.runAllTimers();
+    left.length = 0;
+    expect(timers.trustedNowMs()).toBeNull();
+  });
 });

@@ -59,13 +59,17 @@ export class Timers {
   }
 
   /** Unlike the other timers, this one does not count as active time. */
-  readonly schedule: Schedule = (callback, ms) => {
+  readonly schedule: Schedule = (callback, wantedMs) => {
+    // The platform would change any other delay, and hold the clock at a time that is not known.
+    const ms = Math.max(0, Math.ceil(wantedMs));
     const dueMs = this.#nowMs() + ms;
     const handle = setTimeout(() => {
       this.#dueMs.delete(handle);
-      this.#ranMs = dueMs;
+      this.#ranMs = dueMsMax;
       callback();
     }, ms);
+    // A local runtime's clock advances while code runs, so the timer may count from a later time.
+    const dueMsMax = this.#nowMs() + ms;
     this.#dueMs.set(handle, dueMs);
     this.#earliestMs = Math.min(this.#earliestMs, dueMs);
     return () => {
