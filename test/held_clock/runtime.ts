@@ -10,10 +10,20 @@ const VERSION = '1.20260207.0';
 /**
  * What that release lacks. Only `performance.now()` shows its held clock, and an object does not
  * get its name. One that an alarm starts after a restart reads the name from its rows.
+ *
+ * The emulated conditions wait in a call, which has a clock of its own. Their timers would hold the
+ * clock of an object that does not know them, and so trusts a reading from the past.
  */
 const ENTRY = `
+import { exports, WorkerEntrypoint } from 'cloudflare:workers';
 import worker, { EtcdMember as Member } from './worker.js';
 Date.now = () => Math.floor(performance.timeOrigin + performance.now());
+export class Waiter extends WorkerEntrypoint {
+  wait(ms) {
+    return new Promise((resolve) => setTimeout(resolve, ms));
+  }
+}
+globalThis.waitWithoutTimer = async (ms) => exports.Waiter.wait(ms);
 const names = new Map();
 let named = null;
 const naming = (env) => (named ??= {

@@ -1,7 +1,12 @@
 import { override } from './override.ts';
 
+/**
+ * The platform's own waits are no timers of the object, so they never hold its clock. A runtime
+ * whose timers hold the clock must therefore provide another way to wait: see test/held_clock.
+ */
 export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+  const { waitWithoutTimer } = globalThis as { waitWithoutTimer?: typeof sleep };
+  return waitWithoutTimer?.(ms) ?? new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** What delays a message: writes that are not durable yet, then a distance. */
