@@ -192,3 +192,15 @@ it.each(['m1=do://m1', 'm1=do://m1,m2=do://m2,m3=do://m3'])(
     expect(await ask('/health')).toContain('"health":"true"');
   },
 );
+
+it('a crash loses at most a minute of the time for which a stream was open', async () => {
+  await using cluster = await createCluster({ members: 1 });
+  const init = { method: 'POST', body: '{"create_request":{"key":"YQ=="}}' };
+  const watch = await cluster.binding.fetch('http://etcd/v3/watch', init);
+  watch.text().catch(() => {});
+  await cluster.clock.advance(5 * MINUTE_MS);
+  await cluster.stop('m1');
+  await cluster.start('m1');
+  const text = await cluster.client().maintenance.metrics();
+  expect(Number(/^edgetcd_active_seconds_total (\S+)$/m.exec(text)?.[1])).toBeGreaterThan(235);
+});

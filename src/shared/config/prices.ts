@@ -53,6 +53,8 @@ export const usageLimits = {
   idleSaveDollars: 10 * prices.rows_written.dollars,
   /** What one sample of lone requests stands for: the meter adds a fortieth to their cost. */
   sampleDollars: 40 * prices.rows_written.dollars,
+  /** What an instance may leave out after its last save, as a share of all that it has saved. */
+  unsampledShare: 0.05,
   /** An instance that was active for longer has served more than a lone request. */
   loneSecondsMax: 0.9,
   /** How far the time of a cluster's last use may lag: a row for each lone read costs too much. */

@@ -5,14 +5,19 @@
 export class ActiveTime {
   readonly #nowMs: () => number;
   readonly #onIdle: () => void;
+  readonly #onStillActive: () => void;
   #reasons = 0;
   #sinceMs = 0;
   #endedMs = 0;
 
-  /** @param onIdle the last reason has ended, so the object may be evicted from now on */
-  constructor(nowMs: () => number, onIdle: () => void = () => {}) {
+  /**
+   * @param onIdle the last reason has ended, so the object may be evicted from now on
+   * @param onStillActive a reason has ended, and others remain
+   */
+  constructor(nowMs: () => number, onIdle = () => {}, onStillActive = () => {}) {
     this.#nowMs = nowMs;
     this.#onIdle = onIdle;
+    this.#onStillActive = onStillActive;
   }
 
   /** The active time of this instance. */
@@ -33,5 +38,6 @@ export class ActiveTime {
   end(): void {
     if (this.#reasons === 1) this.#endedMs += this.#nowMs() - this.#sinceMs;
     if (--this.#reasons === 0) this.#onIdle();
+    else this.#onStillActive();
   }
 }

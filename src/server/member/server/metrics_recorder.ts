@@ -147,7 +147,6 @@ export class MetricsRecorder {
    * heartbeat interval has missed a heartbeat; etcd's contention detector counts the same.
    */
   rang(atMs: number): void {
-    this.usage.tick();
     const { server } = this.metrics;
     if (server.isLeader.value === 0 || this.#config === null) return;
     const lateMs = this.#nowMs() - atMs;

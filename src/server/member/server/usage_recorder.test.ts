@@ -57,6 +57,9 @@ class Instance {
 }
 
 beforeEach(() => {
+  const prng = seededPrng(1);
+  const random = vi.spyOn(Math, 'random').mockImplementation(() => prng.next());
+  onTestFinished(() => random.mockRestore());
   nowMs = START;
   database = new Database();
   new MetaTable(new Sql(database));
@@ -64,9 +67,6 @@ beforeEach(() => {
 
 describe('the usage of a member', () => {
   it('estimates lone requests, of which each has its own instance, for few rows', () => {
-    const prng = seededPrng(1);
-    const random = vi.spyOn(Math, 'random').mockImplementation(() => prng.next());
-    onTestFinished(() => random.mockRestore());
     let rows = 0;
     for (let i = 0; i < 8_000; i++) {
       const instance = new Instance();
@@ -75,6 +75,22 @@ describe('the usage of a member', () => {
     }
     expect(Math.abs(new Instance().calls / 8_000 - 1)).toBeLessThan(0.1);
     expect(rows).toBeLessThan(300);
+  });
+
+  it.each([
+    ['three writes a minute', 3, 6, 60_000],
+    ['twenty reads an hour', 20, 0, 3_600_000],
+  ])('estimates what follows the last save of an instance: %s', (_, calls, rows, pauseMs) => {
+    const bursts = 500;
+    for (let i = 0; i < bursts; i++) {
+      nowMs += pauseMs;
+      const instance = new Instance();
+      for (let call = 0; call < calls; call++) {
+        instance.call(rows);
+        instance.usage.active.touch();
+      }
+    }
+    expect(Math.abs(new Instance().calls / (bursts * calls) - 1)).toBeLessThan(0.15);
   });
 
   it('includes the billed requests to the bucket, which deletions are not', async () => {
@@ -106,8 +122,9 @@ describe('the usage of a member', () => {
     first.usage.active.begin();
     const rows = first.rowsFor(() => {
       for (let second = 0; second < 600; second++) {
+        first.usage.active.begin();
         first.metrics.edge.calls.inc();
-        first.usage.tick();
+        first.usage.active.end();
         nowMs += 1_000;
       }
     });
@@ -137,7 +154,6 @@ describe('the usage of a member', () => {
     instance.metrics.edge.inspections.inc();
     const again = () => {
       instance.usage.save();
-      instance.usage.tick();
       instance.usage.active.begin();
       instance.usage.active.end();
     };

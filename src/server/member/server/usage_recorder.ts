@@ -35,7 +35,6 @@ export class UsageRecorder {
   /** What this instance had counted when it was last saved. */
   #saved = noCounts();
   #savedMs = Number.NEGATIVE_INFINITY;
-  readonly #startMs: number;
   /** What this instance had counted at the last sample, and its estimate of all that is unsaved. */
   #sampled = noCounts();
   #estimate = noCounts();
@@ -57,8 +56,11 @@ export class UsageRecorder {
     this.#nowMs = nowMs;
     this.#wallClockMs = wallClockMs;
     this.#later = later;
-    this.#startMs = nowMs();
-    this.active = new ActiveTime(nowMs, () => this.#becameIdle());
+    this.active = new ActiveTime(
+      nowMs,
+      () => this.#becameIdle(),
+      () => this.#stayedActive(),
+    );
   }
 
   /** Reads what earlier instances have saved. */
@@ -109,15 +111,6 @@ export class UsageRecorder {
     };
   }
 
-  /** Saves the usage if a minute has passed since the last time. The awake member calls it. */
-  tick(): void {
-    if (this.#nowMs() - this.#startMs >= usageLimits.saveMs) this.#saveIfOld();
-  }
-
-  #saveIfOld(): void {
-    if (this.#nowMs() - this.#savedMs >= usageLimits.saveMs) this.save();
-  }
-
   /**
    * Saves what has changed. Call it before the member falls silent. Without changes, or if they
    * cost less than the row, it writes nothing.
@@ -138,7 +131,8 @@ export class UsageRecorder {
 
   /** The usage for the bill of the deployment, at most a minute old. */
   get usage(): MemberUsage {
-    if (this.memberHints !== null) this.#saveIfOld();
+    const isOld = this.#nowMs() - this.#savedMs >= usageLimits.saveMs;
+    if (this.memberHints !== null && isOld) this.save();
     const history = this.#current();
     const members = this.memberHints?.() ?? history.members;
     return {
@@ -170,6 +164,13 @@ export class UsageRecorder {
     return this.#history;
   }
 
+  /** Saves after each active minute. A stream keeps the object active while the cluster sleeps. */
+  #stayedActive(): void {
+    if (this.#history === null || this.#isSaveDue) return;
+    const unsavedMs = this.active.ms - 1000 * this.#saved.activeSeconds;
+    if (unsavedMs >= usageLimits.saveMs) this.#saveLater(() => this.save());
+  }
+
   /**
    * The platform may evict the object now. A row would cost more than a lone request, so the
    * recorder saves one in n of those, with n times its counts. An exact save replaces that.
@@ -186,8 +187,8 @@ export class UsageRecorder {
     if (isWorth || this.#isOutdated(history, unsaved)) {
       return this.#saveLater(() => this.#saveIfWorth(0));
     }
-    // An instance that has saved once loses only a small part of its usage.
-    if (!isLone) return;
+    // A small rest of the instance's usage is not worth the error of an estimate.
+    if (totalCost(unsaved) < usageLimits.unsampledShare * totalCost(this.#saved)) return;
     const fresh = difference(counted, this.#sampled);
     const share = totalCost(fresh) / usageLimits.sampleDollars;
     this.#sampled = counted;
