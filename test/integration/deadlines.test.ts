@@ -129,6 +129,26 @@ describe.each([1, 3] as const)('a key with a deadline, in a cluster of %i', (mem
     await clock.advance(51_000);
     expect(await etcd.getAll().keys()).toEqual([]);
   });
+
+  it('fails no keepalive of another client when it cannot become a lease', async () => {
+    const { cluster, clock, etcd } = await started(members);
+    await etcd.call('/v3/lease/grant', { ID: 7n, TTL: 30 });
+    await etcd.put('login', '', { ttl: 60 });
+    const ids = [7n, await leaseOf(etcd, 'login')];
+    // The limit on leases has the same effect as the alarm, and takes longer to reach.
+    const memberID = (await etcd.call('/v3/maintenance/status', {})).header?.memberId ?? 0n;
+    await etcd.call('/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'CORRUPT', memberID });
+    const responses = ids.map(async (id) => {
+      const request = { method: 'POST', body: `{"ID":"${id}"}` };
+      return (await cluster.binding.fetch('http://etcd/v3/lease/keepalive', request)).text();
+    });
+    await Promise.race(responses);
+    await clock.advance(10_000);
+    expect(await Promise.all(responses)).toEqual([
+      expect.stringContaining('"TTL":"30"'),
+      expect.stringContaining('corrupt cluster'),
+    ]);
+  });
 });
 
 describe('a deadline', () => {

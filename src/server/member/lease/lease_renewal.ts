@@ -96,6 +96,16 @@ export class LeaseRenewer {
   #send(): void {
     const queued = this.#queued;
     this.#queued = [];
+    const node = this.#node;
+    // A deadline needs a write, which the state may refuse. That must not fail other renewals.
+    const ofDeadlines = new Set(
+      node.guard(() => queued.filter(({ id }) => node.machine.deadlines.get(id) !== null)),
+    );
+    this.#sendFrames(queued.filter((waiter) => !ofDeadlines.has(waiter)));
+    this.#sendFrames([...ofDeadlines]);
+  }
+
+  #sendFrames(queued: readonly Waiter[]): void {
     for (const areHeld of [false, true]) {
       const waiters = queued.filter(({ isHeld }) => isHeld === areHeld);
       for (let at = 0; at < waiters.length; at += limits.keepAlivesPerFrame) {
