@@ -222,6 +222,16 @@ it('a copy has the users of its source, also those that were added later', async
   await expectStatus(await read('b', { authorization }), 403);
 });
 
+it('a copy has no limit of the template that its source lacks', async () => {
+  const EDGETCD_CLUSTER_TEMPLATE = '{"limits":{"bytes":100000,"watchers":5}}';
+  const gateway = open({ EDGETCD_CLUSTER_TEMPLATE }).openGateway();
+  await gateway.fetch('/clusters/old', { ...post({ limits: { bytes: null } }), method: 'PUT' });
+  const large = post({ key_utf8: 'a', value_utf8: 'v'.repeat(200_000) });
+  await json(gateway.fetch('/clusters/old/v3/kv/put', large));
+  const copy = await gateway.fetch('/clusters/old/copy', post({ to: 'new' }));
+  await expectStatus(copy, 201, /"limits":\{"watchers":5\}/);
+});
+
 it('keys in a copy end with their leases, and those of ended leases stay behind', async () => {
   const site = open();
   const gateway = site.openGateway();

@@ -7,6 +7,7 @@ import {
 } from '../../../shared/api/clusters/directory.ts';
 import {
   type ClusterOptions,
+  NO_LIMITS,
   parseClusterOptions,
   parseLimits,
 } from '../../../shared/api/clusters/options.ts';
@@ -90,7 +91,9 @@ export class ClusterAdministration {
    */
   async copy(name: string, to: string, revision: string | null): Promise<ClusterView> {
     const { limits: own, jurisdiction } = await this.describe(name);
-    const options = parseClusterOptions(JSON.stringify({ limits: own, jurisdiction }));
+    const source = parseClusterOptions(JSON.stringify({ limits: own, jurisdiction }));
+    // The template must not add a limit that the source lacks.
+    const options = { ...source, limits: { ...NO_LIMITS, ...source.limits } };
     const copy = await planCopy(name, this.#clusters.of(name), revision);
     const isSame = ({ source }: ClusterDefinition) =>
       source?.clusterId === copy.source.clusterId &&

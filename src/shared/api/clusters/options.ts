@@ -22,6 +22,12 @@ export interface ClusterOptions {
 /** New values of limits. Null removes a limit, and those that are absent stay. */
 export type LimitChanges = { readonly [L in keyof ClusterLimits]?: number | null };
 
+export const NO_LIMITS: Required<LimitChanges> = {
+  bytes: null,
+  requestsPerSecond: null,
+  watchers: null,
+};
+
 /** Everything that options determine about a new cluster. */
 export interface ClusterPlan {
   readonly members: readonly FoundingMember[];
