@@ -37,6 +37,9 @@ export const sleepLimits = {
    * members in memory for about ten seconds, a sixtieth of this time.
    */
   quorumCheckMsMax: 10 * 60_000,
-  /** When an object repeats the creation or deletion of a named cluster that has failed. */
+  /**
+   * When an object repeats the creation or deletion of a named cluster that has failed, or an alarm
+   * for which its member could not start.
+   */
   wakeRetryMs: 60_000,
 } as const;

@@ -52,6 +52,8 @@ export class MemberLifecycle implements Host, Instance {
   #join: ClusterJoin | null = null;
   /** The alarm fired while the member was starting. */
   #isWakeDue = false;
+  /** The settings or the database did not let this instance start, which a deploy may change. */
+  #awaitsDeploy = false;
 
   constructor(platform: ObjectPlatform, env: AccessEnv = {}) {
     this.platform = platform;
@@ -95,6 +97,7 @@ export class MemberLifecycle implements Host, Instance {
       if (typeof data !== 'string') await this.#start(data);
       else if (this.#status.kind !== 'failed') this.wait(data);
     } catch (error) {
+      this.#awaitsDeploy = true;
       this.fail(messageOf(error));
       if (isDatabaseLocked(error)) this.platform.ctx.abort(messageOf(error));
     }
@@ -146,6 +149,9 @@ export class MemberLifecycle implements Host, Instance {
       throw new Error(this.#status.reason);
     if (await this.forwarding?.settle()) return this.#settleLater();
     await this.data.alarm();
+    // After the rollback of a bad deploy, nothing else would start the work that is due.
+    if (this.#awaitsDeploy)
+      return this.platform.clocksAndTimers.setWakeup(Date.now() + limits.wakeRetryMs);
     const server = this.server;
     if (server === null) this.#isWakeDue = true;
     else await server.alarm();
