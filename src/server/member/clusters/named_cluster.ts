@@ -1,4 +1,4 @@
-import type { Call } from '../../../shared/api/auth/admission.ts';
+import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
 import { ownBackupsAfterMs } from '../../../shared/api/backup/backup.ts';
 import type { CallReply, MemberRpc } from '../../../shared/api/call.ts';
 import type { ClusterDefinition, FoundingMember } from '../../../shared/api/clusters/definition.ts';
@@ -236,7 +236,10 @@ export class NamedCluster implements NamedEnvironment {
     this.#meta.set(COPY_ROW, next ?? COPIED);
     if (next !== null) return this.#started(definition);
     await this.#share(complete, members);
-    return this.#join(complete);
+    const reply = await this.#join(complete);
+    // The first backup is due now, and a leader that has fallen asleep has no alarm for it.
+    await call('/v3/cluster/member/list', '{"linearizable":true}', AS_ROOT);
+    return reply;
   }
 
   /** Follows the definition that the first member has decided. */

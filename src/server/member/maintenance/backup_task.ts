@@ -67,6 +67,8 @@ export class BackupTask implements TimedTask {
   dueAtMs(): number | null {
     const { backupIntervalMs } = this.#environment.config;
     if (backupIntervalMs === 0 || this.#isRunning || this.#node.soft.role !== 'leader') return null;
+    // A part of the keys would be the only backup of a copy for a whole interval.
+    if (this.#environment.named?.isIncomplete) return null;
     const last = this.#last;
     if (last === null) return this.#isEmpty ? null : Math.max(this.#firstAtMs, this.#retryAtMs);
     if (last.state === this.#state) return null;

@@ -1,0 +1,91 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { NamedClusterSite, type Network, reliable } from '../support/testing/named_clusters.ts';
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+
+/** The platform's class, as far as a backup uses it. */
+class DigestStream {
+  readonly #hash = createHash('sha256');
+  getWriter() {
+    return { write: async (bytes: Uint8Array) => this.#hash.update(bytes), close: async () => {} };
+  }
+  get digest() {
+    return Promise.resolve(this.#hash.digest());
+  }
+}
+
+/** A deployment with a bucket. `edgetcd/testing` has none, and so no `DigestStream` either. */
+function open(variables: Readonly<Record<string, string>> = {}, network: Network = reliable) {
+  const names = new Set<string>();
+  const BACKUPS = {
+    list: async ({ prefix }: { prefix: string }) => ({
+      objects: [...names].filter((key) => key.startsWith(prefix)).map((key) => ({ key })),
+    }),
+    put: async (name: string) => void names.add(name),
+    delete: async (old: readonly string[]) => old.map((name) => names.delete(name)),
+  };
+  const host = globalThis as unknown as { loadWorker(globals: { crypto: object }): unknown };
+  const { loadWorker } = host;
+  host.loadWorker = (globals) =>
+    loadWorker({ ...globals, crypto: { ...globals.crypto, DigestStream } });
+  const all = { EDGETCD_CLUSTERS: 'open', BACKUPS: BACKUPS as never, ...variables };
+  const site = new NamedClusterSite(all, network);
+  onTestFinished(() => {
+    site.close();
+    host.loadWorker = loadWorker;
+  });
+  const send = async (path: string, body: object, method = 'POST') => {
+    const init = { method, body: JSON.stringify(body) };
+    return site.clock.hurry(site.fetchAnew(path, init), MINUTE_MS);
+  };
+  /** The revisions of the backups of a named cluster. */
+  const saved = (cluster: string) =>
+    [...names].flatMap((name) =>
+      name.includes(`/${cluster}/`) ? Number(/-r(\d+)-/.exec(name)?.[1]) : [],
+    );
+  return { site, clock: site.clock, send, saved };
+}
+
+describe.each([1, 3])('a named cluster of %i', (members) => {
+  const EDGETCD_CLUSTER_TEMPLATE = JSON.stringify({ members });
+
+  it('saves a backup that was due during a deploy with a wrong setting', async () => {
+    const { site, clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE });
+    await send('/clusters/a', {}, 'PUT');
+    for (const ms of [20 * MINUTE_MS, DAY_MS - 40 * MINUTE_MS]) {
+      await send('/clusters/a/v3/kv/put', { key_utf8: 'k' });
+      await clock.advance(ms);
+    }
+    expect(saved('a')).toEqual([2]);
+    site.deploy({ ETCD_ELECTION_TIMEOUT: '1' });
+    await clock.advance(45 * MINUTE_MS);
+    site.deploy({ ETCD_ELECTION_TIMEOUT: '' });
+    await clock.advance(30 * MINUTE_MS);
+    expect(saved('a')).toEqual([2, 3]);
+  });
+
+  it('has no backup before its copy is complete, and one soon after', async () => {
+    let calls = 0;
+    const { clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE }, async (call, deliver) => {
+      // The copy pauses before its second page.
+      const isRead = call.to.name.includes('/old/') && call.values[0] === '/v3/kv/range';
+      if (isRead && ++calls === 3) await new Promise<void>((done) => clock.after(20_000, done));
+      return deliver();
+    });
+    await send('/clusters/old', {}, 'PUT');
+    for (let i = 0; i < 3; i++) {
+      const success = Array.from({ length: 100 }, (_, j) => ({
+        request_put: { key_utf8: `${i}/${j}` },
+      }));
+      await send('/clusters/old/v3/kv/txn', { success });
+    }
+    expect((await send('/clusters/old/copy', { to: 'new' })).status).toBe(201);
+    await clock.advance(20 * MINUTE_MS);
+    const backups = saved('new');
+    const read = await send('/clusters/new/v3/kv/range', { key: 'AA==' });
+    const { header } = (await read.json()) as { header: { revision: string } };
+    expect(backups).toEqual([Number(header.revision)]);
+  });
+});
