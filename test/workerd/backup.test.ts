@@ -80,9 +80,12 @@ describe('scheduled backups', () => {
     expect(rig.task.dueAtMs()).toBeGreaterThan(createdMs);
     await rig.pass(1);
     expect(await names()).toHaveLength(2);
-    rig.member.single.put('a');
-    await rig.pass(1_000);
-    expect((await names()).map((name) => name.slice(12, 20))).toEqual(['20261223', '20270203']);
+    for (const hours of [1_000, 1_000]) {
+      rig.member.single.put('a');
+      await rig.pass(hours);
+    }
+    const days = (await names()).map((name) => name.slice(12, 20));
+    expect(days).toEqual(['20261223', '20270203', '20270317']);
   });
 
   it('are due an interval after the last one, if anything has changed', async () => {
@@ -102,18 +105,18 @@ describe('scheduled backups', () => {
     expect(await names()).toHaveLength(3);
   });
 
-  it('are deleted after the retention, but never the last one', async () => {
+  it('are deleted when their successor is older than the retention', async () => {
     const rig = new Rig();
     for (let day = 0; day < 6; day++) {
       rig.member.single.put('a');
       await rig.pass(day === 0 ? 0 : 24);
     }
     const kept = (await names()).map((name) => name.slice(12, 20));
-    expect(kept).toEqual(['20261225', '20261226', '20261227', '20261228']);
+    expect(kept).toEqual(['20261224', '20261225', '20261226', '20261227', '20261228']);
     await bucket.put('backup-test/notes.txt', 'not a backup');
     rig.member.single.put('a');
     await rig.pass(1_000);
-    expect(await names()).toHaveLength(1);
+    expect((await names()).map((name) => name.slice(12, 20))).toEqual(['20261228', '20270208']);
     expect(await bucket.get('backup-test/notes.txt')).not.toBeNull();
   });
 

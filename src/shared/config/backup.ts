@@ -42,6 +42,6 @@ export const backupLimits = {
 export const backupDefaults = {
   /** How long after a backup the next one is due, if anything has changed. */
   backupIntervalMs: 24 * 3_600_000,
-  /** How long backups are kept. */
+  /** How long a backup is kept after the next one. */
   backupRetentionMs: 30 * 24 * 3_600_000,
 } as const;

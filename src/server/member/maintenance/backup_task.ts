@@ -104,7 +104,9 @@ export class BackupTask implements TimedTask {
     const saved = await this.#save(nowMs);
     this.#record(saved);
     this.#environment.log('info', `saved the backup ${saved.name}`);
-    const isOld = ({ atMs }: Backup) => atMs + config.backupRetentionMs < nowMs;
+    // A backup counts until its successor, so that a mistake after a long pause can be undone.
+    const isOld = (_: Backup, i: number) =>
+      (backups[i + 1] ?? saved).atMs + config.backupRetentionMs < nowMs;
     const old = backups.filter(isOld).map(({ name }) => name);
     // R2 deletes at most a thousand objects at once.
     while (old.length > 0) await this.#bucket.delete(old.splice(0, 1_000));
