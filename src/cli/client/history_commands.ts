@@ -4,12 +4,14 @@ import { pagesOf } from '../../shared/browse/history.ts';
 import type { HistoryPage } from '../../shared/browse/history_page.ts';
 import { jsonField } from '../../shared/browse/key_lines.ts';
 import { type Keys, keysAt } from '../../shared/browse/keys.ts';
+import { planRestore } from '../../shared/browse/restore.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
 import { brief, printChanges } from './changes.ts';
+import { counted } from './go_text.ts';
 import { selectedKeys } from './key_requests.ts';
 import { isAgreed, writeAll } from './write_changes.ts';
 
@@ -128,6 +130,10 @@ async function restore(task: Task): Promise<void> {
   if (revision < 1) throw badArguments('restore needs --rev with the revision to return to');
   const keys = keysOf(task, 'restore');
   const etcd = await task.etcd();
-  const changes = await differences(keysAt(etcd, keys), keysAt(etcd, keys, revision));
+  const { changes, withoutLease } = await planRestore(etcd, keys, revision);
+  if (withoutLease > 0) {
+    const effect = 'restored keys have none, so they stay until somebody deletes them';
+    task.err.line(`note: ${counted(withoutLease, 'key')} had a lease or a deadline; ${effect}`);
+  }
   if (await isAgreed(task, changes, 'Restore')) await writeAll(task, [changes], changes.length);
 }

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import type { Etcd } from '../../client/index.ts';
 import { Mirror } from '../../shared/browse/mirror.ts';
 import { equalBytes } from '../../shared/lib/bytes.ts';
@@ -12,6 +13,8 @@ import { argumentBytes } from './go_text.ts';
 
 /** How often the number of copied keys is printed, as by etcdctl. */
 const REPORT_MS = 30_000;
+/** Outlasts a slow response, and ends the lease of a command that was killed. */
+const PROBE_SECONDS = 600;
 
 export const commands: Commands = {
   'make-mirror': {
@@ -114,5 +117,17 @@ async function checkApart(
   const [from, to] = await Promise.all([read(source, prefix), read(target, targetPrefix)]);
   const isWithin = equalBytes(targetPrefix.subarray(0, prefix.length), prefix);
   if (!isWithin || from.header?.clusterId !== to.header?.clusterId) return;
+  if (!(await shareLeases(source, target))) return;
   throw badArguments('the copies would be among the keys to copy: choose another --dest-prefix');
+}
+
+/** Deployments with the same settings have the same cluster id, but only one knows a new lease. */
+async function shareLeases(source: Etcd, target: Etcd): Promise<boolean> {
+  const ID = BigInt(randomInt(1, 2 ** 48));
+  await target.call('/v3/lease/grant', { ID, TTL: PROBE_SECONDS });
+  try {
+    return (await source.call('/v3/lease/timetolive', { ID })).TTL >= 0;
+  } finally {
+    await target.call('/v3/lease/revoke', { ID });
+  }
 }

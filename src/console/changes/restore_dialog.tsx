@@ -1,8 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { Etcd } from '../../client/index.ts';
-import { type Change, sideBySide } from '../../shared/browse/changes.ts';
-import { type Keys, keysAt } from '../../shared/browse/keys.ts';
-import { equalBytes } from '../../shared/lib/bytes.ts';
+import type { Keys } from '../../shared/browse/keys.ts';
+import { planRestore, type RestorePlan } from '../../shared/browse/restore.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Problem } from '../ui/screen.tsx';
 import { Bytes, counted, number } from '../ui/text.tsx';
@@ -22,7 +20,7 @@ const SHOWN_CHANGES = 100;
 
 /** Shows what a restore would change, and then writes exactly that. */
 export function RestoreDialog({ keys, revision, close }: Props) {
-  const { value: plan, problem, reload } = useData((etcd) => planOf(etcd, keys, revision));
+  const { value: plan, problem, reload } = useData((etcd) => planRestore(etcd, keys, revision));
   const [failure, setFailure] = useState<string | null>(null);
   const [isBusy, setBusy] = useState(false);
   const changes = plan?.changes ?? [];
@@ -59,25 +57,6 @@ export function RestoreDialog({ keys, revision, close }: Props) {
       </div>
     </Dialog>
   );
-}
-
-interface RestorePlan {
-  readonly changes: readonly Change[];
-  /** Keys that had a lease, which has ended meanwhile or belongs to somebody. */
-  readonly withoutLease: number;
-}
-
-async function planOf(etcd: Etcd, keys: Keys, revision: number): Promise<RestorePlan> {
-  const changes: Change[] = [];
-  let withoutLease = 0;
-  for await (const pair of sideBySide(keysAt(etcd, keys), keysAt(etcd, keys, revision))) {
-    const { before, after } = pair;
-    if (before !== null && after !== null && equalBytes(before.value, after.value)) continue;
-    const key = (before ?? after)?.key;
-    if (key !== undefined) changes.push({ key, before, after: after?.value ?? null });
-    if (before === null && after !== null && after.lease !== 0n) withoutLease++;
-  }
-  return { changes, withoutLease };
 }
 
 function Plan({ changes, withoutLease }: RestorePlan) {

@@ -62,15 +62,24 @@ export async function* describedKeys(
 ): AsyncGenerator<Described, void, void> {
   const first = { ...keys, limit: 1, keysOnly: true, withoutCount: true };
   const at = revision || ((await etcd.call('/v3/kv/range', first)).header?.revision ?? 0);
-  const namespaces = await namespacesOf(etcd, keys, at);
+  const describe = await describerOf(etcd, keys, at);
+  for await (const page of pagesAt(etcd, { ...keys, withDeadlines: true }, at)) {
+    const described = await describe(await withoutSecondKeys(etcd, page, at));
+    yield* revision === 0 ? await withoutEnded(etcd, described) : described;
+  }
+}
+
+/** Learns the namespaces of a range. @returns a function that describes keys of that range */
+export async function describerOf(
+  etcd: Etcd,
+  keys: Keys,
+  revision: number,
+): Promise<(kvs: readonly messages.KeyValue[]) => Promise<Described[]>> {
+  const namespaces = await namespacesOf(etcd, keys, revision);
   const lengths = [...new Set(Array.from(namespaces, ({ length }) => length))];
   const of = (key: Uint8Array) =>
     lengths.filter((length) => namespaces.has(mapKey(key.subarray(0, length))));
-  for await (const page of pagesAt(etcd, { ...keys, withDeadlines: true }, at)) {
-    const values = await withoutSecondKeys(etcd, page, at);
-    const described = await describeAll(etcd, values, at, of);
-    yield* revision === 0 ? await withoutEnded(etcd, described) : described;
-  }
+  return (kvs) => describeAll(etcd, kvs, revision, of);
 }
 
 /** A binary key of an app may look like a second key, so only one whose first key exists counts. */

@@ -147,15 +147,18 @@ export class Writer<T extends Change = Change> {
   readonly #etcd: Etcd;
   readonly #all: number;
   readonly #undo: Change[] | undefined;
+  readonly #bytesMax: number;
 
   /**
    * @param all how many changes there are at most
    * @param undo gets the changes that take back what was written, also if only a part was
+   * @param bytesMax of a transaction with several changes
    */
-  constructor(etcd: Etcd, all: number, undo?: Change[]) {
+  constructor(etcd: Etcd, all: number, undo?: Change[], bytesMax = BYTES_MAX) {
     this.#etcd = etcd;
     this.#all = all;
     this.#undo = undo;
+    this.#bytesMax = bytesMax;
   }
 
   /**
@@ -167,7 +170,7 @@ export class Writer<T extends Change = Change> {
       this.next = changes[0];
       let at = 0;
       do {
-        const batch = nextBatch(changes, at);
+        const batch = nextBatch(changes, at, this.#bytesMax);
         await this.#commit(await withoutEnded(this.#etcd, batch));
         at += batch.length;
         this.done += batch.length;
@@ -244,13 +247,13 @@ export function sizeOf({ key, after, attributes }: Change): number {
   return 2 * key.length + (after?.length ?? 0) + (attributes ? sizeOf(attributes) : 0);
 }
 
-function nextBatch(changes: readonly Change[], from: number): readonly Change[] {
+function nextBatch(changes: readonly Change[], from: number, bytesMax: number): readonly Change[] {
   let [to, bytes, operations] = [from, 0, 0];
   for (; to < changes.length; to++) {
     const change = changes[to] as Change;
     bytes += sizeOf(change);
     operations += change.attributes ? 2 : 1;
-    if (operations > OPERATIONS_MAX || (bytes > BYTES_MAX && to > from)) break;
+    if (operations > OPERATIONS_MAX || (bytes > bytesMax && to > from)) break;
   }
   return changes.slice(from, to);
 }

@@ -2,6 +2,7 @@ import type { Etcd, messages } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
 import { compareBytes } from '../lib/bytes.ts';
 import { keyAfter, keysWith, PAGE_NAMES_MAX } from './keys.ts';
+import { PageSize } from './page_size.ts';
 
 /** Ends the name of a folder, unless a program uses another text. */
 export const SLASH = 0x2f;
@@ -37,11 +38,14 @@ export async function* entries(
 ): AsyncGenerator<Entry, void, void> {
   const { key, rangeEnd } = keysWith(prefix);
   const pageMax = withValues ? PAGE_KEYS_MAX : PAGE_NAMES_MAX;
+  const size = new PageSize(pageMax);
   let from = first ?? key;
   for (let limit = PAGE_KEYS_MIN; ; ) {
-    const range = { key: from, rangeEnd, limit, revision };
+    const range = { key: from, rangeEnd, revision };
     const request = { ...range, keysOnly: !withValues, withoutCount: true };
-    const { kvs, more } = await etcd.call('/v3/kv/range', request);
+    const { kvs, more } = await size.read((fitting) =>
+      etcd.call('/v3/kv/range', { ...request, limit: Math.min(limit, fitting) }),
+    );
     let listed = 0;
     for (const kv of kvs) {
       // The rest of a folder that was listed.

@@ -2,8 +2,10 @@ import { isPassing } from '../../client/error.ts';
 import { Code, type Etcd, EtcdError, type WatchBatch } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
 import { sleep } from '../../client/limits.ts';
+import { limits } from '../config.ts';
 import { concatBytes, mapKey } from '../lib/bytes.ts';
-import { changesTo, KeysChangedError, type Wanted, write } from './changes.ts';
+import { ownerOf } from './attributes.ts';
+import { BYTES_MAX, changesTo, KeysChangedError, sizeOf, type Wanted, Writer } from './changes.ts';
 import { type Keys, keyAfter, keysAt } from './keys.ts';
 
 /** What is copied, and to where. */
@@ -30,6 +32,8 @@ interface RevisionChanges {
 const KEYS_PER_WRITE = 100;
 /** Those of a transaction in etcd. Revisions with fewer changes stay whole. */
 const CHANGES_PER_WRITE = 128;
+/** A revision stays whole up to the usual limit of a request, less the encoding of its changes. */
+const REVISION_BYTES_MAX = limits.requestBytesMax - CHANGES_PER_WRITE * 64;
 /** How many revisions wait for the target before the watch does. */
 const WAITING_MAX = 1_000;
 const PAUSE_MS_MAX = 5_000;
@@ -128,23 +132,28 @@ export class Mirror {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       const changes = new Map<string, Wanted>();
       let { revision } = next;
+      let bytes = bytesOf(next);
       for (const each of next.changes) changes.set(mapKey(each.key), each);
       for (let [more] = this.#waiting; more !== undefined; [more] = this.#waiting) {
-        if (changes.size + more.changes.length > CHANGES_PER_WRITE) break;
+        bytes += bytesOf(more);
+        if (changes.size + more.changes.length > CHANGES_PER_WRITE || bytes > BYTES_MAX) break;
         for (const each of more.changes) changes.set(mapKey(each.key), each);
         revision = more.revision;
         this.#waiting.shift();
       }
-      await this.#write([...changes.values()]);
+      await this.#write([...changes.values()], REVISION_BYTES_MAX);
       this.#revision = revision;
     }
   }
 
-  async #write(wanted: readonly Wanted[]): Promise<void> {
+  async #write(wanted: readonly Wanted[], bytesMax = BYTES_MAX): Promise<void> {
     const { target, txnOpsMax } = this.#plan;
     for (let at = 0; at < wanted.length; at += txnOpsMax) {
       const part = wanted.slice(at, at + txnOpsMax);
-      await this.#repeated(async () => write(target, await changesTo(target, part)));
+      await this.#repeated(async () => {
+        const changes = await changesTo(target, part, { isForced: mayBeMetadata });
+        await new Writer(target, changes.length, undefined, bytesMax).write([changes]);
+      });
       this.#total += part.length;
     }
   }
@@ -169,6 +178,18 @@ export class Mirror {
     const { prefix, targetPrefix } = this.#plan;
     return concatBytes([targetPrefix, key.subarray(prefix.length)]);
   }
+}
+
+function bytesOf({ changes }: RevisionChanges): number {
+  return changes.reduce(
+    (sum, { key, value }) => sum + sizeOf({ key, before: null, after: value }),
+    0,
+  );
+}
+
+/** Metadata that is older than its value does not count, so equal metadata is written too. */
+function mayBeMetadata({ key, value }: Wanted): boolean {
+  return value !== null && ownerOf(key) !== null;
 }
 
 function isLate({ code }: EtcdError): boolean {

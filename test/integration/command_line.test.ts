@@ -1,0 +1,124 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { pipeline, Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import { Mirror } from '../../src/shared/browse/mirror.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { runHere } from '../support/cli/run.ts';
+import { builtModule } from '../support/testing/build.ts';
+
+/** The command line against deployments with the default settings. */
+
+const { createCluster } = await builtModule();
+
+const WAIT = { timeout: 10_000, interval: 20 };
+
+async function start() {
+  const cluster = await createCluster({ members: 1 });
+  const server = createServer(async (request, out) => {
+    const init = { method: 'POST', body: await text(request) };
+    const { status, body } = await cluster.binding.fetch(`http://etcd${request.url}`, init);
+    // The stream of a watch breaks when the cluster closes.
+    pipeline(Readable.from(body ?? []), out.writeHead(status), () => {});
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    return cluster.close();
+  });
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const run = (line: string) => runHere([...line.split(' '), '--endpoints', url]);
+  return { url, run, etcd: cluster.client() };
+}
+
+/** Mirrors `a/` to `b/` of another deployment. `copied` waits for all changes so far. */
+async function mirrored() {
+  const [source, target] = [await start(), await start()];
+  const ended = new AbortController();
+  const mirror = new Mirror(
+    {
+      source: source.etcd,
+      target: target.etcd,
+      prefix: utf8('a/'),
+      targetPrefix: utf8('b/'),
+      revision: 2,
+      txnOpsMax: Infinity,
+      onPause: () => {},
+    },
+    ended.signal,
+  );
+  const running = mirror.run().catch(() => {});
+  onTestFinished(() => {
+    ended.abort();
+    return running;
+  });
+  const copied = async () => {
+    const { header } = await source.etcd.call('/v3/kv/range', { key: utf8('a/') });
+    await vi.waitFor(() => expect(mirror.revision).toBe(header?.revision), WAIT);
+  };
+  return { source: source.etcd, target: target.etcd, copied };
+}
+
+it('make-mirror tells two deployments apart although they have the same cluster id', async () => {
+  const [source, target] = [await start(), await start()];
+  await source.etcd.put('a/1').value('v');
+  await source.etcd.put('a/2').value('v');
+  await source.etcd.maintenance.compact(3);
+  // A mirror that has begun ends by itself at the compacted revision.
+  const mirror = (url: string) => source.run(`make-mirror --prefix a/ --rev 2 ${url}`);
+  expect((await mirror(target.url)).errors).toContain('compacted');
+  expect(await mirror(source.url)).toMatchObject({ code: 128 });
+  for (const { etcd } of [source, target]) {
+    expect((await etcd.call('/v3/lease/leases', {})).leases).toEqual([]);
+  }
+});
+
+it('a mirror keeps a transaction with large values together', async () => {
+  const { source, target, copied } = await mirrored();
+  const puts = ['a/1', 'a/2'].map((key) => source.put(key).value('v'.repeat(300_000)));
+  await source
+    .txn()
+    .then(...puts)
+    .commit();
+  await copied();
+  const range = { key: utf8('b/'), rangeEnd: utf8('b0'), keysOnly: true };
+  const { kvs } = await target.call('/v3/kv/range', range);
+  expect(kvs.map(({ modRevision }) => modRevision)).toEqual([2, 2]);
+});
+
+it('a mirror keeps the metadata of a key whose value changes', async () => {
+  const { source, target, copied } = await mirrored();
+  for (const value of ['1', '2']) {
+    await new EtcdKV(source.namespace('a/')).put('k', value, { metadata: 'm' });
+    await copied();
+  }
+  const copy = await new EtcdKV(target.namespace('b/')).getWithMetadata('k');
+  expect(copy).toMatchObject({ value: '2', metadata: 'm' });
+});
+
+it.each([
+  ['--prefix a/', 'old'],
+  ['--prefix a/', 'new'],
+  ['a/k', 'new'],
+])('restore %s gives a key its metadata again, which is now "%s"', async (keys, metadata) => {
+  const { etcd, run } = await start();
+  const kv = new EtcdKV(etcd.namespace('a/'));
+  await kv.put('k', '1', { metadata: 'old' });
+  await kv.put('k', '2', { metadata });
+  expect(await run(`restore ${keys} --rev 2`)).toMatchObject({ code: 0 });
+  expect(await kv.getWithMetadata('k')).toMatchObject({ value: '1', metadata: 'old' });
+});
+
+it('restore says that a deleted key returns without its lease or deadline', async () => {
+  const { etcd, run } = await start();
+  await run('put a/timed 1 --ttl 600');
+  await run('put a/lasting 1');
+  await run('del --prefix a/');
+  const { errors } = await run('restore --prefix a/ --rev 3');
+  const { kvs } = await etcd.call('/v3/kv/range', { key: utf8('a/timed') });
+  expect(kvs).toMatchObject([{ lease: 0n }]);
+  expect(errors).toContain('note: 1 key had a lease or a deadline');
+});
