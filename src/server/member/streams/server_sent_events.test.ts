@@ -30,6 +30,15 @@ describe('the id of a server-sent event', () => {
     expect(lines({ header, created: true }, past)).toEqual(['id: 29', 'event: created']);
   });
 
+  it('is missing for a new watch that starts beyond the next revision', () => {
+    const created = (start: number) => {
+      const format = serverSentEvents(`{"create_request":{"start_revision":"${start}"}}`);
+      return format.frame('{}', create(WatchResponseSchema, { header, created: true }));
+    };
+    expect(created(51)).toMatch(/^id: 50\n/);
+    expect(created(52)).toMatch(/^event: created\n/);
+  });
+
   it('is the current revision for a progress notification', () => {
     expect(lines({ header })).toEqual(['id: 50', 'event: progress']);
   });

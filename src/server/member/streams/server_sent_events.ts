@@ -57,7 +57,9 @@ function idOf(response: WatchResponse, startRevision: bigint): bigint | null {
   const last = events.at(-1)?.kv?.modRevision;
   // The rest of this revision follows in the next fragment.
   if (last !== undefined) return fragment ? last - 1n : last;
-  // The history follows this response, although the header has the current revision.
-  if (created && startRevision > 0n) return startRevision - 1n;
-  return header?.revision ?? null;
+  if (header === undefined) return null;
+  if (!created || startRevision === 0n) return header.revision;
+  // The history follows this response, although the header has the current revision. No id names a
+  // future revision, which the gateway would take for one that a restore has lost.
+  return startRevision - 1n <= header.revision ? startRevision - 1n : null;
 }
