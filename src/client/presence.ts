@@ -83,8 +83,7 @@ export class Presence {
   /** Changes the value. Without a connection, the key gets it when it returns. @throws EtcdError */
   async update(value: Value): Promise<void> {
     this.signal.throwIfAborted();
-    this.#value = bytesOf(value);
-    await this.#put().catch((error: unknown) => {
+    await this.#put(bytesOf(value)).catch((error: unknown) => {
       if (!(error instanceof EtcdLeaseInvalidError)) throw error;
     });
   }
@@ -182,16 +181,22 @@ export class Presence {
     }
   }
 
-  /** @returns the revision of the put */
-  #put(): Promise<number> {
+  /** @param value replaces the current one, unless the cluster refuses it @returns the revision */
+  #put(value?: Uint8Array): Promise<number> {
     const put = async (): Promise<number> => {
-      const lease = this.#leaseId;
+      const [lease, before] = [this.#leaseId, this.#value];
+      this.#value = value ?? before;
       if (lease === null) throw new EtcdLeaseInvalidError();
       const request = { key: this.#space.full(this.#key), value: this.#value, lease };
       // Its idempotency key keeps a late attempt from undoing the next put.
       const options = { signal: this.signal };
-      const { header } = await this.#calls.unary('/v3/kv/put', request, options);
-      return header?.revision ?? 0;
+      try {
+        const { header } = await this.#calls.unary('/v3/kv/put', request, options);
+        return header?.revision ?? 0;
+      } catch (error) {
+        if (refusesValue(error)) this.#value = before;
+        throw error;
+      }
     };
     const written = this.#written.then(put, put);
     this.#written = written;
@@ -205,4 +210,10 @@ function mayPass(error: unknown): boolean {
   if (isResumable(error) || passing.some((kind) => error instanceof kind)) return true;
   const codes: readonly Code[] = [Code.deadlineExceeded, Code.resourceExhausted];
   return error instanceof EtcdError && (error.outcome === 'unknown' || codes.includes(error.code));
+}
+
+/** Whether the value is too large or has no room, so that the key could not return with it. */
+function refusesValue(error: unknown): boolean {
+  const codes: readonly Code[] = [Code.invalidArgument, Code.resourceExhausted];
+  return error instanceof EtcdError && codes.includes(error.code);
 }

@@ -56,6 +56,14 @@ describe('a present key', () => {
     expect(await room.root.get(KEY)).toBe('away');
   });
 
+  it.each([1_600_000, 2_200_000])('returns after a refused update of %i bytes', async (bytes) => {
+    const { room, presence, sees } = await visit();
+    await expect(presence.update(new Uint8Array(bytes))).rejects.toMatchObject({ outcome: 'none' });
+    await room.root.delete().key(KEY);
+    await sees(PUT, DELETE, PUT);
+    expect(await room.root.get(KEY)).toBe('here');
+  });
+
   it('does not go with a connection that it has replaced', async () => {
     const { room, page, sees } = await visit();
     page.goOffline();
