@@ -19,6 +19,8 @@ await build({
   format: 'esm',
   platform: 'neutral',
   target: 'es2022',
+  // Some bundlers add a polyfill to any code that names it.
+  define: { 'globalThis.Buffer': 'undefined' },
   outfile: join(outDir, 'index.js'),
 });
 

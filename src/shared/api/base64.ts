@@ -23,12 +23,14 @@ interface NativeBytes {
   toBase64?(): string;
 }
 
-/** Node has `toBase64` only from version 25 on. Its own encoder takes a tenth of a table's time. */
-const { Buffer: NodeBuffer } = globalThis as {
+interface NodeGlobals {
   Buffer?: {
     from(buffer: ArrayBufferLike, at: number, length: number): { toString(as: 'base64'): string };
   };
-};
+}
+
+/** Node has `toBase64` only from version 25 on. Its own encoder takes a tenth of a table's time. */
+const NodeBuffer = (globalThis as NodeGlobals).Buffer;
 
 /**
  * Reports the offset at which the text is not valid base64. The text before it is ASCII, so
