@@ -90,6 +90,11 @@ export class ReplicaNode implements ReaderNode {
     return this.proofs.ageMs(this.machine.appliedIndex, this.#environment.trustedNowMs());
   }
 
+  /** For display only: it also takes a reading of the clock that may be held. */
+  get estimatedAgeMs(): number {
+    return this.proofs.ageMs(this.machine.appliedIndex, this.#environment.nowMs());
+  }
+
   /** Calls back once all writes that completed before the call are applied here. */
   barrier(timeoutMs: number, done: (error: EtcdError | null) => void): void {
     if (this.#isStopped) return done(EtcdError.of('stopped'));

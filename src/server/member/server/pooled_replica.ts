@@ -146,7 +146,7 @@ export class PooledReplica {
     if (server === null) meter.usage.load();
     else meter.usage.save();
     const { month, projection } = meter.usage.usage;
-    const ageMs = server?.node.ageMs ?? Number.POSITIVE_INFINITY;
+    const ageMs = server?.node.estimatedAgeMs ?? Number.POSITIVE_INFINITY;
     return {
       month,
       projection,
