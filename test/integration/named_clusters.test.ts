@@ -232,6 +232,30 @@ it('a copy has no limit of the template that its source lacks', async () => {
   await expectStatus(copy, 201, /"limits":\{"watchers":5\}/);
 });
 
+it('a copy has no user of the template if its source needs no login', async () => {
+  const EDGETCD_CLUSTER_TEMPLATE = '{"users":{"ann":{"password":"secret"}}}';
+  const gateway = open({ EDGETCD_CLUSTER_TEMPLATE }).openGateway();
+  await gateway.fetch('/clusters/old', { ...post({ users: {} }), method: 'PUT' });
+  await json(gateway.fetch('/clusters/old/v3/kv/put', post({ key_utf8: 'a' })));
+  await expectStatus(await gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
+  await expectStatus(await gateway.fetch('/clusters/new/v3/kv/range', COUNT), 200, /"count":"1"/);
+});
+
+it('a copy fails rather than lack the limits of a source that does not respond', async () => {
+  let losses = 0;
+  const site = new NamedClusterSite({ EDGETCD_CLUSTERS: 'open' }, ({ to }, deliver) =>
+    to.name.includes('/old/') && losses-- > 0 ? Promise.reject(new Error('lost')) : deliver(),
+  );
+  sites.push(site);
+  const gateway = site.openGateway();
+  await gateway.fetch('/clusters/old', { ...post({ limits: { watchers: 5 } }), method: 'PUT' });
+  losses = 1;
+  const copy = () =>
+    site.clock.hurry(gateway.fetch('/clusters/old/copy', post({ to: 'new' })), 60_000);
+  await expectStatus(await copy(), 503);
+  await expectStatus(await copy(), 201, /"limits":\{"watchers":5\}/);
+});
+
 it('keys in a copy end with their leases, and those of ended leases stay behind', async () => {
   const site = open();
   const gateway = site.openGateway();
@@ -272,6 +296,8 @@ it('an interrupted copy serves no client, until the same request completes it', 
   const other = site.openGateway();
   await expectStatus(await other.fetch('/clusters/new/v3/kv/range', COUNT), 400, /not complete/);
   await expectStatus(await other.fetch('/clusters/new'), 200, /"incomplete":true/);
+  const again = await other.fetch('/clusters/new/copy', post({ to: 'third' }));
+  await expectStatus(again, 400, /not complete/);
   await expectStatus(await other.fetch('/clusters/old/copy', post({ to: 'new' })), 201);
   const read = other.fetch('/clusters/new/v3/kv/range', COUNT);
   expect(await json(read)).toMatchObject({ count: '1' });

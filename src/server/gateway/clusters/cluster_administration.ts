@@ -90,11 +90,12 @@ export class ClusterAdministration {
    * @param revision null: the current one
    */
   async copy(name: string, to: string, revision: string | null): Promise<ClusterView> {
-    const { limits: own, jurisdiction } = await this.describe(name);
-    const source = parseClusterOptions(JSON.stringify({ limits: own, jurisdiction }));
+    const record = await this.#find(name);
+    const cluster = this.#clusters.of(name);
+    cluster.moveTo(record);
+    const { copy, limits: own } = await planCopy(name, cluster, revision);
     // The template must not add a limit that the source lacks.
-    const options = { ...source, limits: { ...NO_LIMITS, ...source.limits } };
-    const copy = await planCopy(name, this.#clusters.of(name), revision);
+    const options = { jurisdiction: record.jurisdiction, limits: { ...NO_LIMITS, ...own } };
     const isSame = ({ source }: ClusterDefinition) =>
       source?.clusterId === copy.source.clusterId &&
       (revision ?? source.revision) === source.revision;

@@ -299,7 +299,7 @@ export class NamedCluster implements NamedEnvironment {
       compacts: true,
       featureLevel: known.featureLevel,
       limits,
-      auth: copy?.auth ?? (auth && (await hashUsers(auth))),
+      auth: copy ? copy.auth : auth && (await hashUsers(auth)),
       ...(copy && { source: copy.source }),
     };
     const isAlone = definition.members.length === 1;
