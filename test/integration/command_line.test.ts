@@ -5,6 +5,7 @@ import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import type { Etcd } from '../../src/client/index.ts';
 import { Mirror } from '../../src/shared/browse/mirror.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { runHere } from '../support/cli/run.ts';
@@ -34,9 +35,13 @@ async function start() {
   return { url, run, etcd: cluster.client() };
 }
 
-/** Mirrors `a/` to `b/` of another deployment. `copied` waits for all changes so far. */
-async function mirrored() {
+/**
+ * Mirrors `a/` to `b/` of another deployment. `copied` waits for all changes so far.
+ * @param fill writes the keys of the first copy
+ */
+async function mirrored(fill?: (source: Etcd) => Promise<void>) {
   const [source, target] = [await start(), await start()];
+  await fill?.(source.etcd);
   const ended = new AbortController();
   const mirror = new Mirror(
     {
@@ -44,7 +49,7 @@ async function mirrored() {
       target: target.etcd,
       prefix: utf8('a/'),
       targetPrefix: utf8('b/'),
-      revision: 2,
+      revision: fill ? 0 : 2,
       txnOpsMax: Infinity,
       onPause: () => {},
     },
@@ -121,4 +126,42 @@ it('restore says that a deleted key returns without its lease or deadline', asyn
   const { kvs } = await etcd.call('/v3/kv/range', { key: utf8('a/timed') });
   expect(kvs).toMatchObject([{ lease: 0n }]);
   expect(errors).toContain('note: 1 key had a lease or a deadline');
+});
+
+/** Up to revision 4. Another client replaces one value, which ends its metadata. */
+async function putStaleMetadata(etcd: Etcd): Promise<void> {
+  const kv = new EtcdKV(etcd.namespace('a/'));
+  for (const name of ['kept', 'replaced']) await kv.put(name, '1', { metadata: 'm' });
+  await etcd.put('a/replaced').value('2');
+}
+
+async function expectNoStaleMetadata(etcd: Etcd, namespace: string): Promise<void> {
+  const { keys } = await new EtcdKV(etcd.namespace(namespace)).list();
+  expect(keys).toEqual([{ name: 'kept', metadata: 'm' }, { name: 'replaced' }]);
+}
+
+it('the first copy of a mirror does not revive the metadata of a replaced value', async () => {
+  const { target, copied } = await mirrored(putStaleMetadata);
+  await copied();
+  await expectNoStaleMetadata(target, 'b/');
+});
+
+it.each(['deleted', 'written'])('restore revives no metadata of a key since %s', async (change) => {
+  const { etcd, run } = await start();
+  await putStaleMetadata(etcd);
+  if (change === 'deleted') await run('del --prefix a/');
+  else await new EtcdKV(etcd.namespace('a/')).put('replaced', '3', { metadata: 'new' });
+  expect(await run('restore --prefix a/ --rev 4')).toMatchObject({ code: 0 });
+  await expectNoStaleMetadata(etcd, 'a/');
+});
+
+it('edit accepts keys that cannot be the name of a file', async () => {
+  const { etcd, url } = await start();
+  for (const key of ['a/..', 'a/.', 'k'.repeat(300)]) {
+    const environment = { EDITOR: 'printf new >' };
+    expect(await runHere(['edit', key, '--endpoints', url], { environment })).toMatchObject({
+      code: 0,
+    });
+    expect(await etcd.get(key).string()).toBe('new');
+  }
 });

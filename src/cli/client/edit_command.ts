@@ -10,6 +10,9 @@ import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
 import { argumentBytes } from './go_text.ts';
 
+/** File systems allow 255 bytes, and editors lengthen the name for their own files. */
+const FILE_NAME_MAX = 100;
+
 export const commands: Commands = {
   edit: {
     about: 'Opens the value of a key in an editor, and saves it if nobody has changed the key.',
@@ -28,14 +31,7 @@ async function edit(task: Task): Promise<void> {
   const [before = null] = (await etcd.call('/v3/kv/range', { key })).kvs;
   const old = before?.value ?? new Uint8Array(0);
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-edit-'));
-  // The ending of the name tells the editor the format.
-  const file = join(
-    directory,
-    name
-      .split('/')
-      .at(-1)
-      ?.replace(/[^\w.-]/g, '_') || 'value',
-  );
+  const file = join(directory, fileNameOf(name));
   writeFileSync(file, old, { mode: 0o600 });
   try {
     await runEditor(task, file);
@@ -52,6 +48,12 @@ async function edit(task: Task): Promise<void> {
     throw new Failure(`${text}\nthe edited value is in ${file}`, exit);
   }
   rmSync(directory, { recursive: true });
+}
+
+/** The ending of the name tells the editor the format. */
+function fileNameOf(key: string): string {
+  const name = key.slice(key.lastIndexOf('/') + 1).replace(/[^\w.-]/g, '_');
+  return /^\.*$/.test(name) ? 'value' : name.slice(-FILE_NAME_MAX);
 }
 
 async function runEditor({ environment }: Task, file: string): Promise<void> {

@@ -82,17 +82,46 @@ export async function describerOf(
   return (kvs) => describeAll(etcd, kvs, revision, of);
 }
 
-/** A binary key of an app may look like a second key, so only one whose first key exists counts. */
+/**
+ * The second keys whose value another client has replaced. A copy of one would be as new as the
+ * copy of that value, and so count again.
+ */
+export async function staleSecondKeys(
+  etcd: Etcd,
+  kvs: readonly messages.KeyValue[],
+  revision: number,
+): Promise<Set<messages.KeyValue>> {
+  const seconds = await secondKeys(etcd, kvs, revision);
+  return new Set([...seconds].flatMap(([kv, owner]) => (areCurrent(kv, owner) ? [] : [kv])));
+}
+
 async function withoutSecondKeys(
   etcd: Etcd,
   kvs: readonly messages.KeyValue[],
   revision: number,
 ): Promise<messages.KeyValue[]> {
+  const seconds = await secondKeys(etcd, kvs, revision);
+  return kvs.filter((kv) => !seconds.has(kv));
+}
+
+/**
+ * A binary key of an app may look like a second key, so only one whose first key exists counts.
+ * @returns each second key with its first key
+ */
+async function secondKeys(
+  etcd: Etcd,
+  kvs: readonly messages.KeyValue[],
+  revision: number,
+): Promise<Map<messages.KeyValue, messages.KeyValue>> {
   const alike = kvs.filter((kv) => attributesIn(kv) !== null);
   const reads = alike.map(({ key }) => ({ key: ownerOf(key) ?? key, revision, keysOnly: true }));
   const owners = await firstOfEach(etcd, reads);
-  const seconds = new Set(alike.filter((_, at) => owners[at] !== undefined));
-  return kvs.filter((kv) => !seconds.has(kv));
+  const seconds = new Map<messages.KeyValue, messages.KeyValue>();
+  for (const [at, kv] of alike.entries()) {
+    const owner = owners[at];
+    if (owner !== undefined) seconds.set(kv, owner);
+  }
+  return seconds;
 }
 
 /**

@@ -1,10 +1,10 @@
 import { isPassing } from '../../client/error.ts';
-import { Code, type Etcd, EtcdError, type WatchBatch } from '../../client/index.ts';
+import { Code, type Etcd, EtcdError, type messages, type WatchBatch } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
 import { sleep } from '../../client/limits.ts';
 import { limits } from '../config.ts';
 import { concatBytes, mapKey } from '../lib/bytes.ts';
-import { ownerOf } from './attributes.ts';
+import { ownerOf, staleSecondKeys } from './attributes.ts';
 import { BYTES_MAX, changesTo, KeysChangedError, sizeOf, type Wanted, Writer } from './changes.ts';
 import { type Keys, keyAfter, keysAt } from './keys.ts';
 
@@ -102,17 +102,24 @@ export class Mirror {
     const revision = header?.revision ?? 0;
     let next = all.key;
     await this.#repeated(async () => {
-      let part: Wanted[] = [];
-      for await (const { key, value } of keysAt(source, { ...all, key: next }, revision)) {
-        part.push({ key: this.#targetKey(key), value });
+      let part: messages.KeyValue[] = [];
+      for await (const kv of keysAt(source, { ...all, key: next }, revision)) {
+        part.push(kv);
         if (part.length < KEYS_PER_WRITE) continue;
-        await this.#write(part);
-        next = keyAfter(key);
+        await this.#copy(part, revision);
+        next = keyAfter(kv.key);
         part = [];
       }
-      await this.#write(part);
+      await this.#copy(part, revision);
     });
     return revision;
+  }
+
+  async #copy(kvs: readonly messages.KeyValue[], revision: number): Promise<void> {
+    const stale = await staleSecondKeys(this.#plan.source, kvs, revision);
+    await this.#write(
+      kvs.map((kv) => ({ key: this.#targetKey(kv.key), value: stale.has(kv) ? null : kv.value })),
+    );
   }
 
   #revisionsOf({ events, revision }: WatchBatch): RevisionChanges[] {

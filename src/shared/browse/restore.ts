@@ -1,6 +1,6 @@
 import type { Etcd, messages } from '../../client/index.ts';
 import { equalBytes, mapKey } from '../lib/bytes.ts';
-import { describerOf } from './attributes.ts';
+import { describerOf, staleSecondKeys } from './attributes.ts';
 import { type Change, changesTo, sideBySide } from './changes.ts';
 import { type Keys, keysAt } from './keys.ts';
 
@@ -22,6 +22,11 @@ export async function planRestore(etcd: Etcd, keys: Keys, revision: number): Pro
     if (key !== undefined) changes.set(mapKey(key), { key, before, after: after?.value ?? null });
     if (after !== null) restored.push(after);
     if (before === null && after !== null && after.lease !== 0n) withoutLease++;
+  }
+  for (const { key } of await staleSecondKeys(etcd, restored, revision)) {
+    const before = changes.get(mapKey(key))?.before ?? null;
+    if (before === null) changes.delete(mapKey(key));
+    else changes.set(mapKey(key), { key, before, after: null });
   }
   // Metadata that is older than its value does not count, so equal metadata is written too.
   const describe = await describerOf(etcd, keys, revision);
