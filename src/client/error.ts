@@ -182,6 +182,11 @@ export function isResumable(error: unknown): boolean {
   return error instanceof EtcdError && isPassing(error);
 }
 
+/** The same for a stream that makes reads of its own, whose deadlines are not its caller's. */
+export function isResumableOrLate(error: unknown): boolean {
+  return isResumable(error) || (error instanceof EtcdError && error.code === Code.deadlineExceeded);
+}
+
 /** Authentication is off, so no login is possible or needed. */
 export function isAuthOff({ message }: EtcdError): boolean {
   return message === CLIENT_ERRORS.authNotEnabled[1];

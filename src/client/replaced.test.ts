@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { failure, type Serve, Servers } from '../../test/support/client/fake_servers.ts';
+import { failure, hang, type Serve, Servers } from '../../test/support/client/fake_servers.ts';
 import { type Etcd, EtcdClusterReplacedError } from './index.ts';
 
 interface State {
@@ -7,6 +7,8 @@ interface State {
   readonly revision: number;
   /** The revision of the member that serves the watch, if it is behind the others. */
   readonly behind?: number;
+  /** How many reads get no response, as without a quorum. */
+  readonly silentReads?: number;
   /** The revisions of the events that the watch gets. Without them the connection is lost. */
   readonly events?: readonly number[];
 }
@@ -19,7 +21,10 @@ function cluster(...states: readonly [State, ...State[]]): { etcd: Etcd; starts:
     cluster_id: stateNow().cluster,
     revision: String(revision),
   });
-  const serve: Serve = (path, { create_request = {} }) => {
+  let reads = 0;
+  const timeoutMs = states.some(({ silentReads }) => silentReads) ? 100 : 10_000;
+  const serve: Serve = (path, { create_request = {} }, init) => {
+    if (path !== '/v3/watch' && reads++ < (stateNow().silentReads ?? 0)) return hang(init);
     if (path !== '/v3/watch') return { header: header(stateNow().revision) };
     starts.push(Number((create_request as { start_revision?: string }).start_revision ?? 0));
     const { revision, behind = revision, events } = stateNow();
@@ -30,7 +35,7 @@ function cluster(...states: readonly [State, ...State[]]): { etcd: Etcd; starts:
     }
     return new Response(lines.map((result) => `${JSON.stringify({ result })}\n`).join(''));
   };
-  return { etcd: new Servers({ a: serve }).open(), starts };
+  return { etcd: new Servers({ a: serve }).open({ timeoutMs }), starts };
 }
 
 async function revisions(etcd: Etcd, count: number, startRevision = 0): Promise<unknown> {
@@ -56,6 +61,14 @@ describe('a resumed watch', () => {
     const [revision, error] = (await revisions(etcd, 2)) as [number, EtcdClusterReplacedError];
     expect([revision, error.revision]).toEqual([51, restored.revision]);
     expect(error).toBeInstanceOf(EtcdClusterReplacedError);
+  });
+
+  it('outlasts the timeout of calls at a member that lags behind without a quorum', async () => {
+    const { etcd } = cluster(
+      { cluster: '1', revision: 50, events: [51] },
+      { cluster: '1', revision: 52, behind: 40, silentReads: 1, events: [52] },
+    );
+    expect(await revisions(etcd, 2)).toEqual([51, 52]);
   });
 
   it('continues at a member that lags behind', async () => {

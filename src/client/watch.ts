@@ -8,7 +8,7 @@ import {
   EtcdWatchCanceledError,
   EtcdWatchCompactedError,
   errorOf,
-  isResumable,
+  isResumableOrLate,
   isTokenInvalid,
 } from './error.ts';
 import {
@@ -286,7 +286,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
         }
       } catch (error) {
         if (signal.aborted && signal.reason === CANCELED) return;
-        if (!isResumable(error)) throw error;
+        if (!isResumableOrLate(error)) throw error;
       }
       if (signal.aborted && signal.reason === CANCELED) return;
       try {

@@ -11,7 +11,7 @@ import {
   EtcdClusterReplacedError,
   EtcdError,
   EtcdWatchCompactedError,
-  isResumable,
+  isResumableOrLate,
 } from '../error.ts';
 import type { KeySpace } from '../key_space.ts';
 import { sleep } from '../limits.ts';
@@ -229,7 +229,7 @@ function needsReload(error: unknown): boolean {
   if (error instanceof EtcdWatchCompactedError || error instanceof EtcdClusterReplacedError) {
     return true;
   }
-  return isResumable(error) || (error instanceof EtcdError && error.code === Code.deadlineExceeded);
+  return isResumableOrLate(error);
 }
 
 function tooLarge(space: KeySpace): EtcdError {
