@@ -33,7 +33,7 @@ import { rejectAtPort } from './http/restricted_port.ts';
 import { type Invocation, setInvocation, workerContext } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
 import { respondWhenDone } from './long_call.ts';
-import { lostEvents } from './lost_events.ts';
+import { openEvents } from './lost_events.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
 import { openSocket, openStream } from './open_stream.ts';
 import { showOpenApi } from './openapi/document.ts';
@@ -286,9 +286,7 @@ async function browserStream(c: Context<Bindings>, site: Deployment): Promise<Re
   const context = withQuery(admitted(caller, site), query);
   if (isSocket) return openSocket(request, site, path, context);
   const body = watchRequestOf(query, request.headers.get('last-event-id'));
-  const lost = await lostEvents(request, site, body, context);
-  if (lost !== null) return lost;
-  return openStream(request, site, { delivery: 'events', path, body, context });
+  return openEvents(request, site, { path, body, context });
 }
 
 /**
