@@ -286,3 +286,14 @@ describe('a deadline', () => {
     expect(await etcd.getAll().count()).toBe(0);
   });
 });
+
+it('a copy of a cluster does not revive the metadata of a replaced value', async () => {
+  const { etcd } = await started(1);
+  await etcd.clusters.create('source');
+  const kvOf = (name: string) => new EtcdKV(etcd.cluster(name).namespace('a/'));
+  for (const key of ['kept', 'replaced']) await kvOf('source').put(key, '1', { metadata: 'm' });
+  await etcd.cluster('source').put('a/replaced', '2');
+  await etcd.clusters.copy('source', 'copy');
+  const { keys } = await kvOf('copy').list();
+  expect(keys).toEqual([{ name: 'kept', metadata: 'm' }, { name: 'replaced' }]);
+});

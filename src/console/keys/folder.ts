@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
-import { ownerOf } from '../../shared/browse/attributes.ts';
+import { ownerOf } from '../../shared/api/attributes.ts';
 import { type Entry, entries, keyBehind, SLASH } from '../../shared/browse/folders.ts';
 import { keysAt, keysWith, keyValueOf } from '../../shared/browse/keys.ts';
 import { compareBytes, EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';

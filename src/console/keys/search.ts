@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { Etcd } from '../../client/index.ts';
-import { attributesIn } from '../../shared/browse/attributes.ts';
+import { attributesIn } from '../../shared/api/attributes.ts';
 import { keysAt, keysWith } from '../../shared/browse/keys.ts';
 import { ownBytes, textOf } from '../../shared/lib/bytes.ts';
 import { withoutPause } from '../activity.ts';

@@ -1,6 +1,13 @@
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
-import { type Attributes, areCurrent, attributeKeyIn, NOT_TEXT } from '../api/attributes.ts';
-import { concatBytes, mapKey, textOrNull } from '../lib/bytes.ts';
+import {
+  areCurrent,
+  attributeKeyIn,
+  attributesIn,
+  NAMESPACE_BYTES_MAX,
+  NOT_TEXT,
+  ownerOf,
+} from '../api/attributes.ts';
+import { concatBytes, mapKey } from '../lib/bytes.ts';
 import { type Keys, keysAt, keysWith, pagesAt } from './keys.ts';
 import { PageSize } from './page_size.ts';
 
@@ -16,31 +23,7 @@ export interface Described {
   readonly stored: { readonly kv: messages.KeyValue; readonly namespaceBytes: number } | null;
 }
 
-/** Each possible namespace of a key costs a read, and real ones are short. */
-const NAMESPACE_BYTES_MAX = 256;
 const READS_AT_ONCE = 100;
-
-/** The key whose attributes this key would have, going by its name; null for any other key. */
-export function ownerOf(key: Uint8Array): Uint8Array | null {
-  const at = key.indexOf(NOT_TEXT[0] as number);
-  if (at < 0 || at === key.length - 1 || at > NAMESPACE_BYTES_MAX) return null;
-  const [namespace, name] = [key.subarray(0, at), key.subarray(at + 1)];
-  return [namespace, name].map(textOrNull).includes(null) ? null : concatBytes([namespace, name]);
-}
-
-/** What an adapter has stored in this key; null if its name or its value show that none has. */
-export function attributesIn({ key, value }: messages.KeyValue): Attributes | null {
-  if (ownerOf(key) === null) return null;
-  try {
-    const stored = JSON.parse(textOrNull(value) ?? '');
-    const { expiresMs, metadata, ...others } = stored;
-    const isKnown =
-      typeof expiresMs === 'number' || (expiresMs === undefined && 'metadata' in stored);
-    return isKnown && Object.keys(others).length === 0 ? { expiresMs, metadata } : null;
-  } catch {
-    return null;
-  }
-}
 
 /** Reads a key with its attributes; null if it does not exist. */
 export async function describeKey(etcd: Etcd, key: Uint8Array): Promise<Described | null> {

@@ -2,9 +2,10 @@ import { isPassing } from '../../client/error.ts';
 import { Code, type Etcd, EtcdError, type messages, type WatchBatch } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
 import { sleep } from '../../client/limits.ts';
+import { ownerOf } from '../api/attributes.ts';
 import { limits } from '../config.ts';
 import { concatBytes, mapKey } from '../lib/bytes.ts';
-import { ownerOf, staleSecondKeys } from './attributes.ts';
+import { staleSecondKeys } from './attributes.ts';
 import { BYTES_MAX, changesTo, KeysChangedError, sizeOf, type Wanted, Writer } from './changes.ts';
 import { type Keys, keyAfter, keysAt } from './keys.ts';
 

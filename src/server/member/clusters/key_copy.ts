@@ -1,7 +1,10 @@
+import { areCurrent, attributesIn, ownerOf } from '../../../shared/api/attributes.ts';
 import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
+import { decodeCanonical, encodeBase64 } from '../../../shared/api/base64.ts';
 import type { CopySource } from '../../../shared/api/clusters/definition.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 
 /** The first of all keys, and the end of a range without one. */
 export const LEAST_KEY = 'AA==';
@@ -20,12 +23,17 @@ interface Put {
   readonly value?: string | undefined;
   readonly lease?: string | undefined;
   readonly deadline_ms?: string | undefined;
+  readonly mod_revision?: string | undefined;
 }
 
 interface Page {
   readonly header: { readonly cluster_id: string };
   readonly kvs?: readonly Put[];
   readonly more?: boolean;
+}
+
+interface Reads {
+  readonly responses: readonly { readonly response_range: Pick<Page, 'kvs'> }[];
 }
 
 interface TxnLimits {
@@ -64,7 +72,7 @@ export class KeyCopy {
       if (header.cluster_id !== this.#source.clusterId) {
         throw new EtcdError(Code.aborted, `edgetcd: ${this.#source.name} is another cluster now`);
       }
-      await this.#write(kvs);
+      await this.#write(await this.#withoutStaleAttributes(kvs));
       const last = kvs.at(-1);
       if (!more || last === undefined) return null;
       const chars = kvs.reduce((sum, put) => sum + sizeOf(put), 0);
@@ -89,6 +97,29 @@ export class KeyCopy {
         this.#pageKeys = Math.ceil(limit / 4);
       }
     }
+  }
+
+  /** An adapter's attributes that their value has outdated would count again in the copy. */
+  async #withoutStaleAttributes(kvs: readonly Put[]): Promise<Put[]> {
+    const { revision } = this.#source;
+    const seconds = kvs.flatMap((put) => {
+      const key = bytesOf(put.key);
+      const owner = ownerOf(key);
+      return owner && attributesIn({ key, value: bytesOf(put.value) }) ? [{ put, owner }] : [];
+    });
+    const stale = new Set<Put>();
+    while (seconds.length > 0) {
+      const part = seconds.splice(0, this.#txnLimits.txnOpsMax);
+      const success = part.map(({ owner }) => ({
+        request_range: { key: encodeBase64(owner), revision, keys_only: true },
+      }));
+      const { responses } = await ask<Reads>(this.#from, '/v3/kv/txn', { success });
+      for (const [i, { put }] of part.entries()) {
+        const value = responses[i]?.response_range.kvs?.[0];
+        if (value && !areCurrent(written(put), written(value))) stale.add(put);
+      }
+    }
+    return kvs.filter((put) => !stale.has(put));
   }
 
   async #write(kvs: readonly Put[], attempt = 1): Promise<void> {
@@ -148,6 +179,14 @@ export class KeyCopy {
     }
     return all;
   }
+}
+
+function bytesOf(base64 = ''): Uint8Array {
+  return decodeCanonical(base64) ?? EMPTY_BYTES;
+}
+
+function written({ mod_revision }: Put) {
+  return { modRevision: Number(mod_revision) };
 }
 
 function sizeOf({ key, value = '' }: Put): number {
