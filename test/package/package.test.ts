@@ -132,7 +132,8 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
   it('starts a cluster that serves at each endpoint', async () => {
     const port = await freeFirstPort();
     const cluster = start('start', '--port', String(port), '--data-dir', 'd');
-    await cluster.waitFor(/is ready/, 120_000);
+    // The table of the members follows line by line.
+    await cluster.waitFor(/is ready([\s\S]*?:\d+ +\d){3}/, 120_000);
     const urls = cluster.output.match(/http:\/\/127\.0\.0\.1:\d+(?= +\d)/g) ?? [];
     expect(urls).toHaveLength(3);
     for (const url of urls) await put(url, url, 'value');
