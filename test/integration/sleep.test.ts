@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
+import type { ClusterClock } from '../../src/testing/clock.ts';
 import { builtModule } from '../support/testing/build.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 
@@ -9,7 +10,7 @@ const MINUTE_MS = 60_000;
 async function started(members: 1 | 3, variables: ClusterOptions['variables'] = {}) {
   const cluster = await createCluster({ members, variables });
   onTestFinished(() => cluster.close());
-  return { cluster, clock: cluster.clock, etcd: cluster.client() };
+  return { cluster, clock: cluster.clock as ClusterClock, etcd: cluster.client() };
 }
 
 describe.each([1, 3] as const)('a sleeping cluster of %i', (members) => {
