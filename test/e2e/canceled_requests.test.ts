@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { expect, it } from 'vitest';
 import { bundledDeployment } from '../support/deployment.ts';
@@ -21,7 +22,8 @@ const CALLER = `export default {
 
 it('a gateway gives back the room that canceled requests held', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-'));
-  const deployment = await bundledDeployment('edgetcd');
+  const entry = fileURLToPath(new URL('slow_member_worker.ts', import.meta.url));
+  const deployment = await bundledDeployment('edgetcd', entry);
   const { compatibilityDate } = deployment;
   const caller = { name: 'caller', modules: true, script: CALLER, compatibilityDate };
   const workers = [{ ...caller, serviceBindings: { ETCD: 'edgetcd' } }, deployment];

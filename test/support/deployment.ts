@@ -10,11 +10,11 @@ export const quietBindings = {
 } as const;
 
 /** A bundled deployment of three members, which Miniflare runs beside other Workers. */
-export async function bundledDeployment<N extends string>(name: N) {
+export async function bundledDeployment<N extends string>(name: N, entry = workerEntry) {
   return {
     name,
     modules: true as const,
-    script: await bundleWorker(workerEntry),
+    script: await bundleWorker(entry),
     compatibilityDate,
     bindings: { ...quietBindings, ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' },
     durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
