@@ -111,6 +111,7 @@ describe.each([1, 3] as const)('a key with a deadline, in a cluster of %i', (mem
 
   it('can be asked for its time, renewed and revoked by its lease', async () => {
     const { clock, etcd } = await started(members);
+    const startMs = clock.nowMs();
     for (const key of ['renewed', 'revoked', 'over']) await etcd.put(key, '', { ttl: 60 });
     const [renewed, revoked, over] = [
       etcd.leaseById(await leaseOf(etcd, 'renewed')),
@@ -118,7 +119,11 @@ describe.each([1, 3] as const)('a key with a deadline, in a cluster of %i', (mem
       await leaseOf(etcd, 'over'),
     ];
     await clock.advance(49_500);
-    expect([await renewed.timeToLive(), await renewed.keepaliveOnce()]).toEqual([10, 60]);
+    const left = await renewed.timeToLive();
+    // The clock also runs in real time, so a busy machine leaves less.
+    expect(left).toBeLessThanOrEqual(10);
+    expect(left).toBeGreaterThanOrEqual(Math.floor(60 - (clock.nowMs() - startMs) / 1_000));
+    expect(await renewed.keepaliveOnce()).toBe(60);
     await revoked.revoke();
     await clock.advance(11_000);
     await expect(etcd.leaseById(over).keepaliveOnce()).rejects.toMatchObject({
