@@ -78,6 +78,8 @@ export interface ClusterObject {
   successors(): MemberDescription['members'];
   /** Those in which it has fed replicas. */
   fedLocations(): readonly HostLocation[];
+  /** Stops the meter, whose next row would create the database again. */
+  unloadUsage(): void;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
   /** Ends this instance once the response is sent. */
@@ -414,6 +416,7 @@ export class NamedCluster implements NamedEnvironment {
     await readLeasesEnded;
     if (isFirst)
       await this.#askDirectory(releaseRequest(this.#role.cluster, { createdMs, jurisdiction }));
+    this.#object.unloadUsage();
     // This deletes the alarm as well.
     await storage.deleteAll();
     this.#definition = null;

@@ -89,6 +89,7 @@ export class MemberObject extends ObjectRole {
       call: (...call) => this.call(...call),
       server: () => lifecycle.server,
       successors: () => recordedSuccessors(this.platform.sql),
+      unloadUsage: () => this.meter.usage.unload(),
       fedLocations: () => {
         return new UsageHistory(recordedUsage(this.platform.sql), Date.now()).replicas;
       },
