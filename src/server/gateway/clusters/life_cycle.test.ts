@@ -29,6 +29,8 @@ async function live(here: FaultySite, client: number): Promise<void> {
 
 // Members and gateways log what the faults cause.
 beforeAll(() => void vi.spyOn(console, 'error').mockImplementation(() => {}));
+// The meter then saves every sample, of which none may follow a deletion.
+beforeAll(() => void vi.spyOn(Math, 'random').mockReturnValue(0));
 afterAll(() => vi.restoreAllMocks());
 
 const succeeded = ({ status }: Done): boolean => status >= 200 && status < 300;
@@ -107,5 +109,7 @@ async function run(seed: number): Promise<void> {
 
 it('clusters keep their writes until they are deleted, and then leave nothing', async () => {
   const held = fc.asyncProperty(fc.nat(), run);
-  await fc.assert(held, { numRuns: RUNS, endOnFailure: true });
+  // In most runs of this seed, a gateway asks for a description during an interrupted deletion.
+  const examples: [number][] = [[990_810_246], [990_810_246]];
+  await fc.assert(held, { numRuns: RUNS + examples.length, examples, endOnFailure: true });
 }, 120_000);

@@ -65,6 +65,16 @@ beforeEach(() => {
   new MetaTable(new Sql(database));
 });
 
+it('writes no row after the object has deleted its rows, even if it reports its usage', () => {
+  const member = new Instance();
+  member.call();
+  member.usage.unload();
+  expect(member.usage.summary.monthDollars).toBe(0);
+  const { rowsWritten } = member.sql.counters;
+  member.usage.save();
+  expect(member.sql.counters.rowsWritten).toBe(rowsWritten);
+});
+
 describe('the usage of a member', () => {
   it('estimates lone requests, of which each has its own instance, for few rows', () => {
     let rows = 0;

@@ -159,9 +159,9 @@ export class UsageRecorder {
 
   /** The saved usage, with the storage until now, which needs no row. */
   #current(): UsageHistory {
-    this.#history ??= new UsageHistory(null, this.#wallClockMs());
-    this.#history.add(noCounts(), this.#sql.databaseBytes, this.#wallClockMs());
-    return this.#history;
+    const history = this.#history ?? new UsageHistory(null, this.#wallClockMs());
+    history.add(noCounts(), this.#sql.databaseBytes, this.#wallClockMs());
+    return history;
   }
 
   /** Saves after each active minute. A stream keeps the object active while the cluster sleeps. */
