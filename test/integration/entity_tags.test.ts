@@ -48,3 +48,51 @@ it('gives the repeat of a write with a tag its first response', async () => {
   const [first, repeat] = [await put(), await put()];
   expect([repeat.status, ...repeat.headers]).toEqual([204, ...first.headers]);
 });
+
+it.each([
+  ['PUT', 'if-none-match', false],
+  ['PUT', 'if-match', true],
+  ['DELETE', 'if-match', true],
+])('repeats a %s whose %s has a tag from before a restore', async (method, name, listsOwn) => {
+  for (const ahead of [0, 1]) {
+    const { headers } = await send(current, 'PUT', {}, 'before');
+    const tags = [`"${Number(headers.get('x-etcd-revision')) + ahead}-0123456789abcdef"`];
+    if (listsOwn) tags.push(headers.get('etag') as string);
+    const sent = { [name]: tags.join(', '), 'idempotency-key': `${method} ${name} ${ahead}` };
+    const first = await send(current, method, sent, 'after');
+    // Now the store has passed the revision of the tag.
+    await send(current, 'PUT', {}, 'later');
+    const repeat = await send(current, method, sent, 'after');
+    expect([repeat.status, ...repeat.headers]).toEqual([204, ...first.headers]);
+    expect(await (await send(current, 'GET')).text()).toBe('later');
+    expect((await send(current, 'PUT', sent, 'another request')).status).toBe(400);
+  }
+});
+
+it('repeats the PUT of a user that may read the key only since the first attempt', async () => {
+  await using cluster = await createCluster({ members: 1 });
+  const post = async (method: string, request: object, headers = {}) => {
+    const init = { method: 'POST', headers, body: JSON.stringify(request) };
+    const response = await cluster.binding.fetch(`http://etcd/v3/auth/${method}`, init);
+    expect(response.status).toBe(200);
+    return (await response.json()) as { token: string };
+  };
+  const as = async (name: string) => ({
+    authorization: (await post('authenticate', { name, password: 'p' })).token,
+  });
+  const permission = (permType: string) => ({ name: 'app', perm: { permType, key: btoa('k') } });
+  await post('role/add', { name: 'app' });
+  await post('role/grant', permission('WRITE'));
+  for (const name of ['root', 'app']) {
+    await post('user/add', { name, password: 'p' });
+    await post('user/grant', { user: name, role: name });
+  }
+  await post('enable', {});
+  const put = async (value: string) =>
+    send(cluster, 'PUT', { ...(await as('app')), 'idempotency-key': 'a' }, value);
+  const first = await put('v');
+  await post('role/grant', permission('READWRITE'), await as('root'));
+  const repeat = await put('v');
+  expect([repeat.status, ...repeat.headers]).toEqual([204, ...first.headers]);
+  expect((await put('another request')).status).toBe(400);
+});

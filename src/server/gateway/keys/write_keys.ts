@@ -10,6 +10,7 @@ import { json, keyNotFound, keyResponse, preconditionFailed } from './key_respon
 import type { KeyUrl } from './key_url.ts';
 import {
   byRevisions,
+  type Guards,
   guardedWrite,
   type Preconditions,
   resultOfWrite,
@@ -38,26 +39,26 @@ export async function putKey(
   const ttl = url.positive('ttl') ?? undefined;
   const deadline_ms = url.positive('deadline_ms') ?? undefined;
   if (ttl && deadline_ms) throw url.twice('ttl', 'deadline_ms');
-  const conditions = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
-  if (!ttl && !deadline_ms) return write(calls, put, conditions, value);
+  const guards = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
+  if (!ttl && !deadline_ms) return write(calls, put, guards, value);
   const guard = {
     lease: `${DEADLINE_REQUIRED.lease}`,
     ignore_lease: DEADLINE_REQUIRED.ignoreLease,
   };
   try {
-    return await write(calls, { ...put, ttl, deadline_ms, ...guard }, conditions, value);
+    return await write(calls, { ...put, ttl, deadline_ms, ...guard }, guards, value);
   } catch (error) {
     if (!(error instanceof MemberError) || error.message !== LEASE_PROVIDED) throw error;
   }
   const TTL = ttl ?? Math.max(1, Math.ceil((Number(deadline_ms) - Date.now()) / 1000));
-  return writeWithLease(calls, put, conditions, value, `${TTL}`);
+  return writeWithLease(calls, put, guards, value, `${TTL}`);
 }
 
 /** For members without deadlines: the key gets a lease of its own. @throws EtcdError */
 async function writeWithLease(
   calls: KeyCalls,
   put: PutJson,
-  conditions: Preconditions | null,
+  guards: Guards,
   value: Uint8Array,
   TTL: string,
 ): Promise<Response> {
@@ -69,7 +70,7 @@ async function writeWithLease(
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
   try {
-    const response = await write(calls, { ...put, lease: ID }, conditions, value);
+    const response = await write(calls, { ...put, lease: ID }, guards, value);
     if (!response.ok) await revoke();
     return response;
   } catch (error) {
@@ -85,25 +86,44 @@ async function writeWithLease(
 async function write(
   calls: KeyCalls,
   put: PutJson,
-  conditions: Preconditions | null,
+  guards: Guards,
   value: Uint8Array,
 ): Promise<Response> {
   const written = async (status: number, store: string) =>
     keyResponse(status, { store, tag: await entityTag(store, value) });
   try {
-    const txn = guardedWrite(put.key, { request_put: put }, conditions);
-    const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
+    const response = await writeIf(calls, put.key, { request_put: put }, guards);
     const store = response.header.revision;
     const { isDone, before } = resultOfWrite(response);
     if (!isDone) return refused(calls, put.key, store);
     return written(before === null ? 201 : 204, store);
   } catch (error) {
     const isDenied = error instanceof EtcdError && error.code === Code.permissionDenied;
-    if (!isDenied || conditions !== null) throw error;
+    if (!(isDenied || isReused(error)) || guards[0] !== null) throw error;
   }
-  // A user that may only write the key does not learn whether it is new.
+  // A user that may only write the key does not learn whether it is new. Its first attempt has
+  // taken this way too, if the user has gained the permission to read since then.
   const { header } = await calls.call('/v3/kv/put', put);
   return written(204, header.revision);
+}
+
+/** Sends a guarded write, or finds the result of an earlier attempt. @throws EtcdError */
+async function writeIf(calls: KeyCalls, key: string, operation: object, guards: Guards) {
+  const given = calls.context.idempotency;
+  // Marked as a retry, so that the member applies no earlier form if it has just dropped the key.
+  const retry = { ...calls.context, idempotency: given && { ...given, since: given.since || 1 } };
+  for (let at = 0; ; at++) {
+    const txn = guardedWrite(key, operation, guards[at] ?? null);
+    try {
+      return await calls.call<TxnJson>('/v3/kv/txn', txn, at === 0 ? calls.context : retry);
+    } catch (error) {
+      if (!isReused(error) || at === guards.length - 1) throw error;
+    }
+  }
+}
+
+function isReused(error: unknown): boolean {
+  return EtcdError.is(error, 'idempotencyKeyReused');
 }
 
 /** The response to a write whose conditions do not hold. It stands even without the current tag. */
@@ -125,9 +145,8 @@ export async function deleteKeys(
     const { store, deleted } = await deleteRange(calls, { key });
     return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
   }
-  const revisions = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
-  const txn = guardedWrite(key, { request_delete_range: { key } }, revisions);
-  const response = await calls.call<TxnJson>('/v3/kv/txn', txn);
+  const guards = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
+  const response = await writeIf(calls, key, { request_delete_range: { key } }, guards);
   const store = response.header.revision;
   const { isDone, before } = resultOfWrite(response);
   // Conditions count only for a request that would succeed without them.

@@ -1,4 +1,4 @@
-import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { AuthLeaderTasks } from './auth_leader_tasks.ts';
@@ -26,5 +26,5 @@ export class Authentication {
 
 /** Whether users or roles have changed since they were read, so that a retry may succeed. */
 export function isOldRevision(error: unknown): boolean {
-  return error instanceof EtcdError && error.message === ERRORS.authOldRevision[1];
+  return EtcdError.is(error, 'authOldRevision');
 }

@@ -59,7 +59,7 @@ export async function compactAsMember(
   try {
     await propose(environment, node, { case: 'compaction', value }, onlyInTerm);
   } catch (error) {
-    if (error instanceof EtcdError && error.message === EtcdError.of('compacted').message) return;
+    if (EtcdError.is(error, 'compacted')) return;
     throw error;
   }
 }

@@ -44,6 +44,7 @@ export const CLIENT_ERRORS = {
   ],
   leaseNotFound: [Code.notFound, 'etcdserver: requested lease not found'],
   leaseExists: [Code.failedPrecondition, 'etcdserver: lease already exists'],
+  requestTooLarge: [Code.invalidArgument, 'etcdserver: request is too large'],
   tooManyRequests: [Code.resourceExhausted, TOO_MANY],
   noLeader: [Code.unavailable, 'etcdserver: no leader'],
   notCapable: [Code.unavailable, 'etcdserver: not capable'],

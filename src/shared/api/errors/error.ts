@@ -138,7 +138,6 @@ export const ERRORS = {
   leaseTtlTooLarge: [Code.outOfRange, 'etcdserver: too large lease TTL'],
 
   // The state of the cluster.
-  requestTooLarge: [Code.invalidArgument, 'etcdserver: request is too large'],
   leaderChanged: [Code.unavailable, 'etcdserver: leader changed'],
   notLeader: [Code.failedPrecondition, 'etcdserver: not leader'],
   badLeaderTransferee: [Code.failedPrecondition, 'etcdserver: bad leader transferee'],
@@ -296,6 +295,11 @@ export class EtcdError extends Error {
   static of(name: ErrorName): EtcdError {
     const [code, message] = ERRORS[name];
     return new EtcdError(code, message);
+  }
+
+  /** Whether a value is this error of the table, also if another process has reported it. */
+  static is(error: unknown, name: ErrorName): boolean {
+    return error instanceof EtcdError && error.message === ERRORS[name][1];
   }
 
   /** For a constant of a module: see {@link constantError}. */
