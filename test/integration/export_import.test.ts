@@ -56,6 +56,17 @@ it('an import gives the adapter the metadata and the expiration of Workers KV', 
   expect((await kv.list()).keys).toEqual(keys);
 });
 
+it('the adapter lists an expiration that is too late for a deadline', async () => {
+  const { etcd } = await start();
+  const kv = new EtcdKV(etcd.namespace('cache/'));
+  const late = Date.UTC(2150, 0) / 1_000;
+  for (const metadata of [undefined, 'm']) {
+    await kv.put('k', 'v', { expiration: late, metadata });
+    expect((await kv.list()).keys).toEqual([{ name: 'k', expiration: late, metadata }]);
+  }
+  expect((await etcd.call('/v3/lease/leases', {})).leases).toHaveLength(1);
+});
+
 it('an export has each key once, and its import keeps deadlines and metadata', async () => {
   const { cluster, etcd } = await start();
   const kv = new EtcdKV(etcd.namespace('a/é:'));

@@ -5,6 +5,7 @@ import {
   NOT_TEXT,
 } from '../../shared/api/attributes.ts';
 import { Code } from '../../shared/api/errors/client_errors.ts';
+import { deadlineLimits } from '../../shared/config/deadlines.ts';
 import { compareBytes, concatBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import type {
   EtcdError,
@@ -39,8 +40,8 @@ const ZERO = Uint8Array.of(0);
  * has the expiration as its deadline. Metadata is JSON at the same key with the byte 0xff in front,
  * written in the same revision. It does not count once another client has replaced the value.
  *
- * On a server without deadlines, that JSON also has the expiration, and a lease deletes both keys.
- * The lease may be late, so reads check the time as well.
+ * On a server without deadlines, or after the latest one, that JSON also has the expiration, and a
+ * lease deletes both keys. The lease may be late, so reads check the time as well.
  */
 export class Entries {
   readonly #etcd: Namespace;
@@ -105,14 +106,20 @@ export class Entries {
       if (ttlMs !== undefined) return put.ttl(ttlMs / 1000);
       return expiresMs === undefined ? put : put.expiresAt(expiresMs);
     };
+    const withLease = (atMs: number) => {
+      const stored = etcd.put(key).json({ expiresMs: atMs, metadata }).getPrevious();
+      return this.#commitUntil(atMs, [stored, etcd.put(name).value(value)]);
+    };
+    if (expiresMs !== undefined && expiresMs > deadlineLimits.deadlineMsMax) {
+      return this.#endLease(await withLease(expiresMs));
+    }
     const first =
       metadata === undefined ? etcd.delete().key(key) : expiring(etcd.put(key).json({ metadata }));
     const written = this.#commit(first.getPrevious(), expiring(etcd.put(name).value(value)));
     const results = await written.catch((error: EtcdError) => {
       const isUnsupported = error.code === Code.unimplemented && error.outcome === 'none';
       if (!isUnsupported || expiresMs === undefined) throw error;
-      const stored = etcd.put(key).json({ expiresMs, metadata }).getPrevious();
-      return this.#commitUntil(expiresMs, [stored, etcd.put(name).value(value)]);
+      return withLease(expiresMs);
     });
     await this.#endLease(results);
   }
