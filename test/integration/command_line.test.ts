@@ -7,6 +7,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd } from '../../src/client/index.ts';
 import { Mirror } from '../../src/shared/browse/mirror.ts';
+import { limits } from '../../src/shared/config.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { runHere } from '../support/cli/run.ts';
 import { builtModule } from '../support/testing/build.ts';
@@ -102,6 +103,32 @@ it('a mirror keeps the metadata of a key whose value changes', async () => {
   }
   const copy = await new EtcdKV(target.namespace('b/')).getWithMetadata('k');
   expect(copy).toMatchObject({ value: '2', metadata: 'm' });
+});
+
+it.each([
+  ['1', 'keeps up'],
+  ['1', 'lags'],
+  ['2', 'lags'],
+])('a plain put of %s ends the metadata at a mirror that %s', async (value, pace) => {
+  const { source, target, copied } = await mirrored();
+  const kv = new EtcdKV(source.namespace('a/'));
+  // The mirror writes the revisions together that arrive while it writes a large value.
+  if (pace === 'lags') await source.put('a/large').value('v'.repeat(1_000_000));
+  await kv.put('k', '1', { metadata: 'm' });
+  if (pace !== 'lags') await copied();
+  await source.put('a/k').value(value);
+  await copied();
+  const copy = await new EtcdKV(target.namespace('b/')).getWithMetadata('k');
+  expect(copy).toMatchObject({ value, metadata: null });
+});
+
+it('import names the way out for a value that leaves no room for its comparison', async () => {
+  const { etcd, url, run } = await start();
+  await etcd.put('a/k').value('v'.repeat(limits.requestBytesMax - 20));
+  const { output: input } = await run('export');
+  await run('del a/k');
+  const { errors } = await runHere(['import', '--endpoints', url], { input });
+  expect(errors).toMatch(/too large.*ETCD_MAX_REQUEST_BYTES.*\n.*"a\/k"/);
 });
 
 it.each([

@@ -1,4 +1,5 @@
-import type { Etcd, messages } from '../../client/index.ts';
+import { type Etcd, EtcdError, type messages } from '../../client/index.ts';
+import { CLIENT_ERRORS } from '../api/errors/client_errors.ts';
 import { compareBytes, equalBytes, mapKey } from '../lib/bytes.ts';
 import { PageSize } from './page_size.ts';
 
@@ -171,7 +172,7 @@ export class Writer<T extends Change = Change> {
       let at = 0;
       do {
         const batch = nextBatch(changes, at, this.#bytesMax);
-        await this.#commit(await withoutEnded(this.#etcd, batch));
+        await this.#commit(await withoutEnded(this.#etcd, batch)).catch(explainSize);
         at += batch.length;
         this.done += batch.length;
         this.next = changes[at];
@@ -211,6 +212,14 @@ export async function write(
   const writer = new Writer(etcd, changes.length, undo);
   await writer.write([changes]);
   return writer.revision;
+}
+
+/** A value that fits into a put may be too large beside its comparison. */
+function explainSize(error: unknown): never {
+  const [code, message] = CLIENT_ERRORS.requestTooLarge;
+  if (!(error instanceof EtcdError) || error.message !== message) throw error;
+  const parts = 'the value, its key and the check against other writes';
+  throw new EtcdError(code, `${message}: ${parts} must fit into ETCD_MAX_REQUEST_BYTES`);
 }
 
 /** Leaves out the keys that would have ended, with their lease or at their deadline. */

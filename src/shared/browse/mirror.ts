@@ -120,6 +120,7 @@ export class Mirror {
     const stale = await staleSecondKeys(this.#plan.source, kvs, revision);
     await this.#write(
       kvs.map((kv) => ({ key: this.#targetKey(kv.key), value: stale.has(kv) ? null : kv.value })),
+      mayBeMetadata,
     );
   }
 
@@ -127,8 +128,8 @@ export class Mirror {
     const found = new Map<number, Wanted[]>([[revision, []]]);
     for (const { type, kv, revision: of } of events) {
       const value = type === 'put' ? kv.valueBytes : null;
-      const known = found.get(of) ?? [];
-      found.set(of, [...known, { key: this.#targetKey(kv.keyBytes), value }]);
+      if (!found.has(of)) found.set(of, []);
+      found.get(of)?.push({ key: this.#targetKey(kv.keyBytes), value });
     }
     return [...found]
       .map(([of, changes]) => ({ revision: of, changes }))
@@ -145,21 +146,30 @@ export class Mirror {
       for (let [more] = this.#waiting; more !== undefined; [more] = this.#waiting) {
         bytes += bytesOf(more);
         if (changes.size + more.changes.length > CHANGES_PER_WRITE || bytes > BYTES_MAX) break;
+        if (endsMetadata(more.changes, changes.values())) break;
         for (const each of more.changes) changes.set(mapKey(each.key), each);
         revision = more.revision;
         this.#waiting.shift();
       }
-      await this.#write([...changes.values()], REVISION_BYTES_MAX);
+      // A put of the same value also ends the metadata of a key.
+      await this.#write([...changes.values()], ({ value }) => value !== null, REVISION_BYTES_MAX);
       this.#revision = revision;
     }
   }
 
-  async #write(wanted: readonly Wanted[], bytesMax = BYTES_MAX): Promise<void> {
+  /** @param isForced whether to write a key that has the value already */
+  async #write(
+    all: readonly Wanted[],
+    isForced: (wanted: Wanted) => boolean,
+    bytesMax = BYTES_MAX,
+  ): Promise<void> {
     const { target, txnOpsMax } = this.#plan;
+    // Metadata must not be older than its value, also if they take several transactions.
+    const wanted = [...all.filter((each) => !mayBeMetadata(each)), ...all.filter(mayBeMetadata)];
     for (let at = 0; at < wanted.length; at += txnOpsMax) {
       const part = wanted.slice(at, at + txnOpsMax);
       await this.#repeated(async () => {
-        const changes = await changesTo(target, part, { isForced: mayBeMetadata });
+        const changes = await changesTo(target, part, { isForced });
         await new Writer(target, changes.length, undefined, bytesMax).write([changes]);
       });
       this.#total += part.length;
@@ -198,6 +208,15 @@ function bytesOf({ changes }: RevisionChanges): number {
 /** Metadata that is older than its value does not count, so equal metadata is written too. */
 function mayBeMetadata({ key, value }: Wanted): boolean {
   return value !== null && ownerOf(key) !== null;
+}
+
+/** Whether later changes replace a value whose metadata the earlier ones write. */
+function endsMetadata(later: readonly Wanted[], earlier: Iterable<Wanted>): boolean {
+  const keys = new Set(later.map(({ key }) => mapKey(key)));
+  return [...earlier].some(({ key, value }) => {
+    const owner = value && ownerOf(key);
+    return owner !== null && keys.has(mapKey(owner));
+  });
 }
 
 function isLate({ code }: EtcdError): boolean {
