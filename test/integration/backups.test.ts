@@ -48,6 +48,21 @@ function open(variables: Readonly<Record<string, string>> = {}, network: Network
   return { site, clock: site.clock, send, saved };
 }
 
+it('saves a backup that is due although the sleeping leader is lost', async () => {
+  const { site, clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE: '{"members":3}' });
+  await send('/clusters/a', {}, 'PUT');
+  await send('/clusters/a/v3/kv/put', { key_utf8: 'k' });
+  await clock.advance(20 * MINUTE_MS);
+  await send('/clusters/a/v3/kv/put', { key_utf8: 'k' });
+  const leader = await site.leader('/clusters/a');
+  await clock.advance(20 * MINUTE_MS);
+  expect(saved('a')).toEqual([2]);
+  leader.stop();
+  await clock.advance(DAY_MS - 40 * MINUTE_MS);
+  for (let i = 0; i < 300 && saved('a').length === 1; i++) await clock.advance(5_000);
+  expect(saved('a')).toEqual([2, 3]);
+});
+
 describe.each([1, 3])('a named cluster of %i', (members) => {
   const EDGETCD_CLUSTER_TEMPLATE = JSON.stringify({ members });
 

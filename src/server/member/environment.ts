@@ -99,6 +99,8 @@ export interface TimedTask {
   readonly isPending?: boolean;
   /** The same for work that may wait until this time: it needs no watchdog before. */
   readonly laterMs?: number | null;
+  /** What `sleep` would return for work of which only the leader knows, and which must be done. */
+  readonly leaderWakeMs?: number | null;
   /** Called twice a second while the cluster is awake: does what is due. */
   tick?(): void;
   /**

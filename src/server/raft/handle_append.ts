@@ -27,6 +27,7 @@ export function handleAppend(state: RaftState, message: AppendRequest): void {
   if (term === state.term) commitMatchedTo(state, index);
   ackAppend(state, message.from, message.round, Math.max(lastNew, state.log.commit));
   if (message.quiesce) state.quiescent = isCaughtUp(state, message);
+  if (message.quiesce) state.leaderWakeAfterMs = message.wakeAfterMs;
 }
 
 /**

@@ -67,6 +67,8 @@ export interface AppendRequest extends Envelope {
   readonly round: number;
   /** The leader has nothing to do and falls silent; the follower stops its election timer. */
   readonly quiesce: boolean;
+  /** Beside `quiesce`: see `wakeAfterMs` in options.ts. */
+  readonly wakeAfterMs?: number | undefined;
 }
 
 export interface AppendReply extends Envelope {

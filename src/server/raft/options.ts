@@ -44,4 +44,9 @@ export interface RaftOptions {
   readonly quiesceAfterMs: number;
   /** The same after a write that has ended a long sleep. Default: `quiesceAfterMs`. */
   readonly briefWakeMs?: () => number;
+  /**
+   * The time until a leader that falls silent has work again of which its followers know nothing.
+   * The core only carries it to them, so that they can notice the loss of the leader by then.
+   */
+  readonly wakeAfterMs?: (() => number | undefined) | undefined;
 }

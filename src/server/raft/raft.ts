@@ -110,6 +110,11 @@ export class Raft {
     return this.#state.quiescent;
   }
 
+  /** At a follower that has fallen asleep: see `wakeAfterMs` in options.ts. */
+  get leaderWakeAfterMs(): number | undefined {
+    return isLeader(this.#state) ? undefined : this.#state.leaderWakeAfterMs;
+  }
+
   /** The group has no other member, so this one sends nothing. */
   get isAlone(): boolean {
     return isAlone(this.#state);

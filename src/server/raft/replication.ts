@@ -307,6 +307,7 @@ function sendAppend(
     commit: log.commit,
     round: state.round,
     quiesce: state.quiescent,
+    wakeAfterMs: state.quiescent ? state.options.wakeAfterMs?.() : undefined,
   };
   state.ready.send(message);
 }

@@ -152,6 +152,8 @@ export interface RaftState {
   idleMs: number;
   /** When this member, as the leader, last let the group sleep. */
   quiescedMs: number;
+  /** What the leader stated when this member, as a follower, last fell asleep. */
+  leaderWakeAfterMs: number | undefined;
 }
 
 /** A member starts as a follower that knows of no leader. */
@@ -222,6 +224,7 @@ function awake({ quiesceAfterMs }: RaftOptions, nowMs: number) {
     busyMs: nowMs,
     idleMs: quiesceAfterMs,
     quiescedMs: Number.NEGATIVE_INFINITY,
+    leaderWakeAfterMs: undefined,
   };
 }
 

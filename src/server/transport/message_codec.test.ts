@@ -22,7 +22,10 @@ function packed(type: Message['type'], seed = 1): unknown[] {
 }
 
 /** The number of trailing fields that members of earlier releases do not send. */
-const ADDED_LATER: ReadonlyMap<Message['type'], number> = new Map([['appendReply', 1]]);
+const ADDED_LATER: ReadonlyMap<Message['type'], number> = new Map([
+  ['append', 1],
+  ['appendReply', 1],
+]);
 
 describe.each(MESSAGE_TYPES)('a message of type %s', (type) => {
   it('round-trips', () => {

@@ -26,10 +26,10 @@ const RESET_BUFFER_MODE = 1_024;
 const encode = encoder.encode as (value: unknown, options: number) => Uint8Array;
 
 /**
- * How a field is checked and decoded: string, number, nullable number, boolean, boolean that
- * earlier releases do not send, entries, proposals, snapshot meta.
+ * How a field is checked and decoded: string, number, nullable number, optional number, boolean,
+ * boolean that earlier releases do not send, entries, proposals, snapshot meta.
  */
-type Field = readonly [name: string, kind: 's' | 'n' | 'n?' | 'b' | 'b?' | 'e' | 'p' | 'm'];
+type Field = readonly [name: string, kind: 's' | 'n' | 'n?' | 'o' | 'b' | 'b?' | 'e' | 'p' | 'm'];
 
 const ENVELOPE: readonly Field[] = [
   ['from', 's'],
@@ -46,6 +46,7 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['commit', 'n'],
     ['round', 'n'],
     ['quiesce', 'b'],
+    ['wakeAfterMs', 'o'],
   ]),
   layout('appendReply', [
     ['round', 'n'],
@@ -159,6 +160,7 @@ function unpackField(name: string, kind: Field[1], value: unknown): unknown {
     (kind === 's' && typeof value === 'string') ||
     (kind === 'n' && isCount(value)) ||
     (kind === 'n?' && (value === null || isCount(value))) ||
+    (kind === 'o' && (value === undefined || isCount(value))) ||
     (kind === 'b' && typeof value === 'boolean') ||
     (kind === 'b?' && (value === undefined || typeof value === 'boolean')) ||
     (kind === 'm' && isSnapshotMeta(value)) ||

@@ -26,7 +26,7 @@ export const sleepLimits = {
    * and every lease gets its full TTL again.
    */
   outageMs: 70_000,
-  /** How long a follower waits for its leader to expire a node of v2: two ticks and a wake. */
+  /** How long a follower waits for work that is due at its leader: two ticks and a wake. */
   followerWakeDelayMs: 2_000,
   /** How long health probes rely on the quorum with which the cluster fell asleep. */
   quorumTrustMs: 5_000,

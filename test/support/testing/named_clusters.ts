@@ -93,6 +93,19 @@ export class NamedClusterSite {
     return gateway;
   }
 
+  /** The object that leads a cluster. @param path such as `/clusters/a` for a named one */
+  async leader(path = ''): Promise<MemberObject> {
+    const post = async (method: string) => {
+      const response = this.fetchAnew(`${path}/v3/${method}`, { method: 'POST', body: '{}' });
+      return (await this.clock.hurry(response, 60_000)).json();
+    };
+    const { leader } = (await post('maintenance/status')) as { leader: string };
+    const { members } = (await post('cluster/member/list')) as {
+      members: { ID: string; name: string }[];
+    };
+    return this.#object(`edgetcd${path}/${members.find(({ ID }) => ID === leader)?.name}`, '');
+  }
+
   /** Replaces variables, and ends all instances. */
   deploy(variables: Readonly<Record<string, string>>): void {
     Object.assign(this.#variables, variables);

@@ -48,6 +48,7 @@ const MESSAGES: {
     commit: count,
     round: count,
     quiesce: flag,
+    wakeAfterMs: fc.option(count, { nil: undefined }),
   }),
   appendReply: fc.record({
     type: fc.constant('appendReply'),

@@ -58,6 +58,10 @@ export class BackupTask implements TimedTask {
   }
 
   sleep(): number | null {
+    return this.leaderWakeMs;
+  }
+
+  get leaderWakeMs(): number | null {
     // A backup that is running may fail, or miss later changes.
     if (this.#isRunning) return this.#environment.wallClockMs() + limits.backupRetryMs;
     return this.dueAtMs();

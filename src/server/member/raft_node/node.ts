@@ -358,7 +358,8 @@ export class Node {
   #quiescenceChanged(): void {
     this.#isQuiescent = this.#raft.isQuiescent;
     if (!this.#isQuiescent) this.#wokeMs = this.#nowMs;
-    const untilMs = this.#options.onQuiescence?.(this.#isQuiescent) ?? null;
+    const untilMs =
+      this.#options.onQuiescence?.(this.#isQuiescent, this.#raft.leaderWakeAfterMs) ?? null;
     if (!this.#isQuiescent) return this.#sleepRecord.woke();
     this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);
   }

@@ -41,9 +41,12 @@ export interface NodeOptions extends CheckpointPolicy {
   readonly onSoftState?: (state: SoftState) => void;
   /**
    * The cluster has fallen asleep or woken up.
+   * @param leaderAfterMs the `wakeAfterMs` of this follower's leader
    * @returns when a task needs the sleeping cluster, by the wall clock; null: never
    */
-  readonly onQuiescence?: (isQuiescent: boolean) => number | null;
+  readonly onQuiescence?: (isQuiescent: boolean, leaderAfterMs?: number) => number | null;
+  /** See RaftOptions. */
+  readonly wakeAfterMs?: () => number | undefined;
   /** See `Sleep` in storage/member_disk.ts. */
   readonly settingsChecksum?: number;
   /** Whether clients watch at this member. */
@@ -70,6 +73,7 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     quiesceAfterMs: options.quiesceAfterMs,
     // A sleeping leader would repeat the pushes to replicas that are still in flight.
     briefWakeMs: () => (options.isFollowed?.() ? Infinity : limits.briefWakeMs),
+    wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,
     readGatherMs: limits.readGatherMs,
     appendBytesMax: limits.appendBytesMax,

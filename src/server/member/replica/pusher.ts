@@ -112,7 +112,8 @@ export class Pusher implements TimedTask {
     if (mayChange) this.subscriptionsChanged();
     if (this.#subscribers.size === 0) return;
     if (this.#permissions !== this.#currentPermissions) this.#pushToAll();
-    if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(request);
+    const { snapshotCatchUpEntries: kept } = this.#environment.config;
+    if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(request, kept);
     const isBehind = this.#backlogBytes >= replicaLimits.backlogBytesMax;
     if (isBehind) [this.#backlogBytes, this.#backlogIndex] = [0, index];
     if (changes.length > 0 && index > this.#record.settledIndex) this.#changedIndex = index;
@@ -252,15 +253,26 @@ export class Pusher implements TimedTask {
     const backlogBytes = this.#backlogBytes;
     if (due.length === 0)
       this.#save({ settledIndex: appliedIndex, failingMs: 0, backlogBytes, doublings: 0 });
-    if (!this.isPending) return null;
+    const repeat = this.#nextRepeat(nowMs);
+    if (repeat === null) return null;
     const failingMs = Math.min(...due.map((subscriber) => subscriber.failingMs ?? nowMs));
+    this.#save({ ...this.#record, failingMs: Math.floor(failingMs), doublings: repeat.doublings });
+    return repeat.atMs;
+  }
+
+  get leaderWakeMs(): number | null {
+    return this.#nextRepeat(this.#environment.wallClockMs())?.atMs ?? null;
+  }
+
+  /** When a sleeping parent repeats the pushes that are due. */
+  #nextRepeat(nowMs: number): { readonly atMs: number; readonly doublings: number } | null {
+    if (!this.isPending) return null;
     const wantedMs = Math.min(
-      ...due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)),
+      ...this.#due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)),
     );
     const mostMs = replicaLimits.repeatMsFirstMax * 2 ** this.#record.doublings;
     const doublings = this.#record.doublings + Number(wantedMs > mostMs);
-    this.#save({ ...this.#record, failingMs: Math.floor(failingMs), doublings });
-    return nowMs + Math.min(wantedMs, mostMs);
+    return { atMs: nowMs + Math.min(wantedMs, mostMs), doublings };
   }
 
   get #due(): Subscriber[] {
@@ -375,9 +387,13 @@ export class Pusher implements TimedTask {
   }
 }
 
-/** The log is compacted by the size of its entries and by their number, whatever they change. */
-function backlogBytesOf(request: CommandRequest): number {
-  return Math.max(requestBytes(request), replicaLimits.backlogBytesMax / replicaLimits.pushEntries);
+/**
+ * The log is compacted by the size of its entries and by their number, whatever they change.
+ * @param keptEntries those that a compaction leaves
+ */
+function backlogBytesOf(request: CommandRequest, keptEntries: number): number {
+  const entries = Math.max(1, Math.min(replicaLimits.pushEntries, keptEntries / 2));
+  return Math.max(requestBytes(request), Math.ceil(replicaLimits.backlogBytesMax / entries));
 }
 
 /** The longer the pushes to a replica fail, the more rarely its parent repeats them. */

@@ -148,8 +148,12 @@ export class EtcdServer extends RunningMember {
   }
 
   /** @returns when a task needs the sleeping cluster; null: never */
-  quiescenceChanged(isQuiescent: boolean): number | null {
-    return this.#schedule.quiescenceChanged(isQuiescent);
+  quiescenceChanged(isQuiescent: boolean, leaderAfterMs?: number): number | null {
+    return this.#schedule.quiescenceChanged(isQuiescent, leaderAfterMs);
+  }
+
+  get wakeAfterMs(): number | undefined {
+    return this.#schedule.wakeAfterMs;
   }
 
   softStateChanged(state: SoftState): void {
@@ -219,8 +223,9 @@ function nodeOptions(
     onMembers: () => server().membership.membersChanged(),
     onRestored: () => server().restored(),
     onTurnApplied: (ms) => observer.turnApplied(ms),
-    onQuiescence: (isQuiescent) => {
-      const untilMs = server().quiescenceChanged(isQuiescent);
+    wakeAfterMs: () => server().wakeAfterMs,
+    onQuiescence: (isQuiescent, leaderAfterMs) => {
+      const untilMs = server().quiescenceChanged(isQuiescent, leaderAfterMs);
       observer.quiescence(isQuiescent);
       return untilMs;
     },

@@ -59,13 +59,21 @@ export class TaskSchedule {
     this.#setTimer();
   }
 
+  /** The time until a sleeping leader has work of which its followers know nothing. */
+  get wakeAfterMs(): number | undefined {
+    const atMs = this.#firstMs((task) => task.leaderWakeMs ?? null);
+    if (!Number.isFinite(atMs)) return undefined;
+    return Math.max(0, Math.ceil(atMs - this.#environment.wallClockMs()));
+  }
+
   /**
    * The cluster has fallen asleep or woken up.
+   * @param leaderAfterMs the leader's {@link wakeAfterMs}, after which a follower checks on it
    * @returns when a task needs the sleeping cluster; null: never
    */
-  quiescenceChanged(isAsleep: boolean): number | null {
+  quiescenceChanged(isAsleep: boolean, leaderAfterMs = Number.POSITIVE_INFINITY): number | null {
     this.#isAsleep = isAsleep;
-    if (isAsleep) return this.#sleep();
+    if (isAsleep) return this.#sleep(leaderAfterMs);
     this.#awakeSinceMs = this.#environment.wallClockMs();
     for (const task of this.#tasks) task.wake?.();
     this.alarmCleared();
@@ -73,16 +81,26 @@ export class TaskSchedule {
     return null;
   }
 
-  #sleep(): number | null {
+  #sleep(leaderAfterMs: number): number | null {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
-    const { phaseMs, firstAlarmMs } = this.#options;
-    const untilMs = Math.min(...this.#tasks.map((task) => wakeupMs(task, phaseMs)));
-    const atMs = firstAlarmMs(untilMs);
+    const ownMs = this.#firstMs((task) => task.sleep());
+    const checkMs = this.#environment.wallClockMs() + leaderAfterMs + limits.followerWakeDelayMs;
+    const untilMs = Math.min(ownMs, checkMs);
+    const atMs = this.#options.firstAlarmMs(untilMs);
     // Each alarm costs a row.
     if (!Number.isFinite(atMs)) this.#environment.setWakeup(null);
     else if (atMs !== this.#watchdogAtMs) this.#environment.setWakeup(atMs);
     return Number.isFinite(untilMs) ? untilMs : null;
+  }
+
+  /** The first wake that the tasks need. */
+  #firstMs(timeOf: (task: TimedTask) => number | null): number {
+    const times = this.#tasks.map((task) => {
+      const atMs = timeOf(task) ?? Number.POSITIVE_INFINITY;
+      return task.mayWait ? sharedWakeAtMs(atMs, this.#options.phaseMs, limits.sharedWakeMs) : atMs;
+    });
+    return Math.min(...times);
   }
 
   /** The alarm has rung, or its time is of no use any longer. */
@@ -129,11 +147,6 @@ export class TaskSchedule {
       this.#untilTickMs = Math.max(0, dueMs - environment.nowMs());
     };
   }
-}
-
-function wakeupMs(task: TimedTask, phaseMs: number): number {
-  const atMs = task.sleep() ?? Number.POSITIVE_INFINITY;
-  return task.mayWait ? sharedWakeAtMs(atMs, phaseMs, limits.sharedWakeMs) : atMs;
 }
 
 /** Tasks that may wait share their wakes: those of one period come at its end. */
