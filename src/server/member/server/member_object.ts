@@ -1,4 +1,3 @@
-import { hasEnded } from '../../../shared/api/auth/admission.ts';
 import type {
   RestoreStatus,
   RestoreStep,
@@ -12,10 +11,7 @@ import type {
   PlainReply,
 } from '../../../shared/api/call.ts';
 import type { ClusterReply, ClusterRequest } from '../../../shared/api/clusters/request.ts';
-import { EtcdError } from '../../../shared/api/errors/error.ts';
-import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import type { FeedReply, FeedRequest, PushReply } from '../../../shared/api/feed.ts';
-import { PROBE_PATH } from '../../../shared/api/limit_probes.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
 import { decodeStreamCall } from '../../../shared/api/stream_call.ts';
 import {
@@ -24,29 +20,19 @@ import {
   type V2Call,
   type V2Reply,
 } from '../../../shared/api/v2/v2_call.ts';
-import { type Activity, ASLEEP } from '../../../shared/metrics/activity.ts';
-import { unhealthyReply } from '../../../shared/metrics/health.ts';
-import { UsageHistory } from '../../../shared/metrics/usage.ts';
-import { encodeReply } from '../../transport/frame.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
-import { serveSocket } from '../../transport/peer_socket.ts';
 import { ownVariables } from '../clusters/cluster_variables.ts';
-import { ABSENT, NamedCluster } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
-import { recordedSuccessors } from '../membership/forwarding.ts';
-import { REMOVED } from '../membership/peer_identity.ts';
-import { recordedUsage } from '../platform/usage_row.ts';
 import { unavailableReply } from '../rpc/dispatch.ts';
 import { unavailableStream } from '../streams/stream_endpoint.ts';
-import { activityOf } from './activity.ts';
+import { ClusterEndpoint } from './cluster_endpoint.ts';
 import type { EtcdServer } from './etcd_server.ts';
-import { serveProbe } from './limit_probes.ts';
+import { InspectionEndpoint } from './inspection_endpoint.ts';
 import { MemberLifecycle } from './member_lifecycle.ts';
-import { type SettledStatus, stateOf } from './member_status.ts';
+import type { SettledStatus } from './member_status.ts';
 import type { ObjectPlatform } from './object_platform.ts';
 import { ObjectRole, objectName } from './object_role.ts';
-import { tryDecodeFrame } from './peer_handler.ts';
-import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
+import { PeerEndpoint } from './peer_endpoint.ts';
 
 const RANGE_PATH = '/v3/kv/range';
 
@@ -57,85 +43,38 @@ const RANGE_PATH = '/v3/kv/range';
 export class MemberObject extends ObjectRole {
   readonly #lifecycle: MemberLifecycle;
   readonly #env: MemberBindings;
-  #cluster: NamedCluster | null = null;
+  readonly #cluster: ClusterEndpoint;
+  readonly #inspections: InspectionEndpoint;
+  readonly #peers: PeerEndpoint;
 
   constructor(platform: ObjectPlatform, env: MemberBindings) {
     const lifecycle = new MemberLifecycle(platform, env);
     super(platform, lifecycle.streams);
     this.#lifecycle = lifecycle;
     this.#env = env;
+    this.#cluster = new ClusterEndpoint(this, lifecycle, env);
+    this.#inspections = new InspectionEndpoint(this, lifecycle, this.#cluster, env);
+    this.#peers = new PeerEndpoint(lifecycle);
   }
 
   protected start(): Promise<void> {
     const name = objectName(this.platform);
-    const cluster = this.#named;
+    const cluster = this.#cluster.named;
     this.#lifecycle.named = cluster;
     return this.#lifecycle.open(name, cluster ? cluster.start() : ownVariables(name, this.#env));
   }
 
   protected async wake(): Promise<void> {
     if (this.#lifecycle.hasDataToDrop) await this.reopen();
-    if (!this.#cluster?.isUnfinished) return this.#lifecycle.alarm();
-    await this.#change(this.#cluster, { kind: 'describe' });
+    if (!(await this.#cluster.resume())) await this.#lifecycle.alarm();
   }
 
-  /** The object's named cluster, also before the member has started; null if it is in none. */
-  get #named(): NamedCluster | null {
-    const lifecycle = this.#lifecycle;
-    this.#cluster ??= NamedCluster.of(objectName(this.platform), {
-      sql: this.platform.sql,
-      storage: this.platform.ctx.storage,
-      bindings: this.#env,
-      call: (...call) => this.call(...call),
-      server: () => lifecycle.server,
-      successors: () => recordedSuccessors(this.platform.sql),
-      unloadUsage: () => this.meter.usage.unload(),
-      fedLocations: () => {
-        return new UsageHistory(recordedUsage(this.platform.sql), Date.now()).replicas;
-      },
-      nowMs: () => Date.now(),
-      sleep: (ms) => new Promise((resolve) => this.platform.schedule(resolve, ms)),
-      restart: (reason) => {
-        lifecycle.streams.stop();
-        this.platform.restart(reason);
-      },
-    });
-    return this.#cluster;
+  cluster(request: ClusterRequest): Promise<ClusterReply> {
+    return this.#cluster.serve(request);
   }
 
-  /** Creates, describes, changes or deletes the named cluster of this object. */
-  async cluster(request: ClusterRequest): Promise<ClusterReply> {
-    if (request.kind === 'describe') {
-      const { usage } = this.meter;
-      if (!this.isOpen && this.#named?.definition) usage.load();
-      return this.#named?.describe(usage) ?? { outcome: 'absent' };
-    }
-    if (!this.isOpen) await this.open();
-    return this.#cluster ? this.#change(this.#cluster, request) : { outcome: 'absent' };
-  }
-
-  async #change(cluster: NamedCluster, request: ClusterRequest): Promise<ClusterReply> {
-    const { forwarding, directory } = this.#lifecycle;
-    // The first member still decides about the cluster after a move has removed it.
-    const list =
-      forwarding && request.kind === 'changeLimits' ? await forwarding.search() : directory;
-    if (forwarding && request.kind === 'changeLimits' && list === null) {
-      return { outcome: 'failed', reason: 'no member responds' };
-    }
-    const names = (list?.members ?? []).map(({ name }) => name);
-    const reply = await cluster.handle(request, names);
-    if (reply.outcome === 'created') await this.reopen();
-    return reply;
-  }
-
-  /** Checks an admission where no method of v3 does. @returns the error for one that has ended */
-  #refusal(admission: Admission | undefined): PlainReply | null {
-    if (
-      admission === undefined ||
-      !hasEnded(admission, this.#named?.definition ?? null, Date.now())
-    )
-      return null;
-    return { contentType: 'application/json', ...encodeError(EtcdError.of('invalidAuthToken')) };
+  inspect(path: string, query: string, caller?: CallContext): Promise<PlainReply> {
+    return this.#inspections.serve(path, query, caller);
   }
 
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
@@ -208,7 +147,7 @@ export class MemberObject extends ObjectRole {
 
   /** Serves a request of the v2 API that does not wait for events. It never throws, like `call`. */
   async v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply> {
-    const refusal = this.#refusal(admission);
+    const refusal = this.#cluster.refusal(admission);
     if (refusal !== null) {
       const { status, contentType, body } = refusal;
       return { status, headers: { 'Content-Type': contentType }, body, leader: null, retry: false };
@@ -233,46 +172,9 @@ export class MemberObject extends ObjectRole {
     }
   }
 
-  async inspect(path: string, query: string, caller?: CallContext): Promise<PlainReply> {
-    if (path === PROBE_PATH) return serveProbe(query, this.platform.ctx.storage, this.#env);
-    const { inspections, usageRequests } = this.meter.metrics.edge;
-    (path === '/usage' ? usageRequests : inspections).inc();
-    const isScrape = path === '/metrics' || path === '/usage';
-    if (this.isOpen ? this.#lifecycle.status.kind === 'absent' : this.#named?.isFounded === false) {
-      // An object that belongs to no cluster must not write rows.
-      return { status: 404, contentType: 'text/plain; charset=utf-8', body: `${ABSENT}\n` };
-    }
-    const refusal = this.#refusal(caller?.admission);
-    if (refusal !== null) return refusal;
-    const successors = isScrape ? recordedSuccessors(this.platform.sql) : null;
-    if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
-    if (path === '/usage') return usageReply(this.meter, await this.#activity());
-    if (!this.isOpen) {
-      if (isScrape) return serveSleeping(this.meter);
-      await this.open();
-    }
-    const status = isScrape ? this.#lifecycle.status : await this.#lifecycle.settled();
-    const server = 'server' in status && status.kind !== 'removed' ? status.server : null;
-    const reason = 'reason' in status ? status.reason : '';
-    const instead = 'reason' in status && status.members && { members: status.members };
-    if (path === '/root') return { ...(await checkRoot(server, caller)), ...instead };
-    const reply = await serveStatus(path, query, server, reason, this.meter);
-    return server === null ? { ...reply, state: stateOf(status), ...instead } : reply;
-  }
-
-  async #activity(): Promise<Activity> {
-    const { status, streams } = this.#lifecycle;
-    if (!this.isOpen) this.meter.usage.load();
-    const isRunning = this.isOpen && 'server' in status;
-    const activity = isRunning ? activityOf(status.server, streams) : ASLEEP;
-    return activity.isAwake
-      ? activity
-      : { ...activity, wakesAtMs: await this.platform.ctx.storage.getAlarm() };
-  }
-
   async raft(body: ArrayBuffer): Promise<ArrayBuffer> {
     if (!this.isOpen) await this.open();
-    const reply = await this.#handleFrame(new Uint8Array(body), 'request');
+    const reply = await this.#peers.handleFrame(new Uint8Array(body), 'request');
     return reply.buffer as ArrayBuffer;
   }
 
@@ -282,10 +184,10 @@ export class MemberObject extends ObjectRole {
    */
   async fetch(request: Request): Promise<Response> {
     if (!this.isOpen) await this.open();
-    if (new URL(request.url).pathname === PEER_PATH) return this.#exchange(request);
+    if (new URL(request.url).pathname === PEER_PATH) return this.#peers.fetch(request);
     const call = decodeStreamCall(request);
     if (call === null) return new Response('Not Found\n', { status: 404 });
-    const refusal = call.delivery === 'keys' ? this.#refusal(call.context.admission) : null;
+    const refusal = call.delivery === 'keys' ? this.#cluster.refusal(call.context.admission) : null;
     if (refusal !== null) return new Response(refusal.body, { status: refusal.status });
     const status = await this.#lifecycle.settled();
     if (status.kind !== 'running') return unavailableStream(status);
@@ -309,45 +211,5 @@ export class MemberObject extends ObjectRole {
   async closed(socket: WebSocket, code: number | null): Promise<void> {
     if (!this.isOpen) await this.open();
     this.#lifecycle.socketClosed(socket, code);
-  }
-
-  async #exchange(request: Request): Promise<Response> {
-    if (request.headers.get('upgrade') === 'websocket') return this.#upgrade();
-    if (request.method !== 'POST') return new Response('Method Not Allowed\n', { status: 405 });
-    const body = new Uint8Array(await request.arrayBuffer());
-    const reply = await this.#handleFrame(body, 'request');
-    return new Response(reply, { headers: { 'content-type': 'application/cbor' } });
-  }
-
-  /** Opens a peer's WebSocket, which carries the same frames as POST. */
-  #upgrade(): Response {
-    const { 0: client, 1: server } = new WebSocketPair();
-    const { active } = this.#lifecycle;
-    let isOpen = true;
-    const closed = () => {
-      if (isOpen) active.end();
-      isOpen = false;
-    };
-    active.begin();
-    server.addEventListener('close', closed);
-    server.addEventListener('error', closed);
-    serveSocket(server, (body) => this.#handleFrame(body, 'socket'));
-    return new Response(null, { status: 101, webSocket: client });
-  }
-
-  /** Handles a frame of a peer. @returns the frame that responds to it */
-  async #handleFrame(bytes: Uint8Array, transport: 'request' | 'socket'): Promise<Uint8Array> {
-    const { peerFrames, peerRequests } = this.meter.metrics.edge;
-    (transport === 'socket' ? peerFrames : peerRequests).inc();
-    this.#lifecycle.active.touch();
-    const frame = tryDecodeFrame(bytes);
-    const reply = await this.#lifecycle.handleFrame(frame);
-    const replyBytes = encodeReply(reply);
-    if (typeof frame !== 'string') {
-      const isAccepted = reply.status === 'ok' || reply.status === 'starting';
-      const { memberId } = frame.sender;
-      this.meter.answeredPeer(memberId, bytes.length, replyBytes.length, isAccepted);
-    }
-    return replyBytes;
   }
 }

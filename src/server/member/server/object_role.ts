@@ -8,12 +8,15 @@ export function objectName({ ctx, sql }: ObjectPlatform): string {
   return ctx.id.name ?? recordedName(sql);
 }
 
+/** What the endpoints of an object need to start it. */
+export type ObjectStart = Readonly<Pick<ObjectRole, 'isOpen' | 'open' | 'reopen'>>;
+
 /** What a member and a replica have in common: how they start, and the events of the runtime. */
 export abstract class ObjectRole {
   protected readonly platform: ObjectPlatform;
   protected readonly meter: MetricsRecorder;
   protected readonly streams: StreamEndpoint;
-  protected isOpen = false;
+  isOpen = false;
   #opening: Promise<void> | null = null;
   readonly #eventLoopYield: EventLoopYield;
 
@@ -31,7 +34,7 @@ export abstract class ObjectRole {
   protected abstract wake(): Promise<void>;
 
   /** Starts before the first event that needs it. A scrape of the metrics does not. */
-  protected open(): Promise<void> {
+  open(): Promise<void> {
     this.#opening ??= this.platform.ctx.blockConcurrencyWhile(async () => {
       await this.start();
       this.isOpen = true;
@@ -39,7 +42,7 @@ export abstract class ObjectRole {
     return this.#opening;
   }
 
-  protected reopen(): Promise<void> {
+  reopen(): Promise<void> {
     this.#opening = null;
     return this.open();
   }
