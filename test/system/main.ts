@@ -1,4 +1,3 @@
-import './doors/native_base64.ts';
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';

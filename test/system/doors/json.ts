@@ -1,12 +1,5 @@
 import { type EventEmitter, on, once } from 'node:events';
-import {
-  type DescMessage,
-  fromJson,
-  type JsonObject,
-  type JsonValue,
-  type Message,
-  toJson,
-} from '@bufbuild/protobuf';
+import type { DescMessage, JsonObject, JsonValue, Message } from '@bufbuild/protobuf';
 import WebSocket from 'ws';
 import { provenanceOf } from '../../../src/shared/api/freshness.ts';
 import {
@@ -24,6 +17,7 @@ import {
   type WatchOptions,
   type WatchTransport,
 } from './door.ts';
+import { messageFromJson, messageToJson } from './large_values.ts';
 
 /** etcd's JSON gateway, by the JSON of the protobuf library instead of the product's own. */
 export function jsonDoor(target: Target): Door {
@@ -97,12 +91,12 @@ interface Reply {
 }
 
 function encode(schema: DescMessage, message: Message): JsonObject {
-  return toJson(schema, message, { useProtoFieldName: true }) as JsonObject;
+  return messageToJson(schema, message) as JsonObject;
 }
 
 function decode<Schema extends DescMessage>(schema: Schema, reply: Reply, isMarked = false) {
   const { result = reply as JsonValue, code = 0, error } = reply;
-  if (error === undefined) return fromJson(schema, result, { ignoreUnknownFields: true });
+  if (error === undefined) return messageFromJson(schema, result);
   const [number, text] =
     typeof error === 'string' ? [code, error] : [error.grpc_code, error.message];
   throw isMarked ? new CallError(number, text, true) : new CallError(number, text);
