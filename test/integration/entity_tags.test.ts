@@ -69,6 +69,14 @@ it.each([
   }
 });
 
+it('takes the right tag for another request than a tag from before a restore', async () => {
+  const { headers } = await send(current, 'PUT', {}, 'before');
+  const put = async (tag: string | null) =>
+    (await send(current, 'PUT', { 'if-match': tag, 'idempotency-key': 'b' }, 'after')).status;
+  expect(await put(`"${headers.get('x-etcd-revision')}-0123456789abcdef"`)).toBe(412);
+  expect(await put(headers.get('etag'))).toBe(400);
+});
+
 it('repeats the PUT of a user that may read the key only since the first attempt', async () => {
   await using cluster = await createCluster({ members: 1 });
   const post = async (method: string, request: object, headers = {}) => {

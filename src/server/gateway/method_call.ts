@@ -54,14 +54,14 @@ function sendOnce(
   cluster: Cluster,
   to: RoutingHints,
   [path, body, context]: BatchedCall,
-  { key, since }: IdempotencyKey,
+  { since, ...key }: IdempotencyKey,
 ): Promise<CallReply> {
   const startMs = Date.now();
   const elapsedMs = () => Date.now() - startMs;
   const leftMs = () => Math.min(context.timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX) - elapsedMs();
   const existing = { ...to, mustExist: true };
   const sendRepeat = (own: number) => {
-    const marked = { ...context, idempotency: { key, since: own }, timeoutMs: leftMs() };
+    const marked = { ...context, idempotency: { ...key, since: own }, timeoutMs: leftMs() };
     return route(cluster, existing, [REPEAT_PREFIX + path, body, marked]);
   };
   const ask = async (agoMs: number): Promise<number> => {

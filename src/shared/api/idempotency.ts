@@ -21,6 +21,8 @@ export interface IdempotencyKey {
    * was sent: the later the better, and 1 if the sender knows none.
    */
   readonly since: number;
+  /** From the gateway: tells requests apart in place of the comparisons of their transactions. */
+  readonly conditions?: string | undefined;
 }
 
 /** The methods that take a key, with their commands. All others ignore it. */

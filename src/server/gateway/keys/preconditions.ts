@@ -55,41 +55,40 @@ export interface KeyState {
   readonly tags: readonly string[];
 }
 
-/** The conditions of a write by revisions, then the forms that an earlier attempt may have sent. */
-export type Guards = readonly [now: Preconditions | null, ...earlier: Preconditions[]];
+/** The conditions of a write. */
+export interface Guard {
+  /** With revisions in place of tags. */
+  readonly conditions: Preconditions | null;
+  /** The conditions as the client sent them, if they list tags. */
+  readonly sent?: string;
+  readonly hasDropped?: boolean;
+}
 
 /**
- * Replaces tags by their revisions, because a transaction cannot compare digests. Tags that have
- * passed stay, so that the repeat of a write is the same transaction.
- *
- * A tag of another cluster could match if it has the key's revision with another value, or a future
- * revision. Then only the key's current tag stays. A repeat may find that such a tag has passed
- * too, so it needs the few forms that this can have left.
+ * Replaces tags by their revisions, because a transaction cannot compare digests. It drops those of
+ * another cluster that could match: the key's revision with another value, and future revisions.
+ * Tags that have passed stay, so that the repeat of a write is the same transaction.
  */
 export async function byRevisions(
   conditions: Preconditions | null,
   read: (sent: readonly string[]) => Promise<KeyState>,
-): Promise<Guards> {
-  if (conditions === null) return [null];
+): Promise<Guard> {
+  if (conditions === null) return { conditions };
   const { match, noneMatch } = conditions;
-  if (!Array.isArray(match) && !Array.isArray(noneMatch)) return [conditions];
-  const sent = tagsIn(conditions).filter((tag) => revisionOfTag(tag) !== null);
-  const { store, tags: current } = await read(sent);
-  const isForeign = (tag: string): boolean => {
-    const revision = revisionOfTag(tag) ?? '';
-    if (revision === revisionOfTag(current[0] ?? '')) return !current.includes(tag);
-    return BigInt(revision) > BigInt(store);
+  if (!Array.isArray(match) && !Array.isArray(noneMatch)) return { conditions };
+  const { store, tags: current } = await read(tagsIn(conditions));
+  const own = (tag: string): string[] => {
+    const revision = revisionOfTag(tag);
+    if (revision === null || BigInt(revision) > BigInt(store)) return [];
+    return current.includes(tag) || revision !== revisionOfTag(current[0] ?? '') ? [revision] : [];
   };
-  const only = (kept: readonly string[]): Preconditions => {
-    const revisions = (tags: Tags | null) =>
-      tags === null || tags === '*'
-        ? tags
-        : tags.flatMap((tag) => (kept.includes(tag) ? (revisionOfTag(tag) ?? []) : []));
-    return { match: revisions(match), noneMatch: revisions(noneMatch) };
+  const revisions = (tags: Tags | null) =>
+    tags === null || tags === '*' ? tags : tags.flatMap(own);
+  return {
+    conditions: { match: revisions(match), noneMatch: revisions(noneMatch) },
+    sent: JSON.stringify(conditions),
+    hasDropped: tagsIn(conditions).some((tag) => revisionOfTag(tag) && own(tag).length === 0),
   };
-  const own = sent.filter((tag) => !isForeign(tag));
-  const now = own.length === sent.length ? own : own.filter((tag) => current.includes(tag));
-  return [only(now), only([]), ...own.map((tag) => only([tag]))];
 }
 
 /**

@@ -10,7 +10,7 @@ import { json, keyNotFound, keyResponse, preconditionFailed } from './key_respon
 import type { KeyUrl } from './key_url.ts';
 import {
   byRevisions,
-  type Guards,
+  type Guard,
   guardedWrite,
   type Preconditions,
   resultOfWrite,
@@ -39,26 +39,26 @@ export async function putKey(
   const ttl = url.positive('ttl') ?? undefined;
   const deadline_ms = url.positive('deadline_ms') ?? undefined;
   if (ttl && deadline_ms) throw url.twice('ttl', 'deadline_ms');
-  const guards = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
-  if (!ttl && !deadline_ms) return write(calls, put, guards, value);
-  const guard = {
+  const guard = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
+  if (!ttl && !deadline_ms) return write(calls, put, guard, value);
+  const required = {
     lease: `${DEADLINE_REQUIRED.lease}`,
     ignore_lease: DEADLINE_REQUIRED.ignoreLease,
   };
   try {
-    return await write(calls, { ...put, ttl, deadline_ms, ...guard }, guards, value);
+    return await write(calls, { ...put, ttl, deadline_ms, ...required }, guard, value);
   } catch (error) {
     if (!(error instanceof MemberError) || error.message !== LEASE_PROVIDED) throw error;
   }
   const TTL = ttl ?? Math.max(1, Math.ceil((Number(deadline_ms) - Date.now()) / 1000));
-  return writeWithLease(calls, put, guards, value, `${TTL}`);
+  return writeWithLease(calls, put, guard, value, `${TTL}`);
 }
 
 /** For members without deadlines: the key gets a lease of its own. @throws EtcdError */
 async function writeWithLease(
   calls: KeyCalls,
   put: PutJson,
-  guards: Guards,
+  guard: Guard,
   value: Uint8Array,
   TTL: string,
 ): Promise<Response> {
@@ -70,7 +70,7 @@ async function writeWithLease(
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
   try {
-    const response = await write(calls, { ...put, lease: ID }, guards, value);
+    const response = await write(calls, { ...put, lease: ID }, guard, value);
     if (!response.ok) await revoke();
     return response;
   } catch (error) {
@@ -86,20 +86,20 @@ async function writeWithLease(
 async function write(
   calls: KeyCalls,
   put: PutJson,
-  guards: Guards,
+  guard: Guard,
   value: Uint8Array,
 ): Promise<Response> {
   const written = async (status: number, store: string) =>
     keyResponse(status, { store, tag: await entityTag(store, value) });
   try {
-    const response = await writeIf(calls, put.key, { request_put: put }, guards);
+    const response = await writeIf(calls, put.key, { request_put: put }, guard);
     const store = response.header.revision;
     const { isDone, before } = resultOfWrite(response);
     if (!isDone) return refused(calls, put.key, store);
     return written(before === null ? 201 : 204, store);
   } catch (error) {
     const isDenied = error instanceof EtcdError && error.code === Code.permissionDenied;
-    if (!(isDenied || isReused(error)) || guards[0] !== null) throw error;
+    if (!(isDenied || isReused(error)) || guard.conditions !== null) throw error;
   }
   // A user that may only write the key does not learn whether it is new. Its first attempt has
   // taken this way too, if the user has gained the permission to read since then.
@@ -107,18 +107,23 @@ async function write(
   return written(204, header.revision);
 }
 
-/** Sends a guarded write, or finds the result of an earlier attempt. @throws EtcdError */
-async function writeIf(calls: KeyCalls, key: string, operation: object, guards: Guards) {
+/**
+ * Sends a guarded write. A tag that one attempt has dropped may have passed before the next, which
+ * then has other comparisons. So the record knows such a write by the conditions of the client.
+ * @throws EtcdError
+ */
+async function writeIf(calls: KeyCalls, key: string, operation: object, guard: Guard) {
+  const txn = guardedWrite(key, operation, guard.conditions);
   const given = calls.context.idempotency;
-  // Marked as a retry, so that the member applies no earlier form if it has just dropped the key.
-  const retry = { ...calls.context, idempotency: given && { ...given, since: given.since || 1 } };
-  for (let at = 0; ; at++) {
-    const txn = guardedWrite(key, operation, guards[at] ?? null);
-    try {
-      return await calls.call<TxnJson>('/v3/kv/txn', txn, at === 0 ? calls.context : retry);
-    } catch (error) {
-      if (!isReused(error) || at === guards.length - 1) throw error;
-    }
+  const send = (conditions?: string) => {
+    const context = { ...calls.context, idempotency: given && { ...given, conditions } };
+    return calls.call<TxnJson>('/v3/kv/txn', txn, context);
+  };
+  try {
+    return await send(guard.hasDropped ? guard.sent : undefined);
+  } catch (error) {
+    if (!isReused(error) || guard.hasDropped || guard.sent === undefined) throw error;
+    return send(guard.sent);
   }
 }
 
@@ -145,8 +150,8 @@ export async function deleteKeys(
     const { store, deleted } = await deleteRange(calls, { key });
     return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
   }
-  const guards = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
-  const response = await writeIf(calls, key, { request_delete_range: { key } }, guards);
+  const guard = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
+  const response = await writeIf(calls, key, { request_delete_range: { key } }, guard);
   const store = response.header.revision;
   const { isDone, before } = resultOfWrite(response);
   // Conditions count only for a request that would succeed without them.

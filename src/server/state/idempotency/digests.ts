@@ -34,7 +34,7 @@ export class IdempotencyDigests {
   }
 
   /** @param request as the client sent it @throws EtcdError for a malformed key */
-  of({ key, since }: IdempotencyKey, caller: Caller, request: Message): Idempotency {
+  of({ key, since, conditions }: IdempotencyKey, caller: Caller, request: Message): Idempotency {
     if (!Number.isSafeInteger(since) || since < 0) throw EtcdError.of('invalidIdempotencySince');
     const isValid = key.length <= KEY_CHARS_MAX && PRINTABLE.test(key);
     if (!isValid) throw EtcdError.of('invalidIdempotencyKey');
@@ -47,8 +47,10 @@ export class IdempotencyDigests {
     if (caller.sponsor) this.#writer.varint(0).text(caller.sponsor);
     this.#writer.mapKey(key);
     const digest = this.#digest(DIGEST_BYTES);
+    // No type has an empty name.
+    if (conditions) this.#writer.varint(0).text(conditions);
     this.#writer.mapKey(request.$typeName).varint(0);
-    this.#writeMessage(planOf(request.$typeName), request);
+    this.#writeMessage(planOf(request.$typeName), request, conditions ? 'compare' : null);
     const fingerprint = this.#digest(FINGERPRINT_BYTES);
     const bytesMax = this.#bytesMax;
     return {
@@ -67,20 +69,20 @@ export class IdempotencyDigests {
     return digest;
   }
 
-  /** Writes the same bytes for a request in JSON and in protobuf. */
-  #writeMessage(plan: MessagePlan, message: Message): void {
+  /** Writes the same bytes for a request in JSON and in protobuf. @param omitted a field's name */
+  #writeMessage(plan: MessagePlan, message: Message, omitted: string | null): void {
     for (const field of plan.fields) {
       const value = setValue(field, message as unknown as Record<string, unknown>);
-      if (value === undefined) continue;
-      if (!field.repeated) this.#writeField(field, value);
-      else for (const item of value as unknown[]) this.#writeField(field, item);
+      if (value === undefined || field.name === omitted) continue;
+      if (!field.repeated) this.#writeField(field, value, omitted);
+      else for (const item of value as unknown[]) this.#writeField(field, item, omitted);
     }
     this.#writer.varint(0);
   }
 
-  #writeField({ number, name, type }: FieldPlan, value: unknown): void {
+  #writeField({ number, name, type }: FieldPlan, value: unknown, omitted: string | null): void {
     const writer = this.#writer.varint(number);
-    if (type.kind === 'message') this.#writeMessage(type.plan, value as Message);
+    if (type.kind === 'message') this.#writeMessage(type.plan, value as Message, omitted);
     else if (!(value instanceof Uint8Array)) writer.mapKey(`${value},`);
     // No permission depends on a value, and its checksum takes a tenth of the time.
     else if (name === 'value') writer.varint(value.length).varint(crc32c(value));
