@@ -49,6 +49,18 @@ it('lets tasks that may wait share a wake', () => {
   expect(environment.wakeupMs).toBe(2 * sharedWakeMs - 5);
 });
 
+it('lets a follower check on its leader at the same time, however long the message took', () => {
+  const environment = new FakeEnvironment();
+  const backup = { ...taskAt(null), mayWait: true as const, leaderWakeMs: 60_000 };
+  const afterMs = new TaskSchedule(environment, [backup], false).wakeAfterMs;
+  expect(afterMs).toBe(limits.sharedWakeMs - environment.timeMs);
+  for (const delayMs of [0, 1, 300]) {
+    environment.advance(delayMs);
+    new TaskSchedule(environment, [taskAt(null)], false).quiescenceChanged(true, afterMs);
+    expect(environment.wakeupMs).toBe(limits.sharedWakeMs + 2 * limits.followerWakeDelayMs);
+  }
+});
+
 it('clears the alarm when no task needs the cluster', () => {
   const environment = new FakeEnvironment();
   environment.wakeupMs = 5;

@@ -85,7 +85,10 @@ export class TaskSchedule {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     const ownMs = this.#firstMs((task) => task.sleep());
-    const checkMs = this.#environment.wallClockMs() + leaderAfterMs + limits.followerWakeDelayMs;
+    // Rounded, because a sleep record whose time differs by a millisecond costs another row.
+    const { followerWakeDelayMs: delayMs } = limits;
+    const leaderMs = this.#environment.wallClockMs() + leaderAfterMs;
+    const checkMs = sharedWakeAtMs(leaderMs + 1.5 * delayMs, this.#options.phaseMs, delayMs);
     const untilMs = Math.min(ownMs, checkMs);
     const atMs = this.#options.firstAlarmMs(untilMs);
     // Each alarm costs a row.
