@@ -36,36 +36,27 @@ async function start() {
   return { url, run, etcd: cluster.client() };
 }
 
-/**
- * Mirrors `a/` to `b/` of another deployment. `copied` waits for all changes so far.
- * @param fill writes the keys of the first copy
- */
-async function mirrored(fill?: (source: Etcd) => Promise<void>) {
-  const [source, target] = [await start(), await start()];
-  await fill?.(source.etcd);
+/** @returns a function that waits until the mirror has copied all changes so far */
+function mirror(source: Etcd, from: string, target: Etcd, to: string, revision: number) {
   const ended = new AbortController();
-  const mirror = new Mirror(
-    {
-      source: source.etcd,
-      target: target.etcd,
-      prefix: utf8('a/'),
-      targetPrefix: utf8('b/'),
-      revision: fill ? 0 : 2,
-      txnOpsMax: Infinity,
-      onPause: () => {},
-    },
-    ended.signal,
-  );
-  const running = mirror.run().catch(() => {});
+  const plan = { source, target, prefix: utf8(from), targetPrefix: utf8(to), revision };
+  const running = new Mirror({ ...plan, txnOpsMax: Infinity, onPause: () => {} }, ended.signal);
+  const run = running.run().catch(() => {});
   onTestFinished(() => {
     ended.abort();
-    return running;
+    return run;
   });
-  const copied = async () => {
-    const { header } = await source.etcd.call('/v3/kv/range', { key: utf8('a/') });
-    await vi.waitFor(() => expect(mirror.revision).toBe(header?.revision), WAIT);
+  return async () => {
+    const { header } = await source.call('/v3/kv/range', { key: utf8(from) });
+    await vi.waitFor(() => expect(running.revision).toBe(header?.revision), WAIT);
   };
-  return { source: source.etcd, target: target.etcd, copied };
+}
+
+/** Mirrors `a/` to `b/` of another deployment. @param fill writes the keys of the first copy */
+async function mirrored(fill?: (source: Etcd) => Promise<void>) {
+  const [{ etcd: source }, { etcd: target }] = [await start(), await start()];
+  await fill?.(source);
+  return { source, target, copied: mirror(source, 'a/', target, 'b/', fill ? 0 : 2) };
 }
 
 it('make-mirror tells two deployments apart although they have the same cluster id', async () => {
@@ -74,9 +65,9 @@ it('make-mirror tells two deployments apart although they have the same cluster 
   await source.etcd.put('a/2').value('v');
   await source.etcd.maintenance.compact(3);
   // A mirror that has begun ends by itself at the compacted revision.
-  const mirror = (url: string) => source.run(`make-mirror --prefix a/ --rev 2 ${url}`);
-  expect((await mirror(target.url)).errors).toContain('compacted');
-  expect(await mirror(source.url)).toMatchObject({ code: 128 });
+  const copy = (url: string) => source.run(`make-mirror --prefix a/ --rev 2 ${url}`);
+  expect((await copy(target.url)).errors).toContain('compacted');
+  expect(await copy(source.url)).toMatchObject({ code: 128 });
   for (const { etcd } of [source, target]) {
     expect((await etcd.call('/v3/lease/leases', {})).leases).toEqual([]);
   }
@@ -120,6 +111,19 @@ it.each([
   await copied();
   const copy = await new EtcdKV(target.namespace('b/')).getWithMetadata('k');
   expect(copy).toMatchObject({ value, metadata: null });
+});
+
+it('two mirrors in opposite directions come to rest', async () => {
+  const { source, target, copied } = await mirrored();
+  const returned = mirror(target, 'b/', source, 'a/', 2);
+  const kv = new EtcdKV(source.namespace('a/'));
+  for (const write of [() => kv.put('k', '1', { metadata: 'm' }), () => source.put('a/k', '1')]) {
+    await write();
+    await copied();
+    await returned();
+  }
+  const { header } = await source.call('/v3/kv/range', { key: utf8('a/') });
+  expect(header?.revision).toBe(3);
 });
 
 it('import names the way out for a value that leaves no room for its comparison', async () => {

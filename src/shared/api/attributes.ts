@@ -7,7 +7,7 @@ import { concatBytes, textOrNull } from '../lib/bytes.ts';
 
 /** The attributes that a cache keeps beside a value. */
 export interface Attributes {
-  /** In milliseconds since 1970. Only entries that were written without deadlines store it. */
+  /** In milliseconds since 1970. Only an entry with a lease in place of a deadline stores it. */
   readonly expiresMs?: number | undefined;
   readonly metadata?: unknown;
 }

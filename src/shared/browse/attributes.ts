@@ -28,10 +28,17 @@ const READS_AT_ONCE = 100;
 /** Reads a key with its attributes; null if it does not exist. */
 export async function describeKey(etcd: Etcd, key: Uint8Array): Promise<Described | null> {
   const { kvs, header } = await etcd.call('/v3/kv/range', { key, withDeadlines: true });
-  const [described = null] = await describeAll(etcd, kvs, header?.revision ?? 0, () =>
-    possibleNamespaces(key),
-  );
+  const [described = null] = await describeFew(etcd, kvs, header?.revision ?? 0);
   return described;
+}
+
+/** Tries each possible namespace of each key. */
+export function describeFew(
+  etcd: Etcd,
+  kvs: readonly messages.KeyValue[],
+  revision: number,
+): Promise<Described[]> {
+  return describeAll(etcd, kvs, revision, possibleNamespaces);
 }
 
 /**

@@ -218,7 +218,7 @@ export async function write(
 function explainSize(error: unknown): never {
   const [code, message] = CLIENT_ERRORS.requestTooLarge;
   if (!(error instanceof EtcdError) || error.message !== message) throw error;
-  const parts = 'the value, its key and the check against other writes';
+  const parts = 'values, keys and the check against other writes';
   throw new EtcdError(code, `${message}: ${parts} must fit into ETCD_MAX_REQUEST_BYTES`);
 }
 

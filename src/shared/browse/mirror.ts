@@ -4,9 +4,17 @@ import { endOfPrefix } from '../../client/key_space.ts';
 import { sleep } from '../../client/limits.ts';
 import { ownerOf } from '../api/attributes.ts';
 import { limits } from '../config.ts';
-import { concatBytes, mapKey } from '../lib/bytes.ts';
-import { staleSecondKeys } from './attributes.ts';
-import { BYTES_MAX, changesTo, KeysChangedError, sizeOf, type Wanted, Writer } from './changes.ts';
+import { concatBytes, equalBytes, mapKey } from '../lib/bytes.ts';
+import { describeFew, staleSecondKeys } from './attributes.ts';
+import {
+  BYTES_MAX,
+  type Change,
+  changesTo,
+  KeysChangedError,
+  sizeOf,
+  type Wanted,
+  Writer,
+} from './changes.ts';
 import { type Keys, keyAfter, keysAt } from './keys.ts';
 
 /** What is copied, and to where. */
@@ -151,13 +159,12 @@ export class Mirror {
         revision = more.revision;
         this.#waiting.shift();
       }
-      // A put of the same value also ends the metadata of a key.
       await this.#write([...changes.values()], ({ value }) => value !== null, REVISION_BYTES_MAX);
       this.#revision = revision;
     }
   }
 
-  /** @param isForced whether to write a key that has the value already */
+  /** @param isForced whether a put may matter although the key has its value */
   async #write(
     all: readonly Wanted[],
     isForced: (wanted: Wanted) => boolean,
@@ -169,7 +176,7 @@ export class Mirror {
     for (let at = 0; at < wanted.length; at += txnOpsMax) {
       const part = wanted.slice(at, at + txnOpsMax);
       await this.#repeated(async () => {
-        const changes = await changesTo(target, part, { isForced });
+        const changes = await withoutRepeats(target, await changesTo(target, part, { isForced }));
         await new Writer(target, changes.length, undefined, bytesMax).write([changes]);
       });
       this.#total += part.length;
@@ -208,6 +215,30 @@ function bytesOf({ changes }: RevisionChanges): number {
 /** Metadata that is older than its value does not count, so equal metadata is written too. */
 function mayBeMetadata({ key, value }: Wanted): boolean {
   return value !== null && ownerOf(key) !== null;
+}
+
+/**
+ * A put of the same value matters only if it ends or revives metadata. Two mirrors in opposite
+ * directions would send any other one back and forth for ever.
+ */
+async function withoutRepeats(target: Etcd, changes: readonly Change[]): Promise<Change[]> {
+  const same = changes.flatMap(({ before, after }) =>
+    before && after && equalBytes(before.value, after) ? [before] : [],
+  );
+  const repeats = new Set(same);
+  const isKept = ({ before }: Change) => before === null || !repeats.has(before);
+  const names = (some: readonly Change[]) => new Set(some.map(({ key }) => mapKey(key)));
+  const [all, changed] = [names(changes), names(changes.filter(isKept))];
+  const values = same.filter(({ key }) => ownerOf(key) === null);
+  for (const { kv, stored } of await describeFew(target, values, 0)) {
+    if (stored !== null && !all.has(mapKey(stored.kv.key))) repeats.delete(kv);
+  }
+  const stale = await staleSecondKeys(target, same, 0);
+  for (const kv of same) {
+    const owner = ownerOf(kv.key);
+    if (stale.has(kv) || (owner !== null && changed.has(mapKey(owner)))) repeats.delete(kv);
+  }
+  return changes.filter(isKept);
 }
 
 /** Whether later changes replace a value whose metadata the earlier ones write. */
