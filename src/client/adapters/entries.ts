@@ -40,7 +40,7 @@ const ZERO = Uint8Array.of(0);
  * has the expiration as its deadline. Metadata is JSON at the same key with the byte 0xff in front,
  * written in the same revision. It does not count once another client has replaced the value.
  *
- * On a server without deadlines, or after the latest one, that JSON also has the expiration, and a
+ * On a server without deadlines, or for a time after 2109, that JSON also has the expiration, and a
  * lease deletes both keys. The lease may be late, so reads check the time as well.
  */
 export class Entries {

@@ -62,8 +62,6 @@ class FakeDisk {
 export class FakeParent {
   readonly environment = new FakeEnvironment({
     replicas: { locations: ['oc'], countMax: 8 },
-    snapshotCount: 100,
-    snapshotCatchUpEntries: 10,
   });
   readonly node = new FakeNode(this.environment);
   readonly replicas = new Map<string, FakeReplica>();

@@ -115,7 +115,9 @@ describe('the log of a replica', () => {
   });
 
   it('is compacted', async () => {
-    const { parent, replica } = await loaded();
+    const parent = new FakeParent();
+    Object.assign(parent.environment.config, { snapshotCount: 100, snapshotCatchUpEntries: 10 });
+    const replica = parent.replica(0);
     for (let round = 0; round < 12; round++) {
       for (let put = 0; put < 250; put++) parent.put('a');
       await replica.read('a');
