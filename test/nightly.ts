@@ -29,6 +29,7 @@ export const NIGHTLY_TITLES = [
   // Further faults, each with a cluster of its own.
   /adds a member while the others are killed/,
   /continue at a member that was paused/,
+  /removes revisions older than its retention, also after the leader/,
   /continue with their own registrations if killed/,
   /keeps its tree and expires keys with a TTL after all members/,
   /loses no write when objects are replaced and calls refused/,
@@ -40,7 +41,9 @@ export const NIGHTLY_TITLES = [
   /find each other by DNS SRV through DNS over HTTPS/,
   /runbook restores that snapshot on three machines/,
   /--force-new-cluster makes a restored founder serve/,
+  /back from one of three machines/,
   /runs three members on three machines/,
+  /find each other through our discovery service/,
   /is not modified, and npm start explains how to proceed/,
   /a proxy for three real etcd members/,
   // It has the same files as the package from a tarball.

@@ -14,7 +14,7 @@ const IN_NODE =
   /^(src\/.*|test\/((integration|self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
 /** These files run whole test clusters, or the compiler or a build in another process. */
 const INTEGRATION =
-  /^(src\/(testing\/cluster|(client|testing)\/package)|test\/(integration\/.*|watch_places|(console_)?build))\.test\.ts$/;
+  /^(src\/(testing\/cluster|.*\/(life_cycle|browse\/history|doctor_command)|(client|testing)\/package)|test\/(integration\/.*|watch_places|(console_)?build))\.test\.ts$/;
 /** restore_globals.ts undoes spies, stubs and fake timers, but it cannot undo these. */
 const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files take longest, or mostly wait, during which other files can use the CPU. */
