@@ -64,6 +64,18 @@ describe('a present key', () => {
     expect(await room.root.get(KEY)).toBe('here');
   });
 
+  it('reports by its signal an update without a connection that is refused later', async () => {
+    const { room, page, presence, sees } = await visit();
+    page.goOffline();
+    await room.clock.advance(TTL_MS + 1_000);
+    await sees(PUT, DELETE);
+    // The call fails if the client has not noticed the loss yet. It keeps the value either way.
+    await presence.update(new Uint8Array(1_600_000)).catch(() => {});
+    page.goOnline();
+    await vi.waitFor(() => expect(presence.signal.reason).toMatchObject({ code: 3 }), WAIT);
+    await sees(PUT, DELETE);
+  });
+
   it('does not go with a connection that it has replaced', async () => {
     const { room, page, sees } = await visit();
     page.goOffline();
