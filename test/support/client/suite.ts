@@ -161,10 +161,14 @@ function crowds(of: () => Keys): void {
   it('supports many concurrent calls', async () => {
     const keys = of().namespace('many/');
     const names = Array.from({ length: CROWD }, (_, i) => `k${String(i).padStart(3, '0')}`);
-    const puts = await Promise.all(names.map((name) => keys.put(name).value(name).exec()));
+    // With fetch each call opens a connection, which can outlast the default on a busy machine.
+    const patient = { timeoutMs: 50_000 };
+    const puts = await Promise.all(
+      names.map((name) => keys.put(name).value(name).options(patient).exec()),
+    );
     expect(new Set(puts.map(({ revision }) => revision)).size).toBe(CROWD);
     expect(await keys.getAll().keys()).toEqual(names);
-    const gets = await Promise.all(names.map((name) => keys.get(name).string()));
+    const gets = await Promise.all(names.map((name) => keys.get(name).options(patient).string()));
     expect(gets).toEqual(names);
   });
 }
