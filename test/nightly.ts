@@ -26,6 +26,11 @@ export const NIGHTLY_TITLES = [
   /keeps the totals of its usage, and is active/,
   /say why a long wait has failed/,
   /the meter of three members agrees/,
+  // Further combinations of a transport, a kind of cluster and a fault.
+  /the client over (fetch in a named cluster|a session through a proxy)/,
+  /a client over the default transport, while members are killed/,
+  /saves the one member that runs of a named cluster/,
+  /their rowsWritten have stopped serve after midnight, in a cluster of 1/,
   // Further faults, each with a cluster of its own.
   /adds a member while the others are killed/,
   /continue at a member that was paused/,

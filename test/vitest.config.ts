@@ -18,8 +18,10 @@ const INTEGRATION =
 /** restore_globals.ts undoes spies, stubs and fake timers, but it cannot undo these. */
 const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files take longest, or mostly wait, during which other files can use the CPU. */
-const FIRST =
-  /\/(proxy_server|grpc_proxy|admission|member_process|client_suite|tidy|doors|sim_\w+)\.test\.ts$/;
+const FIRST = [
+  /\/(proxy_server|grpc_proxy|admission|member_process|client_suite|tidy|doors|sim_\w+)\.test\.ts$/,
+  /\/(workerd\/(client|usage)|e2e\/(doctor|move|self_hosting|hibernation))\.test\.ts$/,
+];
 
 const inNode = ['src', 'test']
   .flatMap((folder) =>
@@ -116,7 +118,7 @@ async function projectsOf(suite: string, groupOrder: number): Promise<Project[]>
 class LongestFirst extends BaseSequencer {
   override async sort(specifications: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ project, moduleId }: TestSpecification) =>
-      (project.config.isolate ? 0 : 2) + (FIRST.test(moduleId) ? 0 : 1);
+      (project.config.isolate ? 0 : 2) + (FIRST.some((name) => name.test(moduleId)) ? 0 : 1);
     return (await super.sort(specifications)).sort((a, b) => rank(a) - rank(b));
   }
 }
