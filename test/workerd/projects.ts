@@ -52,7 +52,8 @@ export async function workerdProjects(): Promise<Project[]> {
       setupFiles: ['test/support/property_seed.ts'],
       // The cache knows a module by its own file, but a bundled one depends on many.
       fsModuleCache: false,
-      maxWorkers: 2,
+      // Two workers leave a third of two cores idle, because the tests wait for elections.
+      maxWorkers: 3,
       testTimeout: 60_000,
       hookTimeout: 60_000,
     },
