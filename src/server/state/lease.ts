@@ -12,15 +12,16 @@ import {
   LeaseRevokeResponseSchema,
 } from '../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../shared/config.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import { concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import type { DeadlineIndex } from './deadlines/deadline_index.ts';
 import type { Change } from './mvcc/change.ts';
-import { keyAfter, prefixRange } from './mvcc/key_range.ts';
+import { isWithin, keyAfter, keyRangeOf, prefixRange } from './mvcc/key_range.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
 import { BufferedTable } from './store/buffered_table.ts';
 import { BYTES_CODEC } from './store/row_codec.ts';
-import type { Row, TableStore } from './store/table_store.ts';
+import type { KeyRange, Row, TableStore } from './store/table_store.ts';
 import type { UndoLog } from './store/undo_log.ts';
 import { validateLeaseGrant } from './validate.ts';
 
@@ -123,16 +124,29 @@ export class Leases {
     for (const { key } of this.table.entries(prefixRange(prefix))) yield key.slice(prefix.length);
   }
 
+  /** The first attached key in the range. It reads no other. */
+  firstKeyIn(id: bigint, range: KeyRange): Uint8Array | null {
+    const only = this.deadlines.get(id)?.key;
+    if (only !== undefined) return isWithin(keyRangeOf(only, EMPTY_BYTES), range) ? only : null;
+    const start = rowKey(ATTACHMENT_ROWS, id, range.start);
+    const end = range.end === null ? afterKeysOf(id) : rowKey(ATTACHMENT_ROWS, id, range.end);
+    const [first] = this.table.entries({ start, end }, 1);
+    return first?.key.subarray(ROW_KEY_BYTES) ?? null;
+  }
+
   /** The keys of all leases and deadlines. */
   *attachedKeys(): Generator<Uint8Array> {
     for (const { key } of this.deadlines.upTo(Infinity)) yield key;
-    yield* this.leasedKeys();
+    for (const { key } of this.attachments()) yield key;
   }
 
-  /** The keys of the leases that clients have granted. */
-  *leasedKeys(): Generator<Uint8Array> {
-    const rows = prefixRange(Uint8Array.of(ATTACHMENT_ROWS));
-    for (const { key } of this.table.entries(rows)) yield key.subarray(ROW_KEY_BYTES);
+  /** The keys of the leases that clients have granted, by lease, starting after the given one. */
+  *attachments(after: bigint | null = null): Generator<Attachment> {
+    const { start, end } = prefixRange(Uint8Array.of(ATTACHMENT_ROWS));
+    const rows = { start: after === null ? start : afterKeysOf(after), end };
+    for (const { key } of this.table.entries(rows)) {
+      yield { key: key.subarray(ROW_KEY_BYTES), lease: idOf(key) };
+    }
   }
 
   /** The number of attached keys. */
@@ -366,6 +380,10 @@ function rowKey(kind: number, id: bigint, key: Uint8Array = EMPTY_BYTES): Uint8A
   }
   row.set(key, ROW_KEY_BYTES);
   return row;
+}
+
+function afterKeysOf(id: bigint): Uint8Array {
+  return must(prefixRange(rowKey(ATTACHMENT_ROWS, id)).end, 'other kinds of rows follow');
 }
 
 function idOf(rowKeyBytes: Uint8Array): bigint {

@@ -42,7 +42,7 @@ export function addUser(auth: Auth, request: AuthUserAddRequest) {
   refuseClearText(request.password);
   const noPassword = request.options?.noPassword ?? false;
   if (auth.user(name) !== null) throw EtcdError.of('userExists');
-  if (auth.userCount >= limits.authUsersMax) throw EtcdError.of('tooManyUsers');
+  if (auth.counts.users >= limits.authUsersMax) throw EtcdError.of('tooManyUsers');
   auth.raiseRevision();
   const passwordHash = noPassword ? '' : hashedPassword;
   auth.putUser({ name, passwordHash, noPassword, roles: [], passwordRevision: auth.revision });
@@ -97,7 +97,7 @@ export function addRole(auth: Auth, request: AuthRoleAddRequest) {
   validateRoleAdd(request);
   const { name } = request;
   if (auth.role(name) !== null) throw EtcdError.of('roleExists');
-  if (auth.roleCount >= limits.authRolesMax) throw EtcdError.of('tooManyRoles');
+  if (auth.counts.roles >= limits.authRolesMax) throw EtcdError.of('tooManyRoles');
   auth.putRole({ name, permissions: [] });
   auth.raiseRevision();
   return create(AuthRoleAddResponseSchema);

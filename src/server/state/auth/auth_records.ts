@@ -43,7 +43,14 @@ export interface AuthConfig {
   readonly everEnabled: boolean;
   /** Counts changes of users, roles and permissions. */
   readonly revision: number;
+  /**
+   * Absent in rows of earlier releases. They ignore it, and drop it whenever they add or delete a
+   * user or a role, because that raises the revision. So it is never stale.
+   */
+  readonly counts?: AuthCounts;
 }
+
+export type AuthCounts = Readonly<Record<'users' | 'roles', number>>;
 
 /** The kinds of rows in the table auth, as the first byte of their keys. */
 const CONFIG_ROW = 0;
@@ -70,15 +77,19 @@ function rowKey(kind: number, name: string): Uint8Array {
   return key;
 }
 
-export function encodeConfig({ enabled, everEnabled, revision }: AuthConfig): Uint8Array {
+export function encodeConfig({ enabled, everEnabled, revision, counts }: AuthConfig): Uint8Array {
   const flags = (enabled ? 1 : 0) + (everEnabled ? 2 : 0);
-  return new BinaryWriter(16).varint(flags).varint(revision).finish();
+  const writer = new BinaryWriter(16).varint(flags).varint(revision);
+  if (counts) writer.varint(counts.users).varint(counts.roles);
+  return writer.finish();
 }
 
 export function decodeConfig(row: Uint8Array): AuthConfig {
   const reader = new BinaryReader(row);
   const flags = reader.varint();
-  return { enabled: flags % 2 === 1, everEnabled: flags >= 2, revision: reader.varint() };
+  const config = { enabled: flags % 2 === 1, everEnabled: flags >= 2, revision: reader.varint() };
+  if (reader.done) return config;
+  return { ...config, counts: { users: reader.varint(), roles: reader.varint() } };
 }
 
 export function encodeUser(user: User): Uint8Array {

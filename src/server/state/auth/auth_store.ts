@@ -8,6 +8,7 @@ import type { TableStore } from '../store/table_store.ts';
 import type { UndoLog } from '../store/undo_log.ts';
 import {
   type AuthConfig,
+  type AuthCounts,
   CONFIG_KEY,
   decodeConfig,
   decodeRole,
@@ -95,28 +96,25 @@ export class Auth {
     for (const { value } of this.table.entries(prefixRange(ROLES_PREFIX))) yield decodeRole(value);
   }
 
-  get userCount(): number {
-    return this.table.count(prefixRange(USERS_PREFIX));
-  }
-
-  get roleCount(): number {
-    return this.table.count(prefixRange(ROLES_PREFIX));
+  get counts(): AuthCounts {
+    const count = (prefix: Uint8Array) => this.table.count(prefixRange(prefix));
+    return this.#config.counts ?? { users: count(USERS_PREFIX), roles: count(ROLES_PREFIX) };
   }
 
   putUser(user: User): void {
-    this.#set(userKey(user.name), encodeUser(user));
+    this.#set('users', userKey(user.name), encodeUser(user));
   }
 
   removeUser(name: string): void {
-    this.#set(userKey(name), null);
+    this.#set('users', userKey(name), null);
   }
 
   putRole(role: Role): void {
-    this.#set(roleKey(role.name), encodeRole(role));
+    this.#set('roles', roleKey(role.name), encodeRole(role));
   }
 
   removeRole(name: string): void {
-    this.#set(roleKey(name), null);
+    this.#set('roles', roleKey(name), null);
   }
 
   /**
@@ -135,8 +133,13 @@ export class Auth {
     return permissions;
   }
 
-  #set(key: Uint8Array, row: Uint8Array | null): void {
+  #set(kind: keyof AuthCounts, key: Uint8Array, row: Uint8Array | null): void {
     const before = this.table.get(key);
+    const growth = Number(row !== null) - Number(before !== null);
+    if (growth !== 0) {
+      const { counts } = this;
+      this.#configure({ ...this.#config, counts: { ...counts, [kind]: counts[kind] + growth } });
+    }
     this.#undoLog.record(() => this.#forgetPermissions());
     this.table.set(key, row, before && EMPTY_BYTES);
     this.#forgetPermissions();

@@ -16,7 +16,9 @@ import type { Leases } from '../lease.ts';
 import { ALL_KEYS, keyRangeOf } from '../mvcc/key_range.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { Auth } from './auth_store.ts';
+import { coversAllLeases, coversLease } from './lease_permissions.ts';
 import type { Permissions } from './permissions.ts';
+import type { RangePermissions } from './range_permissions.ts';
 
 type Access = 'read' | 'write';
 
@@ -73,12 +75,12 @@ export class Authorizer {
 
   /** Requires read permission on the keys of all leases, to list the leases. */
   checkLeasedKeys(caller: Caller): void {
-    this.#checkEach(caller, 'read', this.#leases.leasedKeys());
+    this.#checkStored(caller, 'read', (permitted) => coversAllLeases(permitted, this.#leases));
   }
 
   /** Requires permission on all keys of a lease: listing them reads them, revoking deletes them. */
   checkLeaseKeys(caller: Caller, lease: bigint, access: Access): void {
-    this.#checkEach(caller, access, this.#leases.keysOf(lease));
+    this.#checkStored(caller, access, (permitted) => coversLease(permitted, this.#leases, lease));
   }
 
   checkRange(caller: Caller, { key, rangeEnd }: RangeRequest): void {
@@ -138,16 +140,16 @@ export class Authorizer {
     throw EtcdError.of('permissionDenied');
   }
 
-  /** @param keys lazy: the rows are read only for a caller that may lack a permission */
-  #checkEach(caller: Caller, access: Access, keys: Iterable<Uint8Array>): void {
+  /** @param covers reads rows, so it runs only for a caller that may lack a permission */
+  #checkStored(
+    caller: Caller,
+    access: Access,
+    covers: (permitted: RangePermissions) => boolean,
+  ): void {
     if (this.#isExempt(caller)) return;
     const permissions = this.#permissions(caller);
     if (permissions.isRoot || permissions[access].covers(ALL_KEYS)) return;
-    for (const key of keys) {
-      if (!permissions[access].covers(keyRangeOf(key, EMPTY_BYTES))) {
-        throw EtcdError.of('permissionDenied');
-      }
-    }
+    if (!covers(permissions[access])) throw EtcdError.of('permissionDenied');
   }
 
   #isExempt(caller: Caller): boolean {

@@ -16,14 +16,22 @@ export class RangePermissions {
   /** Whether the set contains every possible key of the range. False for an empty range. */
   covers(range: KeyRange): boolean {
     if (isEmptyRange(range)) return false;
-    const at = this.#lastFrom(range.start);
+    const at = this.#ranges[this.#countTo(range.start) - 1];
     if (at === undefined) return false;
     if (at.end === null) return true;
     return range.end !== null && compareBytes(range.end, at.end) <= 0;
   }
 
-  /** The last range that starts at or before the key. */
-  #lastFrom(key: Uint8Array): KeyRange | undefined {
+  /** The first range outside the set, from this key on; null if the set has all further keys. */
+  gapFrom(key: Uint8Array): KeyRange | null {
+    const next = this.#countTo(key);
+    const { end = key } = this.#ranges[next - 1] ?? {};
+    if (end === null) return null;
+    return { start: isBeyond(end, key) ? end : key, end: this.#ranges[next]?.start ?? null };
+  }
+
+  /** The number of ranges that start at or before the key. */
+  #countTo(key: Uint8Array): number {
     let low = 0;
     let high = this.#ranges.length;
     while (low < high) {
@@ -31,7 +39,7 @@ export class RangePermissions {
       if (compareBytes((this.#ranges[middle] as KeyRange).start, key) <= 0) low = middle + 1;
       else high = middle;
     }
-    return this.#ranges[low - 1];
+    return low;
   }
 }
 
