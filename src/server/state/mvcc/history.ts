@@ -117,6 +117,10 @@ export class History {
   /** The size of the next row. The first one is small, because most instances write little. */
   #rowBytes = Math.min(FIRST_ROW_BYTES, limits.historyRowBytes);
   readonly #cache: Cache<IndexedRow>;
+  /** The row of the last lookup, which a small cache may be unable to hold. */
+  #lastRow: IndexedRow | null = null;
+  /** The rows that {@link at} has read from the store. */
+  rowsLookedUp = 0;
 
   constructor(store: TableStore, values: LargeValues, cacheBytesMax: number) {
     this.#store = store;
@@ -172,7 +176,9 @@ export class History {
   at(place: Revision): KeyVersion | null {
     const first = this.#pending[0];
     if (first === undefined || compareRevisions(revisionOf(first), place) > 0) {
-      const version = this.#rowOf(place)?.find(place) ?? null;
+      if (!this.#lastRow?.spans(place)) this.#lastRow = this.#rowOf(place);
+      const version = this.#lastRow?.find(place) ?? null;
+      if (version?.isApart) this.rowsLookedUp++;
       return version && this.#values.readOne(version);
     }
     return this.#pending[indexOf(this.#pending, place, revisionOf)] ?? null;
@@ -190,18 +196,20 @@ export class History {
 
   /** Versions from the given place on, in order. Do not flush or compact while reading. */
   *from(revision: number, sub = 0): Generator<HistoryRecord> {
-    const place = { revision, sub };
-    let start = this.#scanBack(place)?.key ?? EMPTY_BYTES;
-    for (;;) {
-      const row: Row | undefined = this.#store.scan('history', { start, end: null }, 1)[0];
-      if (row === undefined) break;
-      for (const record of recordsOf(row.value)) {
-        if (compareRevisions(record, place) >= 0) yield record;
-      }
-      start = keyAfter(row.key);
-    }
+    for (const records of this.rowsFrom(revision, sub)) yield* records;
     for (const version of this.#pending) {
       if ((version.modRevision - revision || version.sub - sub) >= 0) yield version.record;
+    }
+  }
+
+  /** The flushed ones of these versions, row by row. */
+  *rowsFrom(revision: number, sub = 0): Generator<HistoryRecord[], undefined> {
+    const place = { revision, sub };
+    const rowFrom = (start: Uint8Array) => this.#store.scan('history', { start, end: null }, 1)[0];
+    let row = this.#scanBack(place) ?? rowFrom(EMPTY_BYTES);
+    while (row !== undefined) {
+      yield recordsOf(row.value).filter((record) => compareRevisions(record, place) >= 0);
+      row = rowFrom(keyAfter(row.key));
     }
   }
 
@@ -251,6 +259,7 @@ export class History {
   forget(): void {
     assert(this.#pending.length === 0, 'rows are forgotten before they are written');
     this.#cache.clear();
+    this.#lastRow = null;
     this.#rows = [];
   }
 
@@ -258,6 +267,7 @@ export class History {
     for (const [name, row] of this.#cache) {
       if (row.spans(place)) return must(this.#cache.get(name), 'cached');
     }
+    this.rowsLookedUp++;
     const found = this.#scanBack(place);
     if (found === undefined) return null;
     const row = new IndexedRow(found.value);

@@ -43,17 +43,17 @@ describe('counts of keys', () => {
     }
   });
 
-  it('read a part of the range that was counted before, not all of it', () => {
+  it('read only the part of the range that was not counted before', () => {
     const counts = new KeyCounts(100, 1);
     const read: string[] = [];
     const countInStore = ({ start, end }: Range) => {
       read.push(`${mapKey(start)}-${end && mapKey(end)}`);
       return 10;
     };
-    expect(counts.count({ start: utf8('b'), end: null }, countInStore)).toBe(90);
-    expect(counts.count({ start: utf8('c'), end: null }, countInStore)).toBe(80);
-    expect(counts.count({ start: utf8('b'), end: null }, countInStore)).toBe(90);
-    expect(read).toEqual(['-b', 'b-c']);
+    expect(counts.count({ start: utf8('c'), end: null }, countInStore)).toBe(10);
+    expect(counts.count({ start: utf8('b'), end: null }, countInStore)).toBe(20);
+    expect(counts.count({ start: utf8('c'), end: null }, countInStore)).toBe(10);
+    expect(read).toEqual(['c-null', 'b-c']);
   });
 });
 

@@ -9,6 +9,12 @@ const FENCE_CHARS_MAX = 256 * 1024;
 const GROWTHS_MAX = 2_048;
 const GROWTH_CHARS_MAX = 256 * 1024;
 
+/** To count fewer keys again costs less than to forget the count of the part around them. */
+const FENCED_KEYS_MIN = 16;
+
+/** The count of a part that nobody has counted. Sums and differences with it stay unknown. */
+const UNKNOWN = Number.NaN;
+
 /** A key was created or deleted. */
 interface Growth {
   readonly revision: number;
@@ -21,8 +27,8 @@ interface Growth {
  * follow, and to count them in the store takes longer than to read the page.
  *
  * Fences divide the keys into parts, whose counts are maintained. There is one part at first. Each
- * count places fences at the bounds of its range, so it counts a part of a part in the store, and
- * later counts of nearby ranges find smaller parts.
+ * count places fences at the bounds of its range, and counts in the store only what it does not
+ * know between them. It never reads outside its range, so a part there may stay unknown.
  */
 export class KeyCounts {
   /** Of all keys. */
@@ -47,30 +53,36 @@ export class KeyCounts {
   count({ start, end }: KeyRange, countInStore: (range: KeyRange) => number): number {
     const from = mapKey(start);
     const to = end === null ? null : mapKey(end);
-    if (to !== null && to <= from) return 0;
-    this.#fence(from, countInStore);
-    if (to !== null) this.#fence(to, countInStore);
-    const last = to === null ? this.#fences.length : lowerBound(this.#fences, to);
+    // No key is empty.
+    if (from <= '\0' && to === null) return this.total;
     let count = 0;
-    for (let at = lowerBound(this.#fences, from); at < last; at++) {
-      count += this.#counts[at] as number;
+    for (let low: string | null = from; low !== null && (to === null || low < to); ) {
+      const next: string | null = this.#fences[this.#partOf(low) + 1] ?? null;
+      const high: string | null = next === null || (to !== null && to < next) ? to : next;
+      count += this.#countInPart(low, high, countInStore);
+      low = high;
     }
     this.#thin();
     return count;
   }
 
   /** By how much the count of the range has grown since that revision; null if it is unknown. */
-  growthSince(revision: number, { start, end }: KeyRange): number | null {
+  growthSince(revision: number, range: KeyRange): number | null {
+    return this.#growthsSince(revision, range)?.reduce((sum, { by }) => sum + by, 0) ?? null;
+  }
+
+  /** False if no key of the range was deleted since: a read at that revision needs no tombstone. */
+  mayHaveDeleted(revision: number, range: KeyRange): boolean {
+    return this.#growthsSince(revision, range)?.some(({ by }) => by < 0) ?? true;
+  }
+
+  #growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {
     if (revision < this.#knownSince) return null;
     const from = mapKey(start);
     const to = end === null ? null : mapKey(end);
-    let growth = 0;
-    for (let at = this.#growths.length - 1; at >= 0; at--) {
-      const { name, by, revision: changed } = this.#growths[at] as Growth;
-      if (changed <= revision) break;
-      if (name >= from && (to === null || name < to)) growth += by;
-    }
-    return growth;
+    return this.#growths
+      .slice(this.#growths.findLastIndex((growth) => growth.revision <= revision) + 1)
+      .filter(({ name }) => name >= from && (to === null || name < to));
   }
 
   /** A command creates or deletes a key in that revision, or takes that back. */
@@ -93,16 +105,22 @@ export class KeyCounts {
     return this.#fences[at] === name ? at : at - 1;
   }
 
-  /** Divides the part with this name there. */
-  #fence(name: string, countInStore: (range: KeyRange) => number): void {
-    const part = this.#partOf(name);
-    const first = this.#fences[part] as string;
-    if (first === name) return;
-    const before = countInStore({ start: bytesOfMapKey(first), end: bytesOfMapKey(name) });
+  /** Counts a range that lies within one part, and makes it a part of its own. */
+  #countInPart(from: string, to: string | null, countInStore: (range: KeyRange) => number): number {
+    const part = this.#partOf(from);
     const whole = this.#counts[part] as number;
-    this.#fences.splice(part + 1, 0, name);
-    this.#counts.splice(part, 1, before, whole - before);
-    this.#fenceChars += name.length;
+    const left = from === this.#fences[part] ? [] : [from];
+    const right = to === null || to === this.#fences[part + 1] ? [] : [to];
+    const fences = [...left, ...right];
+    if (fences.length === 0 && !Number.isNaN(whole)) return whole;
+    const end = to === null ? null : bytesOfMapKey(to);
+    const inside = countInStore({ start: bytesOfMapKey(from), end });
+    if (fences.length === 2 && inside < FENCED_KEYS_MIN) return inside;
+    const outside = () => (fences.length === 2 ? UNKNOWN : whole - inside);
+    this.#fences.splice(part + 1, 0, ...fences);
+    this.#counts.splice(part, 1, ...left.map(outside), inside, ...right.map(outside));
+    for (const name of fences) this.#fenceChars += name.length;
+    return inside;
   }
 
   #thin(): void {

@@ -1,6 +1,5 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
-import { assert, must } from '../../../shared/lib/assert.ts';
 import { compareBytes, mapKey } from '../../../shared/lib/bytes.ts';
 import type { Meta } from '../meta.ts';
 import type { StateMachineOptions } from '../options.ts';
@@ -13,15 +12,10 @@ import { History } from './history.ts';
 import { KeyCounts } from './key_counts.ts';
 import { fullVersion, KeyIndex, type KeyMeta, metaOf } from './key_index.ts';
 import { ALL_KEYS } from './key_range.ts';
-import {
-  compareRevisions,
-  detached,
-  type KeyVersion,
-  type Revision,
-  revisionOf,
-  tombstone,
-} from './key_version.ts';
+import { type KeyVersion, revisionOf, tombstone } from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
+import { type CutPage, PageCounts } from './page_counts.ts';
+import { pastVersions } from './past_versions.ts';
 import { ResponseRoom } from './response_room.ts';
 import { RevisionInfos } from './revision_info.ts';
 import { batchesOf } from './version_batches.ts';
@@ -54,6 +48,7 @@ export class Mvcc {
   readonly #values: LargeValues;
   readonly #index: KeyIndex;
   readonly #counts: KeyCounts;
+  readonly #pageCounts: PageCounts;
   readonly #options: StateMachineOptions;
   readonly #undoLog: UndoLog;
   #revision: number;
@@ -97,6 +92,7 @@ export class Mvcc {
     this.#compactRevision = meta.compactRevision;
     this.#compactedRevision = meta.compactedRevision;
     this.#counts = new KeyCounts(meta.keyCount, meta.revision);
+    this.#pageCounts = new PageCounts(this.#counts);
     this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
   }
 
@@ -277,8 +273,7 @@ export class Mvcc {
 
   /** The version of the key at the given revision, or null. */
   versionAt(newest: KeyVersion, revision: number): KeyVersion | null {
-    let version: KeyVersion | null = newest;
-    while (version !== null && version.modRevision > revision) version = this.#at(version.previous);
+    const [version = null] = this.versionsAt([newest], revision);
     return version;
   }
 
@@ -296,7 +291,24 @@ export class Mvcc {
       return this.#counts.count(range, (part) => this.kv.count(part)) - growth;
     }
     let count = 0;
-    for (const _ of this.#historicRange(range, revision, false)) count++;
+    for (const batch of batchesOf(this.newestOfAll(range))) {
+      // A live key has existed since its creation, however often it has changed.
+      const unsure = batch.filter(
+        ({ deleted, createRevision }) => deleted || createRevision > revision,
+      );
+      count += batch.length - unsure.length;
+      for (const version of this.versionsAt(unsure, revision)) {
+        if (version !== null && !version.deleted) count++;
+      }
+    }
+    return count;
+  }
+
+  /** {@link count} for the range of a page. */
+  countFor(page: CutPage): number {
+    const count = this.#pageCounts.recall(page) ?? this.count(page.range, page.revision);
+    // The running command may still add to its own revision, or fail.
+    if (page.revision <= this.#revision) this.#pageCounts.remember(page, count);
     return count;
   }
 
@@ -331,59 +343,19 @@ export class Mvcc {
     reverse: boolean,
     wanted?: number,
   ): Generator<KeyVersion> {
-    for (const batch of batchesOf(this.newestOfAll(range, reverse, wanted), wanted)) {
+    const newest = this.#counts.mayHaveDeleted(revision, range)
+      ? this.newestOfAll(range, reverse, wanted)
+      : this.kv.scan(range, reverse, wanted);
+    for (const batch of batchesOf(newest, wanted)) {
       for (const version of this.versionsAt(batch, revision)) {
         if (version !== null && !version.deleted) yield version;
       }
     }
   }
 
-  /**
-   * {@link versionAt} for many keys. All keys go back one version at a time, in the order of
-   * history, so that versions in the same row are read together. The earlier versions may be far
-   * larger than the batch: beyond the size of some pages, they are read again in their turn.
-   */
-  *versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
-    const found: (KeyVersion | null)[] = [...batch];
-    // Where each key is in history, if its version is not in `found`.
-    const places = batch.map((version) =>
-      version.modRevision > revision ? version.previous : null,
-    );
-    let open = batch.flatMap(({ modRevision }, at) => (modRevision > revision ? [at] : []));
-    const placeOf = (at: number) => places[at] ?? { revision: 0, sub: 0 };
-    let bytes = 0;
-    while (open.length > 0) {
-      open.sort((a, b) => compareRevisions(placeOf(b), placeOf(a)));
-      open = open.filter((at) => {
-        const version = this.#at(places[at] ?? null);
-        found[at] = null;
-        if (version !== null && version.modRevision > revision) {
-          places[at] = version.previous;
-          return true;
-        }
-        bytes += version?.payloadBytes ?? 0;
-        if (version !== null && bytes > 4 * limits.scanPageBytes) return false;
-        // A value is a view of a whole row of history, which the response must not keep in memory.
-        found[at] = version && detached(version);
-        places[at] = null;
-        return false;
-      });
-    }
-    for (const [at, place] of places.entries()) {
-      yield place === null ? (found[at] ?? null) : detached(must(this.#at(place), 'it was there'));
-    }
-  }
-
-  /** The version that another one names as its previous; null if there is none in history. */
-  #at(previous: Revision | null): KeyVersion | null {
-    if (previous === null) return null;
-    const version = this.history.at(previous);
-    // Only versions up to the compact revision may be missing.
-    assert(
-      version !== null || previous.revision <= this.#compactRevision,
-      `a version at revision ${previous.revision} is missing from history`,
-    );
-    return version;
+  /** {@link versionAt} for many keys, which share the rows that it reads. */
+  versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
+    return pastVersions(this.history, batch, revision, this.#compactRevision);
   }
 
   /** Merges the tables kv and dead in key order. A key is in exactly one of them. */

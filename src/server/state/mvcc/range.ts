@@ -11,6 +11,7 @@ import type { KeyRange } from '../store/table_store.ts';
 import { keyAfter, keyRangeOf } from './key_range.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
+import type { CutPage } from './page_counts.ts';
 import { payloadBytes, Ranking } from './ranking.ts';
 import type { ResponseRoom } from './response_room.ts';
 
@@ -43,12 +44,11 @@ function readRange(mvcc: Mvcc, request: RangeRequest, room: ResponseRoom): Range
   const revision = wanted > 0 ? wanted : mvcc.currentRevision;
   if (room.isExceeded) return response([], false, 0);
   const range = keyRangeOf(request.key, request.rangeEnd);
-  if (request.countOnly) {
-    return response([], false, mvcc.count(range, revision));
-  }
   if (request.rangeEnd.length === 0 && revision === mvcc.currentRevision) {
+    if (request.countOnly) return response([], false, mvcc.summary(request.key) === null ? 0 : 1);
     return pointRange(mvcc.newest(request.key), request, room);
   }
+  if (request.countOnly) return response([], false, mvcc.count(range, revision));
   const limit = request.limit > 0n ? Number(request.limit) : Number.POSITIVE_INFINITY;
   const found = isKeyOrder(request)
     ? readInKeyOrder(mvcc, range, revision, request, limit, room)
@@ -95,12 +95,17 @@ function readInKeyOrder(
 ): Found {
   const reverse = request.sortOrder === SortOrder.DESCEND;
   const kvs: KeyValue[] = [];
+  const firstKeys: Uint8Array[] = [];
   let seen = 0;
+  /** The first key after a full page, whether or not it passes the filters. */
+  let cut: Pick<CutPage, 'nextKey' | 'passed'> | null = null;
   for (const version of mvcc.range(range, revision, reverse, limit + 1)) {
-    seen++;
+    if (kvs.length === limit) cut ??= { nextKey: version.key, passed: seen };
+    if (++seen <= 2) firstKeys.push(version.key);
     if (!passes(version, request)) continue;
-    if (kvs.length === limit) {
-      const count = request.withoutCount ? 0 : mvcc.count(range, revision);
+    if (cut !== null) {
+      const page = { range, revision, reverse, firstKeys, ...cut };
+      const count = request.withoutCount ? 0 : mvcc.countFor(page);
       return { kvs, more: true, count };
     }
     const kv = toKeyValue(version, request.keysOnly);

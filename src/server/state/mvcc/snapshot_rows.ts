@@ -3,8 +3,9 @@ import type { SnapshotOverlay } from '../snapshot_overlay.ts';
 import type { KeyRange, Row, TableName, TableStore } from '../store/table_store.ts';
 import { type History, packRows, recordsOf } from './history.ts';
 import { ALL_KEYS, keyAfter } from './key_range.ts';
-import type { HistoryRecord } from './key_version.ts';
+import type { HistoryRecord, KeyVersion } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
+import { batchesOf } from './version_batches.ts';
 import { encodeVersion, isKeyRecord } from './version_codec.ts';
 
 /** The revisions at the time when the snapshot was opened. */
@@ -40,25 +41,25 @@ function* keyRows(
   mvcc: Mvcc,
   { revision, compactRevision }: SnapshotPoint,
 ): Generator<readonly [TableName, Row]> {
-  let range: KeyRange | null = ALL_KEYS;
-  while (range !== null) {
+  let range: KeyRange = ALL_KEYS;
+  for (;;) {
+    const wanted = limits.scanPageRowsMax;
+    const [batch = []] = batchesOf(mvcc.newestOfAll(range, false, wanted), wanted);
+    if (batch.length === 0) return;
+    const versions = mvcc.versionsAt(batch, revision);
     const page: (readonly [TableName, Row])[] = [];
-    let last: Uint8Array | null = null;
-    let looked = 0;
+    let last = range.start;
     let bytes = 0;
-    let more = false;
-    for (const newest of mvcc.newestOfAll(range)) {
-      last = newest.key;
-      const version = mvcc.versionAt(newest, revision);
-      if (version !== null && !(version.deleted && version.modRevision <= compactRevision)) {
-        const row = { key: newest.key, value: encodeVersion(version) };
-        page.push([version.deleted ? 'dead' : 'kv', row]);
-        bytes += row.key.length + row.value.length;
-      }
-      more = ++looked >= limits.scanPageRowsMax || bytes >= limits.scanPageBytes;
-      if (more) break;
+    for (const { key } of batch) {
+      last = key;
+      const version: KeyVersion | null = versions.next().value;
+      if (version === null || (version.deleted && version.modRevision <= compactRevision)) continue;
+      const value = encodeVersion(version);
+      page.push([version.deleted ? 'dead' : 'kv', { key, value }]);
+      bytes += key.length + value.length;
+      if (bytes >= limits.scanPageBytes) break;
     }
-    range = more && last !== null ? { start: keyAfter(last), end: null } : null;
+    range = { start: keyAfter(last), end: null };
     yield* page;
   }
 }

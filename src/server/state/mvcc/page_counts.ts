@@ -1,0 +1,74 @@
+import { mapKey } from '../../../shared/lib/bytes.ts';
+import { Cache } from '../../../shared/lib/lru_cache.ts';
+import type { KeyRange } from '../store/table_store.ts';
+import type { KeyCounts } from './key_counts.ts';
+import { keyAfter } from './key_range.ts';
+
+/** Each page leaves two bookmarks, which must last until its client asks for the next page. */
+const BOOKMARKS_MAX = 512;
+const BOOKMARK_CHARS_MAX = 128 * 1024;
+
+/** What a read in key order has seen of its range when its limit ends it. */
+export interface CutPage {
+  readonly range: KeyRange;
+  readonly revision: number;
+  readonly reverse: boolean;
+  /** The first two keys, because some clients begin a page with the last key of the one before. */
+  readonly firstKeys: readonly Uint8Array[];
+  /** The first key that the page leaves out. */
+  readonly nextKey: Uint8Array;
+  /** The number of keys before that one. */
+  readonly passed: number;
+}
+
+/** The number of keys that a page has left for later ones. */
+interface Bookmark {
+  readonly revision: number;
+  readonly count: number;
+}
+
+/**
+ * Each page of a list must count the rest of its range. It takes that count from the page before,
+ * so a list counts its range once, whatever is written meanwhile.
+ */
+export class PageCounts {
+  readonly #counts: KeyCounts;
+  readonly #bookmarks = new Cache<Bookmark>(BOOKMARKS_MAX, BOOKMARK_CHARS_MAX);
+
+  constructor(counts: KeyCounts) {
+    this.#counts = counts;
+  }
+
+  /** The number of keys in the range of the page; null unless it continues a known one. */
+  recall(page: CutPage): number | null {
+    for (const [before, key] of page.firstKeys.entries()) {
+      const rest = restFrom(page, key);
+      const name = nameOf(rest);
+      const exact = this.#bookmarks.get(`${page.revision}${name}`);
+      if (exact !== undefined) return before + exact.count;
+      // A list without a fixed revision.
+      const latest = this.#bookmarks.get(name);
+      if (latest === undefined) continue;
+      const gained = this.#counts.growthSince(latest.revision, rest);
+      const later = this.#counts.growthSince(page.revision, rest);
+      if (gained !== null && later !== null) return before + latest.count + gained - later;
+    }
+    return null;
+  }
+
+  /** @param count of the range of the page, at a revision that is complete */
+  remember(page: CutPage, count: number): void {
+    const name = nameOf(restFrom(page, page.nextKey));
+    const bookmark = { revision: page.revision, count: count - page.passed };
+    this.#bookmarks.set(`${page.revision}${name}`, bookmark, name.length);
+    this.#bookmarks.set(name, bookmark, name.length);
+  }
+}
+
+function restFrom({ range, reverse }: CutPage, key: Uint8Array): KeyRange {
+  return reverse ? { start: range.start, end: keyAfter(key) } : { start: key, end: range.end };
+}
+
+function nameOf({ start, end }: KeyRange): string {
+  return `/${start.length}/${mapKey(start)}${end === null ? '' : mapKey(end)}`;
+}
