@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ANONYMOUS, type MemberRpc } from '../../src/shared/api/call.ts';
-import { FEATURE_LEVEL, heldLevel, levelBefore } from '../../src/shared/config/features.ts';
+import { FEATURE_LEVEL, levelBefore } from '../../src/shared/config/features.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -20,7 +20,7 @@ it('idle clusters raise their level after the delay, and later ones begin with i
 
   await create('early');
   await cluster.clock.advance(71 * HOUR_MS);
-  expect(await levels()).toEqual([heldLevel(0), heldLevel(0)]);
+  expect(await levels()).toEqual([levelBefore(FEATURE_LEVEL), levelBefore(FEATURE_LEVEL)]);
   await cluster.clock.advance(2 * HOUR_MS);
   expect(await levels()).toEqual([FEATURE_LEVEL, FEATURE_LEVEL]);
   await create('late');

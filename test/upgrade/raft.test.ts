@@ -10,7 +10,7 @@ const QUIET_MS = 10_000;
 
 let createPrevious: (...of: ConstructorParameters<typeof Raft>) => Raft;
 beforeAll(async () => {
-  const entry = "export { Raft } from './src/raft/raft.ts';";
+  const entry = "export { Raft } from './src/server/raft/raft.ts';";
   const previous = await importPrevious<{ Raft: typeof Raft }>(entry);
   createPrevious = (...of) => new previous.Raft(...of);
 });

@@ -15,11 +15,11 @@ const LOGS = 250;
 const COMMANDS = 200;
 
 const PREVIOUS = `
-export { encodeCommand } from './src/api/command.ts';
-export { zeroMessage } from './src/api/json/decode.ts';
-export { planOf } from './src/api/protobuf/message_plan.ts';
-export { MemoryTableStore } from './src/state/memory_store.ts';
-export { StateMachine } from './src/state/state_machine.ts';`;
+export { encodeCommand } from './src/shared/api/command.ts';
+export { zeroMessage } from './src/shared/api/json/decode.ts';
+export { planOf } from './src/shared/api/protobuf/message_plan.ts';
+export { MemoryTableStore } from './src/server/state/store/memory_store.ts';
+export { StateMachine } from './src/server/state/state_machine.ts';`;
 
 interface Previous extends Schema {
   readonly encodeCommand: typeof encodeCommand;
@@ -34,6 +34,7 @@ const SET_LEVEL = {
     $typeName: 'edgetcd.ClusterVersionSet',
     version: ETCD_CLUSTER_VERSION,
     featureLevel: PREVIOUS_FEATURE_LEVEL,
+    downgradeTarget: '',
   },
 } as const;
 

@@ -161,5 +161,12 @@ function versionOf(
   const counted = { createRevision, version: Number(kv.version), lease: kv.lease };
   const payloadBytes = kv.key.length + kv.value.length;
   const content = { key: kv.key, value: kv.value, deleted, previous, payloadBytes };
-  return { ...content, ...counted, modRevision, sub, isApart: false };
+  return {
+    ...content,
+    ...counted,
+    modRevision,
+    sub,
+    hasDeadline: kv.deadlineMs !== 0n,
+    isApart: false,
+  };
 }

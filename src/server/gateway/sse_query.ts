@@ -5,7 +5,7 @@ import { Parameters } from './http/parameters.ts';
 
 /** Fields of create_request that keep their names in the query. */
 const NUMBERS = ['start_revision', 'watch_id'] as const;
-const FLAGS = ['progress_notify', 'prev_kv', 'fragment'] as const;
+const FLAGS = ['progress_notify', 'prev_kv', 'fragment', 'with_deadlines'] as const;
 const FILTERS = ['NOPUT', 'NODELETE'];
 
 const KNOWN: ReadonlySet<string> = new Set([

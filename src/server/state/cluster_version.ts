@@ -1,5 +1,3 @@
-import { EtcdError } from '../../shared/api/errors/error.ts';
-import type { ClusterVersionSet, DowngradeInfoSet } from '../../shared/api/gen/command_pb.ts';
 import { ETCD_MINOR_VERSION } from '../../shared/config/etcd_version.ts';
 import {
   FEATURE_LEVEL,
@@ -23,22 +21,26 @@ export interface VersionInfo {
   readonly downgradeTarget: string | null;
   /** Every member knows the features up to this level: see config/features.ts. */
   readonly featureLevel: number;
+  /** The level to which a downgrade returns, if the cluster has skipped a release. */
+  readonly formerLevel?: number | undefined;
 }
 
 const KEY = utf8('version');
 const NOTHING: VersionInfo = { version: null, downgradeTarget: null, featureLevel: 0 };
 
 const VERSION_CODEC: RowCodec<VersionInfo> = {
-  write: (writer, { version, downgradeTarget, featureLevel }) => {
+  write: (writer, { version, downgradeTarget, featureLevel, formerLevel }) => {
     writer.text(version ?? '').text(downgradeTarget ?? '');
     // Releases of level 0 write no level, and members compare the hashes of their rows.
     if (featureLevel > 0) writer.varint(featureLevel);
+    if (formerLevel !== undefined) writer.varint(formerLevel);
   },
   decode: (_key, row) => {
     const reader = new BinaryReader(row);
     const [version, target] = [reader.text(), reader.text()];
     const featureLevel = reader.done ? 0 : reader.varint();
-    return { version: version || null, downgradeTarget: target || null, featureLevel };
+    const formerLevel = reader.done ? undefined : reader.varint();
+    return { version: version || null, downgradeTarget: target || null, featureLevel, formerLevel };
   },
   sizeOf: () => 64,
 };
@@ -65,26 +67,8 @@ export class ClusterVersion {
     return isEnabled(feature, this.info.featureLevel);
   }
 
-  /** Members of different releases may propose different versions; the highest ones win. */
-  agree({ version, featureLevel }: Omit<ClusterVersionSet, '$typeName'>): void {
-    const { version: known, featureLevel: level, downgradeTarget } = this.info;
-    if (known === null || compareVersions(version, known) > 0) this.#change({ version });
-    checkLevel(featureLevel);
-    if (featureLevel > level && downgradeTarget === null) this.#change({ featureLevel });
-  }
-
-  /**
-   * Checked again here, because the state may have changed since the proposal. @throws EtcdError
-   */
-  setDowngrade({ enabled, targetVersion }: DowngradeInfoSet): void {
-    const { downgradeTarget, featureLevel } = this.info;
-    if (enabled && downgradeTarget !== null) throw EtcdError.of('downgradeInProgress');
-    if (!enabled && downgradeTarget === null) throw EtcdError.of('noInflightDowngrade');
-    if (!enabled) return this.#change({ downgradeTarget: null });
-    this.#change({ downgradeTarget: targetVersion, featureLevel: levelBefore(featureLevel) });
-  }
-
-  #change(change: Partial<VersionInfo>): void {
+  /** Only for level_change.ts, which keeps the other tables in step. */
+  change(change: Partial<VersionInfo>): void {
     const forget = () => {
       this.#info = null;
     };
@@ -101,13 +85,18 @@ export function storedLevel(store: TableStore): number {
   return row ? VERSION_CODEC.decode(KEY, row).featureLevel : 0;
 }
 
+/** The level to which a downgrade lowers the cluster. */
+export function downgradedLevel({ featureLevel, formerLevel }: VersionInfo): number {
+  return formerLevel ?? levelBefore(featureLevel);
+}
+
 /** The cluster version for clients: the release of etcd whose API every member serves. */
 export function reportedVersion({ version, featureLevel }: VersionInfo): string | null {
   return isEnabled('etcd37', featureLevel) ? ETCD_MINOR_VERSION : version;
 }
 
 /** A member that applies commands like an earlier release would get another state. */
-function checkLevel(level: number): void {
+export function checkLevel(level: number): void {
   const cause = `the cluster uses features of a later release (level ${level})`;
   assert(level <= FEATURE_LEVEL, `${cause}: upgrade this member, which knows ${FEATURE_LEVEL}`);
 }

@@ -25,10 +25,10 @@ import {
 import { bootstrap, disable, enable } from './auth/auth_toggle.ts';
 import { authorize } from './auth/command_rules.ts';
 import { login, type Place, renewToken } from './auth/login.ts';
-import { closeDeadlines, deadlinesToLeases, expireKeys } from './deadlines/deadline_commands.ts';
+import { deadlinesToLeases, expireKeys } from './deadlines/deadline_commands.ts';
 import { OVERDUE, overdueFor } from './deadlines/overdue.ts';
-import { timeOf } from './idempotency/packed_log.ts';
 import { expireLease, grantLease, type Lease, NO_LEASES, revokeLease } from './lease.ts';
+import { agreeOnVersion, forgetEarlierWrites, setDowngrade } from './level_change.ts';
 import type { Change } from './mvcc/change.ts';
 import { evaluateIncrement } from './mvcc/increment.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
@@ -136,27 +136,11 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
   },
   alarm: ({ alarms }, request) => evaluateAlarm(alarms, request),
   clusterVersionSet: (parts, request, origin) => {
-    const { version } = parts;
-    // A member of a new cluster takes no write with a key before this command.
-    const hadUnrecorded = version.info.version !== null && !version.supports('idempotencyKeys');
-    const hadCheckpoints = version.supports('leaseCheckpoints');
-    changingLevel(parts, () => version.agree(request));
-    // After a downgrade or a restore, checkpoints may be older than a keepalive.
-    if (!hadCheckpoints && version.supports('leaseCheckpoints')) parts.leases.forgetCheckpoints();
-    if (hadUnrecorded) forgetEarlierWrites(parts, origin);
+    agreeOnVersion(parts, request, origin);
     return {};
   },
-  downgradeInfoSet: (parts, request, { timeMs }) => {
-    const { version, idempotency, seal, subscriptions } = parts;
-    changingLevel(parts, () => version.setDowngrade(request));
-    // The previous release would write under the prefixes without a wait.
-    if (!version.supports('readLeases')) {
-      seal.checkOpen();
-      seal.set(NO_SEAL);
-    }
-    if (!version.supports('idempotencyKeys')) idempotency.clear();
-    if (!version.supports('deadlines')) closeDeadlines(parts, Number(timeMs));
-    if (!version.supports('replicas')) subscriptions.clear();
+  downgradeInfoSet: (parts, request, origin) => {
+    setDowngrade(parts, request, origin);
     return {};
   },
   readLeases: ({ seal, leases }, request) => configureReadLeases(seal, leases, request),
@@ -242,19 +226,6 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     return {};
   },
 };
-
-/** From now on, the repeat of a write that may have been applied so far is not applied. */
-function forgetEarlierWrites({ version, idempotency, mvcc }: Store, origin: CommandOrigin): void {
-  if (!version.supports('idempotencyKeys')) return;
-  idempotency.forget({ timeMs: timeOf(origin), revision: mvcc.revision + 1 });
-}
-
-/** Below the feature, the repeat of a write has another digest than above it. */
-function changingLevel(parts: Pick<Store, 'version' | 'idempotency'>, change: () => void): void {
-  const hadSponsors = parts.version.supports('sponsorKeys');
-  change();
-  if (parts.version.supports('sponsorKeys') !== hadSponsors) parts.idempotency.disown();
-}
 
 /** The writes so far had no user, and their repeats will have one if the command enables users. */
 function enabling<T>({ auth, idempotency }: Store, command: () => T): T {

@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import type { Expiry } from '../../shared/api/deadline.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import type { LeaseCheckpoint, LeaseExpire } from '../../shared/api/gen/command_pb.ts';
+import type { KeyValue } from '../../shared/api/gen/kv_pb.ts';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
@@ -11,6 +12,7 @@ import {
   type LeaseRevokeResponse,
   LeaseRevokeResponseSchema,
 } from '../../shared/api/gen/rpc_pb.ts';
+import type { Feature } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
@@ -75,19 +77,19 @@ export const NO_LEASES: readonly Lease[] = [];
 export class Leases {
   readonly table: BufferedTable<Uint8Array>;
   readonly deadlines: DeadlineIndex;
-  readonly #hasDeadlines: () => boolean;
+  readonly #supports: (feature: Feature) => boolean;
   #granted = NO_LEASES;
 
-  /** @param hasDeadlines whether all members know deadlines */
+  /** @param supports whether all members know a feature */
   constructor(
     store: TableStore,
     undoLog: UndoLog,
     deadlines: DeadlineIndex,
-    hasDeadlines: () => boolean,
+    supports: (feature: Feature) => boolean,
   ) {
     this.table = new BufferedTable(store, 'lease', BYTES_CODEC, undoLog);
     this.deadlines = deadlines;
-    this.#hasDeadlines = hasDeadlines;
+    this.#supports = supports;
   }
 
   /** Whether a lease or a deadline has the id. */
@@ -171,13 +173,35 @@ export class Leases {
   addExpiry(key: Uint8Array, { ttl, ttlMs = 0n, deadlineMs }: Expiry, timeMs: number): bigint {
     const atMs = Number(deadlineMs) || timeMs + Number(ttlMs || ttl * 1000n);
     const ttlSeconds = secondsUntil(atMs, timeMs);
-    if (this.#hasDeadlines() && atMs > 0 && atMs <= limits.deadlineMsMax) {
+    if (this.#supports('deadlines') && atMs > 0 && atMs <= limits.deadlineMsMax) {
       return this.deadlines.add(key, atMs, ttlSeconds, (id) => this.get(id) !== null);
     }
     let id = OWN_IDS + BigInt(this.#totals.generation);
     while (this.has(id)) id++;
     this.#addOwn(id, ttlSeconds);
     return id;
+  }
+
+  /** Whether a new version with this lease id records that it has a deadline. */
+  marksDeadline(id: bigint): boolean {
+    return id !== 0n && this.#supports('versionDeadlines') && this.deadlines.get(id) !== null;
+  }
+
+  /**
+   * Corrects the deadline that a version has recorded: it may have become a lease since, and only
+   * the index knows that of a version from an earlier release.
+   */
+  settleDeadline(kv: KeyValue, mvcc: Mvcc): KeyValue {
+    if (kv.lease === 0n) return kv;
+    const { deadlines } = this;
+    if (!this.#supports('versionDeadlines')) {
+      // The idempotency record keeps responses, so this must be the answer of earlier releases:
+      // a replaced version gets the deadline that its key has now.
+      const deadline = deadlines.get(kv.lease) ?? deadlines.get(mvcc.summary(kv.key)?.lease ?? 0n);
+      kv.deadlineMs = BigInt(deadline?.atMs ?? 0);
+    } else if (kv.deadlineMs === 0n) kv.deadlineMs = BigInt(deadlines.get(kv.lease)?.atMs ?? 0);
+    else if (this.get(kv.lease) !== null) kv.deadlineMs = 0n;
+    return kv;
   }
 
   /**

@@ -1,11 +1,11 @@
 import type { InitialAuth } from '../../shared/api/clusters/definition.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import type { Command } from '../../shared/api/gen/command_pb.ts';
-import { ETCD_CLUSTER_VERSION } from '../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../shared/config/features.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import { initialAuthCommands } from './auth/initial_auth.ts';
 import { evaluate } from './commands.ts';
+import { versionCommand } from './level_change.ts';
 import { type MemberInfo, MemberTable } from './member_table.ts';
 import { encodeMeta, META_KEY, readMeta } from './meta.ts';
 import type { SnapshotPlace } from './snapshot.ts';
@@ -74,9 +74,7 @@ export function writeInitialState(
   const parts = new Store(guarded, meta);
   for (const member of members) parts.members.begin(member);
   if (auth !== null && !parts.auth.everEnabled) enableInitialAuth(parts, auth);
-  if (members.length === 1) {
-    parts.version.agree({ version: ETCD_CLUSTER_VERSION, featureLevel });
-  }
+  if (members.length === 1) evaluate(parts, versionCommand({ featureLevel }));
   parts.commit();
   parts.flush();
   const value = encodeMeta({ ...meta, appliedIndex: index, appliedTerm: term });

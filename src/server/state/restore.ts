@@ -23,14 +23,24 @@ export function receiveBackup(store: TableStore): SnapshotReceiver {
  * @param bumpRevision see {@link resetClusterIdentity}
  * @param seenRevision a raised revision is also that much above this one, because the cluster may
  * have been restored before, and be far ahead of the backup
- * @returns the feature level of the cluster that the backup comes from
+ * @returns the feature level of the backup or of the state that it replaces, whichever is higher
  */
 export function installBackup(store: TableStore, bumpRevision: number, seenRevision = 0): number {
+  const replaced = replacedLevel(store);
   store.stageInstall();
   while (migrateStep(versionedState(store)));
-  const level = storedLevel(store);
+  const level = Math.max(replaced, storedLevel(store));
   const behind = Math.max(0, seenRevision - readMeta(store).revision);
   resetClusterIdentity(store, bumpRevision > 0 ? behind + bumpRevision : 0);
   beginSeparating(store);
   return level;
+}
+
+function replacedLevel(store: TableStore): number {
+  try {
+    return storedLevel(store);
+  } catch {
+    // Damaged rows are a reason for a restore, and must not prevent it.
+    return 0;
+  }
 }

@@ -87,8 +87,7 @@ describe('the seal', () => {
     const member = sealed();
     const value = create(DowngradeInfoSetSchema, { enabled: true, targetVersion: '3.4.0' });
     // The release before this one has read leases, so only a second downgrade ends them.
-    member.apply({ case: 'downgradeInfoSet', value });
-    member.apply({ case: 'downgradeInfoSet', value: { ...value, enabled: false } });
+    member.downgradeTo('readLeases');
     expect(member.apply({ case: 'downgradeInfoSet', value }).error).toBe(SEALED);
     expect(member.machine.supports('readLeases')).toBe(true);
     open(member);

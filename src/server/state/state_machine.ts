@@ -99,7 +99,7 @@ export class StateMachine {
     // A reader of the previous instance, or of the snapshot's sender, may have held it up.
     this.#wasCompactionHeld = this.#compactor.pending;
     this.largeValues = new LargeValuesMove(this.#store, this.#parts.mvcc, this.#parts.largeValues);
-    this.events = new EventReader(this.#parts.mvcc, this.#parts.largeValues);
+    this.events = new EventReader(this.#parts.mvcc, this.#parts.largeValues, this.#parts.leases);
     this.#origins = meta.origins;
     this.#appliedIndex = meta.appliedIndex;
     this.#appliedTerm = meta.appliedTerm;
@@ -250,7 +250,7 @@ export class StateMachine {
   /** The changes of keys, newest first. @throws EtcdError */
   history(request: HistoryRequest, caller: Caller = NOBODY): HistoryResponse {
     this.#parts.authorizer.checkRead(caller, request.key, request.rangeEnd);
-    return listChanges(this.#parts.mvcc, request, (revision) => this.revisionInfo(revision));
+    return listChanges(this.#parts, request, (revision) => this.revisionInfo(revision));
   }
 
   /** What the idempotency record says about a write that is not proposed; null: nothing. */

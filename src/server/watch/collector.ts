@@ -3,7 +3,7 @@ import { limits } from '../../shared/config.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../state/apply_result.ts';
 import type { Change } from '../state/mvcc/change.ts';
-import { type EventReader, eventOf, typeOf } from '../state/mvcc/event.ts';
+import { type EventReader, typeOf } from '../state/mvcc/event.ts';
 import type { KeyVersion } from '../state/mvcc/key_version.ts';
 import type { Watcher } from './watcher.ts';
 import type { WatcherGroup } from './watcher_group.ts';
@@ -40,18 +40,20 @@ export class Collector {
     const { watchers, from, compactRevision } = this.#audience;
     const revision = found.modRevision;
     let version: KeyVersion | undefined;
-    let plain: Event | undefined;
-    let withPrevious: Event | undefined;
+    /** An event for each combination of the two options. */
+    let forms: (Event | undefined)[] | undefined;
     watchers.visit(mapKey(found.key), (watcher) => {
       if (watcher.next > revision || watcher.next < from || !watcher.wants(typeOf(found))) return;
       version ??= this.#complete(found);
-      if (watcher.prevKv && revision > compactRevision) {
-        withPrevious ??= eventOf(version, this.#previous(version, known));
-        this.#push(watcher, withPrevious, revision);
-      } else {
-        plain ??= eventOf(version, null);
-        this.#push(watcher, plain, revision);
-      }
+      forms ??= [undefined, undefined, undefined, undefined];
+      const withPrevious = watcher.prevKv && revision > compactRevision;
+      const form = (withPrevious ? 1 : 0) + (watcher.withDeadlines ? 2 : 0);
+      forms[form] ??= this.#reader.event(
+        version,
+        withPrevious ? this.#previous(version, known) : null,
+        watcher.withDeadlines,
+      );
+      this.#push(watcher, forms[form], revision);
     });
   }
 

@@ -1,7 +1,7 @@
 import type { Event } from '../../shared/api/gen/kv_pb.ts';
 import { limits } from '../../shared/config.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
-import { type EventReader, eventOf, hasPrevious, typeOf } from '../state/mvcc/event.ts';
+import { type EventReader, hasPrevious, typeOf } from '../state/mvcc/event.ts';
 import type { KeyVersion } from '../state/mvcc/key_version.ts';
 import type { Span, Watcher } from './watcher.ts';
 import type { WatcherGroup } from './watcher_group.ts';
@@ -76,7 +76,7 @@ export function readPiece(reader: EventReader, watcher: Watcher, span: Span): Pi
       const version = reader.complete(found);
       const previous = span.withPrevious ? reader.previous(version) : null;
       if (previous === null && span.withPrevious && hasPrevious(version)) return null;
-      events.push(eventOf(version, previous));
+      events.push(reader.event(version, previous, watcher.withDeadlines));
       bytes += version.payloadBytes + (previous?.payloadBytes ?? 0);
     }
     span.next++;

@@ -34,11 +34,13 @@ const PROGRESS_NOTIFY = 8;
 const FRAGMENT = 16;
 /** The watch has passed its start revision, so it may get progress notifications. */
 const BEGUN = 32;
+const WITH_DEADLINES = 64;
 
 export function encodeWatch(id: bigint, watch: WatchOptions, next: number): SavedWatch {
   const { spec, progressNotify, fragment } = watch;
   const flags =
     (spec.prevKv ? PREV_KV : 0) |
+    (spec.withDeadlines ? WITH_DEADLINES : 0) |
     (spec.noPut ? NO_PUT : 0) |
     (spec.noDelete ? NO_DELETE : 0) |
     (progressNotify ? PROGRESS_NOTIFY : 0) |
@@ -59,6 +61,7 @@ export function decodeWatch([id, key, rangeEnd, next, flags]: SavedWatch) {
     rangeEnd: decodeBase64(rangeEnd),
     startRevision: has(BEGUN) ? next - 1 : next,
     prevKv: has(PREV_KV),
+    withDeadlines: has(WITH_DEADLINES),
     noPut: has(NO_PUT),
     noDelete: has(NO_DELETE),
   };

@@ -274,6 +274,7 @@ export class WatchStream implements WatchSink {
       rangeEnd,
       startRevision: Number(request.startRevision),
       prevKv: request.prevKv,
+      withDeadlines: request.withDeadlines,
       noPut: request.filters.includes(Filter.NOPUT),
       noDelete: request.filters.includes(Filter.NODELETE),
     };

@@ -33,6 +33,7 @@ export interface WatchSpec {
   /** The first revision to watch; 0 or missing for the next one. */
   readonly startRevision?: number;
   readonly prevKv?: boolean;
+  readonly withDeadlines?: boolean;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
 }
@@ -52,6 +53,7 @@ export class Watcher implements Watched {
   /** The requested start revision; 0 for the next one. */
   readonly startRevision: number;
   readonly prevKv: boolean;
+  readonly withDeadlines: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly sink: WatchSink;
@@ -73,6 +75,7 @@ export class Watcher implements Watched {
     else this.end = isOpenEnd(rangeEnd) ? END_OF_KEYS : mapKey(rangeEnd);
     this.startRevision = startRevision;
     this.prevKv = spec.prevKv ?? false;
+    this.withDeadlines = spec.withDeadlines ?? false;
     this.noPut = spec.noPut ?? false;
     this.noDelete = spec.noDelete ?? false;
     this.next = next;

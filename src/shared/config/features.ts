@@ -49,6 +49,12 @@ const FEATURES = {
   deadlines: 5,
   /** The messages by which a read leaves the cluster asleep: see raft/quorum_read.ts. */
   quorumReads: 5,
+  /** A version records that its lease id is a deadline: see state/mvcc/version_codec.ts. */
+  versionDeadlines: 6,
+  /** Overdue keys are deleted under the alarm CORRUPT, because reads wait for that. */
+  expiryWhenCorrupt: 6,
+  /** A downgrade returns to the level that the cluster had before: see state/level_change.ts. */
+  formerLevel: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
@@ -57,19 +63,22 @@ export type Feature = keyof typeof FEATURES;
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURES));
 
 /** The levels of earlier releases. Builds between two releases may have others. */
-const RELEASED_LEVELS = [0, 1, 4];
+const RELEASED_LEVELS = [0, 1, 4, 5];
 
-/** The level that a downgrade sets: that of the release before, which all later builds know too. */
+/** A cluster stays at this level or a later one until the delay ends. Older ones rise to it. */
+export const HELD_LEVEL_MIN = 4;
+
+/** The level of the release before, which all later builds know too. */
 export function levelBefore(level: number): number {
   return RELEASED_LEVELS.findLast((released) => released < level) ?? 0;
 }
 
 /**
- * The highest level that leaves a rollback possible.
+ * The level to which a cluster may rise while a rollback must stay possible.
  * @param minLevel no release below this level will run the deployment again
  */
 export function heldLevel(minLevel: number): number {
-  return Math.min(FEATURE_LEVEL, Math.max(minLevel, ...RELEASED_LEVELS));
+  return Math.min(FEATURE_LEVEL, Math.max(minLevel, HELD_LEVEL_MIN));
 }
 
 export function levelOf(feature: Feature): number {

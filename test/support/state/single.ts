@@ -5,7 +5,11 @@ import { type OpenSnapshot, StateMachine } from '../../../src/server/state/state
 import { MemoryTableStore } from '../../../src/server/state/store/memory_store.ts';
 import { encodeCommand } from '../../../src/shared/api/command.ts';
 import { EtcdError } from '../../../src/shared/api/errors/error.ts';
-import { ClusterVersionSetSchema, type Command } from '../../../src/shared/api/gen/command_pb.ts';
+import {
+  ClusterVersionSetSchema,
+  type Command,
+  DowngradeInfoSetSchema,
+} from '../../../src/shared/api/gen/command_pb.ts';
 import type { KeyValue } from '../../../src/shared/api/gen/kv_pb.ts';
 import {
   CompactionRequestSchema,
@@ -21,7 +25,12 @@ import {
   RequestOpSchema,
   TxnRequestSchema,
 } from '../../../src/shared/api/gen/rpc_pb.ts';
-import { FEATURE_LEVEL } from '../../../src/shared/config/features.ts';
+import {
+  FEATURE_LEVEL,
+  type Feature,
+  levelBefore,
+  levelOf,
+} from '../../../src/shared/config/features.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
 import { textOf, utf8 } from '../../../src/shared/lib/bytes.ts';
 
@@ -98,6 +107,16 @@ export class Single {
   enableFeatures(featureLevel = FEATURE_LEVEL): void {
     const value = create(ClusterVersionSetSchema, { version: '3.5.0', featureLevel });
     this.apply({ case: 'clusterVersionSet', value });
+  }
+
+  /** Downgrades the cluster release by release, to the level that has introduced the feature. */
+  downgradeTo(feature: Feature): void {
+    while (levelBefore(this.machine.version.featureLevel) >= levelOf(feature)) {
+      for (const enabled of [true, false]) {
+        const value = create(DowngradeInfoSetSchema, { enabled, targetVersion: '3.4.0' });
+        this.apply({ case: 'downgradeInfoSet', value });
+      }
+    }
   }
 
   put(...of: Parameters<typeof put>): unknown {

@@ -1,10 +1,11 @@
-import { FEATURE_LEVEL, heldLevel } from '../../../shared/config/features.ts';
+import { FEATURE_LEVEL, heldLevel, levelBefore } from '../../../shared/config/features.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
+type LevelEnvironment = Pick<MemberEnvironment, 'config' | 'disk'>;
 type DelayEnvironment = Pick<MemberEnvironment, 'config' | 'disk' | 'wallClockMs'>;
 
-/** The level of the release that has founded the cluster, or of the backup that it has restored. */
+/** The level with which the cluster has begun, or that of the data that it has restored. */
 export const FIRST_LEVEL_ROW = 'firstLevel';
 
 export function encodeLevel(level: number): Uint8Array {
@@ -14,19 +15,31 @@ export function encodeLevel(level: number): Uint8Array {
 /**
  * A new deployment has no release to return to, so its default cluster and its directory begin with
  * all features. A named cluster may be created during a rollout, and follows the directory.
+ * A restored cluster has at least the features of the previous release, whatever its backup had.
+ * @param epoch of the instance that writes the first rows of the cluster
+ * @returns the level with which this founder begins
  */
-export function recordFounding({ config, disk }: DelayEnvironment, epoch: number): void {
-  const isFounder = epoch === 1 && !config.joining && config.definition === null;
-  if (isFounder && config.hasDefaultFeatureDelay) {
-    disk.saveValue(FIRST_LEVEL_ROW, encodeLevel(FEATURE_LEVEL));
+export function recordFounding(environment: LevelEnvironment, epoch: number): number {
+  const { config, disk } = environment;
+  const restored = firstLevel(environment);
+  if (config.featureDelayMs > 0 && (config.definition === null || restored !== null)) {
+    const isFirst = epoch === 1 && config.definition === null && config.hasDefaultFeatureDelay;
+    const least = isFirst ? FEATURE_LEVEL : levelBefore(FEATURE_LEVEL);
+    disk.saveValue(FIRST_LEVEL_ROW, encodeLevel(Math.max(least, restored ?? 0)));
   }
+  return initialLevel(environment);
 }
 
 /** The level that a member accepts without a delay. */
-export function initialLevel({ config, disk }: Omit<DelayEnvironment, 'wallClockMs'>): number {
-  if (config.featureDelayMs === 0) return FEATURE_LEVEL;
-  const first = disk.loadValue(FIRST_LEVEL_ROW);
-  return heldLevel(Math.max(config.minFeatureLevel, first ? new BinaryReader(first).varint() : 0));
+export function initialLevel(environment: LevelEnvironment): number {
+  const { featureDelayMs, minFeatureLevel } = environment.config;
+  if (featureDelayMs === 0) return FEATURE_LEVEL;
+  return heldLevel(Math.max(minFeatureLevel, firstLevel(environment) ?? 0));
+}
+
+function firstLevel({ disk }: LevelEnvironment): number | null {
+  const row = disk.loadValue(FIRST_LEVEL_ROW);
+  return row && new BinaryReader(row).varint();
 }
 
 /**

@@ -3,7 +3,6 @@ import type { Node } from '../raft_node/node.ts';
 import { AutoCompactor } from './auto_compaction.ts';
 import { BackupTask } from './backup_task.ts';
 import { ChecksumResponder, CorruptionChecker } from './corruption_checker.ts';
-import { encodeLevel } from './feature_delay.ts';
 import { CHECKSUM_PATH, decodeChecksumRequest, encodeChecksum } from './state_checksum.ts';
 import { FEATURE_LEVEL_PATH, VersionMonitor } from './version_monitor.ts';
 
@@ -37,7 +36,7 @@ export class Maintenance {
 
   /** Responds to a peer's call, or returns null if the call is not about maintenance. */
   answerPeer(path: string, request: Uint8Array): Uint8Array | null {
-    if (path === FEATURE_LEVEL_PATH) return encodeLevel(this.#versionMonitor.acceptedLevel);
+    if (path === FEATURE_LEVEL_PATH) return this.#versionMonitor.encodeLevels();
     if (path !== CHECKSUM_PATH) return null;
     return encodeChecksum(this.#checksums.checksum(decodeChecksumRequest(request)));
   }

@@ -8,10 +8,10 @@ import {
   AlarmType,
   CompactionRequestSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
-import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import { versionCommand } from '../../state/level_change.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idFromUint64, idToUint64 } from '../identity.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -34,9 +34,7 @@ export function setClusterVersion(
   node: Node,
   featureLevel = 0,
 ): Promise<ApplyResult> {
-  const version = ETCD_CLUSTER_VERSION;
-  const value = { $typeName: 'edgetcd.ClusterVersionSet', version, featureLevel } as const;
-  return proposeAsLeader(environment, node, { case: 'clusterVersionSet', value });
+  return proposeAsLeader(environment, node, versionCommand({ featureLevel }));
 }
 
 /** Discards the history before the revision, unless that is done. @throws EtcdError */

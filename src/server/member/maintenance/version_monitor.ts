@@ -1,11 +1,11 @@
 import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
-import { BinaryReader } from '../../../shared/lib/binary.ts';
+import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
 import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
-import { continueDelay, initialLevel, recordFounding } from './feature_delay.ts';
+import { continueDelay, initialLevel } from './feature_delay.ts';
 import { otherMembers, setClusterVersion } from './own_commands.ts';
 
 /** The path of the leader's call for the feature level of a member. */
@@ -33,7 +33,6 @@ export class VersionMonitor implements TimedTask {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
-    recordFounding(environment, node.status.raft.epoch);
     this.#initialLevel = initialLevel(environment);
     // An instance that never wakes must leave no gap in the epochs either.
     this.#delayedUntilMs();
@@ -42,6 +41,11 @@ export class VersionMonitor implements TimedTask {
   /** The highest level that this member lets the cluster use now. */
   get acceptedLevel(): number {
     return this.#delayedUntilMs() === null ? FEATURE_LEVEL : this.#initialLevel;
+  }
+
+  /** The response to {@link FEATURE_LEVEL_PATH}. Earlier releases know only the first number. */
+  encodeLevels(): Uint8Array {
+    return new BinaryWriter().varint(this.acceptedLevel).varint(FEATURE_LEVEL).finish();
   }
 
   /** Repeats the calls while a member has an earlier release or does not respond. */
@@ -88,7 +92,8 @@ export class VersionMonitor implements TimedTask {
   async #raise(): Promise<void> {
     const environment = this.#environment;
     const others = otherMembers(environment, this.#node);
-    const ask = () => Promise.all(others.map((member) => this.#levelOf(member)));
+    const ask = () =>
+      Promise.all(others.map(async (member) => (await levelsOf(environment, member)).accepted));
     // The request that has created the cluster waits for this level, and may need its features.
     const isNew = this.#node.machine.version.version === null;
     const endMs = environment.nowMs() + environment.config.founderWaitMs;
@@ -106,16 +111,18 @@ export class VersionMonitor implements TimedTask {
       // This leader tries again, or the next one.
     }
   }
+}
 
-  /** 0 if the member does not respond, or has a release without levels, which rejects the call. */
-  async #levelOf(member: MemberId): Promise<number> {
-    const caller = { username: '', authRevision: 0 };
-    const body = { path: FEATURE_LEVEL_PATH, request: new Uint8Array(0), caller } as const;
-    const reply = await this.#environment.links
-      .request(member, { kind: 'call', ...body })
-      .catch(() => null);
-    const result = reply?.call ?? null;
-    if (result === null || !('response' in result)) return 0;
-    return new BinaryReader(result.response).varint();
-  }
+/**
+ * The level that another member accepts, and that of its release. Each is 0 if the member does not
+ * respond, or has a release that does not tell.
+ */
+export async function levelsOf({ links }: MemberEnvironment, member: MemberId) {
+  const caller = { username: '', authRevision: 0 };
+  const body = { path: FEATURE_LEVEL_PATH, request: new Uint8Array(0), caller } as const;
+  const reply = await links.request(member, { kind: 'call', ...body }).catch(() => null);
+  const result = reply?.call ?? null;
+  if (result === null || !('response' in result)) return { accepted: 0, known: 0 };
+  const reader = new BinaryReader(result.response);
+  return { accepted: reader.varint(), known: reader.done ? 0 : reader.varint() };
 }

@@ -29,7 +29,13 @@ export function loadLog(
   let loaded = disk.load();
   if (loaded.snapshot.index === 0 && founders.length > 0) {
     disk.bootstrap({ ...BEGINNING, confState: confStateOf(founders) });
-    writeInitialState(disk.state, BEGINNING, founders, initialAuth, initialLevel);
+    writeInitialState(
+      disk.state,
+      BEGINNING,
+      founders,
+      initialAuth,
+      initialLevel?.(loaded.epoch + 1),
+    );
     loaded = disk.load();
   }
   return { ...loaded, epoch: loaded.epoch + 1 };

@@ -1,5 +1,6 @@
 import { type Caller, INTERNAL } from '../../../shared/api/auth/caller.ts';
 import { type CommandRequest, setsDeadline } from '../../../shared/api/command.ts';
+import { isCorrupt } from '../../../shared/api/corrupt_alarm.ts';
 import type { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { type KeyRequest, OVERDUE } from '../../state/deadlines/overdue.ts';
@@ -12,6 +13,11 @@ export function deadlineClockMs(
   environment: Pick<MemberEnvironment, 'wallClockMs' | 'databaseClockMs'>,
 ): number {
   return Math.max(environment.wallClockMs(), environment.databaseClockMs());
+}
+
+/** Earlier releases delete no key under CORRUPT. Reads then show overdue keys, as with leases. */
+export function isExpiryStopped(machine: Node['machine']): boolean {
+  return !machine.supports('expiryWhenCorrupt') && isCorrupt(machine);
 }
 
 type Done = (error: EtcdError | null) => void;
@@ -46,7 +52,7 @@ export class KeyExpirer {
     const endMs = this.#endMs(timeoutMs);
     const attempt: Done = (error) => {
       const ids = this.#node.machine.overdueFor(request, timeMs);
-      if (ids.length === 0) done(null);
+      if (ids.length === 0 || isExpiryStopped(this.#node.machine)) done(null);
       else if (error) done(error);
       else this.expire(ids, timeMs, attempt, endMs);
     };

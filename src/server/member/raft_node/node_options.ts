@@ -24,7 +24,7 @@ export interface NodeOptions extends CheckpointPolicy {
   /** What the founders write besides: the same on all. By default, authentication is disabled. */
   readonly initialAuth?: InitialAuth | null;
   /** The feature level with which a lone founder begins; by default that of this release. */
-  readonly initialLevel?: number;
+  readonly initialLevel?: (epoch: number) => number;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   /** See RaftOptions. */

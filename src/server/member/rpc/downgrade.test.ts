@@ -64,6 +64,7 @@ describe('a downgrade', () => {
   });
 
   it.each(['3.4.0', '3.6.0'])('to %s lowers the version that clients see', async (target) => {
+    agree('3.5.0', 4);
     agree('3.5.0', FEATURE_LEVEL);
     expect(await ask(Action.VALIDATE, target)).toBe('3.7.0');
     expect(await ask(Action.ENABLE, target)).toBe('3.5.0');

@@ -8,9 +8,13 @@ import {
   DowngradeResponseSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { DOWNGRADE_TARGETS } from '../../../shared/config/etcd_version.ts';
+import { FEATURE_LEVEL, isEnabled } from '../../../shared/config/features.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import { reportedVersion } from '../../state/cluster_version.ts';
+import { downgradedLevel, reportedVersion } from '../../state/cluster_version.ts';
+import { versionCommand } from '../../state/level_change.ts';
+import { otherMembers } from '../maintenance/own_commands.ts';
+import { levelsOf } from '../maintenance/version_monitor.ts';
 import type { RunningMember } from './running_member.ts';
 
 /** etcd's format: major, minor, and an optional patch with a suffix, both of which are ignored. */
@@ -50,12 +54,38 @@ export async function downgrade(
  */
 async function enable(member: RunningMember, target: string, context: CallContext): Promise<void> {
   const announced = member.machine.version.downgradeTarget;
-  if (announced === null) {
-    await turnDeadlinesIntoLeases(member, context);
-    await set(member, true, target, context);
-  }
+  if (announced === null) await announce(member, target, context);
   await member.environment.downgradeDirectory?.(announced ?? target);
   if (announced !== null) throw EtcdError.of('downgradeInProgress');
+}
+
+/** @throws EtcdError */
+async function announce(member: RunningMember, target: string, context: CallContext) {
+  const { authorizer, version } = member.machine;
+  authorizer.checkAdmin(member.caller(context));
+  if (version.featureLevel < FEATURE_LEVEL) return holdLevel(member, target, context);
+  if (!isEnabled('deadlines', downgradedLevel(version)))
+    await turnDeadlinesIntoLeases(member, context);
+  await set(member, true, target, context);
+}
+
+/**
+ * Keeps a cluster at the level of the previous release, which it still has. A member of that
+ * release would not record the downgrade, and disagree about its end. @throws EtcdError
+ */
+async function holdLevel(member: RunningMember, downgradeTarget: string, context: CallContext) {
+  const { environment, node } = member;
+  const others = otherMembers(environment, node);
+  const levels = await Promise.all(others.map((other) => levelsOf(environment, other)));
+  const earlier = others.find((_, at) => !isEnabled('formerLevel', levels[at]?.known ?? 0));
+  if (earlier !== undefined) {
+    throw new EtcdError(
+      Code.failedPrecondition,
+      `edgetcd: member ${earlier} runs an earlier release or does not respond. The cluster ` +
+        'has not turned on the features of this release: roll back without an announcement',
+    );
+  }
+  await member.consensus.proposeOwn(versionCommand({ downgradeTarget }), context);
 }
 
 /** A directory that misses this only delays the features of new clusters. @throws EtcdError */
@@ -89,11 +119,10 @@ async function targetOf(
 }
 
 /**
- * The previous release knows no deadlines. One command for all of them would need too much memory,
+ * For a release that knows no deadlines. One command for all of them would need too much memory,
  * so the downgrade itself takes only the last few. @throws EtcdError
  */
 async function turnDeadlinesIntoLeases(member: RunningMember, context: CallContext): Promise<void> {
-  member.machine.authorizer.checkAdmin(member.caller(context));
   for (;;) {
     const { deadlines, leaseCount } = member.machine;
     if (deadlines.count + leaseCount > limits.leasesMax) {

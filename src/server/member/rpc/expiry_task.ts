@@ -1,4 +1,3 @@
-import { isCorrupt } from '../../../shared/api/corrupt_alarm.ts';
 import { limits } from '../../../shared/config.ts';
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -6,6 +5,7 @@ import type { KeySet } from '../../state/deadlines/overdue.ts';
 import { hasPrefix, keyAfter, prefixRange } from '../../state/mvcc/key_range.ts';
 import { END_OF_KEYS } from '../../watch/interval_tree.ts';
 import type { TimedTask } from '../environment.ts';
+import { isExpiryStopped } from '../raft_node/key_expirer.ts';
 import type { RunningMember } from './running_member.ts';
 
 /**
@@ -51,7 +51,7 @@ export class ExpiryTask implements TimedTask {
   tick(): void {
     const { machine, keyExpirer } = this.#member;
     const nowMs = this.#nowMs;
-    if (machine.deadlines.firstMs > nowMs || isCorrupt(machine)) return;
+    if (machine.deadlines.firstMs > nowMs || isExpiryStopped(machine)) return;
     const watched = this.#watched;
     this.#nextMs ??= this.#firstDueMs(watched, limits.expiriesPerCommand);
     if (nowMs < this.#nextMs) return;
@@ -82,7 +82,7 @@ export class ExpiryTask implements TimedTask {
   get #sweepMs(): number {
     const { machine, node } = this.#member;
     const { firstMs } = machine.deadlines;
-    if (firstMs === Infinity || isCorrupt(machine)) return Infinity;
+    if (firstMs === Infinity || isExpiryStopped(machine)) return Infinity;
     // A follower whose clock is ahead would wake its leader again and again.
     return this.#sweepAfter(node.soft.role === 'leader' ? firstMs : Math.max(firstMs, this.#nowMs));
   }

@@ -11,7 +11,7 @@ import { idToUint64 } from '../identity.ts';
 import { CompactionTask } from '../maintenance/compaction_task.ts';
 import { LargeValuesTask } from '../maintenance/large_values_task.ts';
 import type { ClusterMembership } from '../membership/cluster_membership.ts';
-import { deadlineClockMs, type KeyExpirer } from '../raft_node/key_expirer.ts';
+import { deadlineClockMs, isExpiryStopped, type KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { QuorumCheck } from '../raft_node/quorum_check.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
@@ -119,7 +119,7 @@ export abstract class StateReader {
   /** Whether a read would meet an overdue key now. */
   meetsOverdue(request: KeyRequest): boolean {
     const { machine, environment } = this;
-    if (machine.deadlines.count === 0) return false;
+    if (machine.deadlines.count === 0 || isExpiryStopped(machine)) return false;
     return machine.overdueFor(request, deadlineClockMs(environment)).length > 0;
   }
 

@@ -16,7 +16,7 @@ import type { MemberConfig } from '../config/member_config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
-import { initialLevel } from '../maintenance/feature_delay.ts';
+import { recordFounding } from '../maintenance/feature_delay.ts';
 import { Move } from '../membership/move.ts';
 import { Node } from '../raft_node/node.ts';
 import type { NodeOptions } from '../raft_node/node_options.ts';
@@ -198,7 +198,7 @@ function nodeOptions(
     memberId: identity.memberId,
     initialMembers: initialMembers(identity),
     initialAuth: config.initialAuth,
-    initialLevel: initialLevel({ config, disk }),
+    initialLevel: (epoch) => recordFounding({ config, disk }, epoch),
     heartbeatIntervalMs: config.heartbeatIntervalMs,
     electionTimeoutMs: config.electionTimeoutMs,
     campaignsFirst: config.campaignsFirst,

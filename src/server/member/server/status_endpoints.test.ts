@@ -32,6 +32,7 @@ it('/version reports the cluster version, or that it is not decided', async () =
     $typeName: 'edgetcd.ClusterVersionSet',
     version: '3.4.0',
     featureLevel: 0,
+    downgradeTarget: '',
   } as const;
   member.apply({ case: 'clusterVersionSet', value });
   expect(await version(server)).toMatchObject({ etcdserver: ETCD_VERSION, etcdcluster: '3.4.0' });

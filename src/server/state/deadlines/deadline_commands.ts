@@ -12,6 +12,7 @@ import type { Store } from '../store/store.ts';
  */
 export function expireKeys(parts: Store, { leaseIds }: KeysExpire, timeMs: number): void {
   checkApplicable(parts);
+  if (!parts.version.supports('expiryWhenCorrupt')) refuseWhenCorrupt(parts.alarms);
   const { leases, mvcc } = parts;
   const keys = leaseIds.flatMap((id) => {
     const deadline = leases.deadlines.get(id);
@@ -23,6 +24,7 @@ export function expireKeys(parts: Store, { leaseIds }: KeysExpire, timeMs: numbe
 /** @throws EtcdError at the limit of leases */
 export function deadlinesToLeases(parts: Store, request: DeadlinesToLeases, timeMs: number): void {
   checkApplicable(parts);
+  refuseWhenCorrupt(parts.alarms);
   for (const id of request.leaseIds) parts.leases.adopt(id, request.isRenewal ? null : timeMs);
 }
 
@@ -41,8 +43,7 @@ export function closeDeadlines({ leases }: Store, timeMs: number): void {
  * These commands have no level mark, because a restored cluster has deadlines before it has a
  * level. Behind a downgrade they fail as they do in a release that does not know them.
  */
-function checkApplicable({ version, leases, alarms }: Store): void {
+function checkApplicable({ version, leases }: Store): void {
   const isKnown = version.supports('deadlines') || leases.deadlines.count > 0;
   if (!isKnown) throw EtcdError.of('internal');
-  refuseWhenCorrupt(alarms);
 }

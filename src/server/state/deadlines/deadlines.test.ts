@@ -262,6 +262,8 @@ describe('the index', () => {
 });
 
 describe('an earlier release', () => {
+  beforeEach(() => member.downgradeTo('deadlines'));
+
   it('gets leases and no row at a downgrade', () => {
     member.put('a', '', { ttl: 60n });
     member.timeMs += 500;

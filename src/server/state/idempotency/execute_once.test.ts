@@ -214,6 +214,7 @@ describe('a write with an idempotency key', () => {
       member.apply({ case: 'downgradeInfoSet', value });
     };
     expect(rows().length).toBe(1);
+    member.downgradeTo('sponsorKeys');
     // One level down, the record stays, but the digests of some callers change.
     downgrade(true);
     expect(send('other', COUNT, { since: 1, afterMs: 0 })).toBe(error('idempotencyKeyForgotten'));

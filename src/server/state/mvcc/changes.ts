@@ -9,6 +9,7 @@ import { historyLimits as limits } from '../../../shared/config/history.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { BinaryReader } from '../../../shared/lib/binary.ts';
 import { compareBytes, equalBytes } from '../../../shared/lib/bytes.ts';
+import type { Leases } from '../lease.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { previousOf } from './event.ts';
 import { keyRangeOf } from './key_range.ts';
@@ -34,7 +35,7 @@ const LAST_SUB = 0xffff_ffff;
  * the compact revision has gaps, so the list ends there. @throws EtcdError
  */
 export function listChanges(
-  mvcc: Mvcc,
+  { mvcc, leases }: { readonly mvcc: Mvcc; readonly leases: Leases },
   request: HistoryRequest,
   infoOf: RevisionInfoOf,
 ): HistoryResponse {
@@ -42,7 +43,7 @@ export function listChanges(
   const revision = request.maxRevision > 0n ? Number(request.maxRevision) : currentRevision;
   if (revision > currentRevision) throw EtcdError.of('futureRevision');
   const oldest = Math.max(Number(request.minRevision), compactRevision, 1);
-  const page = new Page(mvcc, request, infoOf);
+  const page = new Page(mvcc, leases, request, infoOf);
   const end = revision < oldest ? COMPLETE : fill(page, visits(mvcc, request, revision), oldest);
   return {
     $typeName: 'edgetcd.HistoryResponse',
@@ -85,16 +86,19 @@ class Page {
   readonly changes: KeyChange[] = [];
   readonly #mvcc: Mvcc;
   readonly #infoOf: RevisionInfoOf;
-  readonly #keysOnly: boolean;
+  readonly #leases: Leases;
+  readonly #request: HistoryRequest;
   readonly #limit: number;
   #bytes = 0;
   /** The number of changes before those of the current revision. */
   #closed = 0;
 
-  constructor(mvcc: Mvcc, { keysOnly, limit }: HistoryRequest, infoOf: RevisionInfoOf) {
+  constructor(mvcc: Mvcc, leases: Leases, request: HistoryRequest, infoOf: RevisionInfoOf) {
     this.#mvcc = mvcc;
     this.#infoOf = infoOf;
-    this.#keysOnly = keysOnly;
+    this.#leases = leases;
+    this.#request = request;
+    const { limit } = request;
     const max = limits.changesMax;
     this.#limit = limit > 0n && limit < max ? Number(limit) : max;
   }
@@ -132,7 +136,9 @@ class Page {
 
   /** A version is a view of a whole row of history, which the response must not keep in memory. */
   #keyValue(version: KeyVersion) {
-    return toKeyValue(detached(version), this.#keysOnly);
+    const { keysOnly, withDeadlines } = this.#request;
+    const kv = toKeyValue(detached(version), keysOnly, withDeadlines);
+    return withDeadlines ? this.#leases.settleDeadline(kv, this.#mvcc) : kv;
   }
 }
 

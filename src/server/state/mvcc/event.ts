@@ -1,4 +1,5 @@
-import { type Event, Event_EventType } from '../../../shared/api/gen/kv_pb.ts';
+import { type Event, Event_EventType, type KeyValue } from '../../../shared/api/gen/kv_pb.ts';
+import type { Leases } from '../lease.ts';
 import type { Change } from './change.ts';
 import { fullVersion } from './key_index.ts';
 import { detached, type KeyVersion, type Revision, toKeyValue } from './key_version.ts';
@@ -11,11 +12,15 @@ export function typeOf({ deleted }: KeyVersion): Event_EventType {
 }
 
 /** @param replaced the previous live version; null when there was none, or when it is unknown */
-export function eventOf(version: KeyVersion, replaced: KeyVersion | null): Event {
+export function eventOf(
+  version: KeyVersion,
+  replaced: KeyVersion | null,
+  messageOf: (version: KeyVersion) => KeyValue = toKeyValue,
+): Event {
   const type = typeOf(version);
-  const kv = toKeyValue(version);
+  const kv = messageOf(version);
   if (replaced === null) return { $typeName: 'mvccpb.Event', type, kv };
-  return { $typeName: 'mvccpb.Event', type, kv, prevKv: toKeyValue(replaced) };
+  return { $typeName: 'mvccpb.Event', type, kv, prevKv: messageOf(replaced) };
 }
 
 /** Whether the change has replaced or deleted a live version, to which it still refers. */
@@ -37,10 +42,17 @@ export function previousOf(mvcc: Mvcc, version: KeyVersion): KeyVersion | null {
 export class EventReader {
   readonly #mvcc: Mvcc;
   readonly #values: LargeValues;
+  readonly #timed: (version: KeyVersion) => KeyValue;
 
-  constructor(mvcc: Mvcc, values: LargeValues) {
+  constructor(mvcc: Mvcc, values: LargeValues, leases: Leases) {
     this.#mvcc = mvcc;
     this.#values = values;
+    this.#timed = (version) => leases.settleDeadline(toKeyValue(version, false, true), mvcc);
+  }
+
+  /** {@link eventOf} for a watcher, which may have asked for deadlines. */
+  event(version: KeyVersion, replaced: KeyVersion | null, withDeadlines: boolean): Event {
+    return eventOf(version, replaced, withDeadlines ? this.#timed : toKeyValue);
   }
 
   /**

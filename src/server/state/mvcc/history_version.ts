@@ -26,6 +26,7 @@ export class HistoryVersion implements KeyVersion {
   readonly sub: number;
   readonly version: number;
   readonly lease: bigint;
+  readonly hasDeadline: boolean;
   readonly isApart: boolean;
   readonly #previousRevision: number;
   readonly #previousSub: number;
@@ -47,6 +48,7 @@ export class HistoryVersion implements KeyVersion {
     this.sub = draft.sub;
     this.version = draft.version;
     this.lease = draft.lease;
+    this.hasDeadline = draft.hasDeadline;
     this.isApart = draft.isApart;
     this.#previousRevision = draft.previous?.revision ?? 0;
     this.#previousSub = draft.previous?.sub ?? 0;

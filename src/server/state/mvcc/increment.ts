@@ -26,7 +26,8 @@ export function evaluateIncrement(
   if (!isInt64(value)) throw EtcdError.of('counterOverflow');
   const lease =
     current?.lease ?? (hasDeadline(request) ? leases.addExpiry(key, request, timeMs) : 0n);
-  const { version } = mvcc.put(key, { value: utf8(`${value}`), lease }, false);
+  const written = { value: utf8(`${value}`), lease, hasDeadline: leases.marksDeadline(lease) };
+  const { version } = mvcc.put(key, written, false);
   leases.move(version.key, current?.lease ?? 0n, lease);
   return { $typeName: 'etcdserverpb.IncrementResponse', value };
 }

@@ -1,5 +1,6 @@
 import type { KeyValue } from '../../../shared/api/gen/kv_pb.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { timeOfId } from '../deadlines/deadline_page.ts';
 
 /** A revision: the main number, and the position of the change within it. */
 export interface Revision {
@@ -18,6 +19,8 @@ export interface KeyVersion {
   /** The number of puts since the creation; zero for a tombstone. */
   readonly version: number;
   readonly lease: bigint;
+  /** The lease id was a deadline at the put. Earlier releases have not recorded that. */
+  readonly hasDeadline: boolean;
   readonly value: Uint8Array;
   /** The previous version, which may be compacted; null when there is none. */
   readonly previous: Revision | null;
@@ -47,6 +50,7 @@ export function tombstone(
     sub,
     version: 0,
     lease: 0n,
+    hasDeadline: false,
     value: EMPTY_BYTES,
     previous,
     payloadBytes: key.length,
@@ -57,7 +61,7 @@ export function tombstone(
 /** A copy with bytes of its own, which keeps no other buffer in memory. */
 export function detached(version: KeyVersion): KeyVersion {
   const { deleted, createRevision, modRevision, sub, lease, previous, payloadBytes } = version;
-  const { isApart } = version;
+  const { hasDeadline, isApart } = version;
   return {
     key: version.key.slice(),
     deleted,
@@ -66,6 +70,7 @@ export function detached(version: KeyVersion): KeyVersion {
     sub,
     version: version.version,
     lease,
+    hasDeadline,
     value: version.value.slice(),
     previous,
     payloadBytes,
@@ -93,8 +98,9 @@ export function sizeOf(version: KeyVersion): number {
 /**
  * The message for clients. For a deletion it has only key and mod_revision, as in etcd. A literal,
  * because `create` would cost a hundred times as much, and a range needs one for each key.
+ * @param withDeadline adds the recorded deadline: see `Leases.settleDeadline`
  */
-export function toKeyValue(version: KeyVersion, keysOnly = false): KeyValue {
+export function toKeyValue(version: KeyVersion, keysOnly = false, withDeadline = false): KeyValue {
   return {
     $typeName: 'mvccpb.KeyValue',
     key: version.key,
@@ -103,6 +109,6 @@ export function toKeyValue(version: KeyVersion, keysOnly = false): KeyValue {
     version: BigInt(version.version),
     value: keysOnly ? EMPTY_BYTES : version.value,
     lease: version.lease,
-    deadlineMs: 0n,
+    deadlineMs: withDeadline && version.hasDeadline ? BigInt(timeOfId(version.lease)) : 0n,
   };
 }

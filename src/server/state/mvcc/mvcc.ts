@@ -33,6 +33,7 @@ interface Replaced {
 export interface NewValue {
   readonly value: Uint8Array;
   readonly lease: bigint;
+  readonly hasDeadline?: boolean;
 }
 
 /**
@@ -193,7 +194,7 @@ export class Mvcc {
   }
 
   /** @param whole whether the caller needs the complete previous version in any case */
-  put(key: Uint8Array, { value, lease }: NewValue, whole = false): Change {
+  put(key: Uint8Array, { value, lease, hasDeadline = false }: NewValue, whole = false): Change {
     const name = mapKey(key);
     const { slot, old } = this.#replaced(key, name, whole);
     const dead = old === null && this.#someDead ? this.tombstones.get(key, name) : null;
@@ -208,6 +209,7 @@ export class Mvcc {
       sub: this.#changes.length,
       version: old ? old.version + 1 : 1,
       lease,
+      hasDeadline,
       value,
       previous: before && revisionOf(before),
       payloadBytes,

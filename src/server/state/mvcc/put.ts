@@ -67,7 +67,7 @@ export function evaluatePut(
   const lease = hasDeadline(request) ? leases.addExpiry(request.key, request, timeMs) : given;
   const { version, previous: replaced } = mvcc.put(
     request.key,
-    { value, lease },
+    { value, lease, hasDeadline: leases.marksDeadline(lease) },
     request.prevKv && hasRoom,
   );
   leases.move(version.key, replaced?.lease ?? 0n, lease);

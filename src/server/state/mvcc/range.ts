@@ -23,18 +23,12 @@ import type { ResponseRoom } from './response_room.ts';
  */
 export function evaluateRange(
   mvcc: Mvcc,
-  { deadlines }: Leases,
+  leases: Leases,
   request: RangeRequest,
   room: ResponseRoom = mvcc.responseRoom(),
 ): RangeResponse {
   const found = readRange(mvcc, request, room);
-  if (!request.withDeadlines) return found;
-  for (const kv of found.kvs) {
-    if (kv.lease === 0n) continue;
-    // The index has forgotten the deadline of a version that was replaced.
-    const deadline = deadlines.get(kv.lease) ?? deadlines.get(mvcc.summary(kv.key)?.lease ?? 0n);
-    kv.deadlineMs = BigInt(deadline?.atMs ?? 0);
-  }
+  if (request.withDeadlines) for (const kv of found.kvs) leases.settleDeadline(kv, mvcc);
   return found;
 }
 
@@ -74,7 +68,7 @@ function pointRange(
 ): RangeResponse {
   if (version === null) return response([], false, 0);
   if (!passes(version, request)) return response([], false, 1);
-  const kv = toKeyValue(version, request.keysOnly);
+  const kv = toKeyValue(version, request.keysOnly, request.withDeadlines);
   room.add(payloadBytes(kv));
   return response([kv], false, 1);
 }
@@ -108,7 +102,7 @@ function readInKeyOrder(
       const count = request.withoutCount ? 0 : mvcc.countFor(page);
       return { kvs, more: true, count };
     }
-    const kv = toKeyValue(version, request.keysOnly);
+    const kv = toKeyValue(version, request.keysOnly, request.withDeadlines);
     kvs.push(kv);
     room.add(payloadBytes(kv));
     if (room.isExceeded) break;

@@ -69,8 +69,8 @@ export class Ranking {
   }
 
   #candidate(version: KeyVersion): Candidate {
-    const { keysOnly, sortTarget } = this.#request;
-    const kv = toKeyValue(version, keysOnly);
+    const { keysOnly, sortTarget, withDeadlines } = this.#request;
+    const kv = toKeyValue(version, keysOnly, withDeadlines);
     const by = sortValue(version, sortTarget);
     if (typeof by === 'number' || !keysOnly) return { kv, by, isCut: false };
     this.#comparedBytes += by.length;

@@ -15,6 +15,8 @@ import {
 
 const DELETED = 1;
 const HAS_LEASE = 2;
+/** The id has the time, so a bit is enough. Earlier releases ignore it, and can read the row. */
+const HAS_DEADLINE = 4;
 
 /** The rows of the tables kv and dead. */
 export const VERSION_CODEC: RowCodec<KeyVersion> = {
@@ -164,7 +166,8 @@ export function decodeRecord(record: HistoryRecord): KeyVersion {
 
 function writeContent(writer: BinaryWriter, version: KeyVersion): void {
   const { deleted, lease } = version;
-  writer.varint((deleted ? DELETED : 0) | (lease !== 0n ? HAS_LEASE : 0));
+  const expiry = (lease !== 0n ? HAS_LEASE : 0) | (version.hasDeadline ? HAS_DEADLINE : 0);
+  writer.varint((deleted ? DELETED : 0) | expiry);
   if (deleted) return;
   writer.varint(version.createRevision).varint(version.version);
   if (lease !== 0n) writer.int64(lease);
@@ -197,6 +200,7 @@ function readVersion(
     key,
     deleted: false,
     ...counted,
+    hasDeadline: (flags & HAS_DEADLINE) !== 0,
     value,
     previous,
     payloadBytes: key.length + value.length,
@@ -213,6 +217,7 @@ function unreadVersion(key: Uint8Array, { revision, sub }: Revision): KeyVersion
     sub,
     version: 0,
     lease: 0n,
+    hasDeadline: false,
     value: EMPTY_BYTES,
     previous: null,
     payloadBytes: key.length,

@@ -47,8 +47,9 @@ export class Store {
     this.largeValues = new LargeValues(store, hasLargeValues, isEnabled);
     this.mvcc = new Mvcc(store, this.undoLog, meta, options, this.largeValues);
     this.deadlines = new DeadlineIndex(store, this.undoLog);
-    const hasDeadlines = () => this.version.supports('deadlines');
-    this.leases = new Leases(store, this.undoLog, this.deadlines, hasDeadlines);
+    this.leases = new Leases(store, this.undoLog, this.deadlines, (feature) =>
+      this.version.supports(feature),
+    );
     this.alarms = new Alarms(store, this.undoLog);
     this.members = new MemberTable(store, this.undoLog, meta.confIndex);
     this.version = new ClusterVersion(store, this.undoLog);

@@ -57,8 +57,8 @@ export type KeyValue = Message<"mvccpb.KeyValue"> & {
   lease: bigint;
 
   /**
-   * Only for a range of edgetcd with `with_deadlines`: when the key expires, in milliseconds since
-   * 1970. At a past revision it is the deadline that the key has now.
+   * Only for a request to edgetcd with `with_deadlines`: when this version expires or would have
+   * expired, in milliseconds since 1970.
    *
    * @generated from field: int64 deadline_ms = 1000;
    */

@@ -149,6 +149,7 @@ export interface WatchCreateRequest {
   readonly prevKv: boolean;
   readonly watchId: number;
   readonly fragment: boolean;
+  readonly withDeadlines?: boolean;
 }
 /** etcdserverpb.WatchCancelRequest */
 export interface WatchCancelRequest {
@@ -614,6 +615,7 @@ export interface HistoryRequest {
   readonly keysOnly: boolean;
   readonly serializable: boolean;
   readonly afterKey: Uint8Array;
+  readonly withDeadlines?: boolean;
 }
 /** edgetcd.HistoryResponse */
 export interface HistoryResponse {
@@ -805,7 +807,7 @@ IncrementResponse header=1?@ResponseHeader value=2i
 CompactionRequest revision=1n physical=2t
 CompactionResponse header=1?@ResponseHeader
 WatchRequest create_request=1?@WatchCreateRequest cancel_request=2?@WatchCancelRequest progress_request=3?@WatchProgressRequest
-WatchCreateRequest key=1b range_end=2b start_revision=3n progress_notify=4t filters=5*#WatchCreateRequestFilterType prev_kv=6t watch_id=7n fragment=8t
+WatchCreateRequest key=1b range_end=2b start_revision=3n progress_notify=4t filters=5*#WatchCreateRequestFilterType prev_kv=6t watch_id=7n fragment=8t with_deadlines=1001?t
 WatchCancelRequest watch_id=1n
 WatchProgressRequest
 WatchResponse header=1?@ResponseHeader watch_id=2n created=3t canceled=4t compact_revision=5n cancel_reason=6s fragment=7t events=11*@Event
@@ -899,7 +901,7 @@ LeaderRequest name=1b
 LeaderResponse header=1?@ResponseHeader kv=2?@KeyValue
 ResignRequest leader=1?@LeaderKey
 ResignResponse header=1?@ResponseHeader
-HistoryRequest key=1b range_end=2b min_revision=3n max_revision=4n limit=5n keys_only=6t serializable=7t after_key=8b
+HistoryRequest key=1b range_end=2b min_revision=3n max_revision=4n limit=5n keys_only=6t serializable=7t after_key=8b with_deadlines=1001?t
 HistoryResponse header=1?@ResponseHeader changes=2*@KeyChange next_revision=3n compact_revision=4n more=5t
 KeyChange type=1#EventEventType kv=2?@KeyValue prev_kv=3?@KeyValue time_ms=4n user=5s
 ReadLeasesRequest declare=1*b remove=2*b duration_ms=3n
