@@ -10,6 +10,7 @@ import { loneMemory } from './config/memory.ts';
 import { presenceLimits } from './config/presence.ts';
 import { readCacheLimits } from './config/reads/read_cache.ts';
 import { sleepLimits } from './config/sleep.ts';
+import { sliceLimits } from './config/slices.ts';
 import { spaceLimits } from './config/space.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
@@ -28,6 +29,7 @@ export const limits = {
   ...presenceLimits,
   ...readCacheLimits,
   ...sleepLimits,
+  ...sliceLimits,
   ...spaceLimits,
   ...v2Limits,
   ...watchLimits,
@@ -158,28 +160,8 @@ export const limits = {
   /** One page of a scan, which bounds what is read ahead of the response. */
   scanPageRowsMax: 512,
   scanPageBytes: 1_048_576,
-  /**
-   * The shortest pause between two slices of any long work. If the platform holds SQLite's clock
-   * too, its own clock still advances by most of the time that a slice takes.
-   */
-  slicePauseMsMin: 3,
-  /**
-   * The most that such a pause adds for a held clock. After a longer stall the clock catches up in
-   * several pauses, and two clocks that disagree cannot stop the work.
-   */
-  sliceLagMsMax: 250,
   /** Keys hashed in one slice, which takes a few milliseconds. */
   hashSliceKeysMax: 2_048,
-  /** Keys whose lookup results a compaction keeps from row to row. */
-  compactionMemoKeysMax: 16_384,
-  /** Rows of history examined in one slice of a compaction, which takes milliseconds. */
-  compactionRowsPerSlice: 16,
-  /** Versions in those rows: all are decoded, and some are rewritten. */
-  compactionRecordsPerSlice: 512,
-  /** Keys looked up in one slice, at 20 microseconds each. */
-  compactionLookupsPerSlice: 256,
-  /** The pause between two slices, as in etcd, in which this member and others process commands. */
-  compactionPauseMs: 10,
   /** The pause after each chunk, in which a member serves its clients. */
   snapshotPauseMs: 2,
   /** One chunk of a snapshot, below the platform's row limit and small enough for one fetch. */
@@ -406,10 +388,6 @@ assert(
 assert(
   defaults.electionTimeoutMs >= 5 * defaults.heartbeatIntervalMs,
   'several heartbeats must fit in an election timeout',
-);
-assert(
-  limits.compactionMemoKeysMax >= limits.historyRowBytes / 4,
-  'a compaction must remember all keys of a row of history',
 );
 assert(
   limits.leaseClockStepMsMax >= 2 * limits.taskTickMs,

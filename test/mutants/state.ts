@@ -108,10 +108,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/mvcc/compaction.ts',
-        find: '    if (record.revision === revision) return true;',
-        replace:
-          '    if (MUTATED && deleted) return false;\n' +
-          '    if (record.revision === revision) return true;',
+        find: 'if (deleted && revision < target)',
+        replace: 'if (deleted && (revision < target || MUTATED))',
       },
     ],
   },
@@ -122,11 +120,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/mvcc/compaction.ts',
-        find: 'if (record.revision > revision) return true;\n    const { key, deleted } = decodeRecord(record);',
+        find: 'if (revision > target) break;',
         replace:
-          'if (record.revision > revision) return true;\n' +
-          '    const { key, deleted } = decodeRecord(record);\n' +
-          '    if (MUTATED && !deleted) return false;',
+          'if (revision > target) break;\n      if (MUTATED) obsolete.push({ revision, sub });',
       },
     ],
   },

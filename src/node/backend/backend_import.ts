@@ -13,11 +13,10 @@ import {
 } from '../../server/state/auth/auth_records.ts';
 import { ROOT } from '../../server/state/auth/permissions.ts';
 import { attachmentRow, leaseRow, leaseTotalsRow } from '../../server/state/lease.ts';
-import { encodeMeta, META_KEY, NO_CHAIN } from '../../server/state/meta.ts';
+import { emptyMeta, encodeMeta, META_KEY } from '../../server/state/meta.ts';
 import { packRows } from '../../server/state/mvcc/history.ts';
 import type { HistoryRecord, KeyVersion } from '../../server/state/mvcc/key_version.ts';
 import { encodeRecord, encodeVersion } from '../../server/state/mvcc/version_codec.ts';
-import { ProposalDedup } from '../../server/state/proposal_dedup.ts';
 import { SnapshotWriter } from '../../server/state/snapshot.ts';
 import type { Row, TableName } from '../../server/state/store/table_store.ts';
 import { type AlarmMember, AlarmMemberSchema, AlarmType } from '../../shared/api/gen/rpc_pb.ts';
@@ -193,18 +192,14 @@ export class BackendImport {
     const finished = this.#compaction(MetaKey.finishedCompact);
     const compactRevision = this.#compactRevision;
     const value = encodeMeta({
+      ...emptyMeta(),
       appliedIndex: 1,
       appliedTerm: 1,
       revision: this.#revision,
       compactRevision,
       // The new cluster finishes a compaction that was in progress in etcd.
       compactedRevision: finished === compactRevision ? compactRevision : -1,
-      progress: null,
-      chain: NO_CHAIN,
-      origins: new ProposalDedup(),
-      confIndex: 0,
       keyCount: this.#keyCount,
-      hasLargeValues: false,
     });
     return { key: META_KEY, value };
   }

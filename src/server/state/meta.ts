@@ -1,6 +1,7 @@
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
-import { utf8 } from '../../shared/lib/bytes.ts';
+import { EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
 import { schemaMismatch } from '../../shared/lib/schema.ts';
+import type { Revision } from './mvcc/key_version.ts';
 import { ProposalDedup } from './proposal_dedup.ts';
 import { knownVersion, LARGE_VALUES_VERSION, STATE_SCHEMA_VERSION } from './schema.ts';
 import type { TableStore } from './store/table_store.ts';
@@ -11,9 +12,8 @@ export const META_KEY = utf8('meta');
 export interface CompactionProgress {
   /** The target revision. */
   readonly revision: number;
-  readonly table: 'history' | 'dead';
-  /** Rows before this key are done. */
-  readonly cursor: Uint8Array;
+  /** The versions before this one have been passed; null: all up to the target. */
+  readonly next: Revision | null;
 }
 
 /**
@@ -29,6 +29,11 @@ export interface Meta {
   /** Rows are compacted up to this revision. */
   readonly compactedRevision: number;
   readonly progress: CompactionProgress | null;
+  /**
+   * Earlier releases remove deletions from history before their tombstones. If one was interrupted,
+   * the table dead must be searched from this key on.
+   */
+  readonly deadCursor: Uint8Array | null;
   /** The checksum over the outcomes of commands. */
   readonly chain: ChecksumAt;
   readonly origins: ProposalDedup;
@@ -46,7 +51,7 @@ export function readMeta(store: TableStore): Meta {
 }
 
 /** An empty store is at revision 1, as in etcd. */
-function emptyMeta(): Meta {
+export function emptyMeta(): Meta {
   return {
     appliedIndex: 0,
     appliedTerm: 0,
@@ -54,6 +59,7 @@ function emptyMeta(): Meta {
     compactRevision: -1,
     compactedRevision: -1,
     progress: null,
+    deadCursor: null,
     chain: NO_CHAIN,
     origins: new ProposalDedup(),
     confIndex: 0,
@@ -73,11 +79,11 @@ export function encodeMeta(meta: Meta): Uint8Array {
     .varint(meta.chain.definition)
     .varint(meta.chain.base)
     .varint(meta.chain.value);
-  const { progress } = meta;
-  writer.varint(progress === null ? 0 : progress.table === 'history' ? 1 : 2);
-  if (progress) writer.varint(progress.revision).bytes(progress.cursor);
+  writeDeadCursor(writer, meta.deadCursor);
   meta.origins.write(writer);
   writer.varint(meta.confIndex).varint(meta.keyCount);
+  // Earlier releases ignore the rest of the row, and begin their compaction anew.
+  if (meta.progress) writeProgress(writer, meta.progress);
   return writer.finish();
 }
 
@@ -92,7 +98,7 @@ export function decodeMeta(row: Uint8Array): Meta {
   const compactRevision = reader.varint() - 1;
   const compactedRevision = reader.varint() - 1;
   const chain = { definition: reader.varint(), base: reader.varint(), value: reader.varint() };
-  const progress = readProgress(reader);
+  const deadCursor = readDeadCursor(reader);
   const origins = ProposalDedup.read(reader);
   const confIndex = reader.varint();
   const keyCount = reader.varint();
@@ -102,7 +108,8 @@ export function decodeMeta(row: Uint8Array): Meta {
     revision,
     compactRevision,
     compactedRevision,
-    progress,
+    progress: reader.done ? null : readProgress(reader),
+    deadCursor,
     chain,
     origins,
     confIndex,
@@ -111,11 +118,27 @@ export function decodeMeta(row: Uint8Array): Meta {
   };
 }
 
-function readProgress(reader: BinaryReader): CompactionProgress | null {
-  const table = reader.varint();
-  if (table === 0) return null;
+function writeProgress(writer: BinaryWriter, { revision, next }: CompactionProgress): void {
+  writer.varint(revision);
+  if (next) writer.varint(next.revision).varint(next.sub);
+}
+
+function readProgress(reader: BinaryReader): CompactionProgress {
   const revision = reader.varint();
-  return { revision, table: table === 1 ? 'history' : 'dead', cursor: reader.bytes().slice() };
+  const next = reader.done ? null : { revision: reader.varint(), sub: reader.varint() };
+  return { revision, next };
+}
+
+/** Earlier releases keep their progress here: a table, a target revision and a key. */
+function writeDeadCursor(writer: BinaryWriter, cursor: Uint8Array | null): void {
+  if (cursor === null) writer.varint(0);
+  else writer.varint(2).varint(0).bytes(cursor);
+}
+
+function readDeadCursor(reader: BinaryReader): Uint8Array | null {
+  if (reader.varint() === 0) return null;
+  const [target, cursor] = [reader.varint(), reader.bytes()];
+  return target === 0 ? cursor.slice() : EMPTY_BYTES;
 }
 
 /** Raised with every change to the checksum's inputs or algorithm. */

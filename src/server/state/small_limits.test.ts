@@ -30,7 +30,7 @@ vi.mock('../../shared/config.ts', async (original) => {
     largeValuesWriteBytes: 60,
     movedRecordsPerStep: 3,
     movedBytesPerStep: 20,
-    compactionRowsPerSlice: 2,
+    compactionRowsPerStep: 2,
     snapshotChunkBytes: 80,
     kvCacheEntriesMax: 2,
     kvCacheBytesMax: 200,
@@ -39,7 +39,9 @@ vi.mock('../../shared/config.ts', async (original) => {
     historyCacheBytesMax: 600,
     scanPageRowsMax: 2,
     scanPageBytes: 100,
-    compactionMemoKeysMax: 2,
+    compactionBatchVersionsMin: 2,
+    sliceRows: 4,
+    sliceObjects: 40,
   };
   return { ...config, limits };
 });

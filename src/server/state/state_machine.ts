@@ -71,7 +71,7 @@ const PUT_ROWS = 2;
  * one of the rows, so after a crash the member applies the unflushed entries again.
  */
 export class StateMachine {
-  readonly #store: TableStore;
+  readonly #store: GuardedStore;
   readonly #parts: Store;
   readonly #overlayBytesMax: number;
   readonly #compactor: Compactor;
@@ -95,7 +95,8 @@ export class StateMachine {
     const meta = readMeta(this.#store);
     this.#parts = new Store(this.#store, meta, options);
     this.#overlayBytesMax = options.memory.overlayBytesMax;
-    this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta.progress);
+    const { historyCacheBytesMax } = options.memory;
+    this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta, historyCacheBytesMax);
     // A reader of the previous instance, or of the snapshot's sender, may have held it up.
     this.#wasCompactionHeld = this.#compactor.pending;
     this.largeValues = new LargeValuesMove(this.#store, this.#parts.mvcc, this.#parts.largeValues);
@@ -290,8 +291,8 @@ export class StateMachine {
   compactSlice(): boolean {
     this.#wasCompactionHeld = this.isCompactionHeld;
     if (!this.#compactor.pending || this.#pins.count > 0) return false;
-    if (!this.#compactor.prepare()) return true;
     this.flush();
+    this.#store.budget.renew();
     this.#compactor.slice();
     this.#writeMeta();
     this.#sizeBytes = null;
@@ -477,7 +478,7 @@ export class StateMachine {
   }
 
   #captureSmallTables(): (readonly [TableName, Row])[] {
-    const meta: Meta = { ...this.#meta, progress: null, hasLargeValues: false };
+    const meta: Meta = { ...this.#meta, progress: null, deadCursor: null, hasLargeValues: false };
     return [['meta', { key: META_KEY, value: encodeMeta(meta) }], ...this.#parts.smallRows];
   }
 
@@ -489,7 +490,7 @@ export class StateMachine {
       revision: mvcc.revision,
       compactRevision: mvcc.compactRevision,
       compactedRevision: mvcc.compactedRevision,
-      progress: this.#compactor.progress,
+      ...this.#compactor.saved,
       chain: this.#chain.sum,
       origins: this.#origins,
       confIndex: this.#parts.members.confIndex,

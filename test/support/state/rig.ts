@@ -40,6 +40,7 @@ import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import { eventsFrom } from './events.ts';
 import { Model } from './model.ts';
 import { isUnder } from './seal_model.ts';
+import { obsoleteRows } from './work.ts';
 
 const RESPONSES: Partial<Record<NonNullable<Command['request']['case']>, DescMessage>> = {
   put: PutResponseSchema,
@@ -256,6 +257,8 @@ export class Rig {
     this.#endSnapshot();
     while (this.#machine.compactSlice());
     same('compaction', this.#machine.compactionPending, false);
+    this.flush();
+    same('obsolete versions', obsoleteRows(this.#store, this.#machine.compactRevision), []);
   }
 
   moveLargeValues(areSeparate: boolean): void {

@@ -1,7 +1,10 @@
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { eventsFrom } from '../../../../test/support/state/events.ts';
 import { brief, Single } from '../../../../test/support/state/single.ts';
+import { obsoleteRows, rowsRead, useSmallSlices } from '../../../../test/support/state/work.ts';
 import { limits } from '../../../shared/config.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { encodeMeta, META_KEY, readMeta } from '../meta.ts';
 import { ALL_KEYS } from './key_range.ts';
 
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
@@ -99,7 +102,8 @@ describe('compaction', () => {
   });
 
   it('continues after a restart and accepts a newer revision', () => {
-    const rows = limits.compactionRowsPerSlice * 4;
+    useSmallSlices();
+    const rows = 256;
     const value = 'x'.repeat(limits.historyRowBytes / 2);
     for (let i = 0; i < rows * 2; i++) member.put('k', `${i} ${value}`);
     member.compact(rows);
@@ -107,7 +111,7 @@ describe('compaction', () => {
     const left = member.store.count('history', ALL_KEYS);
     member.restart();
     expect(member.machine.compactionPending).toBe(true);
-    expect(member.machine.compactSlice()).toBe(true);
+    for (const _ of [1, 2]) expect(member.machine.compactSlice()).toBe(true);
     expect(member.store.count('history', ALL_KEYS)).toBeLessThan(left);
     member.compact(2 * rows);
     finish();
@@ -117,24 +121,55 @@ describe('compaction', () => {
     ]);
   });
 
-  it('looks up a limited number of keys per slice', () => {
-    const keys = 3 * limits.compactionLookupsPerSlice;
-    for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < keys; i++) member.put(`k${i}`, `${round}`);
-    }
+  const overwrite = (keys: number, versions: number, prefix = 'k') => {
+    for (let i = 0; i < versions; i++) member.put(`${prefix}${(i * 37) % keys}`, `${i}`);
     member.machine.flush();
-    member.restart();
-    // All versions fit in a few rows.
-    expect(member.store.count('history', ALL_KEYS)).toBeLessThan(4);
-    const get = vi.spyOn(member.store, 'get');
+  };
+
+  it('reads the same rows beside ten times as many keys and as much newer history', () => {
+    useSmallSlices();
+    const [few = 0, many] = [300, 3_000].map((size) => {
+      member = new Single();
+      overwrite(size, size, 'untouched');
+      member.compact(member.machine.revision);
+      finish();
+      const { revision } = member.machine;
+      overwrite(50, 200 + size);
+      member.restart();
+      member.compact(revision + 200);
+      const rows = rowsRead(member.store, finish);
+      expect(obsoleteRows(member.store, revision + 200)).toEqual([]);
+      return rows;
+    });
+    expect(many).toBeLessThan(1.5 * few);
+  });
+
+  it('ends although the member restarts after each slice', () => {
+    useSmallSlices();
+    overwrite(200, 1_000);
+    member.delete('k1', 'k2');
+    member.put('last');
+    const before = member.found(...ALL);
     member.compact(member.machine.revision);
-    for (let isMore = true; isMore; ) {
-      get.mockClear();
-      isMore = member.machine.compactSlice();
-      expect(get.mock.calls.length).toBeLessThanOrEqual(limits.compactionLookupsPerSlice);
+    for (let slices = 0; member.machine.compactSlice(); slices++) {
+      expect(slices).toBeLessThan(2_000);
+      member.restart();
     }
-    expect(member.found(...ALL)).toHaveLength(keys);
-    expect(() => events(member.machine.revision - 5)).toThrow(COMPACTED);
+    expect(obsoleteRows(member.store, member.machine.revision)).toEqual([]);
+    expect(member.found(...ALL)).toEqual(before);
+  });
+
+  it('removes the tombstones that an interrupted compaction of an earlier release has left', () => {
+    overwrite(20, 20);
+    member.delete(...ALL);
+    member.compact(member.machine.revision);
+    member.machine.flush();
+    member.store.clear('history');
+    const value = encodeMeta({ ...readMeta(member.store), deadCursor: EMPTY_BYTES });
+    member.store.put('meta', [{ key: META_KEY, value }]);
+    member.restart();
+    finish();
+    expect(member.store.count('dead', ALL_KEYS)).toBe(0);
   });
 
   it('waits while a snapshot is open', () => {

@@ -100,7 +100,7 @@ describe('time and user of a revision', () => {
   });
 
   it('end with the compaction of the revision, and so do their rows', () => {
-    const rows = 3 * limits.compactionRowsPerSlice;
+    const rows = 3 * limits.compactionRowsPerStep;
     for (let row = 0; row < rows; row++) {
       for (let i = 0; i < 3; i++) member.give(putOf('a'), undefined, NOW + row);
       member.machine.flush();

@@ -92,11 +92,11 @@ export class RevisionInfos {
    */
   removeBefore(revision: number): boolean {
     const range = { start: EMPTY_BYTES, end: revisionKey(revision + 1) };
-    const rows = this.#store.scan('revision', range, limits.compactionRowsPerSlice + 1);
+    const rows = this.#store.scan('revision', range, limits.compactionRowsPerStep + 1);
     // The last of these rows may contain the revision.
     const gone = rows.slice(0, -1).map(({ key }) => key);
     if (gone.length > 0) this.#store.delete('revision', gone);
-    return gone.length === limits.compactionRowsPerSlice;
+    return gone.length === limits.compactionRowsPerStep;
   }
 
   /** The last row that starts at or before the revision. */

@@ -1,4 +1,5 @@
 import { MalformedError } from '../../../shared/lib/binary.ts';
+import { Budget } from './budget.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
 
 /** The database has failed. Unlike an error of a command, this stops the member. */
@@ -6,11 +7,15 @@ export class StorageError extends Error {
   override readonly name = 'StorageError';
 }
 
+/** SQLite counts this many rows in the time in which the member reads one. */
+export const COUNTED_PER_ROW = 16;
+
 /**
- * Wraps errors of the store, so that they are never mistaken for errors of a command. Damaged rows
- * keep their own error, which the member records.
+ * Charges all work of the store to a budget, and wraps its errors, so that they are never mistaken
+ * for errors of a command. Damaged rows keep their own error, which the member records.
  */
 export class GuardedStore implements TableStore {
+  readonly budget = new Budget();
   readonly #store: TableStore;
 
   constructor(store: TableStore) {
@@ -18,27 +23,39 @@ export class GuardedStore implements TableStore {
   }
 
   get(table: TableName, key: Uint8Array): Uint8Array | null {
-    return guard(() => this.#store.get(table, key));
+    const value = guard(() => this.#store.get(table, key));
+    this.budget.chargeRows(1, value?.length);
+    return value;
   }
 
   getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
-    return guard(() => this.#store.getAll(table, keys));
+    const values = guard(() => this.#store.getAll(table, keys));
+    for (const value of values) this.budget.chargeRows(1, value?.length);
+    return values;
   }
 
   scan(table: TableName, range: KeyRange, limit: number, reverse?: boolean): Row[] {
-    return guard(() => this.#store.scan(table, range, limit, reverse));
+    const rows = guard(() => this.#store.scan(table, range, limit, reverse));
+    this.#charge(rows);
+    return rows;
   }
 
   count(table: TableName, range: KeyRange): number {
-    return guard(() => this.#store.count(table, range));
+    const count = guard(() => this.#store.count(table, range));
+    this.budget.chargeRows(count / COUNTED_PER_ROW);
+    return count;
   }
 
   put(table: TableName, rows: readonly Row[]): void {
     guard(() => this.#store.put(table, rows));
+    this.#charge(rows);
   }
 
   delete(table: TableName, keys: readonly Uint8Array[]): void {
+    // SQLite walks all pages of a large row to free them.
+    const bytesBefore = table === 'value' ? this.sizeBytes() : 0;
     guard(() => this.#store.delete(table, keys));
+    this.budget.chargeRows(keys.length, bytesBefore && Math.max(0, bytesBefore - this.sizeBytes()));
   }
 
   clear(table: TableName): void {
@@ -59,6 +76,12 @@ export class GuardedStore implements TableStore {
 
   stageInstall(): void {
     guard(() => this.#store.stageInstall());
+  }
+
+  #charge(rows: readonly Row[]): void {
+    let bytes = 0;
+    for (const { key, value } of rows) bytes += key.length + value.length;
+    this.budget.chargeRows(Math.max(1, rows.length), bytes);
   }
 }
 

@@ -1,0 +1,35 @@
+import { limits } from '../../../shared/config.ts';
+
+/**
+ * The work that one slice may do. The platform's clock stands still while code runs, so the store
+ * counts rows and bytes instead of time, and its readers add the objects that they make of them.
+ *
+ * A loop over anything that grows with the store pauses once the budget is spent. It first takes at
+ * least one step, so that it ends under any budget. No result may depend on where it pauses.
+ */
+export class Budget {
+  #total = 0;
+  #renewedAt = 0;
+
+  /** All work so far, in slices. */
+  get total(): number {
+    return this.#total;
+  }
+
+  get isSpent(): boolean {
+    return this.#total - this.#renewedAt >= 1;
+  }
+
+  /** A slice begins. @param usedSlices what its event has already used of it */
+  renew(usedSlices = 0): void {
+    this.#renewedAt = this.#total - usedSlices;
+  }
+
+  chargeRows(rows: number, bytes = 0): void {
+    this.#total += rows / limits.sliceRows + bytes / limits.sliceBytes;
+  }
+
+  chargeObjects(objects: number): void {
+    this.#total += objects / limits.sliceObjects;
+  }
+}
