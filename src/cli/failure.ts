@@ -1,5 +1,6 @@
 import { Code, EtcdError } from '../client/index.ts';
 import { StartError } from '../node/common/start_error.ts';
+import { LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
 import { KeysChangedError } from '../shared/browse/changes.ts';
 import { ImportError } from '../shared/browse/import/source.ts';
 import { CommandError } from '../shared/lib/command.ts';
@@ -46,7 +47,9 @@ export function reasonOf({ code, message }: EtcdError): string {
   // The JSON gateway of etcd 3.4 does not have all methods.
   const isMissing = code === Code.unimplemented && /\(404 /.test(message);
   if (isMissing) return 'this server does not offer it over HTTP';
-  return message.replace('check the option endpoints', 'check --endpoints');
+  return message
+    .replace('check the option endpoints', 'check --endpoints')
+    .replace(LOGIN_ADVICE, '');
 }
 
 /**

@@ -1,4 +1,4 @@
-import { CLIENT_ERRORS, Code } from '../shared/api/errors/client_errors.ts';
+import { CLIENT_ERRORS, Code, LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
 import {
   isRefusal,
   type Outcome,
@@ -173,8 +173,15 @@ export function isTokenInvalid({ code, message }: EtcdError): boolean {
     code === Code.unauthenticated ||
     message === CLIENT_ERRORS.authOldRevision[1] ||
     // The client has no token if authentication was off at its login.
-    message === CLIENT_ERRORS.userEmpty[1]
+    message.startsWith(CLIENT_ERRORS.userEmpty[1])
   );
+}
+
+/** etcd's error for a request without a token does not name the remedy. */
+export function withLoginAdvice(error: EtcdError): EtcdError {
+  const { code, message, outcome } = error;
+  if (message !== CLIENT_ERRORS.userEmpty[1]) return error;
+  return new EtcdError(code, message + LOGIN_ADVICE, outcome);
 }
 
 /** Whether a new stream can continue after this error. */

@@ -20,6 +20,7 @@ import type { Channel, Fetcher, Init, UnaryPath } from './transport/channel.ts';
 import { DefaultChannel } from './transport/default_channel.ts';
 import { HttpChannel } from './transport/http_channel.ts';
 import { SessionChannel } from './transport/session_channel.ts';
+import { SharedLogin } from './transport/shared_login.ts';
 import { openPlatformSocket, socketOpenerOf } from './transport/socket.ts';
 import { Tokens } from './transport/tokens.ts';
 
@@ -57,9 +58,9 @@ export class Etcd extends Namespace {
   readonly #calls: Calls;
 
   constructor(options: EtcdOptions) {
-    const { auth = null, timeoutMs = TIMEOUT_MS, requireLeader = false } = options;
+    const { timeoutMs = TIMEOUT_MS, requireLeader = false } = options;
     const { clock = platformClock, cluster } = options;
-    const { [TOKENS]: tokens = new Tokens(auth), [FLOOR]: floor = new Floor() } =
+    const { [TOKENS]: tokens = tokensOf(options), [FLOOR]: floor = new Floor() } =
       options as SharedOptions;
     // Rejects a wrong default here, not at the first read.
     freshnessFor({}, options);
@@ -79,7 +80,7 @@ export class Etcd extends Namespace {
     const calls =
       cluster === undefined
         ? new Calls(channelsOf(options), tokens, own)
-        : new Calls(channelsOf(options, clusterPath(cluster)), new Tokens(auth), {
+        : new Calls(channelsOf(options, clusterPath(cluster)), tokensOf(options, cluster), {
             ...own,
             named: { path: clusterPath(cluster), deployment },
           });
@@ -146,6 +147,11 @@ export class Etcd extends Namespace {
   [Symbol.dispose](): void {
     this.close();
   }
+}
+
+function tokensOf(options: EtcdOptions, cluster?: string): Tokens {
+  const { auth = null } = options;
+  return new Tokens(auth, auth?.username === undefined ? null : SharedLogin.of(options, cluster));
 }
 
 function channelsOf(options: EtcdOptions, path = ''): Channel[] {

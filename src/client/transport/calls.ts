@@ -13,6 +13,7 @@ import {
   connectionLost,
   EtcdError,
   isPassing,
+  isResumable,
   isTokenInvalid,
 } from '../error.ts';
 import { Floor } from '../floor.ts';
@@ -239,6 +240,7 @@ export class Calls {
     path: P,
     request: Init<StreamMethods[P]['request']>,
     options: UnaryOptions & Pick<CallContext, 'onSocket'> = {},
+    isRepeat = false,
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
     const encoded = this.#encode(path, request);
     const limits = this.limits(options, 0);
@@ -247,6 +249,7 @@ export class Calls {
     // A watch is the only stream whose first response always comes at once.
     const tryMs = this.#endpoints.count > 1 ? TRY_MS_MAX : LONE_TRY_MS_MAX;
     const late = path === '/v3/watch' && setTimeout(() => endpoint.failLasting(), tryMs);
+    let isRepeatable = !isRepeat;
     try {
       const context = this.#context(token, { ...limits, signal: hangUp.signal });
       const { onSocket } = options;
@@ -255,15 +258,22 @@ export class Calls {
         if (this.closed.aborted) throw this.closed.reason;
         if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();
         if ('header' in answer) this.#note(answer.header);
+        isRepeatable = false;
         yield answer;
       }
+      return;
     } catch (error) {
-      throw this.#longRunningFailed(error, endpoint, token);
+      const failure = this.#longRunningFailed(error, endpoint, token);
+      // Even a new client may have an expired token, from a login that it shares.
+      const needsLogin =
+        error instanceof EtcdError && isTokenInvalid(error) && isResumable(failure);
+      if (!isRepeatable || !needsLogin) throw failure;
     } finally {
       if (late) clearTimeout(late);
       endpoint.lasting.delete(hangUp);
       hangUp.done();
     }
+    yield* this.stream(path, request, { ...options, ...limits }, true);
   }
 
   /** Exponential backoff with jitter, so that clients do not retry in step. */
@@ -293,7 +303,7 @@ export class Calls {
    * @returns the error to throw: a resumable one if the client can get another token
    */
   refused(error: EtcdError, token: string | null = this.#tokens.current ?? null): EtcdError {
-    return this.#forget(token) ? connectionLost(true, error) : error;
+    return this.#forget(token) ? connectionLost(true, error) : this.#tokens.explained(error);
   }
 
   #encode(path: UnaryPath | StreamPath, request: object): Encoded {
@@ -402,7 +412,7 @@ export class Calls {
         if (isRefused && logins++ < LOGINS_MAX && this.#forget(token)) {
           if (logins === 1) continue;
         } else if (!this.#mayPass(error, tries)) {
-          throw error;
+          throw this.#tokens.explained(error);
         } else {
           this.#endpoints.leave(endpoint);
           if (!mayRepeat(error.outcome, idempotent)) throw error;

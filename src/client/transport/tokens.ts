@@ -1,6 +1,7 @@
-import { connectionLost, EtcdError, isAuthOff } from '../error.ts';
+import { connectionLost, EtcdError, isAuthOff, withLoginAdvice } from '../error.ts';
 import { type Limits, nowMs, Shared, within } from '../limits.ts';
 import type { AuthOptions } from '../options.ts';
+import type { SharedLogin } from './shared_login.ts';
 
 /** How many tokens of the caller's function may fail in a row before a watch gives up. */
 const REJECTIONS_MAX = 4;
@@ -26,8 +27,11 @@ export class Tokens {
   #token: string | null | undefined;
   #rejections = 0;
   readonly #asking = new Shared<string | null>();
+  readonly #shared: SharedLogin | null;
 
-  constructor(auth: AuthOptions | null) {
+  /** @param shared of a client with a password */
+  constructor(auth: AuthOptions | null, shared: SharedLogin | null = null) {
+    this.#shared = shared;
     this.#auth = auth;
     const token = auth === null ? null : auth.token;
     this.#token = typeof token === 'function' ? undefined : token;
@@ -50,11 +54,17 @@ export class Tokens {
   forget(token: string | null): boolean {
     const isRenewed = typeof this.#auth?.token === 'function';
     if (!isRenewed && this.#auth?.username === undefined) return false;
+    this.#shared?.forget(token);
     if (this.#token === token) {
       this.#token = undefined;
       this.#rejections++;
     }
     return !isRenewed || this.#rejections <= REJECTIONS_MAX;
+  }
+
+  /** Adds the remedy to the refusal of a client that has no credentials. */
+  explained(error: EtcdError): EtcdError {
+    return this.#auth === null ? withLoginAdvice(error) : error;
   }
 
   /** Whether both tokens are known to be of one user, with one role and subject. */
@@ -69,15 +79,16 @@ export class Tokens {
 
   async #ask(logIn: LogIn, signal: AbortSignal): Promise<string | null> {
     const { username: name = '', password = '', token } = this.#auth ?? {};
-    try {
-      this.#token =
-        typeof token === 'function'
-          ? await renewed(token, signal)
-          : (await logIn({ name, password }, signal)).token;
-    } catch (error) {
-      if (!(error instanceof EtcdError && isAuthOff(error))) throw error;
-      this.#token = null;
-    }
+    const own = async (): Promise<string | null> => {
+      try {
+        return (await logIn({ name, password }, signal)).token;
+      } catch (error) {
+        if (error instanceof EtcdError && isAuthOff(error)) return null;
+        throw error;
+      }
+    };
+    if (typeof token === 'function') this.#token = await renewed(token, signal);
+    else this.#token = await (this.#shared?.token(own, signal) ?? own());
     return this.#token;
   }
 }

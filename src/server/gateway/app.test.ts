@@ -270,12 +270,15 @@ describe('a closed deployment', () => {
       expect(calls.slice(0, 2)).toEqual([`/root ${token.replace('Bearer ', '')}`, '/metrics ']);
     });
 
-    it('refuses other users, and responds to invalid tokens as without one', async () => {
+    it('refuses other users, and tells a client that its token is invalid', async () => {
       expect((await scrape(403, TOKEN)).status).toBe(403);
       for (const secret of ['for prometheus', '']) {
         const invalid = await scrape(401, TOKEN, secret);
         const without = await scrape(401, '', secret);
-        expect([invalid.status, invalid.text]).toEqual([without.status, without.text]);
+        expect([invalid.status, invalid.text]).toEqual([
+          401,
+          expect.stringContaining('invalid auth token'),
+        ]);
         // A member of an earlier release does not know the request.
         expect((await scrape(404, TOKEN, secret)).status).toBe(without.status);
       }

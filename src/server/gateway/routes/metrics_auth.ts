@@ -42,6 +42,8 @@ async function isRoot({ headers }: Request, site: Deployment): Promise<boolean> 
   // The member that also serves the metrics, so that no other one has to start.
   const destination = { ...ANYWHERE, read: true, isScrape: true };
   const { status } = await callWithFailover(site.cluster, destination, ask);
+  // A client logs in again only after this error.
+  if (status === 401) throw EtcdError.of('invalidAuthToken');
   if (status === 403) throw EtcdError.of('permissionDenied');
   if (status === 503) throw EtcdError.of('noLeader');
   return status === 200;

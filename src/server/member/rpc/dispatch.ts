@@ -209,18 +209,22 @@ export class Dispatcher {
     return error instanceof EtcdError ? error : this.host.unexpected(path, error);
   }
 
-  /** Most methods need the leader, which a sleeping cluster may have lost. KV wakes it itself. */
+  /**
+   * Most methods need the leader, which a sleeping cluster may have lost. KV wakes it itself, and
+   * only briefly. So does a login, which is a read and at most one write.
+   */
   #admitAwake(method: Method, context: CallContext): CallContext | Promise<CallContext> {
     const { path, service } = method;
     // Three methods of leases have a second path there.
     const isKv = path.startsWith('/v3/kv/') && service !== Lease.typeName;
     const { node } = this.member;
-    const needsLeader = !isKv && path !== STATUS_PATH;
+    const wakesItself = isKv || path === '/v3/auth/authenticate';
+    const needsLeader = !wakesItself && path !== STATUS_PATH;
     if (needsLeader && node.isQuiescent) {
       return this.member.wake().then(() => this.admit(method, context));
     }
     // Another request has woken the cluster. If that fails, this one is certainly not done.
-    if ((needsLeader || (isKv && context.requireLeader)) && node.wakeElectionMs > 0) {
+    if ((needsLeader || (wakesItself && context.requireLeader)) && node.wakeElectionMs > 0) {
       return awaitElection(node, context).then(() => this.admit(method, context));
     }
     return this.admit(method, context);

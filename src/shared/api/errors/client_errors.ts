@@ -60,3 +60,8 @@ export const CLIENT_ERRORS = {
   electionNoLeader: [Code.unknown, 'election: no leader'],
   sessionExpired: [Code.unknown, 'mutex: session is expired'],
 } as const satisfies Record<string, readonly [Code, string]>;
+
+/** What the client adds to `userEmpty`. The command line has advice of its own. */
+export const LOGIN_ADVICE =
+  ': this client has no credentials. Pass the option auth, or give its service binding ' +
+  'entrypoint = "EtcdService"';
