@@ -11,4 +11,4 @@ export {
 } from './server/gateway/app.ts';
 export type { ClusterTarget } from './server/gateway/clusters/cluster_router.ts';
 export type { GatewayEnv as Env, MemberNamespace } from './server/gateway/gateway_config.ts';
-export { default, EtcdMember } from './worker.ts';
+export { default, EtcdMember, EtcdService } from './worker.ts';

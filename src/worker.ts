@@ -1,5 +1,16 @@
+import { WorkerEntrypoint } from 'cloudflare:workers';
 import { createGateway } from './server/gateway/app.ts';
+import type { GatewayEnv } from './server/gateway/gateway_config.ts';
 
 export { EtcdMember } from './server/member/server/durable_object.ts';
 
-export default createGateway();
+const gateway = createGateway();
+
+/** The entrypoint for service bindings. It has no public route, so a binding is a credential. */
+export class EtcdService extends WorkerEntrypoint<GatewayEnv> {
+  override fetch(request: Request): Promise<Response> {
+    return gateway.fetch(request, this.env, { context: this.ctx, bindingProps: this.ctx.props });
+  }
+}
+
+export default gateway;

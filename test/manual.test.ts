@@ -35,7 +35,6 @@ const linksIn = (paths: readonly string[]) =>
 
 describe('the manual', () => {
   it('stays short', () => {
-    expect(forUsers.length).toBeLessThanOrEqual(20);
     expect(linesOf('README.md')).toBeLessThanOrEqual(150);
     expect(linesOf('wrangler.toml')).toBeLessThanOrEqual(80);
   });

@@ -1,4 +1,4 @@
-import { DurableObject } from 'cloudflare:workers';
+import { DurableObject, WorkerEntrypoint } from 'cloudflare:workers';
 import type { Fetcher } from './client/index.js';
 
 /**
@@ -12,6 +12,8 @@ export interface Env {
   readonly ETCD_INITIAL_CLUSTER?: string;
   /** `yes` serves every client that reaches the gateway, until authentication is enabled. */
   readonly ALLOW_NONE_AUTHENTICATION?: string;
+  /** The roles that a binding to `EtcdService` may take: `root,app`. The first is the default. */
+  readonly EDGETCD_BINDING_ROLES?: string;
   /** The secret that opens all named clusters, and creates, lists and deletes them. */
   readonly EDGETCD_OPERATOR_TOKEN?: string;
 }
@@ -23,6 +25,14 @@ export interface MemberNamespace {
 
 /** A member of the cluster. Its Worker must export it, and bind it as `MEMBER`. */
 export class EtcdMember extends DurableObject<Env> {}
+
+/**
+ * The entrypoint for service bindings, which need no login. Their `props` may have the fields of a
+ * {@link ClusterTarget}, with a role that EDGETCD_BINDING_ROLES lists.
+ */
+export class EtcdService extends WorkerEntrypoint<Env> {
+  fetch(request: Request): Promise<Response>;
+}
 
 export interface GatewayOptions {
   /** How long a client may take to send its body, in milliseconds. */

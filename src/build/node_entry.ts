@@ -33,7 +33,8 @@ const linked = {
 
 export const createGateway = real?.createGateway ?? (() => linked);
 
-/** Only the platform creates members. */
+/** Only the platform creates members and entrypoints. */
 export const EtcdMember = real?.EtcdMember ?? class {};
+export const EtcdService = real?.EtcdService ?? class {};
 
 export default real?.default ?? linked;

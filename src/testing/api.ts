@@ -32,6 +32,11 @@ export interface ClusterEnv {
 export interface Cluster {
   /** For code under test that creates its own client: `new Etcd({ binding })`. */
   readonly binding: ClusterBinding;
+  /**
+   * A binding to the entrypoint `EtcdService` with these props. The variable EDGETCD_BINDING_ROLES
+   * is `root` unless the test sets it.
+   */
+  service(props?: { role?: string; sub?: string; cluster?: string }): ClusterBinding;
   /** For a Worker under test that has edgetcd inside: `worker.fetch(request, cluster.env)`. */
   readonly env: ClusterEnv;
   readonly clock: TestClock;

@@ -8,6 +8,7 @@ import { Deployment } from './platform/deployment.ts';
 const VARIABLES = {
   EDGETCD_CLUSTER: 'edgetcd',
   ALLOW_NONE_AUTHENTICATION: 'yes',
+  EDGETCD_BINDING_ROLES: 'root',
   EDGETCD_FEATURE_DELAY: '0',
   ETCD_LOG_LEVEL: 'error',
   EDGETCD_ACCESS_LOG: 'off',
@@ -72,6 +73,11 @@ class InProcessCluster implements Cluster {
     const names = this.#deployment.objects.map(({ name }) => name.slice(this.#prefix.length));
     // The objects of named clusters have longer names.
     return names.filter((name) => !name.includes('/'));
+  }
+
+  service(bindingProps: object = {}): ClusterBinding {
+    const call = { bindingProps, context: { waitUntil: () => {} } };
+    return { fetch: (input, init) => this.#deployment.fetch(input, init, this.env, call) };
   }
 
   client(options: Omit<EtcdOptions, 'endpoints' | 'binding'> = {}): Etcd {

@@ -70,14 +70,16 @@ async function check(site: Site, situation: Situation, isLimit: boolean): Promis
       ([name, { shape }]) => shape === site.name && (visitor.grpc || !/^gRPC( |$)/.test(name)),
     )
     .flatMap(([name, door], i) => {
-      const token = isLimit && door.needsOperator?.(visitor) ? OPERATOR_TOKEN : visitor.token;
+      const caller = door.isBound ? site.bound(visitor) : visitor;
+      if (caller === null || (door.isBound && situation.isAboutToken)) return [];
+      const token = isLimit && door.needsOperator?.(caller) ? OPERATOR_TOKEN : caller.token;
       // Megabytes take long, so the doors share the kinds of such reads.
       const own = kinds.filter((_, kind) => !situation.input || kind === i % kinds.length);
       const near = (door.isNear ? own : []).map(([kind, freshness]) => ({
         name: `${name}, ${kind}`,
-        ...nearReads(door, visitor, { ...freshness, ...situation.freshness }),
+        ...nearReads(door, caller, { ...freshness, ...situation.freshness }),
       }));
-      return [...near, { name, ...door.open({ ...visitor, token }) }];
+      return [...near, { name, ...door.open({ ...caller, token }) }];
     });
   const faults: string[] = [];
   if (revoke !== undefined) {

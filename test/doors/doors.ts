@@ -20,6 +20,8 @@ export interface Door {
   readonly open: (visitor: Visitor) => OpenDoor;
   /** Its reads take a freshness. */
   readonly isNear?: true;
+  /** The visitor has no token, but a service binding with the role of that token. */
+  readonly isBound?: true;
   /** Whether only the operator gets as far as the limits of the visitor's cluster. */
   readonly needsOperator?: (visitor: Visitor) => boolean;
 }
@@ -38,6 +40,8 @@ export const DOORS: Record<string, Door> = {
   'keys at URLs': { shape: 'deployed', open: keysAtUrls, isNear: true },
   v2: { shape: 'deployed', open: v2, needsOperator: ({ cluster }) => cluster !== null },
   'operator routes': { shape: 'deployed', open: operatorRoutes, needsOperator: () => true },
+  'service binding': { shape: 'deployed', open: json, isNear: true, isBound: true },
+  'service binding, session': { shape: 'deployed', open: session, isBound: true },
   'Node fast path': { shape: 'start', open: json, isNear: true },
   'keys at URLs, by the front': { shape: 'start', open: keysAtUrls, isNear: true },
   gRPC: { shape: 'start', open: grpc, isNear: true },

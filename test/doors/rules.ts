@@ -11,6 +11,8 @@ export interface Situation {
   readonly revoke?: () => Promise<unknown>;
   /** As in etcd, a watch outlasts the token by which it was opened. */
   readonly watchesGoOn?: true;
+  /** The refusal is that of a token, which a service binding does not have. */
+  readonly isAboutToken?: true;
   readonly input?: Partial<Input>;
   /** Replaces parts of what the near reads ask for. */
   readonly freshness?: Freshness;
@@ -84,7 +86,14 @@ export const CALLER_RULES: Record<string, Record<string, Arrange>> = {
         await site.v3(visitor, 'auth/user/changepw', { name, password: 'new' });
         await site.v2(visitor, `PUT /auth/users/${name}`, { user: name, password: 'new' });
       };
-      return { visitor, revoke, watchesGoOn: true, refuses: needsCaller, refusal: INVALID_TOKEN };
+      return {
+        visitor,
+        revoke,
+        watchesGoOn: true,
+        isAboutToken: true,
+        refuses: needsCaller,
+        refusal: INVALID_TOKEN,
+      };
     },
     async 'for one cluster, by its expiry'(site) {
       const room = await site.addCluster();
@@ -102,7 +111,7 @@ export const CALLER_RULES: Record<string, Record<string, Arrange>> = {
         await site.v3(visitor, 'auth/user/delete', { name: visitor.name });
         await site.v2(visitor, `DELETE /auth/users/${visitor.name}`);
       };
-      return { visitor, revoke, refuses: needsCaller, refusal: INVALID_TOKEN };
+      return { visitor, revoke, isAboutToken: true, refuses: needsCaller, refusal: INVALID_TOKEN };
     },
     async 'of the deployment, in a named cluster'(site) {
       const { name, visitor } = await sponsored(site);

@@ -35,6 +35,7 @@ const env = {
   EDGETCD_FEATURE_DELAY: '0',
   ETCD_ROOT_PASSWORD: PASSWORD,
   ETCD_AUTH_TOKEN_TTL: '3600',
+  EDGETCD_BINDING_ROLES: ['app', ...Array.from({ length: 99 }, (_, i) => `user-${i}`)].join(),
   EDGETCD_CLUSTERS: 'on',
   EDGETCD_CLUSTER_KEY: CLUSTER_KEY,
   EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN,
@@ -49,6 +50,8 @@ export class Site {
   readonly #directory = mkdtempSync(join(tmpdir(), 'edgetcd-doors-'));
   readonly #port: number;
   readonly #shape: Shape;
+  /** By the cluster and the token of a visitor. */
+  readonly #roles = new Map<string, string>();
   #learner: Program | null = null;
   #rootToken: string | null = null;
   #names = 0;
@@ -83,6 +86,12 @@ export class Site {
     return { ...this.anonymous, token: this.#rootToken, login: `root:${PASSWORD}` };
   }
 
+  /** The visitor behind a service binding; null if its token has no role in its cluster. */
+  bound(visitor: Visitor): Visitor | null {
+    const role = this.#roles.get(`${visitor.cluster} ${visitor.token}`);
+    return role ? { ...visitor, url: `${visitor.url}/bound/${role}`, token: null } : null;
+  }
+
   async start(): Promise<void> {
     await this.#shape.start();
     this.#rootToken = await insist('the login of root', () => this.#logIn('root'));
@@ -113,7 +122,9 @@ export class Site {
       password: PASSWORD,
       roles: [name],
     });
-    return { ...own, name, token: await this.#logIn(name), login: `${name}:${PASSWORD}` };
+    const token = await this.#logIn(name);
+    this.#roles.set(`null ${token}`, name);
+    return { ...own, name, token, login: `${name}:${PASSWORD}` };
   }
 
   /** A named cluster, and a token for its role `app`. */
@@ -121,7 +132,9 @@ export class Site {
     const visitor = { ...this.anonymous, cluster };
     await this.request(visitor, 'PUT ', { limits, roles: { app: [readWrite('app/')] } });
     await this.#addKeys(visitor);
-    return { ...visitor, token: await sign(cluster, 'app', 3_600) };
+    const token = await sign(cluster, 'app', 3_600);
+    this.#roles.set(`${cluster} ${token}`, 'app');
+    return { ...visitor, token };
   }
 
   /** Adds a learner to the visitor's cluster. @returns the visitor at that member */

@@ -7,7 +7,9 @@ import { ObjectConditions, RUNTIME_EVENTS } from './object_conditions.ts';
 import { override } from './override.ts';
 
 /** The exports of a Worker with a cluster. */
-type WorkerModule = Pick<typeof import('../../worker.ts'), 'default' | 'EtcdMember'>;
+type Exports = typeof import('../../worker.ts');
+type WorkerModule = Pick<Exports, 'default' | 'EtcdMember'> & Partial<Exports>;
+type Fetch = WorkerModule['default']['fetch'];
 type MemberEnv = ConstructorParameters<WorkerModule['EtcdMember']>[1];
 type Method = (...args: unknown[]) => Promise<unknown>;
 
@@ -32,22 +34,8 @@ export function withConditions(worker: WorkerModule): WorkerModule {
     return known;
   };
 
-  const serve: WorkerModule['default']['fetch'] = async (request, env, context) => {
-    const platform = platformOf(env);
-    if (request.url.endsWith(BILL_PATH)) return Response.json(platform.bills);
-    if (request.url.endsWith(DEPLOY_PATH)) return deploy(request, platform);
-    const { client, placement } = platform.conditions;
-    const given = request.headers.get(CONTINENT_HEADER) ?? client;
-    const continent = CONTINENTS.find((each) => each === given);
-    if (continent === undefined) {
-      const text = `${CONTINENT_HEADER} must be one of ${CONTINENTS.join(', ')}\n`;
-      return new Response(text, { status: 400 });
-    }
-    const arrived = atTheEdge(request, continent, placement);
-    const own = platform.gatewayEnv(env, placement ?? continent);
-    const respond = () => platform.serve(() => worker.default.fetch(arrived, own, context));
-    return context && 'waitUntil' in context ? withEndOfWaitUntil(context, respond) : respond();
-  };
+  const serve = nearClient((...args) => worker.default.fetch(...args), platformOf);
+  if (worker.EtcdService) placeService(worker.EtcdService, platformOf);
 
   const objects = new WeakMap<object, ObjectConditions>();
 
@@ -82,6 +70,39 @@ export function withConditions(worker: WorkerModule): WorkerModule {
   }
 
   return { default: { ...worker.default, fetch: serve }, EtcdMember };
+}
+
+function nearClient(fetch: Fetch, platformOf: (env: object) => LocalPlatform): Fetch {
+  return async (request, env, context) => {
+    const platform = platformOf(env);
+    if (request.url.endsWith(BILL_PATH)) return Response.json(platform.bills);
+    if (request.url.endsWith(DEPLOY_PATH)) return deploy(request, platform);
+    const { client, placement } = platform.conditions;
+    const given = request.headers.get(CONTINENT_HEADER) ?? client;
+    const continent = CONTINENTS.find((each) => each === given);
+    if (continent === undefined) {
+      const text = `${CONTINENT_HEADER} must be one of ${CONTINENTS.join(', ')}\n`;
+      return new Response(text, { status: 400 });
+    }
+    const arrived = atTheEdge(request, continent, placement);
+    const own = platform.gatewayEnv(env, placement ?? continent);
+    const respond = () => platform.serve(() => fetch(arrived, own, context));
+    return context && 'waitUntil' in context ? withEndOfWaitUntil(context, respond) : respond();
+  };
+}
+
+/** Changes the class itself, because a module cannot export a subclass only if there is one. */
+function placeService(
+  { prototype }: Exports['EtcdService'],
+  platformOf: (env: object) => LocalPlatform,
+): void {
+  const { fetch } = prototype;
+  const serve = nearClient((request, env, ctx) => fetch.call({ env, ctx }, request), platformOf);
+  override(prototype, {
+    fetch(this: { env: Parameters<Fetch>[1]; ctx: ExecutionContext }, request: Request) {
+      return serve(request, this.env, this.ctx);
+    },
+  });
 }
 
 async function deploy(request: Request, platform: LocalPlatform): Promise<Response> {

@@ -1,6 +1,7 @@
 import type { Context } from 'hono';
 import { HonoBase } from 'hono/hono-base';
 import { TrieRouter } from 'hono/router/trie-router';
+import { BINDING_TARGET } from '../../shared/api/auth/binding_target.ts';
 import { ANONYMOUS, type MemberRpc } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
@@ -67,11 +68,16 @@ export interface GatewayOptions {
 /** What the embedding Worker says about its calls. */
 export type BindingOptions = Invocation | (Invocation & ClusterTarget);
 
+/** What the entrypoint for service bindings says about a call. */
+interface ServiceCall extends Invocation {
+  readonly bindingProps: unknown;
+}
+
 export interface Gateway {
   fetch(
     request: Request,
     env: GatewayEnv,
-    context?: ExecutionContext | BindingOptions,
+    context?: ExecutionContext | BindingOptions | ServiceCall,
   ): Promise<Response>;
   /** Connects a client in the same Worker, as a service binding to another one would. */
   binding(env: GatewayEnv, options?: BindingOptions): Pick<Fetcher, 'fetch'>;
@@ -89,11 +95,15 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const route = async (
     request: Request,
     env: GatewayEnv,
-    given: ExecutionContext | BindingOptions = {},
+    given: ExecutionContext | BindingOptions | ServiceCall = {},
   ): Promise<Response> => {
     const invocation = 'waitUntil' in given ? { context: given } : given;
     setInvocation(request, invocation);
     const context = workerContext(invocation);
+    if ('bindingProps' in given) {
+      const served = clusters.serveBinding(request, env, given.bindingProps);
+      return completed(served.catch(failure), context);
+    }
     if (isTarget(given)) {
       return completed(clusters.serveFor(request, env, given).catch(failure), context);
     }
@@ -121,6 +131,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     },
     binding: (env, given) => ({
       fetch: (input, init) => fetchEmbedded((request) => serve(request, env, given), input, init),
+      [BINDING_TARGET]: { env, cluster: given && 'cluster' in given ? given.cluster : null },
     }),
   };
 }

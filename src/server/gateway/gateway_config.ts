@@ -1,3 +1,4 @@
+import { bindingRolesOf } from '../../shared/api/auth/binding_roles.ts';
 import type { BackupBucket } from '../../shared/api/backup/backup.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import { type Jurisdiction, readPlacement } from '../../shared/api/placement/jurisdiction.ts';
@@ -42,6 +43,7 @@ export interface RetryOptions {
 /** The Worker variables that the gateway reads: see docs/reference/configuration.md. */
 export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly MEMBER: MemberNamespace;
+  readonly EDGETCD_BINDING_ROLES?: string;
   readonly EDGETCD_CLUSTER?: string;
   readonly EDGETCD_JURISDICTION?: string;
   readonly EDGETCD_REPLICAS?: string;
@@ -90,6 +92,8 @@ export interface Settings {
   readonly workerLocation: HostLocation | null;
   /** Whether the deployment serves clients without authentication. */
   readonly open: boolean;
+  /** The roles that a service binding may take. */
+  readonly bindingRoles: readonly string[];
   /** Whether the calls of different requests may share a batch. */
   readonly sharesBatches: boolean;
   /** Whether the v2 API is enabled. */
@@ -121,6 +125,7 @@ export function settingsOf(env: GatewayVariables): Settings {
       ? hostOf(read.choice('EDGETCD_WORKER_LOCATION', LOCATIONS, 'weur'))
       : null,
     open,
+    bindingRoles: bindingRolesOf(read.text('EDGETCD_BINDING_ROLES')),
     sharesBatches: read.flag('EDGETCD_SHARED_BATCHES', true),
     // On by default, unlike in etcd 3.4.
     v2: read.flag('ETCD_ENABLE_V2', true),

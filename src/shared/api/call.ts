@@ -99,7 +99,7 @@ export interface Admission {
   /** When the credential was issued and when it ends. Null: it was valid at this moment. */
   readonly issuedMs: number | null;
   readonly expiresMs: number | null;
-  /** The digest of the secret that is the credential, or has signed it. */
+  /** The digest of the secret that is the credential, or has signed it; or a `bindingGrant`. */
   readonly secret?: string;
   readonly sponsor?: Sponsor;
 }

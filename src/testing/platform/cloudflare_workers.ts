@@ -1,4 +1,4 @@
-/** The part of the module `cloudflare:workers` that the member uses. */
+/** The part of the module `cloudflare:workers` that the Worker uses. */
 export class DurableObject {
   readonly ctx: unknown;
   readonly env: unknown;
@@ -8,3 +8,5 @@ export class DurableObject {
     this.env = env;
   }
 }
+
+export { DurableObject as WorkerEntrypoint };

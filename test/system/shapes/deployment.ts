@@ -146,9 +146,12 @@ export class Deployment extends Shape {
       import { withReleases } from ${JSON.stringify(beside('releases.ts'))};
       import { withFaults } from ${JSON.stringify(beside('faulty_platform.ts'))};
       import { withConditions } from ${JSON.stringify(conditionsModule)};
+      import { withBindings } from ${JSON.stringify(beside('bound_worker.ts'))};
       const worker = withReleases(own, next);
       const { default: gateway, EtcdMember } = withFaults(withConditions(worker));
-      export { gateway as default, EtcdMember };`;
+      export const { EtcdService } = own;
+      export default withBindings(gateway);
+      export { EtcdMember };`;
     writeFileSync(entry, source);
     writeFileSync(script, await bundleWorker(entry));
     return script;

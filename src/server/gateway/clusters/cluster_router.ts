@@ -13,6 +13,7 @@ import { Parameters } from '../http/parameters.ts';
 import { rawPath, requestPath, requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
 import { REVISION_HEADER } from '../keys/key_responses.ts';
+import { admitService } from '../service_props.ts';
 import { ClusterAccess, checkName } from './cluster_access.ts';
 import { ClusterAdministration } from './cluster_administration.ts';
 import { NamedClusters } from './named_clusters.ts';
@@ -55,8 +56,11 @@ export class ClusterRouter {
     this.#bounds = bounds;
   }
 
-  /** @throws EtcdError */
-  async fetch(request: Request, env: GatewayEnv): Promise<Response> {
+  /**
+   * @param bound the rights of a service binding, which replace the credential of the request
+   * @throws EtcdError
+   */
+  async fetch(request: Request, env: GatewayEnv, bound?: Admission): Promise<Response> {
     const site = this.#deployments.of(env);
     const { access, url } = site.settings.named;
     const [, first, name, operation] = rawPath(request).split('/');
@@ -66,16 +70,16 @@ export class ClusterRouter {
       throw new EtcdError(Code.notFound, `edgetcd: there are no named clusters here: ${way}`);
     }
     if (url !== null) return forward(request, url, env.CLUSTERS_HOST);
-    if (name === undefined) return this.#list(request, env);
+    if (name === undefined) return this.#list(request, env, bound);
     checkName(name);
-    if (operation === undefined) return this.#administer(request, env, name);
-    if (operation === 'copy') return this.#copy(request, env, name);
-    const admission = await this.#access.check(request, name, site, env);
+    if (operation === undefined) return this.#administer(request, env, name, bound);
+    if (operation === 'copy') return this.#copy(request, env, name, bound);
+    const admission = bound ?? (await this.#access.check(request, name, site, env));
     const path = PREFIX + name;
     const members = site.settings.named.admitsUsers ? site.cluster.names : [];
     const laterTokens = { isOpen: access === 'open', members };
     const response = await inside(request, name, () =>
-      this.#serveNamed(request, env, name, admission, { path, laterTokens }),
+      this.#serveNamed(request, env, name, admission, bound ? { path } : { path, laterTokens }),
     );
     const location = response.headers.get('location');
     if (location?.startsWith('/')) response.headers.set('location', PREFIX + name + location);
@@ -86,9 +90,27 @@ export class ClusterRouter {
   async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
     const admission = target.role === undefined ? null : admitAs(target.role, target.sub);
     // A name that is undefined by mistake must not lead to the deployment's own cluster.
-    if ('cluster' in target) {
-      return this.#serveNamed(request, env, checkName(target.cluster ?? ''), admission);
-    }
+    const cluster = 'cluster' in target ? (target.cluster ?? '') : null;
+    return this.#serveAs(request, env, cluster, admission);
+  }
+
+  /** Serves a request that has come by a service binding with these props. @throws EtcdError */
+  async serveBinding(request: Request, env: GatewayEnv, props: unknown): Promise<Response> {
+    const { bindingRoles } = this.#deployments.of(env).settings;
+    const { admission, cluster } = admitService(props, bindingRoles);
+    const isNamedByPath = cluster === null && `${rawPath(request)}/`.startsWith(PREFIX);
+    if (isNamedByPath) return this.fetch(request, env, admission);
+    return this.#serveAs(request, env, cluster, admission);
+  }
+
+  /** @param cluster null: the deployment's own */
+  #serveAs(
+    request: Request,
+    env: GatewayEnv,
+    cluster: string | null,
+    admission: Admission | null,
+  ): Response | Promise<Response> {
+    if (cluster !== null) return this.#serveNamed(request, env, checkName(cluster), admission);
     checkApi(request, admission);
     const site = withAdmission(this.#deployments.of(env), admission);
     return this.#serve(request, this.#deployments.scope(env, site));
@@ -117,7 +139,7 @@ export class ClusterRouter {
     return response;
   }
 
-  async #list(request: Request, env: GatewayEnv): Promise<Response> {
+  async #list(request: Request, env: GatewayEnv, bound?: Admission): Promise<Response> {
     if (request.method !== 'GET') return methodNotAllowed('GET');
     const query = new Parameters(requestQuery(request));
     query.allow(LIST_PARAMETERS, '');
@@ -127,14 +149,20 @@ export class ClusterRouter {
     if (limit < 1n || limit > BigInt(limits.clusterListMax)) {
       throw query.refusal('limit', `must be from 1 to ${limits.clusterListMax}`);
     }
-    await this.#access.checkAll(request, prefix, this.#deployments.of(env));
+    if (bound) checkRoot(bound);
+    else await this.#access.checkAll(request, prefix, this.#deployments.of(env));
     const administration = new ClusterAdministration(this.#clustersOf(env));
     const page = await administration.list(prefix, after, Number(limit));
     return json(200, page);
   }
 
-  async #administer(request: Request, env: GatewayEnv, name: string): Promise<Response> {
-    await this.#checkOperator(request, env, name);
+  async #administer(
+    request: Request,
+    env: GatewayEnv,
+    name: string,
+    bound?: Admission,
+  ): Promise<Response> {
+    await this.#checkOperator(request, env, name, bound);
     const administration = new ClusterAdministration(this.#clustersOf(env));
     const body = () => readText(request, this.#bounds);
     switch (request.method) {
@@ -152,17 +180,28 @@ export class ClusterRouter {
     }
   }
 
-  async #copy(request: Request, env: GatewayEnv, name: string): Promise<Response> {
+  async #copy(
+    request: Request,
+    env: GatewayEnv,
+    name: string,
+    bound?: Admission,
+  ): Promise<Response> {
     if (request.method !== 'POST') return methodNotAllowed('POST');
-    await this.#checkOperator(request, env, name);
+    await this.#checkOperator(request, env, name, bound);
     const { to, revision } = readCopy(await readText(request, this.#bounds));
-    await this.#checkOperator(request, env, checkName(to));
+    await this.#checkOperator(request, env, checkName(to), bound);
     const administration = new ClusterAdministration(this.#clustersOf(env));
     return json(201, await administration.copy(name, to, revision));
   }
 
   /** Only a credential for the whole deployment decides whether a cluster exists. */
-  async #checkOperator(request: Request, env: GatewayEnv, name: string): Promise<void> {
+  async #checkOperator(
+    request: Request,
+    env: GatewayEnv,
+    name: string,
+    bound?: Admission,
+  ): Promise<void> {
+    if (bound) return checkRoot(bound);
     const admission = await this.#access.check(request, name, this.#deployments.of(env), env);
     if (admission === null || admission.expiresMs === null) return;
     throw new EtcdError(
@@ -221,6 +260,13 @@ async function inside<T>(request: Request, name: string, serve: () => T): Promis
 function checkApi(request: Request, admission: Admission | null): void {
   if (admission === null || admission.role === 'root' || !isV2(request)) return;
   throw new EtcdError(Code.permissionDenied, 'edgetcd: the v2 API needs the role root');
+}
+
+/** @throws EtcdError */
+function checkRoot({ role }: Admission): void {
+  if (role === 'root') return;
+  const rule = 'a binding needs the role root to list or administer clusters';
+  throw new EtcdError(Code.permissionDenied, `edgetcd: ${rule}`);
 }
 
 function isV2(request: Request): boolean {

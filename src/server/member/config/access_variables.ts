@@ -1,9 +1,11 @@
+import { bindingGrant, bindingRolesOf } from '../../../shared/api/auth/binding_roles.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { digestOf } from '../../../shared/api/clusters/access.ts';
 import type { AuthEnv } from './auth_config.ts';
 
 /** The variables by which the gateway admits clients. */
 export interface AccessEnv {
+  readonly EDGETCD_BINDING_ROLES?: string;
   readonly EDGETCD_CLUSTERS?: string;
   readonly EDGETCD_CLUSTER_KEY?: string;
   readonly EDGETCD_OPERATOR_TOKEN?: string;
@@ -32,7 +34,8 @@ export class AccessVariables {
     this.digest = digestOf([tokens, ...keys, ...rules].filter(isText).join('\n'));
     this.#secrets = [env.EDGETCD_OPERATOR_TOKEN, env.EDGETCD_CLUSTER_KEY]
       .filter(isText)
-      .map(digestOf);
+      .map(digestOf)
+      .concat(bindingRolesOf(env.EDGETCD_BINDING_ROLES).map(bindingGrant));
   }
 
   /** Whether the variables would still let in the client that an earlier instance has accepted. */
