@@ -74,6 +74,54 @@ describe.each([1, 3] as const)('a full cluster of %i', (members) => {
     expect(await etcd.maintenance.alarms()).toEqual([]);
   });
 
+  it('keeps history and raises no alarm for a write that cannot fit beside live data', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    await etcd.put('image', 'x'.repeat(400_000));
+    const { revision } = await etcd.put('doc', 'x'.repeat(200_000));
+    await etcd.put('doc', 'second');
+    const upload = (bytes: number) => etcd.put(`upload${bytes}`, 'x'.repeat(bytes));
+    const refusal = { code: 8, message: expect.stringContaining('no room for this request') };
+    await expect(upload(700_000)).rejects.toMatchObject(refusal);
+    expect(await etcd.maintenance.alarms()).toEqual([]);
+    expect(await etcd.get('doc').revision(revision).exists()).toBe(true);
+    // The last one fits without the history, although it waits behind two that do not.
+    const outcomes = await Promise.allSettled([800_000, 700_000, 450_000].map(upload));
+    expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'fulfilled']);
+  });
+
+  it('finds the old versions behind many changes that left none', async () => {
+    await using cluster = await small(members);
+    const etcd = cluster.client();
+    for (let round = 0; round < 12; round++) {
+      const puts = Array.from({ length: 100 }, (_, i) => etcd.put(`${round}/${i}`).value(''));
+      await etcd
+        .txn()
+        .then(...puts)
+        .commit();
+    }
+    await etcd.put('image', 'x'.repeat(600_000));
+    await expect(etcd.put('upload', 'x'.repeat(600_000))).rejects.toMatchObject({ code: 8 });
+    await etcd.delete().key('image');
+    await etcd.put('upload', 'x'.repeat(600_000));
+  });
+
+  it('drops no history for a write that is not permitted', async () => {
+    await using cluster = await small(members, { ETCD_ROOT_PASSWORD: 'a-password' });
+    const as = (username: string) => cluster.client({ auth: { username, password: 'a-password' } });
+    const root = as('root');
+    await root.call('/v3/auth/user/add', { name: 'guest', password: 'a-password' });
+    const large = 'x'.repeat(600_000);
+    const { revision } = await root.put('doc', large);
+    await root.put('doc', 'second');
+    await expect(as('guest').put('file', large)).rejects.toMatchObject({ code: 7 });
+    await root.call('/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE' });
+    await expect(root.put('file', large)).rejects.toMatchObject({ message: FULL });
+    expect(await root.get('doc').revision(revision).exists()).toBe(true);
+    await root.call('/v3/maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE' });
+    await root.put('file', large);
+  });
+
   it('disarms NOSPACE without a write when a lease has made room', async () => {
     await using cluster = await small(members);
     const etcd = cluster.client();

@@ -44,6 +44,7 @@ import { LargeValuesMove } from './mvcc/large_values_move.ts';
 import { evaluateRange } from './mvcc/range.ts';
 import type { ResponseRoom } from './mvcc/response_room.ts';
 import type { RevisionInfo } from './mvcc/revision_info.ts';
+import { Sizes } from './mvcc/sizes.ts';
 import { rowsAt } from './mvcc/snapshot_rows.ts';
 import { evaluateTxn } from './mvcc/txn.ts';
 import { openSnapshot } from './open_snapshot.ts';
@@ -395,6 +396,10 @@ export class StateMachine {
   /** The tree of the v2 API. */
   get v2(): V2Reader {
     return this.#parts.v2;
+  }
+
+  get sizes(): Sizes {
+    return new Sizes(this.#parts.mvcc);
   }
 
   /** The prefixes with read leases. */

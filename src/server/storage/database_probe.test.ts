@@ -2,15 +2,16 @@ import { expect, it } from 'vitest';
 import { limits } from '../../shared/config.ts';
 import { Database } from '../../testing/sql/database.ts';
 import { hasSmallDatabase } from './database_probe.ts';
-import { Sql } from './sql.ts';
+import { MetaTable } from './meta_table.ts';
+import { Sql, type SqlValue } from './sql.ts';
 
 /** A database with so many bytes of other rows, which takes no rows beyond its limit. */
-function platform(bytes: number, bytesMax: number) {
+function platform(bytes: number, bytesMax: number, refusal = 'SQLITE_FULL') {
   const database = new Database();
   const sizes = { peak: 0, now: () => bytes + database.databaseSize };
   const sql = new Sql({
     exec(query, ...bindings) {
-      if (query.includes('INTO log_') && sizes.now() > bytesMax) throw new Error('SQLITE_FULL');
+      if (query.includes('INTO log_') && sizes.now() > bytesMax) throw new Error(refusal);
       sizes.peak = Math.max(sizes.peak, sizes.now());
       return database.exec(query, ...bindings);
     },
@@ -18,30 +19,84 @@ function platform(bytes: number, bytesMax: number) {
       return sizes.now();
     },
   });
-  return { sizes, start: (sync = async () => {}) => hasSmallDatabase(sql, sync) };
+  const start = () =>
+    hasSmallDatabase(sql, { transactionSync: (body) => database.transaction(body) });
+  return { sql, sizes, start };
 }
 
-const NEARLY = limits.probeToBytes - 20_000_000;
-
-it('writes nothing into a database that is far from the limit', async () => {
-  const { sizes, start } = platform(limits.probeFromBytes - 100_000, 1e9);
-  expect(await start()).toBe(false);
-  expect(sizes.peak).toBeLessThan(limits.probeFromBytes);
+it.each([8e8, 2e9])('writes nothing into a database of %i bytes, far from the limit', (bytes) => {
+  const { sizes, start } = platform(bytes, 1e10);
+  expect(start()).toBe(false);
+  expect(sizes.peak).toBeLessThan(bytes + 100_000);
 });
 
-it('finds the limit after two failed starts, and frees the space again', async () => {
+it('finds the limit at one start, frees the space again, and remembers the refusal', () => {
   const { sizes, start } = platform(990_000_000, 1e9);
-  for (let i = 0; i < 2; i++) await expect(start()).rejects.toThrow('SQLITE_FULL');
-  expect([await start(), await start()]).toEqual([true, true]);
-  expect(sizes.now()).toBeLessThan(990_100_000);
+  expect(start()).toBe(true);
+  sizes.peak = 0;
+  expect(start()).toBe(true);
+  expect(sizes.peak).toBeLessThan(990_100_000);
 });
 
-it('probes a larger database only once, and takes no reset for a limit', async () => {
-  const { sizes, start } = platform(NEARLY, 1e10);
-  await expect(start(() => Promise.reject(new Error('reset')))).rejects.toThrow('reset');
-  expect(await start()).toBe(false);
-  expect(sizes.peak).toBeGreaterThan(2 ** 30);
+it('does not probe again until the database has grown', () => {
+  const { sizes, start } = platform(990_000_000, 1e10);
+  expect(start()).toBe(false);
+  expect(sizes.peak).toBeGreaterThan(990_000_000 + limits.probeRoomBytes);
   sizes.peak = 0;
-  expect(await start()).toBe(false);
-  expect(sizes.peak).toBeLessThan(NEARLY + 100_000);
+  expect(start()).toBe(false);
+  expect(sizes.peak).toBeLessThan(990_100_000);
+});
+
+it('takes no other failure for a limit, and lets the member start', () => {
+  const { start } = platform(990_000_000, 1e9, 'internal error');
+  expect([start(), start(), start()]).toEqual([false, false, false]);
+});
+
+it('does not trust the unfinished probes of an earlier release', () => {
+  const { sql, start } = platform(600_000_000, 1e10);
+  new MetaTable(sql).set('probeFailures', 2);
+  expect(start()).toBe(false);
+});
+
+// Node 20 has no SQLite.
+const sqlite = process.getBuiltinModule?.('node:sqlite') as NodeSqlite | undefined;
+
+interface NodeSqlite {
+  DatabaseSync: new (
+    path: string,
+  ) => {
+    exec(query: string): void;
+    prepare(query: string): { all(...bindings: SqlValue[]): Record<string, SqlValue>[] };
+  };
+}
+
+it.runIf(sqlite)('leaves the transaction of the event intact when SQLite refuses', () => {
+  const database = new (sqlite as NodeSqlite).DatabaseSync(':memory:');
+  database.exec('PRAGMA max_page_count = 1000; BEGIN');
+  const sql = new Sql({
+    databaseSize: 990_000_000,
+    exec(query, ...bindings) {
+      try {
+        const rows = database.prepare(query).all(...bindings);
+        return {
+          raw: () => rows.map(Object.values),
+          toArray: () => rows,
+          rowsRead: 0,
+          rowsWritten: 0,
+        };
+      } catch (error) {
+        throw (error as { errcode: number }).errcode === 13 ? new Error('SQLITE_FULL') : error;
+      }
+    },
+  });
+  const transactionSync = <T>(body: () => T): T => {
+    database.exec('SAVEPOINT probe');
+    try {
+      return body();
+    } finally {
+      database.exec('ROLLBACK TO probe');
+    }
+  };
+  expect(hasSmallDatabase(sql, { transactionSync })).toBe(true);
+  expect(() => database.exec('COMMIT')).not.toThrow();
 });

@@ -1,39 +1,63 @@
 import { limits } from '../../shared/config.ts';
+import { messageOf } from '../../shared/lib/error.ts';
 import { MetaTable } from './meta_table.ts';
 import { Reserve } from './reserve.ts';
 import type { Sql } from './sql.ts';
+import type { Durability } from './sql_disk.ts';
 
-/** The prefix of the log's tables, so that the deletion of a cluster drops it with them. */
 const TABLE = 'log_probe';
-/** The probes that have begun and not ended, or {@link PASSED}. */
-const FAILURES_ROW = 'probeFailures';
-const PASSED = -1;
+/**
+ * Earlier releases count unfinished probes in this row, up to two, which proves nothing. They read
+ * {@link REFUSED} as a small database too.
+ */
+const RESULT_ROW = 'probeFailures';
+const REFUSED = 1_000;
+/** The size to which the platform has let the database grow. */
+const REACHED_ROW = 'probedBytes';
+
+type Transactions = Pick<Durability, 'transactionSync'>;
 
 /**
- * Whether the platform limits the database to the 1 GB of the Free plan. No API tells that, and a
- * write beyond the limit may end the instance before it can record anything. So once the database
- * is near that size, a starting member records an attempt and then fills a table beyond the limit.
- * A member whose database has filled up starts again, and so gets here too.
- * @param sync resolves when all rows are durable
- * @throws Error if the platform refuses the rows; a later instance then has the result
+ * Whether the platform limits the database to the 1 GB of the Free plan. No API tells that, and an
+ * ordinary write beyond the limit ends the instance before it can record anything. So a member that
+ * starts near that size checks that there is room for its next writes. Only a refusal counts.
  */
-export async function hasSmallDatabase(sql: Sql, sync: () => Promise<void>): Promise<boolean> {
+export function hasSmallDatabase(sql: Sql, storage: Transactions): boolean {
   const meta = new MetaTable(sql);
-  const failures = meta.number(FAILURES_ROW) ?? 0;
-  if (failures === PASSED) return false;
-  if (failures > 0) sql.run(`DROP TABLE IF EXISTS ${TABLE}`);
-  if (failures >= limits.probeFailuresMax) return true;
-  if (failures === 0 && sql.databaseBytes < limits.probeFromBytes) return false;
-  new Reserve(sql, meta).release();
-  meta.set(FAILURES_ROW, failures + 1);
-  sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
-  const body = new Uint8Array(limits.reserveRowBytes);
-  for (let at = 0; sql.databaseBytes < limits.probeToBytes; at++) {
-    if (at % limits.probeRowsPerSync === 0) await sync();
-    sql.run(`INSERT OR REPLACE INTO ${TABLE} VALUES (?, ?)`, at, body);
+  const result = meta.number(RESULT_ROW) ?? 0;
+  if (result === REFUSED) return true;
+  if (result > 0) {
+    sql.run(`DROP TABLE IF EXISTS ${TABLE}`);
+    meta.set(RESULT_ROW, 0);
   }
-  await sync();
-  sql.run(`DROP TABLE IF EXISTS ${TABLE}`);
-  meta.set(FAILURES_ROW, PASSED);
-  return false;
+  const bytes = sql.databaseBytes;
+  if (bytes < limits.probeFromBytes || bytes > limits.probeToBytes) return false;
+  if (bytes + limits.probeRoomBytes <= (meta.number(REACHED_ROW) ?? 0)) return false;
+  const target = bytes + limits.probeBytes;
+  const outcome = tryToGrow(sql, storage, target);
+  if (outcome === 'grown') meta.set(REACHED_ROW, target);
+  if (outcome !== 'refused') return false;
+  new Reserve(sql, meta).release();
+  meta.set(RESULT_ROW, REFUSED);
+  return true;
+}
+
+/** Rolls its rows back, so the storage has nothing to confirm and the member waits for nothing. */
+function tryToGrow(sql: Sql, storage: Transactions, bytes: number): 'grown' | 'refused' | 'failed' {
+  const body = new Uint8Array(limits.reserveRowBytes / 2);
+  const grown = new Error('the probe is over');
+  try {
+    return storage.transactionSync(() => {
+      sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
+      for (let at = 0; sql.databaseBytes < bytes; at += 2) {
+        // With two rows, SQLite keeps a statement journal, and a refusal ends only the statement.
+        // With one, it rolls back the whole transaction, for which the platform ends the instance.
+        sql.run(`INSERT INTO ${TABLE} VALUES (?, ?), (?, ?)`, at, body, at + 1, body);
+      }
+      throw grown;
+    });
+  } catch (error) {
+    if (error === grown) return 'grown';
+    return messageOf(error).includes('SQLITE_FULL') ? 'refused' : 'failed';
+  }
 }

@@ -23,6 +23,8 @@ export type ValueName =
   | 'heldLeases'
   | 'compactionSamples'
   | 'compactionMark'
+  | 'reclaimable'
+  | 'liveSize'
   | 'keyComparison'
   | 'featureDelay'
   | 'firstLevel'

@@ -6,16 +6,19 @@ export const spaceLimits = {
   reclaimWaitMs: 1_000,
   /** From then on, writes may exceed the quota by this share until the compaction ends. */
   reclaimOverdraft: 1 / 16,
-  /** Its first pass keeps this share of the revisions, so that passes over all rows stay rare. */
+  /** Its first pass keeps this share of the revisions, so that writes rarely wait for one. */
   reclaimKeptShare: 3 / 4,
-  /** A database of this size finds out whether it may pass the 1 GB of the Free plan. */
+  /** SQLite frees whole pages, so a compaction may free so much more than it removes. */
+  reclaimSlackBytes: 16_384,
+  /** A refused write raises no alarm while this share of the quota is free for smaller ones. */
+  alarmFreeShare: 1 / 16,
+  /** Between these sizes, a database may be at the 1 GB of the Free plan, by either definition. */
   probeFromBytes: 900_000_000,
-  /** Beyond a gigabyte by either definition. */
   probeToBytes: 1040 * MiB,
-  /** The probe waits for the disk after so many rows, which bounds its memory. */
-  probeRowsPerSync: 8,
-  /** A reset can end one probe, but hardly two in a row. */
-  probeFailuresMax: 2,
+  /** The room that a starting member must know of there: more than it writes in one event. */
+  probeRoomBytes: 32 * MiB,
+  /** A probe writes more, so that the next starts need none. */
+  probeBytes: 48 * MiB,
   /** The default quota on the Free plan. Log, overdraft and reserve fit beside it. */
   freePlanQuotaBytes: 600_000_000,
   /** A member with peers also needs room for the snapshot of a whole state. */

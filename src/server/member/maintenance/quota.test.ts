@@ -57,7 +57,7 @@ describe('the backend quota', () => {
       new CompactionTask(environment, node.node),
       new KeyExpirer(environment, node.node),
     );
-    const refusal = () => new Promise((done) => quota.awaitRoom(request.put, done));
+    const refusal = () => new Promise((done) => quota.awaitRoom(request.put, () => {}, done));
     return { quota, node, refusal };
   };
   const cost = costBytes(request.put);

@@ -11,6 +11,7 @@ import {
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
+import { stopMember } from '../platform/database_damage.ts';
 import type { KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { Node } from '../raft_node/node.ts';
 import { KeptWrites } from '../read_lease/kept_writes.ts';
@@ -72,8 +73,16 @@ function costOfAll(ops: TxnRequest['success']): number {
 /** Called once: without an error when the member may propose the command, at once. */
 type Admission = (error: EtcdError | null) => void;
 
+/** Checks that the sender may make the write. @throws EtcdError */
+type PermissionCheck = () => void;
+
+/** How an attempt has ended. `denied`: its write is not permitted, so it has dropped nothing. */
+type Result = 'room' | 'full' | 'denied' | EtcdError;
+
 /** One attempt to make room. */
 interface Reclaim {
+  /** The bytes that it makes room for. */
+  readonly cost: number;
   /** Writes no longer wait for it. */
   isOverdue: boolean;
   /** A later command may have freed space, or taken it. */
@@ -89,7 +98,8 @@ interface Reclaim {
  * lags. So the leader also raises the alarm once a write has taken it over the limit, as in etcd.
  *
  * Where no operator is expected, the member first tries to make room, while the command waits. It
- * drops overdue keys and history, and disarms the alarm if that was enough.
+ * drops overdue keys and history, and disarms the alarm if that was enough. It drops no history
+ * for a write that is not permitted, or that would not fit even then.
  */
 export class Quota {
   readonly #environment: MemberEnvironment;
@@ -102,7 +112,7 @@ export class Quota {
   #raising: Promise<void> | null = null;
   #reclaim: Reclaim | null = null;
   /** The attempt that has just ended. */
-  #ended: { readonly reclaim: Reclaim; readonly result: 'room' | 'full' | EtcdError } | null = null;
+  #ended: { readonly reclaim: Reclaim; readonly result: Result } | null = null;
 
   constructor(
     environment: MemberEnvironment,
@@ -132,7 +142,7 @@ export class Quota {
   }
 
   /** Makes room for a command that is not admitted, or raises the alarm and rejects it. */
-  awaitRoom(request: CommandRequest, done: Admission): void {
+  awaitRoom(request: CommandRequest, check: PermissionCheck, done: Admission): void {
     if (!this.#reclaims) return this.#refuse(request, EtcdError.of('noSpace'), done);
     const { electionTimeoutMs, quotaBackendBytes } = this.#environment.config;
     // No compaction could help, so the cluster keeps its history.
@@ -140,7 +150,12 @@ export class Quota {
       const cause = `the request is larger than the quota of ${quotaBackendBytes} bytes`;
       return done(EtcdError.of('noSpace').withDetail(`${cause}; raise ${this.#setting}`));
     }
-    this.#wait(request, this.#environment.nowMs() + requestTimeoutMs(electionTimeoutMs), done);
+    this.#wait(
+      request,
+      check,
+      this.#environment.nowMs() + requestTimeoutMs(electionTimeoutMs),
+      done,
+    );
   }
 
   /** A command has been applied without an error. */
@@ -168,7 +183,12 @@ export class Quota {
     return Math.max(cost, this.#node.pendingBytes) < this.#roomBytes + overdraftBytes;
   }
 
-  #wait(request: CommandRequest, deadlineMs: number, done: Admission): void {
+  #wait(
+    request: CommandRequest,
+    check: PermissionCheck,
+    deadlineMs: number,
+    done: Admission,
+  ): void {
     const earlier = this.#reclaim;
     if (earlier?.isOverdue) return done(EtcdError.of('reclaimingSpace'));
     const cost = costBytes(request);
@@ -176,23 +196,39 @@ export class Quota {
       const ended = this.#ended;
       if (error || this.admits(request)) return done(error);
       if (ended?.result instanceof EtcdError) return done(ended.result);
-      // An attempt that began before the command may have missed a deletion.
-      const isFinal = ended?.result === 'full' && ended.reclaim !== earlier;
-      if (isFinal && cost > 0 && cost >= this.#roomBytes) this.#refuse(request, this.#full, done);
-      else this.#wait(request, deadlineMs, done);
+      // An attempt that began before the command may have missed a deletion, or a new permission.
+      const isCurrent = ended !== null && ended.reclaim !== earlier && cost > 0;
+      const denial = isCurrent ? this.#denial(check) : null;
+      if (denial !== null) return done(denial);
+      // An attempt for a larger write may have kept the history that makes room for this one.
+      const isFinal = isCurrent && ended.result === 'full' && cost >= ended.reclaim.cost;
+      if (!isFinal || cost < this.#roomBytes) this.#wait(request, check, deadlineMs, done);
+      else if (this.#isNearlyFull) this.#refuse(request, this.#full, done);
+      else done(this.#full);
     };
     const write = { bytes: requestBytes(request), deadlineMs, done: decide };
     this.#waiting.add(write, this.#environment.nowMs());
-    if (earlier === null) this.#begin(cost);
+    if (earlier === null) this.#begin(cost, check);
   }
 
-  #begin(cost: number): void {
+  /** Why the state machine would reject a write that needs space, even if there were room. */
+  #denial(check: PermissionCheck): EtcdError | null {
+    try {
+      check();
+    } catch (error) {
+      return error instanceof EtcdError ? error : stopMember(this.#node, error);
+    }
+    return this.#node.machine.alarms().some(isOfOperator) ? EtcdError.of('noSpace') : null;
+  }
+
+  /** @param check null if no write asks for the room */
+  #begin(cost: number, check: PermissionCheck | null = null): void {
     const environment = this.#environment;
-    const reclaim = { isOverdue: false, isOutdated: false };
+    const reclaim = { cost, isOverdue: false, isOutdated: false };
     this.#reclaim = reclaim;
     // Not now: the node may be in the middle of a turn.
     environment.setTimer(async () => {
-      const result = await this.#makeRoom(cost).catch((error: EtcdError) => error);
+      const result = await this.#makeRoom(cost, check).catch((error: EtcdError) => error);
       this.#reclaim = null;
       this.#ended = { reclaim, result };
       this.#waiting.settle(environment.nowMs(), true);
@@ -206,10 +242,16 @@ export class Quota {
   }
 
   /** @throws EtcdError */
-  async #makeRoom(cost: number): Promise<'room' | 'full'> {
+  async #makeRoom(cost: number, check: PermissionCheck | null): Promise<Result> {
     const [environment, node] = [this.#environment, this.#node];
     await this.#keyExpirer.sweep();
-    await reclaimSpace(environment, node, this.#rows, () => this.#fits(cost));
+    // A member that lags has missed permissions, deletions, or a compaction that has made room.
+    const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
+    await new Promise<void>((resolve, reject) =>
+      node.barrier(timeoutMs, (error) => (error ? reject(error) : resolve())),
+    );
+    if (check !== null && this.#denial(check) !== null) return 'denied';
+    await reclaimSpace(environment, node, this.#rows, () => cost + 1 - this.#roomBytes);
     if (cost >= this.#roomBytes) {
       if (this.#roomBytes <= 0) await this.#raise();
       return 'full';
@@ -217,6 +259,8 @@ export class Quota {
     // All members have the same keys, and one that is still full raises its alarm again.
     const alarms = node.machine.alarms().filter(isOfFullMember);
     await Promise.all(alarms.map((alarm) => disarm(environment, node, alarm)));
+    // Writes in flight may be refused, so the member waits for them and drops nothing.
+    if (!this.#fits(cost)) await new Promise<void>((resolve) => environment.nextSlice(resolve));
     return 'room';
   }
 
@@ -242,8 +286,13 @@ export class Quota {
       ? ['ETCD_AUTO_COMPACTION_RETENTION=0 keeps all history, which', 'compact']
       : ['live data', 'delete keys'];
     const raising = isOnFreePlan ? `leave the Free plan and set ${setting}` : `raise ${setting}`;
-    const cause = `${content} fills the quota of ${quotaBackendBytes} bytes`;
+    const verb = this.#isNearlyFull ? 'fills' : 'leaves no room for this request in';
+    const cause = `${content} ${verb} the quota of ${quotaBackendBytes} bytes`;
     return EtcdError.of('noSpace').withDetail(`${cause}; ${freeing}, or ${raising}`);
+  }
+
+  get #isNearlyFull(): boolean {
+    return this.#roomBytes < limits.alarmFreeShare * this.#environment.config.quotaBackendBytes;
   }
 
   get #overdraftBytes(): number {
@@ -278,6 +327,10 @@ export class Quota {
 }
 
 /** An alarm without a member comes from an operator, and stays until the operator disarms it. */
+function isOfOperator({ alarm, memberID }: AlarmMember): boolean {
+  return alarm === AlarmType.NOSPACE && memberID === 0n;
+}
+
 function isOfFullMember({ alarm, memberID }: AlarmMember): boolean {
   return alarm === AlarmType.NOSPACE && memberID !== 0n;
 }

@@ -19,6 +19,7 @@ import { isEnabled } from '../../../shared/config/features.ts';
 import { READ_LEASE_WAIT_MS_MAX } from '../../../shared/config/reads/read_lease.ts';
 import { requestTimeoutMs } from '../../../shared/config.ts';
 import { NO_SPACE } from '../../state/alarm.ts';
+import { authorize } from '../../state/auth/command_rules.ts';
 import type { VersionInfo } from '../../state/cluster_version.ts';
 import { STALE_TERM } from '../../state/entry.ts';
 import { IdempotencyDigests } from '../../state/idempotency/digests.ts';
@@ -276,7 +277,12 @@ export class RaftRequests {
     done: ProposalCallback,
     startMs: number,
   ): void {
-    this.#quota.awaitRoom(request, (refusal) => {
+    const check = () => {
+      // Users or roles may have changed during the wait.
+      const current = this.#authentication.access.caller(context);
+      authorize(this.#node.machine.authorizer, current, request);
+    };
+    this.#quota.awaitRoom(request, check, (refusal) => {
       const leftMs = startMs + this.#timeoutMs(context) - this.#environment.nowMs();
       const error = refusal ?? (leftMs > 0 ? null : EtcdError.of('timeout'));
       if (error) done({ error: this.#timedOut(context, error) });

@@ -57,7 +57,7 @@ export class MemberData {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
       return 'the member is starting: it migrates its data';
     }
-    const settings = await this.#withinPlan(configured);
+    const settings = this.#withinPlan(configured);
     const disk = openDatabase(sql, storage, name, settings.quotaBackendBytes);
     const data = { settings, bindings, disk, signedTokens };
     this.#opened = { data, restore: this.#openRestore(data) };
@@ -81,10 +81,10 @@ export class MemberData {
   }
 
   /** Lowers the default quota if the platform allows only a smaller database. @throws Error */
-  async #withinPlan(config: MemberConfig): Promise<MemberConfig> {
-    const { sql, sync } = this.#platform;
+  #withinPlan(config: MemberConfig): MemberConfig {
+    const { sql, ctx } = this.#platform;
     const isDue = config.hasDefaultQuota && config.reclaimSpace === 'all';
-    if (!isDue || !(await hasSmallDatabase(sql, sync))) return config;
+    if (!isDue || !hasSmallDatabase(sql, ctx.storage)) return config;
     const isAlone = config.members.length === 1 && !config.joining;
     const quotaBackendBytes = isAlone ? limits.freePlanQuotaBytes : limits.freePlanPeersQuotaBytes;
     const quotaNotice = `the platform allows this database 1 GB, as on the Free plan: the quota is ${quotaBackendBytes} bytes until ETCD_QUOTA_BACKEND_BYTES is set`;

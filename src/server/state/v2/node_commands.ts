@@ -16,11 +16,16 @@ interface Step {
 
 /** Applies a change if its user may make it. @throws V2Error */
 export function applyChange(store: V2Store, request: V2Change, nowMs: number): V2Event {
+  checkWritable(new V2Accounts(store), request);
+  return changeTree(store, request, nowMs);
+}
+
+/** @throws V2Error */
+export function checkWritable(accounts: V2Accounts, request: V2Change): void {
   const { user, path, method, recursive } = request;
   const key = path.slice(KEYS_ROOT.length) || '/';
   const access = { key, isWrite: true, recursive: recursive && method === V2Method.DELETE };
-  if (!new V2Accounts(store).mayAccess(user, access)) throw insufficientCredentials();
-  return changeTree(store, request, nowMs);
+  if (!accounts.mayAccess(user, access)) throw insufficientCredentials();
 }
 
 /**

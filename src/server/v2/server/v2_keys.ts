@@ -18,6 +18,7 @@ import { utf8 } from '../../../shared/lib/bytes.ts';
 import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import { checkWritable } from '../../state/v2/node_commands.ts';
 import { KEYS_ROOT } from '../../state/v2/node_path.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 import type { StoreStats } from './store_stats.ts';
@@ -122,8 +123,9 @@ export class V2Keys {
     const request = { case: 'v2Change', value } as const;
     if (marshalledSize(value) > environment.config.requestBytesMax) throw tooLarge();
     if (!quota.admits(request)) {
+      const check = () => checkWritable(new V2Accounts(this.#member.machine.v2), value);
       await new Promise<void>((resolve, reject) =>
-        quota.awaitRoom(request, (error) => (error ? reject(error) : resolve())),
+        quota.awaitRoom(request, check, (error) => (error ? reject(error) : resolve())),
       );
     }
     if (this.#isFull && value.method !== V2Method.DELETE && !value.refresh) {
