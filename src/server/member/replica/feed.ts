@@ -7,7 +7,7 @@ import { isSameSubscription } from '../../state/subscriptions.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
 import type { ReaderEnvironment } from '../raft_node/reader_node.ts';
 import { originOf } from './environment.ts';
-import { batchAfter, type FeedSource, sizeObstacle } from './feed_source.ts';
+import { batchAfter, type FeedSource } from './feed_source.ts';
 import { SnapshotTransfers } from './snapshot_transfers.ts';
 
 /** Responds to replicas, at any member or at the first replica of a location. */
@@ -71,7 +71,7 @@ export class Feed {
     if (config.replicas.locations.length === 0) return 'EDGETCD_REPLICAS is not set';
     if (!machine.supports('replicas')) return 'not all members have a release that knows replicas';
     if (named?.isIncomplete) return 'the cluster is a copy that does not have all keys yet';
-    return sizeObstacle(this.#source);
+    return this.#source.sizeObstacle();
   }
 
   async #follow(request: FollowRequest): Promise<FeedOutcome> {

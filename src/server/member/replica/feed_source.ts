@@ -19,17 +19,12 @@ export interface FeedSource {
    * @returns the one that counts now @throws EtcdError
    */
   subscribe(subscription: Subscription): Promise<Subscription>;
+  /** Why the store is too large for replicas; null if it is not. */
+  sizeObstacle(): string | null;
   /** A client of a replica wants a read lease. */
   leaseWanted(): void;
   /** Lets the cluster renew a simple token. @throws EtcdError */
   renew(tokenDigest: Uint8Array): Promise<void>;
-}
-
-/** Why the store is too large for replicas; null if it is not. */
-export function sizeObstacle({ node }: FeedSource): string | null {
-  const { storeBytesMax } = replicaLimits;
-  if (node.machine.sizeBytes <= storeBytesMax) return null;
-  return `the store is larger than ${storeBytesMax} bytes: compact it, or delete keys`;
 }
 
 /** A batch with the index of its last entry. */

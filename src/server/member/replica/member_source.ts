@@ -7,12 +7,14 @@ import type { Node } from '../raft_node/node.ts';
 import type { ReaderEnvironment } from '../raft_node/reader_node.ts';
 import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import type { FeedSource } from './feed_source.ts';
+import { SizeLimit } from './size_limit.ts';
 
 /** A member as the parent of replicas. Their subscriptions are in the replicated state. */
 export class MemberSource implements FeedSource {
   readonly node: Node;
   readonly leaseWanted: () => void;
   readonly #environment: ReaderEnvironment;
+  readonly #sizeLimit: SizeLimit;
 
   constructor(
     environment: ReaderEnvironment,
@@ -22,6 +24,7 @@ export class MemberSource implements FeedSource {
     this.leaseWanted = () => sealKeeper.leaseWanted();
     this.node = node;
     this.#environment = environment;
+    this.#sizeLimit = new SizeLimit(environment, node);
   }
 
   get firstIndex(): number {
@@ -39,6 +42,10 @@ export class MemberSource implements FeedSource {
   /** The isolates behind a replica need the rest of the bound, so a member takes a new proof. */
   ageMs(): number {
     return Number.POSITIVE_INFINITY;
+  }
+
+  sizeObstacle(): string | null {
+    return this.#sizeLimit.obstacle();
   }
 
   async subscribe(subscription: Subscription): Promise<Subscription> {

@@ -6,7 +6,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import { decodeSubscriptions, encodeSubscriptions } from '../../state/subscriptions.ts';
 import type { TimedTask } from '../environment.ts';
 import { type FeedEnvironment, originOf } from './environment.ts';
-import { batchAfter, type FeedSource, type ReadBatch, sizeObstacle } from './feed_source.ts';
+import { batchAfter, type FeedSource, type ReadBatch } from './feed_source.ts';
 import { covers, PROGRESS_KEY } from './prefixes.ts';
 import { within } from './within.ts';
 
@@ -340,7 +340,7 @@ export class Pusher implements TimedTask {
     const isAhead = subscriber.inFlight++ > 0;
     subscriber.sentIndex = batch.entries === null ? null : batch.upTo;
     subscriber.sentMs = this.#environment.wallClockMs();
-    const refusal = sizeObstacle(this.#source) ?? undefined;
+    const refusal = this.#source.sizeObstacle() ?? undefined;
     const push = { origin: this.#origin, batch, isAhead, refusal };
     const reply = await this.#call(subscription.replica, push);
     subscriber.inFlight--;

@@ -31,6 +31,11 @@ export class ReplicaSource implements FeedSource {
     return [...this.#kept.values()].filter(({ prefixes }) => prefixes.length > 0);
   }
 
+  /** The members decide that, and end this replica. */
+  sizeObstacle(): null {
+    return null;
+  }
+
   /** A child accepts the age of two renewals. */
   ageMs(ageMsMax: number): number {
     this.node.expectReads(ageMsMax / (2 * replicaLimits.renewalShare));

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FakeParent } from '../../../../test/support/member/fake_replicas.ts';
 import { auth } from '../../../../test/support/state/auth.ts';
 import { requests } from '../../../../test/support/watch/client.ts';
@@ -10,6 +10,7 @@ import {
 } from '../../../shared/api/gen/command_pb.ts';
 import { FEATURE_LEVEL, levelOf } from '../../../shared/config/features.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
 import { SimpleTokens } from '../auth/simple_tokens.ts';
 
 const bounded = (maxStalenessMs: number) => ({ freshness: { maxStalenessMs } });
@@ -30,6 +31,15 @@ function alterBatches(parent: FakeParent, change: (batch: Batch) => Partial<Batc
     reply.kind === 'entries'
       ? { ...reply, batch: { ...reply.batch, ...change(reply.batch) } }
       : reply;
+}
+
+/** Makes the live keys seem too large for replicas. */
+function outgrow(machine: StateMachine): void {
+  const bytes = replicaLimits.storeBytesMax + 1;
+  const { sizes } = machine;
+  vi.spyOn(sizes, 'live').mockImplementation((next) => ({ bytes, next, isLast: true }));
+  vi.spyOn(machine, 'sizes', 'get').mockReturnValue(sizes);
+  vi.spyOn(machine, 'sizeBytes', 'get').mockReturnValue(bytes);
 }
 
 describe('the reads of a replica', () => {
@@ -139,10 +149,26 @@ describe('the log of a replica', () => {
     expect(seen).toEqual(['created']);
   });
 
+  it('stays however large the old versions are, until the live keys are too large', async () => {
+    const { parent, replica } = await loaded();
+    const before = await replica.read('a');
+    vi.spyOn(replicaLimits, 'storeBytesMax', 'get').mockReturnValue(2_000_000);
+    vi.spyOn(replicaLimits, 'remeasureBytes', 'get').mockReturnValue(100_000);
+    onTestFinished(() => void vi.restoreAllMocks());
+    const write = async (keyOf: (count: number) => string) => {
+      for (let count = 0; count < 8; count++) parent.put(keyOf(count), 'x'.repeat(400_000));
+      await replica.read('a');
+      await parent.pass(1_000);
+      return replica.read('a');
+    };
+    expect(await write(() => 'page')).toEqual(before);
+    await write((count) => `page${count}`);
+    expect(replica.discarded).toContain('the store is larger');
+  });
+
   it('ends when the store has become too large', async () => {
     const { parent, replica } = await loaded();
-    const tooLarge = replicaLimits.storeBytesMax + 1;
-    vi.spyOn(parent.node.machine, 'sizeBytes', 'get').mockReturnValue(tooLarge);
+    outgrow(parent.node.machine);
     await replica.read('a');
     expect(replica.discarded).toContain('the store is larger');
   });
@@ -209,8 +235,7 @@ describe('a replica behind large writes', () => {
   it('ends at a push once the store has become too large', async () => {
     const { parent, replica } = await loaded();
     await replica.watch(requests.create('a'));
-    const tooLarge = replicaLimits.storeBytesMax + 1;
-    vi.spyOn(parent.node.machine, 'sizeBytes', 'get').mockReturnValue(tooLarge);
+    outgrow(parent.node.machine);
     parent.put('other', 'x'.repeat(replicaLimits.backlogBytesMax));
     await parent.pass();
     expect(replica.discarded).toContain('the store is larger');

@@ -6,8 +6,12 @@ export const replicaLimits = {
   perLocation: 8,
   /** The first replica of a location pushes each event to the others, with a call for each. */
   perLocationMax: 65,
-  /** Each replica is billed for a copy of the store, and loads all of it at its first use. */
+  /** Of the live keys. Each replica is billed for a copy, and loads all of it at its first use. */
   storeBytesMax: 256 * MiB,
+  /** A larger store measures its live keys after such a change in size, at a row for each key. */
+  remeasureBytes: 32 * MiB,
+  /** If they were too large, it measures them at most so often. */
+  remeasureMs: 3_600_000,
   /** The log that a replica keeps for those that it feeds follows this quota: see disk.ts. */
   logQuotaBytes: 32 * MiB,
   /** The entries of one response or push, besides the first. */
