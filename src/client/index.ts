@@ -70,6 +70,7 @@ export type {
   DeleteResult,
   IncrementResult,
   OperationResult,
+  Page,
   PutResult,
   RangeResult,
   ReadOrigin,

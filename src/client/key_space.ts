@@ -66,7 +66,7 @@ export function narrowed(earlier: EncodedRange | null, range: EncodedRange): Enc
     : last;
 }
 
-function contains({ key: start, rangeEnd: end }: EncodedRange, key: Uint8Array): boolean {
+export function contains({ key: start, rangeEnd: end }: EncodedRange, key: Uint8Array): boolean {
   if (!end?.length) return equalBytes(start, key);
   return (
     compareBytes(start, key) <= 0 && (equalBytes(end, UNBOUNDED) || compareBytes(key, end) < 0)

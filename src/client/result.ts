@@ -50,6 +50,16 @@ export interface ReadOrigin {
 /** The result of `get` or `getAll`. */
 export interface ReadResult extends RangeResult, ReadOrigin {}
 
+/** The result of `getAll().page()`. */
+export interface Page extends ReadOrigin {
+  /** The revision of the store that responded. */
+  readonly revision: number;
+  /** The keys, in the requested order. */
+  readonly kvs: readonly KeyValue[];
+  /** Continues the list in `page(cursor)`; null after the last page. It is safe in a URL. */
+  readonly cursor: string | null;
+}
+
 /** The result of a deletion. */
 export interface DeleteResult {
   /** The revision of the store after the deletion. */

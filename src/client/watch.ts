@@ -361,7 +361,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
 
   async #confirmedRevision(): Promise<number> {
     const { key = EMPTY_KV.key, rangeEnd } = this.#create;
-    const request = { key, rangeEnd, limit: 1, keysOnly: true };
+    const request = { key, rangeEnd, limit: 1, keysOnly: true, withoutCount: true };
     const { signal } = this.#ended;
     const { header = NO_HEADER } = await this.#calls.unary('/v3/kv/range', request, { signal });
     return header.revision;

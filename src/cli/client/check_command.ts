@@ -82,7 +82,7 @@ async function checkPerf(task: Task): Promise<number> {
 /** @throws Failure if there are keys, which the check would delete */
 async function checkEmpty(task: Task, etcd: Etcd, prefix: string): Promise<void> {
   const key = argumentBytes(prefix);
-  const request = { key, rangeEnd: endOfPrefix(key), limit: 1, keysOnly: true };
+  const request = { key, rangeEnd: endOfPrefix(key), limit: 1, keysOnly: true, withoutCount: true };
   const { kvs } = await etcd.call('/v3/kv/range', request);
   if (kvs.length === 0) return;
   const command = commandFor(task, ['del', '--prefix'], [prefix]);

@@ -83,8 +83,8 @@ export class Entries {
     const page = (start: Uint8Array, end: Uint8Array) =>
       this.#etcd.getAll().inRange({ start, end }).limit(limit);
     const [values, attributes] = await this.#commit(
-      withoutValues(page(start, end).withDeadlines()),
-      page(attributeKey(start), attributeKey(end)),
+      uncounted(page(start, end).withDeadlines(), { keysOnly: true }),
+      uncounted(page(attributeKey(start), attributeKey(end))),
     );
     // Attributes whose value another client has deleted may have filled their page.
     const ends = [cutAfter(values), cutAfter(attributes)?.subarray(NOT_TEXT.length)];
@@ -183,8 +183,10 @@ function entryOf(kv: KeyValue, stored: KeyValue | undefined): Entry | null {
     : { expiresMs: kv.expiresAt, ...attributes, kv };
 }
 
-function withoutValues(range: Operation): Operation {
-  return { op: () => ({ requestRange: { ...range.op().requestRange, keysOnly: true } }) };
+function uncounted(range: Operation, fields: { keysOnly?: true } = {}): Operation {
+  return {
+    op: () => ({ requestRange: { ...range.op().requestRange, ...fields, withoutCount: true } }),
+  };
 }
 
 function kvsOf(result: OperationResult | undefined): readonly KeyValue[] {

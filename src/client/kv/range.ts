@@ -8,9 +8,10 @@ import {
 } from '../key_space.ts';
 import type { ReadOptions } from '../options.ts';
 import { Pending, refuseOptions } from '../pending.ts';
-import { type ReadResult, rangeResult } from '../result.ts';
+import { type Page, type ReadResult, rangeResult } from '../result.ts';
 import type { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
+import { cursorAfter, restAfter } from './cursor.ts';
 import type { KeyValue } from './key_value.ts';
 import { freshnessFor, LINEARIZABLE, readFresh, UNSTATED } from './read.ts';
 import type { Validator } from './typed_value.ts';
@@ -124,7 +125,7 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
 
   /** Whether the key exists. */
   async exists(): Promise<boolean> {
-    return (await this.ask({ ...this.request, countOnly: true })).count > 0;
+    return (await this.ask({ ...this.request, keysOnly: true })).kvs.length > 0;
   }
 }
 
@@ -202,12 +203,26 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
 
   /** The keys with their values and revisions. */
   async kvs(): Promise<readonly KeyValue[]> {
-    return (await this.response()).kvs;
+    return (await this.#list(this.request)).kvs;
+  }
+
+  /**
+   * A page of `limit()` keys, by default 100, in either order of the keys. Pass its `cursor` for
+   * the next page, also in a later request. @throws TypeError for the cursor of another selection
+   */
+  async page(cursor?: string | null): Promise<Page> {
+    const { request, space } = this;
+    if ((request.sortTarget ?? 'KEY') !== 'KEY') throw new TypeError("page() sorts only by 'Key'");
+    const isReverse = request.sortOrder === 'DESCEND';
+    const rest = cursor ? restAfter(cursor, isReverse, this.#range ?? space.all, space) : {};
+    const { more, count: _, ...page } = await this.#list({ limit: PAGE_KEYS, ...request, ...rest });
+    const last = more && page.kvs.at(-1);
+    return { ...page, cursor: last ? cursorAfter(last.keyBytes, isReverse) : null };
   }
 
   /** Only the keys, as text. */
   async keys(): Promise<string[]> {
-    return (await this.ask({ ...this.request, keysOnly: true })).kvs.map(({ key }) => key);
+    return (await this.#list({ ...this.request, keysOnly: true })).kvs.map(({ key }) => key);
   }
 
   /** The number of selected keys, whatever the limit. */
@@ -244,6 +259,11 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
     return Object.fromEntries(await Promise.all(pairs));
   }
 
+  /** The server need not count the keys that a limit cuts off. */
+  #list(request: Request): Promise<ReadResult> {
+    return this.ask(request.limit ? { ...request, withoutCount: true } : request);
+  }
+
   #select(range: EncodedRange): this {
     this.#range = narrowed(this.#range, range);
     Object.assign(this.request, { rangeEnd: undefined }, this.#range);
@@ -251,10 +271,12 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
   }
 
   async #byKey<T>(pick: (kv: KeyValue) => T): Promise<Record<string, T>> {
-    const pairs = (await this.response()).kvs.map((kv) => [kv.key, pick(kv)] as const);
+    const pairs = (await this.kvs()).map((kv) => [kv.key, pick(kv)] as const);
     return Object.fromEntries(pairs);
   }
 }
+
+const PAGE_KEYS = 100;
 
 const FILTERS = [
   'minModRevision',

@@ -216,6 +216,6 @@ export function folderOf(key: Uint8Array): Uint8Array {
 }
 
 async function hasKeys(etcd: Etcd, folder: Uint8Array): Promise<boolean> {
-  const request = { ...keysWith(folder), limit: 1, keysOnly: true };
+  const request = { ...keysWith(folder), limit: 1, keysOnly: true, withoutCount: true };
   return (await etcd.call('/v3/kv/range', request)).kvs.length > 0;
 }

@@ -52,7 +52,13 @@ async function lostEvents(
   seen: bigint,
 ): Promise<Response | null> {
   const { key, range_end } = (JSON.parse(body) as WatchCreation).create_request;
-  const range = { key: key || LEAST_KEY, range_end, limit: '1', keys_only: true };
+  const range = {
+    key: key || LEAST_KEY,
+    range_end,
+    limit: '1',
+    keys_only: true,
+    without_count: true,
+  };
   // The read is linearizable, so that a member that merely lags behind does not matter.
   const ask = (member: MemberRpc) => member.call('/v3/kv/range', JSON.stringify(range), context);
   const reply = await callWithFailover(site.cluster, destinationOf(request, true), ask);

@@ -52,7 +52,7 @@ describe('a cold count', () => {
     ['a prefix', range('m', 'n', { countOnly: true }), 20n, 20],
     ['a page', range('m', 'n', { limit: 5n }), 20n, 26],
     ['the last keys', range('z0490', '\0', { countOnly: true }), 10n, 10],
-    ['all keys', range('\0', '\0', { countOnly: true }), 1_020n, 0],
+    ['all keys', range('\0', '\0', { countOnly: true }), 1_020n, 1],
   ])('of %s reads no other keys', (_, request, count, rows) => {
     const member = new Metered();
     member.fill('a', 500);

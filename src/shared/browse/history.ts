@@ -53,7 +53,12 @@ export async function* pagesOf(
   minRevision: number,
 ): AsyncGenerator<HistoryPage, void, void> {
   const { signal } = new AbortController();
-  const { header } = await etcd.call('/v3/kv/range', { ...keys, limit: 1, keysOnly: true });
+  const { header } = await etcd.call('/v3/kv/range', {
+    ...keys,
+    limit: 1,
+    keysOnly: true,
+    withoutCount: true,
+  });
   const read = historyOf(etcd, keys);
   for (let maxRevision = header?.revision ?? 0; maxRevision >= Math.max(minRevision, 1); ) {
     const page = await read({ minRevision, maxRevision }, signal);

@@ -106,7 +106,7 @@ export class Mirror {
   async #copyAll(): Promise<number> {
     const { source, prefix } = this.#plan;
     const all = keysWith(prefix);
-    const request = { ...all, limit: 1, keysOnly: true };
+    const request = { ...all, limit: 1, keysOnly: true, withoutCount: true };
     const { header } = await this.#repeated(() => source.call('/v3/kv/range', request));
     const revision = header?.revision ?? 0;
     let next = all.key;

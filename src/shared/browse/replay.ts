@@ -117,7 +117,13 @@ async function lastRevision(
       askedMs = performance.now();
       const result = await orSilence(next, silenceMs);
       if (result === null) {
-        const request = { ...keys, limit: 1, keysOnly: true, minModRevision: seen + 1 };
+        const request = {
+          ...keys,
+          limit: 1,
+          keysOnly: true,
+          withoutCount: true,
+          minModRevision: seen + 1,
+        };
         const { kvs } = await etcd.call('/v3/kv/range', request);
         if (kvs.length === 0) return seen;
         continue;

@@ -91,7 +91,7 @@ export class KeyCopy {
       const { revision } = this.#source;
       const range = { key, range_end: LEAST_KEY, limit, revision, with_deadlines: true };
       try {
-        return await ask<Page>(this.#from, '/v3/kv/range', range);
+        return await ask<Page>(this.#from, '/v3/kv/range', { ...range, without_count: true });
       } catch (error) {
         if (!hasCode(error, Code.resourceExhausted) || limit === 1) throw error;
         this.#pageKeys = Math.ceil(limit / 4);

@@ -146,8 +146,8 @@ function readChunk({ machine }: StateReader, cursor: Cursor, caller: Caller): Ch
     const next = { request: rest, header, sentKeys: sent, chunkKeys: keys };
     return { response: { ...response, more: false, count: 0n }, next };
   }
-  const left = machine.range({ ...rest, countOnly: true }, INTERNAL).count;
-  const more = left > 0n;
-  const count = more && request.withoutCount ? 0n : BigInt(sent) + left;
+  const left = machine.range({ ...rest, limit: 1n, keysOnly: true }, INTERNAL);
+  const more = left.kvs.length > 0;
+  const count = more && request.withoutCount ? 0n : BigInt(sent) + left.count;
   return { response: { ...response, header, more, count }, next: null };
 }

@@ -53,8 +53,8 @@ export class KeyCounts {
   count({ start, end }: KeyRange, countInStore: (range: KeyRange) => number): number {
     const from = mapKey(start);
     const to = end === null ? null : mapKey(end);
-    // No key is empty.
-    if (from <= '\0' && to === null) return this.total;
+    // Clients name all keys like this. Only an import can have left a key before it, the empty one.
+    if (from === '\0' && to === null) return this.total - this.#countInPart('', from, countInStore);
     let count = 0;
     for (let low: string | null = from; low !== null && (to === null || low < to); ) {
       const next: string | null = this.#fences[this.#partOf(low) + 1] ?? null;

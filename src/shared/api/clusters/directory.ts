@@ -168,6 +168,7 @@ export function listRequest(prefix: string, after: string, limit: number): Direc
     key: btoa(ACTIVE + first),
     range_end: btoa(endOf(ACTIVE + prefix)),
     limit: String(limit),
+    without_count: true,
   };
   return { path: '/v3/kv/range', body: JSON.stringify(body) };
 }

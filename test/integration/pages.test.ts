@@ -1,0 +1,76 @@
+import { afterAll, expect, it } from 'vitest';
+import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import type { Namespace } from '../../src/client/index.ts';
+import { builtModule } from '../support/testing/build.ts';
+
+const { createCluster } = await builtModule();
+const cluster = await createCluster({ members: 1 });
+afterAll(() => cluster.close());
+const etcd = cluster.client();
+
+it.each(['Ascend', 'Descend'] as const)('other clients continue a list: %s', async (order) => {
+  const keys = [[], [0], [0, 0], [97], [251, 255], [255, 255, 255]].map((key) =>
+    Uint8Array.from(key),
+  );
+  for (const key of keys) await etcd.namespace('bytes/').put(key, '');
+  for (const neighbour of ['bytes', 'bytes0']) await etcd.put(neighbour, '');
+  const pages: Uint8Array[][] = [];
+  let cursor: string | null = null;
+  do {
+    const list = cluster.client().namespace('bytes/').getAll().sort('Key', order).limit(1);
+    const page = await list.page(cursor);
+    pages.push(page.kvs.map(({ keyBytes }) => Uint8Array.from(keyBytes)));
+    cursor = page.cursor;
+    expect(cursor ?? 'end').toMatch(/^[\w-]+$/);
+  } while (cursor !== null);
+  expect(pages).toEqual((order === 'Ascend' ? keys : keys.toReversed()).map((key) => [key]));
+});
+
+it('a page shows the present, or the revision that the app names', async () => {
+  for (const key of ['a/1', 'a/2', 'a/3']) await etcd.put(key, '');
+  const list = etcd.getAll().prefix('a/').limit(1);
+  const { cursor, revision } = await list.page();
+  await etcd.delete().key('a/2');
+  expect((await list.page(cursor)).kvs[0]?.key).toBe('a/3');
+  expect((await list.revision(revision).page(cursor)).kvs[0]?.key).toBe('a/2');
+});
+
+it('rejects a cursor of other keys or of another order', async () => {
+  for (const key of ['b/1', 'b/2']) await etcd.put(key, '');
+  const list = (prefix = 'b/') => etcd.getAll().prefix(prefix).limit(1);
+  const { cursor } = await list().page();
+  for (const other of [list('a/'), list('c/'), list().sort('Key', 'Descend')]) {
+    await expect(other.page(cursor)).rejects.toThrow('the cursor is not');
+  }
+  await expect(list().page('not a cursor')).rejects.toThrow('the cursor is not');
+  await expect(list().sort('Mod', 'Ascend').page()).rejects.toThrow("only by 'Key'");
+});
+
+async function rowsRead(): Promise<number> {
+  const metrics = await etcd.maintenance.metrics();
+  return Number(/^edgetcd_storage_rows_read_total (\S+)$/m.exec(metrics)?.[1]);
+}
+
+it.each<[string, (keys: Namespace) => Promise<unknown>]>([
+  ['exists()', (keys) => keys.get('99').exists()],
+  ['page()', (keys) => keys.getAll().limit(5).page()],
+  ['keys()', (keys) => keys.getAll().limit(5).keys()],
+  ['strings()', (keys) => keys.getAll().limit(5).strings()],
+  ['a list of Workers KV', (keys) => new EtcdKV(keys).list({ limit: 5 })],
+  ["Keyv's iterator", (keys) => new KeyvEdgetcd(keys).iterator().next()],
+])('%s does not count the other keys', async (name, read) => {
+  const keys = etcd.namespace(`${name}/`);
+  for (let at = 0; at < 500; at += 100) {
+    const puts = Array.from({ length: 100 }, (_, i) => keys.put(`${at + i}`).value(''));
+    await keys
+      .txn()
+      .then(...puts)
+      .commit();
+  }
+  // It flushes the keys.
+  await etcd.call('/v3/maintenance/defragment', {});
+  const before = await rowsRead();
+  await read(keys);
+  expect((await rowsRead()) - before).toBeLessThan(400);
+});
