@@ -19,7 +19,7 @@ export function cpuGrowth(
   return new Map([...after].map(([name, now]) => [name, now - (before.get(name) ?? now)]));
 }
 
-function cpuSeconds(pid: number | null): number | null {
+export function cpuSeconds(pid: number | null): number | null {
   if (pid === null) return null;
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -21,10 +21,11 @@ export function etcdVersion(): string | null {
   return `etcd ${/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown'}`;
 }
 
-/** Starts three etcd processes with etcd's defaults, on a temporary directory. @param tls flags */
+/** Starts etcd processes with etcd's defaults, on a temporary directory. @param tls flags */
 export async function startEtcd(
   signal: AbortSignal,
   tls: readonly string[] | null = null,
+  size = 3,
 ): Promise<System> {
   const dataDir = mkdtempSync(join(tmpdir(), 'edgetcd-bench-etcd-'));
   const children: ChildProcess[] = [];
@@ -42,7 +43,7 @@ export async function startEtcd(
     process.off('exit', killAll);
   };
   try {
-    const addresses = await planAddresses(tls !== null);
+    const addresses = (await planAddresses(tls !== null)).slice(0, size);
     for (const address of addresses) children.push(launch(address, addresses, dataDir, tls ?? []));
     const members = addresses.map(({ name, client }, i) => ({
       name,

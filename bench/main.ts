@@ -24,6 +24,7 @@ import { measureRegions } from './regions/regions.ts';
 import { renderFindings } from './scale/finding.ts';
 import { measureScale } from './scale/scale.ts';
 import { measureSessions } from './session/session_series.ts';
+import { measureSizes } from './size/size.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
 import { type Report, renderFacts, renderReport } from './table.ts';
@@ -72,6 +73,13 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
   if (options.deadlines !== null) {
     const table = await measureDeadlines(options.deadlines, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${table}`);
+  }
+  if (options.size !== null) {
+    if (options.against !== null) throw new UsageError('--size compares only with etcd');
+    console.log(`\n${renderFacts(facts)}\n`);
+    const tables = measureSizes(options.size, rival !== null, signal, progress);
+    for await (const table of tables) console.log(table);
+    return;
   }
   if (options.clusters !== null) {
     console.log(`\n${renderFacts(facts)}\n`);

@@ -55,6 +55,8 @@ export interface Options {
   readonly scale: ScaleOptions | null;
   /** The options of `--isolate`, which replaces the usual comparison; null: no `--isolate`. */
   readonly isolate: IsolateOptions | null;
+  /** The options of `--size`, which replaces the usual comparison; null: no `--size`. */
+  readonly size: SizeOptions | null;
   /** The keys of `--deadlines`, which replaces the usual comparison; null: no `--deadlines`. */
   readonly deadlines: number | null;
   /** The options of `--clusters`, which replaces the usual comparison; null: no `--clusters`. */
@@ -69,6 +71,12 @@ export interface ClustersOptions {
   /** The length of a measurement beside a busy cluster. */
   readonly seconds: number;
   readonly rounds: number;
+}
+
+export interface SizeOptions {
+  /** One run for each. */
+  readonly keys: readonly number[];
+  readonly members: number;
 }
 
 /** The sizes for `--isolate`. */
@@ -195,6 +203,12 @@ npm run bench -- --scale [flags]      measures the cost of large numbers, with a
   --scale-keys N          keys, compared with 10000 keys (default: 1000000)
   --seconds, --value-bytes, --builtin   as above
 
+npm run bench -- --size N[,N...]      takes N keys past the quota, then through pages, a watch, a
+                                      backup, a restore and the deletion of half of them, under the
+                                      platform's limits. 2000000 have the default quota. Linux only
+
+  --members 1|3           in one isolate (default: 1)
+
 npm run bench -- --deadlines N        lets N keys expire at once at three members in one isolate, and
                                       prints rows, memory and the latency of other gets
 
@@ -256,6 +270,8 @@ const flags = {
   leases: { type: 'string', default: '100000' },
   'scale-keys': { type: 'string', default: '1000000' },
   isolate: { type: 'boolean', default: false },
+  size: { type: 'string' },
+  members: { type: 'string', default: '1' },
   deadlines: { type: 'string' },
   clusters: { type: 'string' },
   'snapshot-mb': { type: 'string', default: '500' },
@@ -316,6 +332,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,
     isolate: values.isolate ? isolateOptions(values) : null,
+    size: values.size === undefined ? null : sizeOptions(values.size, values.members),
     deadlines:
       values.deadlines === undefined
         ? null
@@ -331,6 +348,12 @@ function clustersOptions(values: ReturnType<typeof parse>, clusters: string): Cl
     seconds: intIn(values.seconds, 1, 3_600, '--seconds'),
     rounds: intIn(values.rounds, 1, 1_000, '--rounds'),
   };
+}
+
+function sizeOptions(sizes: string, members: string): SizeOptions {
+  if (members !== '1' && members !== '3') throw new UsageError('--members must be 1 or 3');
+  const keys = sizes.split(',').map((size) => intIn(size, 20_000, 8_000_000, '--size'));
+  return { keys, members: Number(members) };
 }
 
 function isolateOptions(values: ReturnType<typeof parse>): IsolateOptions {

@@ -27,9 +27,11 @@ export interface SharedIsolate {
   stop(): Promise<void>;
 }
 
+/** @param entry a module that serves instead of the Worker, and imports it as './worker.js' */
 export async function startIsolate(
   signal: AbortSignal,
   variables: Readonly<Record<string, string>> = {},
+  entry?: string,
 ): Promise<SharedIsolate> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-isolate-'));
   const remove = () => rmSync(persistPath, { recursive: true, force: true });
@@ -38,6 +40,7 @@ export async function startIsolate(
   const lines: string[] = [];
   const running = await startWorkerd({
     script: await bundleWorker(workerEntry),
+    ...(entry !== undefined && { entry }),
     bindings: {
       ALLOW_NONE_AUTHENTICATION: 'yes',
       EDGETCD_FEATURE_DELAY: '0',
