@@ -11,7 +11,6 @@ import {
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
-import { stopMember } from '../platform/database_damage.ts';
 import type { KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { Node } from '../raft_node/node.ts';
 import { KeptWrites } from '../read_lease/kept_writes.ts';
@@ -213,12 +212,15 @@ export class Quota {
 
   /** Why the state machine would reject a write that needs space, even if there were room. */
   #denial(check: PermissionCheck): EtcdError | null {
-    try {
-      check();
-    } catch (error) {
-      return error instanceof EtcdError ? error : stopMember(this.#node, error);
-    }
-    return this.#node.machine.alarms().some(isOfOperator) ? EtcdError.of('noSpace') : null;
+    return this.#node.guard(() => {
+      try {
+        check();
+      } catch (error) {
+        if (error instanceof EtcdError) return error;
+        throw error;
+      }
+      return this.#node.machine.alarms().some(isOfOperator) ? EtcdError.of('noSpace') : null;
+    });
   }
 
   /** @param check null if no write asks for the room */
