@@ -2,12 +2,14 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import { Code, Etcd } from '../../src/client/index.ts';
+import { FEATURE_LEVEL, levelOf } from '../../src/shared/config/features.ts';
 import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
 import { limits } from '../../src/shared/config.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
 import { builtModule } from '../support/testing/build.ts';
 import { eventsOf, WAIT } from '../support/testing/rooms.ts';
+import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
 const { createCluster } = await builtModule();
 const HOUR_MS = 3_600_000;
@@ -272,7 +274,15 @@ describe('a deadline', () => {
   });
 
   it('becomes a lease at a downgrade, and every later write falls back to one', async () => {
-    const { cluster, clock, etcd } = await started(3);
+    // The cluster skips the release that has introduced deadlines, and returns to the one before.
+    const earlier = await releaseOf(THIS_CHECKOUT, levelOf('deadlines') - 1);
+    await using cluster = new Site(earlier, 3, { EDGETCD_FEATURE_DELAY: '0' });
+    const [clock, etcd] = [cluster.clock, cluster.client()];
+    await cluster.hurry(etcd.delete().all());
+    cluster.deploy(await releaseOf());
+    await cluster.hurry(etcd.delete().all());
+    await clock.advance(10_000);
+    expect(await cluster.level()).toBe(FEATURE_LEVEL);
     const count = 2 * limits.expiriesPerCommand;
     await fill(etcd, count, () => 60);
     await etcd.call('/v3/maintenance/downgrade', { action: 'ENABLE', version: '3.4' });

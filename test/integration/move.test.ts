@@ -6,10 +6,12 @@ import { ANONYMOUS } from '../../src/shared/api/call.ts';
 import { Code } from '../../src/shared/api/errors/client_errors.ts';
 import { newcomerUrl } from '../../src/shared/api/placement/move_plan.ts';
 import { nameInUrl } from '../../src/shared/api/placement/peer_url.ts';
+import { levelOf } from '../../src/shared/config/features.ts';
 import { readLeaseLimits } from '../../src/shared/config/reads/read_lease.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { ALL_CASES } from '../support/cases.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
+import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
 const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
 const STEP_MS = 400;
@@ -328,13 +330,15 @@ it('the command refuses a federation', async () => {
 });
 
 it('a downgrade ends a move, and refuses the next one', async () => {
-  // The previous release knows moves, so the downgrade must begin at its level.
-  const cluster = await new Moving({ EDGETCD_FEATURE_DELAY: '72h' }).started();
-  await cluster.begin('oc');
-  await cluster.call('maintenance/downgrade', { action: 'ENABLE', version: '3.4' });
-  await cluster.wait(2_000);
-  expect(await cluster.urls()).toEqual(['do://m1']);
-  expect((await cluster.begin('oc')).message).toMatch(/earlier release/);
+  // Only a downgrade from the release that has introduced moves turns them off.
+  await using site = new Site(await releaseOf(THIS_CHECKOUT, levelOf('moves')));
+  const etcd = site.client();
+  const newcomer = { peerURLs: ['do://a?location=oc&replaces=m1'], isLearner: true };
+  await site.hurry(etcd.call('/v3/cluster/member/add', newcomer));
+  await site.hurry(etcd.maintenance.downgrade('ENABLE', '3.4'));
+  await site.clock.advance(2_000);
+  expect((await etcd.call('/v3/cluster/member/list', {})).members).toMatchObject([{ name: 'm1' }]);
+  await expect(etcd.call('/v3/cluster/member/add', newcomer)).rejects.toThrow(/earlier release/);
 });
 
 it('refuses a plan that cannot work', async () => {

@@ -1,0 +1,117 @@
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { pipeline, Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { Etcd, type EtcdOptions } from '../../../src/client/index.ts';
+import { ANONYMOUS } from '../../../src/shared/api/call.ts';
+import { assert } from '../../../src/shared/lib/assert.ts';
+import { ClusterClock } from '../../../src/testing/clock.ts';
+import { Deployment } from '../../../src/testing/platform/deployment.ts';
+import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
+
+export const OPERATOR_TOKEN = 'the-token-of-the-operator-0123456789';
+export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+
+/** The Worker of a release, as the platform of `edgetcd/testing` loads it. */
+export type Release = (globals: object) => WorkerModule;
+
+const OWN_LEVEL = 'Math.max(...Object.values(FEATURES))';
+const built = new Map<string, Promise<string>>();
+
+/** @param level makes the Worker a stand-in for the release of this feature level */
+export async function releaseOf(checkout = THIS_CHECKOUT, level?: number): Promise<Release> {
+  const build = pathToFileURL(join(checkout, 'src/build/build_testing.mjs')).href;
+  const building: Promise<string> =
+    built.get(checkout) ?? import(/* @vite-ignore */ build).then((it) => it.workerLoader());
+  built.set(checkout, building);
+  const code = await building;
+  assert(code.includes(OWN_LEVEL), 'the Worker computes its level');
+  return new Function(`${code.replace(OWN_LEVEL, `${level ?? OWN_LEVEL}`)};return loadWorker`)();
+}
+
+/**
+ * A deployment on that platform with the default delay of features, deploys of other releases and
+ * a port for the command line. `Date.now` follows its clock, so only one may be open at a time.
+ */
+export class Site {
+  readonly clock = new ClusterClock();
+  readonly binding: Pick<Deployment, 'fetch'>;
+  readonly #deployment: Deployment;
+  readonly #clients: Etcd[] = [];
+  readonly #realNow = Date.now;
+  #server: Server | null = null;
+
+  constructor(release: Release, members = 1, variables: Readonly<Record<string, string>> = {}) {
+    Object.assign(globalThis, { loadWorker: release });
+    const founders = Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`);
+    this.#deployment = new Deployment(this.clock, {
+      ALLOW_NONE_AUTHENTICATION: 'yes',
+      EDGETCD_ACCESS_LOG: 'off',
+      EDGETCD_CLUSTER: 'edgetcd',
+      EDGETCD_CLUSTERS: 'open',
+      EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN,
+      ETCD_INITIAL_CLUSTER: founders.join(),
+      ETCD_LOG_LEVEL: 'fatal',
+      ...variables,
+    });
+    this.binding = { fetch: (input, init) => this.#deployment.fetch(input, init) };
+    Date.now = () => this.clock.nowMs();
+  }
+
+  client(options: EtcdOptions = {}, Client = Etcd): Etcd {
+    const { binding, clock } = this;
+    const client = new Client({ binding, clock, timeoutMs: 60_000, ...options });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Moves the clock for as long as the work waits for timers. */
+  hurry<T>(work: PromiseLike<T>): Promise<T> {
+    return this.clock.hurry(Promise.resolve(work), 60_000);
+  }
+
+  /** Ends all members. Their rows and alarms stay. */
+  deploy(release: Release): void {
+    Object.assign(globalThis, { loadWorker: release });
+    for (const object of this.#deployment.objects) object.end();
+  }
+
+  /** @param name such as `m1` or `clusters/a/m1` */
+  object(name: string) {
+    return this.#deployment.object(`edgetcd/${name}`);
+  }
+
+  /** The feature level of a cluster without authentication. */
+  async level(cluster?: string): Promise<number | undefined> {
+    const member = this.#deployment.stub(`edgetcd/${cluster ? `clusters/${cluster}/` : ''}m1`);
+    return (await this.hurry(member.call('/v3/kv/range', '{"key":"YQ=="}', ANONYMOUS)))
+      .featureLevel;
+  }
+
+  async url(): Promise<string> {
+    this.#server ??= createServer(async (request, out) => {
+      const body = await buffer(request);
+      const { method, headers } = request;
+      const init = { method, headers, ...(body.length > 0 && { body }) } as RequestInit;
+      const reply = await this.binding.fetch(`http://etcd${request.url}`, init).catch(() => null);
+      if (reply === null) return void out.destroy();
+      out.writeHead(reply.status, Object.fromEntries(reply.headers));
+      // The stream of a watch breaks when the cluster closes.
+      pipeline(Readable.from(reply.body ?? []), out, () => {});
+    })
+      .on('upgrade', (_, socket) => socket.end('HTTP/1.1 404 Not Found\r\n\r\n'))
+      .listen(0, '127.0.0.1');
+    if (!this.#server.listening) await once(this.#server, 'listening');
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    Date.now = this.#realNow;
+    for (const client of this.#clients) client.close();
+    this.#server?.close().closeAllConnections();
+    await this.#deployment.close();
+  }
+}
