@@ -24,8 +24,8 @@ const globals = [
 ];
 
 /** Returns the code of the function `loadWorker`, which runs the Worker with the given globals. */
-export async function workerLoader() {
-  const { shared, worker } = await buildWorker();
+export async function workerLoader(plugins = []) {
+  const { shared, worker } = await buildWorker(plugins);
   return [
     shared,
     `function loadWorker({${globals.join()}}){`,
@@ -33,14 +33,14 @@ export async function workerLoader() {
   ].join('\n');
 }
 
-/** Writes `index.js` into the directory. */
-export async function buildTesting(outDirectory) {
+/** Writes `index.js` into the directory. The plugins of esbuild apply to the Worker. */
+export async function buildTesting(outDirectory, plugins = []) {
   await build({
     ...common,
     entryPoints: ['./src/testing/index.ts'],
     outfile: join(outDirectory, 'index.js'),
     write: true,
-    banner: { js: await workerLoader() },
+    banner: { js: await workerLoader(plugins) },
     plugins: [resolving(/client\/index\.ts$/, { path: '../client/index.js', external: true })],
   });
 }
@@ -49,7 +49,7 @@ export async function buildTesting(outDirectory) {
  * Bundles the Worker in two parts. The modules of src/shared/api have large tables, but no state
  * and no clock. All runs of the Worker share them, because they take most of the time of a start.
  */
-async function buildWorker() {
+async function buildWorker(plugins) {
   const platform = join(root, 'src/testing/platform/cloudflare_workers.ts');
   const { outputFiles } = await build({
     ...common,
@@ -57,7 +57,7 @@ async function buildWorker() {
     outdir: 'out',
     splitting: true,
     chunkNames: 'shared',
-    plugins: [resolving(/^cloudflare:workers$/, { path: platform }), wholeApi],
+    plugins: [resolving(/^cloudflare:workers$/, { path: platform }), wholeApi, ...plugins],
   });
   const part = (name) => outputFiles.find(({ path }) => path.endsWith(`${name}.js`)).text;
   const external = resolving(/shared\.js$/, { path: 'shared', external: true });

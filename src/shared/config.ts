@@ -153,6 +153,8 @@ export const limits = {
    * takes 10 ms.
    */
   overlayCommandsMax: 4_096,
+  /** Transactions of small keys reach this first. The flush must fit in one event. */
+  overlayRowsMax: 12_288,
   /** A packed row of history: small enough to decode quickly, large enough to keep rows few. */
   historyRowBytes: 64 * 1024,
   /** Decoded rows of history: a walk back through versions reads the same rows repeatedly. */
@@ -160,8 +162,6 @@ export const limits = {
   /** One page of a scan, which bounds what is read ahead of the response. */
   scanPageRowsMax: 512,
   scanPageBytes: 1_048_576,
-  /** Keys hashed in one slice, which takes a few milliseconds. */
-  hashSliceKeysMax: 2_048,
   /** The pause after each chunk, in which a member serves its clients. */
   snapshotPauseMs: 2,
   /** One chunk of a snapshot, below the platform's row limit and small enough for one fetch. */

@@ -57,9 +57,9 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a snapshot has the deadlines of a later state than its keys',
     edits: [
       {
-        file: 'src/server/state/deadlines/deadline_index.ts',
-        find: 'this.overlays.keep(this.table);',
-        replace: 'if (!MUTATED) this.overlays.keep(this.table);',
+        file: 'src/server/state/snapshot_overlay.ts',
+        find: 'const range = unread.get(table);',
+        replace: "const range = MUTATED && table === 'deadline' ? undefined : unread.get(table);",
       },
     ],
   },

@@ -42,4 +42,59 @@ export const NAMED_TESTS: readonly NamedTest[] = [
     file: 'src/server/member/replica_pool/pool.test.ts',
     title: 'rises with the calls up to the maximum, and falls a minute after them',
   },
+  {
+    mutant: 'compaction-from-the-start',
+    file: 'src/server/state/mvcc/compaction.test.ts',
+    title: 'reads the same rows beside ten times as many keys and as much newer history',
+  },
+  {
+    mutant: 'compaction-in-one-event',
+    file: 'test/integration/size.test.ts',
+    title: 'in a compaction of keys that are overwritten in turn',
+  },
+  {
+    mutant: 'deletion-in-one-event',
+    file: 'test/integration/size.test.ts',
+    title: 'in a deletion of expiring keys that a client watches',
+  },
+  {
+    mutant: 'scan-in-one-event',
+    file: 'test/integration/size.test.ts',
+    title: 'in reads of all keys, alone and in a transaction',
+  },
+  {
+    mutant: 'snapshot-copies-tables',
+    file: 'test/integration/size.test.ts',
+    title: 'when a lease with many keys is listed, saved, and expires',
+  },
+  {
+    mutant: 'small-keys-take-no-room',
+    file: 'src/server/state/mvcc/response_room.test.ts',
+    title: 'many small keys are packed, and too many are refused',
+  },
+  {
+    mutant: 'no-dry-run',
+    file: 'src/server/state/long_command.test.ts',
+    title: 'changes nothing if its last operation fails',
+  },
+  {
+    mutant: 'half-a-deletion-is-read',
+    file: 'test/integration/size.test.ts',
+    title: 'shows no part of itself, and ends after a reset without a request',
+  },
+  {
+    mutant: 'timeouts-run-in-a-long-entry',
+    file: 'test/sim/long_apply.test.ts',
+    title: 'a deletion that outlasts all timeouts succeeds, and ends no term and no lease',
+  },
+  {
+    mutant: 'restore-applies-the-log',
+    file: 'test/integration/size.test.ts',
+    title: 'does not continue for the status of a restore',
+  },
+  {
+    mutant: 'v2-directories-expire-together',
+    file: 'src/server/state/v2/node_tree.test.ts',
+    title: 'one expiry ends with its first directory that has children',
+  },
 ];

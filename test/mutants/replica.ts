@@ -40,8 +40,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/replica/replica_log.ts',
-        find: 'await this.durable();\n      this.#guard(() => this.#apply(',
-        replace: 'if (!MUTATED) await this.durable();\n      this.#guard(() => this.#apply(',
+        find: 'await this.durable();\n      const applying',
+        replace: 'if (!MUTATED) await this.durable();\n      const applying',
       },
     ],
   },

@@ -70,8 +70,8 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/seal_commands.ts',
-        find: 'if (added.length > 0) checkNoLeases',
-        replace: 'if (added.length > 0 && !MUTATED) checkNoLeases',
+        find: 'hasLeasedKey(run, added)',
+        replace: 'hasLeasedKey(run, MUTATED ? [] : added)',
       },
     ],
   },
@@ -94,8 +94,8 @@ export const SEAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/store/store.ts',
-        find: 'this.smallTables.flatMap(',
-        replace: "this.smallTables.filter(({ name }) => !MUTATED || name !== 'seal').flatMap(",
+        find: 'this.plainTables.map(',
+        replace: "this.plainTables.filter(({ name }) => !MUTATED || name !== 'seal').map(",
       },
     ],
   },

@@ -154,9 +154,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/lease/lessor.ts',
-        find: 'new LeaseClock(() => environment.databaseClockMs())',
-        replace:
-          'new LeaseClock(() => (MUTATED ? environment.nowMs() : environment.databaseClockMs()))',
+        find: '() => environment.databaseClockMs(),',
+        replace: '() => (MUTATED ? environment.nowMs() : environment.databaseClockMs()),',
       },
     ],
   },
@@ -179,10 +178,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/rpc/concurrency/lock_queue.ts',
-        find: 'await this.#waitUntilDeleted(position.key, waitLimits);',
-        replace:
-          'await this.#waitUntilDeleted(position.key, waitLimits);\n' +
-          '      if (MUTATED) return this.#member.header(this.#member.machine.revision);',
+        find: 'revision), waitLimits);',
+        replace: 'revision), waitLimits);\n      if (MUTATED) return this.#member.header();',
       },
     ],
   },

@@ -71,9 +71,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a member that installs a snapshot has lost the keys',
     edits: [
       {
-        file: 'src/server/state/idempotency/record.ts',
-        find: '  rows(): Row[] {',
-        replace: '  rows(): Row[] {\n    if (MUTATED) return [];',
+        file: 'src/server/state/store/store.ts',
+        find: "'idempotency', 'v2']",
+        replace: "...(MUTATED ? [] : ['idempotency']), 'v2']",
       },
     ],
   },
@@ -133,16 +133,15 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/mvcc/txn.ts',
-        find: '  checkPath(run, path, keptBytesMax);',
-        replace: '  if (!MUTATED) checkPath(run, path, keptBytesMax);',
+        find: 'if (!run.isResumed)',
+        replace: 'if (!run.isResumed && !MUTATED)',
       },
       {
         file: 'src/server/state/commands.ts',
-        find: '    parts.rollback();\n    return failure(told);',
+        find: '  parts.rollback();\n  return failure(told);',
         replace:
-          '    if (MUTATED) {\n      return { ...failure(told),\n' +
-          '        changes: parts.commit(), v2: parts.v2.commit() };\n    }\n' +
-          '    parts.rollback();\n    return failure(told);',
+          '  if (MUTATED) return { ...failure(told), changes: parts.commit(), v2: parts.v2.commit() };\n' +
+          '  parts.rollback();\n  return failure(told);',
       },
     ],
   },
@@ -153,9 +152,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/mvcc/mvcc.ts',
-        find: 'if (revision < this.#compactRevision) throw',
-        replace:
-          'if (revision < (MUTATED ? this.#compactedRevision : this.#compactRevision)) throw',
+        find: '< view.compactRevision)',
+        replace: '< (MUTATED ? this.#compactedRevision : view.compactRevision))',
       },
     ],
   },
@@ -166,8 +164,8 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/state/state_machine.ts',
-        find: 'isStaleTerm(command, term, confChange, this.#parts.version)\n',
-        replace: 'isStaleTerm(command, term, confChange, this.#parts.version) && !MUTATED\n',
+        find: 'if (isStaleTerm(',
+        replace: 'if (!MUTATED && isStaleTerm(',
       },
     ],
   },
@@ -177,7 +175,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'the expiry of the first lease ends the second one of the same id',
     edits: [
       {
-        file: 'src/server/state/lease.ts',
+        file: 'src/server/state/mvcc/deletion.ts',
         find: 'if (leases.get(leaseId)?.generation !== Number(generation)) throw',
         replace: 'if (!MUTATED && leases.get(leaseId)?.generation !== Number(generation)) throw',
       },
@@ -189,11 +187,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'each key of a revoked lease is deleted in a revision of its own',
     edits: [
       {
-        file: 'src/server/state/lease.ts',
-        find: 'deleteKeys(leases, mvcc, [...leases.keysOf(ID)]);',
-        replace:
-          'for (const key of [...leases.keysOf(ID)]) {\n    deleteKeys(leases, mvcc, [key]);\n' +
-          '    if (MUTATED) mvcc.commit();\n  }',
+        file: 'src/server/state/mvcc/deletion.ts',
+        find: 'if (previous.lease === 0n) continue;',
+        replace: 'if (previous.lease === 0n) continue;\n    if (MUTATED) mvcc.commit();',
       },
     ],
   },
@@ -270,9 +266,9 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     effect: 'a snapshot has rows of the v2 tree that were changed after it was opened',
     edits: [
       {
-        file: 'src/server/state/v2/v2_store.ts',
-        find: '    this.overlays.keep(this.table);',
-        replace: '    if (!MUTATED) this.overlays.keep(this.table);',
+        file: 'src/server/state/snapshot_overlay.ts',
+        find: 'if (range === undefined) continue;',
+        replace: "if (range === undefined || (MUTATED && table === 'v2')) continue;",
       },
     ],
   },

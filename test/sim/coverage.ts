@@ -13,6 +13,7 @@ export const COVERAGE_KINDS = [
   'messagesCut',
   'crashes',
   'crashesInsideTurn',
+  'eventsInsideAnEntry',
   'crashesLosingTransactions',
   'crashesOfWholeCluster',
   'transactionsDurableButUnconfirmed',

@@ -8,6 +8,7 @@ import type {
   TableName,
   TableStore,
 } from '../../src/server/state/store/table_store.ts';
+import { type Counted, counted } from '../../src/server/state/store/table_store.ts';
 import { UndoLog } from '../../src/server/state/store/undo_log.ts';
 import type { KnownLeader, ValueName } from '../../src/server/storage/member_disk.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
@@ -198,8 +199,8 @@ class InstanceStore implements TableStore {
     return this.#live.tables[table].scan(range, limit, reverse);
   }
 
-  count(table: TableName, range: KeyRange): number {
-    return this.#live.tables[table].count(range);
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted {
+    return counted(this.#live.tables[table].scan(range, limit, false));
   }
 
   put(table: TableName, rows: readonly Row[]): void {

@@ -10,14 +10,20 @@ import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
 import type { MemberId, Message } from '../../src/server/raft/message.ts';
 import type { PersistBatch } from '../../src/server/raft/ready.ts';
 import type { Push, PushReply } from '../../src/shared/api/feed.ts';
+import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { EVENT_SLICES_MAX } from '../support/event_budget.ts';
 import type { DiskImage } from './disk_image.ts';
 import type { ReplicaSite } from './edge/replica.ts';
 import { type InstanceOwner, ObjectInstance, type Timer } from './object_instance.ts';
 import type { Observer } from './observer.ts';
 import { dispatcherOf, type ServingInstance } from './serving.ts';
 import type { Detail } from './trace.ts';
+import { holds } from './violation.ts';
 import type { World } from './world.ts';
+
+/** What does not grow with the store, but is many slices of the smallest budgets: one batch. */
+const FIXED_ROWS = 100;
 
 /** What an instance knows of its member. */
 export interface InstanceMember extends InstanceOwner {
@@ -52,6 +58,8 @@ export class Instance
   #running: Running | null = null;
   #dispatcher: Dispatcher | null = null;
   #alarm: Timer | null = null;
+  /** The work of the state machine before this event, with that of the checkers. */
+  #slicesBefore = 0;
 
   constructor(
     world: World,
@@ -100,7 +108,15 @@ export class Instance
     this.step('starts', null, () => {
       this.#running = build();
       this.#observer.started(this);
+      this.#slicesBefore = this.node.machine.budget.total;
       if (this.#running.runtime === null) this.#running.node.start();
+    });
+  }
+
+  override step(verb: string, detail: Detail, run: () => void): void {
+    super.step(verb, detail, () => {
+      this.#slicesBefore = this.#running?.node.machine.budget.total ?? 0;
+      run();
     });
   }
 
@@ -130,7 +146,13 @@ export class Instance
   }
 
   protected stepped(): void {
-    if (this.#running !== null) this.#observer.stepped(this);
+    if (this.#running === null) return;
+    const { budget, isTorn } = this.node.machine;
+    const slices = budget.total - this.#slicesBefore;
+    const slicesMax = EVENT_SLICES_MAX + FIXED_ROWS / limits.sliceRows;
+    holds(slices <= slicesMax, 'P6', () => `an event of ${this.name} takes ${slices} slices`);
+    if (isTorn) this.world.coverage.add('eventsInsideAnEntry');
+    this.#observer.stepped(this);
   }
 
   protected dying(rejectedCall: string | null): void {

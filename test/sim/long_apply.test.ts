@@ -1,44 +1,39 @@
-import { create } from '@bufbuild/protobuf';
-import { expect, onTestFinished, test } from 'vitest';
-import { DeleteRangeRequestSchema, KV } from '../../src/shared/api/gen/rpc_pb.ts';
-import { longApplyLimits } from '../../src/shared/config/long_apply.ts';
+import { expect, it } from 'vitest';
+import { KV, Lease } from '../../src/shared/api/gen/rpc_pb.ts';
+import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
-import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { deleteRange, ops, txn } from '../support/state/single.ts';
+import { useSmallSlices } from '../support/state/work.ts';
 import { CalmCluster } from './calm_cluster.ts';
 import { callMethod, contextOf } from './runtime.ts';
 
-const KEYS = 4;
+const KEYS = 400;
 
-test.each([3, 5])('%i members keep their leader while each is busy deleting', async (size) => {
-  const calm = new CalmCluster(size, { latencyMs: 1, syncMs: 1, quiesceAfterMs: 0 });
-  const { world, cluster } = calm;
-  const busyMs = 3 * world.plan.electionTimeoutMs;
-  // A few keys stand for very many.
-  const usual = { ...longApplyLimits };
-  onTestFinished(() => void Object.assign(longApplyLimits, usual));
-  Object.assign(longApplyLimits, { keysMin: KEYS, keyMs: (2 * busyMs) / KEYS });
+it('a deletion that outlasts all timeouts succeeds, and ends no term and no lease', async () => {
+  useSmallSlices();
+  const calm = new CalmCluster(3, { latencyMs: 1, syncMs: 1, quiesceAfterMs: 0 });
+  const context = contextOf(calm.world.plan);
   await calm.run(5_000);
-  for (let i = 0; i < KEYS; i++) {
-    calm.put(`k${i}`);
-    await calm.run(100);
+  const leader = must(calm.cluster.leaders[0], 'a leader');
+  for (let at = 0; at < KEYS; at += 10) {
+    const success = Array.from({ length: 10 }, (_, i) => ops.put(`k${at + i}`));
+    callMethod(leader, KV.method.txn, txn({ success }), context, () => {});
+    await calm.run(20);
   }
-  const leader = must(cluster.leaders[0], 'a leader');
-  const { soft } = leader.runtime.node;
-  const { revision } = leader.runtime.node.machine;
-
-  const request = create(DeleteRangeRequestSchema, { key: utf8('k'), rangeEnd: utf8('l') });
-  callMethod(leader, KV.method.deleteRange, request, contextOf(world.plan), () => {});
-  world.longApplyUntilUs = world.nowUs + 1_000 * 5 * busyMs;
-  const behind = new Set(cluster.members.map(({ current }) => must(current, 'it runs')));
-  while (behind.size > 0) {
-    await calm.run(1);
-    for (const member of behind) {
-      if (member.runtime.node.machine.revision === revision) continue;
-      // The followers take longer than the estimate.
-      member.pauseUntil(world.nowUs + 1_000 * busyMs * (member === leader ? 1 : 2.25));
-      behind.delete(member);
-    }
-  }
-  await calm.run(4 * busyMs);
-  expect(leader.runtime.node.soft).toEqual(soft);
+  const { soft, machine } = leader.node;
+  Object.assign(limits, { slicePauseMsMin: 500 });
+  callMethod(leader, Lease.method.leaseGrant, { ID: 7n, TTL: 5n }, context, () => {});
+  await calm.run(100);
+  let deleted: unknown;
+  callMethod(leader, KV.method.deleteRange, deleteRange('k', 'l'), context, (outcome) => {
+    deleted = outcome.response?.deleted ?? outcome.error;
+  });
+  await calm.run(100);
+  const hasPut = calm.put('later');
+  let elapsedMs = 0;
+  for (; deleted === undefined; elapsedMs += 500) await calm.run(500);
+  await calm.run(1_000);
+  expect(elapsedMs).toBeGreaterThan(10_000);
+  expect([deleted, hasPut(), machine.leaseCount]).toEqual([BigInt(KEYS), true, 1]);
+  expect(leader.node.soft).toEqual(soft);
 });

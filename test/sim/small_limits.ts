@@ -40,7 +40,7 @@ function smallLimits(prng: Prng): Partial<Limits> {
     historyCacheRowsMax: pick(prng, [1, 2, 32]),
     scanPageRowsMax: intBetween(prng, 1, 5),
     compactionRowsPerStep: intBetween(prng, 1, 4),
-    sliceRows: 4 * intBetween(prng, 1, 10),
+    sliceRows: pick(prng, [4, 16, 64, 8_192]),
     snapshotChunkBytes: pick(prng, [100, 400, 2_000]),
     appendBytesMax: pick(prng, [100, 500, 1_048_576]),
     applyBytesMax: pick(prng, [100, 1_000, 1_048_576]),

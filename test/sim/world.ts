@@ -42,8 +42,6 @@ export class World {
   readonly #awaiting = new Map<Continuing, number>();
   /** False once the faults end. */
   faulty = true;
-  /** Until then a leader may expect its followers to be busy with a large deletion. */
-  longApplyUntilUs = 0;
 
   constructor(options: RunOptions) {
     this.prng = seededPrng(options.seed);

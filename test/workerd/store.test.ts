@@ -5,6 +5,7 @@ import { SnapshotReceiver } from '../../src/server/state/snapshot.ts';
 import { StateMachine } from '../../src/server/state/state_machine.ts';
 import { MemoryTableStore } from '../../src/server/state/store/memory_store.ts';
 import {
+  ALL_ROWS,
   type KeyRange,
   type Row,
   TABLES,
@@ -57,7 +58,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.tuple(table, range).map(
     ([t, r]): Operation =>
       (store) =>
-        store.count(t, r),
+        [1, 3, ALL_ROWS].map((limit) => store.countFirst(t, r, limit)),
   ),
   {
     weight: 3,
@@ -93,7 +94,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 function contents(store: TableStore): string {
   const parts = TABLES.map((name) => {
     const found = store.scan(name, ALL, 1_000);
-    return `${name} ${store.count(name, ALL)}: ${found.map((each) => `${each.key}=${each.value}`).join(' ')}`;
+    return `${name} ${store.countFirst(name, ALL, ALL_ROWS).count}: ${found.map((each) => `${each.key}=${each.value}`).join(' ')}`;
   });
   return parts.join('\n');
 }
@@ -159,7 +160,7 @@ describe('the SQLite tables', () => {
       const found = store.getAll('value', places);
       expect(found).toEqual(rows.map(({ value }, i) => (i < 2 ? value : null)));
       expect(store.get('value', first as Uint8Array)).toEqual(rows[0]?.value);
-      expect(store.count('value', ALL)).toBe(2);
+      expect(store.countFirst('value', ALL, ALL_ROWS).count).toBe(2);
     }));
 
   it('return bytes that the caller may keep and modify', () =>
@@ -231,7 +232,7 @@ describe('the tables', () => {
       const key = utf8('k');
       expect(store.get('kv', key)).toBeNull();
       expect(store.scan('kv', ALL, 9)).toEqual([]);
-      expect(store.count('kv', ALL)).toBe(0);
+      expect(store.countFirst('kv', ALL, ALL_ROWS).count).toBe(0);
       store.put('kv', []);
       store.delete('kv', [key]);
       store.clear('kv');

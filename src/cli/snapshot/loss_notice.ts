@@ -5,7 +5,7 @@ import type { SnapshotSource } from './snapshot_source.ts';
 /** What a snapshot that was taken without a quorum may lack or have in excess. Empty for others. */
 export function unconfirmedNotice({ revision, unconfirmed }: SnapshotInfo): string[] {
   if (unconfirmed === undefined) return [];
-  const { member, uncommitted, writtenMs } = unconfirmed;
+  const { member, uncommitted, unapplied, writtenMs } = unconfirmed;
   const time = writtenMs ? ` of ${new Date(writtenMs).toISOString()}` : '';
   const lacks =
     `No quorum has confirmed this state. It has all that ${member} had stored, up to revision ` +
@@ -13,7 +13,8 @@ export function unconfirmedNotice({ revision, unconfirmed }: SnapshotInfo): stri
   const excess =
     `It includes ${uncommitted === 1 ? 'one entry' : `${uncommitted} entries`} that ${member} did ` +
     'not know to be committed: clients may have got a success or a timeout for such a write';
-  return uncommitted > 0 ? [lacks, excess] : [lacks];
+  const omitted = `It lacks the last ${unapplied} entries: ${member} cannot apply the first`;
+  return [lacks, ...(uncommitted > 0 ? [excess] : []), ...(unapplied ? [omitted] : [])];
 }
 
 /** What a cluster loses by a restore of this snapshot, and what its clients will see. */

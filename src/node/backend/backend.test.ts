@@ -1,7 +1,7 @@
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { eventsFrom } from '../../../test/support/state/events.ts';
-import { Single } from '../../../test/support/state/single.ts';
+import { leaseInfo, Single } from '../../../test/support/state/single.ts';
 import { encodeUser, roleKey, userKey } from '../../server/state/auth/auth_records.ts';
 import { packRows } from '../../server/state/mvcc/history.ts';
 import { tombstone } from '../../server/state/mvcc/key_version.ts';
@@ -74,7 +74,7 @@ describe("a state that is exported to etcd's format and imported again", () => {
       for (const revision of [0, 2, 100, 301, 302]) {
         expect(machine.hashKv(revision)).toEqual(member.machine.hashKv(revision));
       }
-      expect(machine.leaseTimeToLive(7n, true)).toEqual(member.machine.leaseTimeToLive(7n, true));
+      expect(leaseInfo(machine, 7n, true)).toEqual(leaseInfo(member.machine, 7n, true));
       expect(eventsFrom(machine, 2, true)).toEqual(eventsFrom(member.machine, 2, true));
     },
   );

@@ -2,7 +2,6 @@
 
 import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
-import { foreseeLongApply } from './long_apply.ts';
 import { maybeQuiesce } from './quiescence.ts';
 import { advanceQuorumReads } from './quorum_read.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
@@ -57,7 +56,6 @@ function advanceLeader(state: RaftState): void {
   advanceReads(state);
   maybeQuiesce(state);
   transferIfRemoved(state);
-  foreseeLongApply(state);
   broadcastAppend(state);
   advanceTransfer(state);
 }

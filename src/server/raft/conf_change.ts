@@ -22,7 +22,7 @@ import { hasCommittedInTerm, isLeader, type RaftState, switchToConfig } from './
  */
 export function emitCommitted(state: RaftState): boolean {
   const { log } = state;
-  if (log.applying === log.commit) return false;
+  if (state.isApplyBusy || log.applying === log.commit) return false;
   const entries = log.nextCommitted(state.options.applyBytesMax);
   state.ready.apply(entries);
   let changed = false;

@@ -1,6 +1,5 @@
 /** The follower's side of replication (thesis §3.5, §3.6). */
 import { assert } from '../../shared/lib/assert.ts';
-import { trackLeadersApply } from './long_apply.ts';
 import type { AppendReply, AppendRequest, CommitNotice, Entry, MemberId } from './message.ts';
 import { becomeFollower } from './roles.ts';
 import {
@@ -15,7 +14,6 @@ import { onlyHolder } from './storage_loss.ts';
 /** Handles AppendEntries: takes the leader's entries and its commit index. The term is ours. */
 export function handleAppend(state: RaftState, message: AppendRequest): void {
   if (!followLeader(state, message.from)) return;
-  trackLeadersApply(state, message);
   const lastNew = appendFromLeader(state, message);
   if (lastNew === null) {
     rejectAppend(state, message);

@@ -23,8 +23,8 @@ export type Input =
   | { readonly type: 'persisted'; readonly sequence: number }
   /** The state machine has applied all entries up to here, durably or not. */
   | { readonly type: 'applied'; readonly index: number }
-  /** This member has applied entries that may keep any member busy for this long. */
-  | { readonly type: 'longApply'; readonly ms: number }
+  /** While the state machine works through its entries in slices, it takes no further ones. */
+  | { readonly type: 'applying'; readonly isBusy: boolean }
   /** The state at `index` is durable, so this member needs the log only after it. */
   | { readonly type: 'compact'; readonly index: number }
   /** The transfer of a snapshot's bytes to a peer has ended. */

@@ -1,5 +1,5 @@
 import type { Prng } from '../../shared/lib/prng.ts';
-import type { Entry, MemberId } from './message.ts';
+import type { MemberId } from './message.ts';
 
 /** Parameters of the core. Times are milliseconds of the clock that is passed to `step`. */
 export interface RaftOptions {
@@ -25,8 +25,6 @@ export interface RaftOptions {
   readonly uncommittedBytesMax: number;
   /** Committed entries emitted per step, in bytes. */
   readonly applyBytesMax: number;
-  /** How long a member may be busy applying these entries; 0 unless it is long: long_apply.ts. */
-  readonly applyMs?: (entries: readonly Entry[]) => number;
   /** Recent entries kept in memory, in bytes. Older ones are read through `LogReader`. */
   readonly cacheBytesMax: number;
   /**

@@ -89,7 +89,7 @@ export function quiesceDeadlineMs(state: RaftState): number {
 }
 
 function hasWork(state: RaftState): boolean {
-  if (state.transfer !== null || state.pendingReads.length > 0) return true;
+  if (state.transfer !== null || state.pendingReads.length > 0 || state.isApplyBusy) return true;
   return state.log.applying !== state.log.commit || !isFullyReplicated(state);
 }
 

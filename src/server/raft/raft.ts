@@ -11,7 +11,6 @@ import type { Input } from './input.ts';
 import { checkInvariants, watermark } from './invariants.ts';
 import { transferLeadership } from './leader_transfer.ts';
 import type { InitialState, LogReader } from './log_reader.ts';
-import { afterLongApply, allowForLeadersApply } from './long_apply.ts';
 import type { ConfState, MemberId } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
@@ -56,6 +55,8 @@ export interface RaftStatus {
   readonly epoch: number;
   readonly commit: number;
   readonly applied: number;
+  /** The last entry that was handed out, as of which the core has its configuration. */
+  readonly applying: number;
   readonly lastIndex: number;
   readonly firstIndex: number;
   /** On the leader, the empty entry that opens its term. */
@@ -92,7 +93,6 @@ export class Raft {
     assert(nowMs >= state.nowMs, `time went back from ${state.nowMs} to ${nowMs}`);
     state.nowMs = nowMs;
     const before = watermark(state);
-    allowForLeadersApply(state);
     for (const input of inputs) stepInput(state, input);
     advance(state);
     checkInvariants(state, before);
@@ -101,7 +101,7 @@ export class Raft {
       persist,
       softState: takeSoftState(state),
       deadlineMs: deadlineMs(state),
-      hasMore: state.log.applying < state.log.commit,
+      hasMore: !state.isApplyBusy && state.log.applying < state.log.commit,
     });
   }
 
@@ -180,6 +180,7 @@ export class Raft {
       epoch,
       commit: log.commit,
       applied: log.applied,
+      applying: log.applying,
       lastIndex: log.lastIndex,
       firstIndex: log.firstIndex,
       openingIndex: this.#state.openingIndex,
@@ -212,8 +213,9 @@ function stepInput(state: RaftState, input: Input): void {
       return onPersisted(state, input.sequence);
     case 'applied':
       return state.log.appliedTo(input.index);
-    case 'longApply':
-      return afterLongApply(state, input.ms);
+    case 'applying':
+      state.isApplyBusy = input.isBusy;
+      return;
     case 'compact':
       state.log.compactTo(input.index);
       return pruneConfigHistory(state);

@@ -45,8 +45,6 @@ export interface Ready {
   readonly messagesAfterAppend: readonly Message[];
   /** Contiguous entries, each emitted once per instance; bounded in bytes. */
   readonly committedEntries: readonly Entry[];
-  /** These entries will block the leader, so `messages` should leave first (long_apply.ts). */
-  readonly isLongApply: boolean;
   readonly readStates: readonly { readonly id: number; readonly index: number }[];
   readonly readFailures: readonly ReadFailure[];
   /**

@@ -11,7 +11,6 @@ export interface StepResult {
 
 /** Collects the `Ready` of a step. */
 export class ReadyBuilder {
-  isLongApply = false;
   #messages: Message[] = [];
   #messagesAfterAppend: Message[] = [];
   #committedEntries: Entry[] = [];
@@ -71,7 +70,6 @@ export class ReadyBuilder {
       messages: this.#messages,
       messagesAfterAppend: this.#messagesAfterAppend,
       committedEntries: this.#committedEntries,
-      isLongApply: this.isLongApply,
       readStates: this.#readStates,
       readFailures: this.#readFailures,
       droppedProposals: this.#droppedProposals,
@@ -81,7 +79,6 @@ export class ReadyBuilder {
     this.#messages = [];
     this.#messagesAfterAppend = [];
     this.#committedEntries = [];
-    this.isLongApply = false;
     this.#readStates = [];
     this.#readFailures = [];
     this.#droppedProposals = [];

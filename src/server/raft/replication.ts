@@ -141,10 +141,6 @@ function sendTo(state: RaftState, id: MemberId, progress: Progress): void {
     sendAppend(state, id, progress.match, []);
     progress.sent(progress.match, state.nowMs);
   }
-  // The leader will be silent for a while, and the peer should apply the entries meanwhile.
-  if (state.ready.isLongApply && progress.commitSent < noticedIndex(state, progress)) {
-    sendCommitNotice(state, id, progress);
-  }
 }
 
 /** Sends as many appends as the window takes. */

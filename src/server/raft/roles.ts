@@ -26,10 +26,7 @@ export function becomeFollower(state: RaftState, term: number, leader: MemberId 
   state.leader = leader;
   state.votes.clear();
   state.quiescent = false;
-  if (leader !== null) {
-    state.leaderLastContactMs = state.nowMs;
-    state.hasAllowedForApply = false;
-  }
+  if (leader !== null) state.leaderLastContactMs = state.nowMs;
   // A higher term alone does not postpone our own election, only a message of a leader or a vote.
   if (wasLeader || leader !== null) armElectionTimer(state);
 }
@@ -107,7 +104,6 @@ function startPoll(state: RaftState): void {
 function leaveLeadership(state: RaftState): void {
   failPendingReads(state);
   state.progress.clear();
-  state.checkQuorumFromMs = Number.NEGATIVE_INFINITY;
   state.transfer = null;
   state.uncommitted = [];
   state.uncommittedBytes = 0;

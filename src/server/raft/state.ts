@@ -58,16 +58,6 @@ export interface ConfigAt {
   readonly confState: ConfState;
 }
 
-interface LongApply {
-  readonly term: number;
-  /** The commit index after the entries. */
-  readonly commit: number;
-  /** How long the leader may need for them. */
-  readonly ms: number;
-  /** The round of the first append since then that has this commit index. */
-  round: number | null;
-}
-
 export interface RaftState {
   readonly options: RaftOptions;
   readonly id: MemberId;
@@ -113,20 +103,16 @@ export interface RaftState {
   matchedWithLeader: { readonly term: number; readonly index: number };
   /** The last commit index that came without entries, from the leader of `term`. */
   committedByLeader: { readonly term: number; readonly index: number };
-  /** When the current leader last sent something; later while it may be busy (long_apply.ts). */
+  /** When the current leader last sent something. */
   leaderLastContactMs: number;
-  /** This member has checked whether a long apply explains the leader's current silence. */
-  hasAllowedForApply: boolean;
-  /** Entries that took this follower long, until it knows that its leader has applied them too. */
-  longApply: LongApply | null;
+  /** See the input `applying`. */
+  isApplyBusy: boolean;
 
   /** On the leader: the empty entry that opens its term. */
   openingIndex: number;
   /** On the leader: one for each peer. */
   readonly progress: Map<MemberId, Progress>;
   heartbeatDueMs: number;
-  /** The silence of peers counts from this time on, because they may be busy before. */
-  checkQuorumFromMs: number;
   /**
    * Rises with every round and never decreases, so that late responses cannot confirm new reads.
    */
@@ -194,12 +180,10 @@ export function startState(
     matchedWithLeader: { term: 0, index: 0 },
     committedByLeader: { term: 0, index: 0 },
     leaderLastContactMs: nowMs,
-    hasAllowedForApply: false,
-    longApply: null,
+    isApplyBusy: false,
     openingIndex: 0,
     progress: new Map(),
     heartbeatDueMs: nowMs,
-    checkQuorumFromMs: Number.NEGATIVE_INFINITY,
     round: 0,
     roundOpenedMs: nowMs,
     transfer: null,

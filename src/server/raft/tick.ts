@@ -77,7 +77,7 @@ function checkQuorumDeadlineMs(state: RaftState): number {
     if (id === state.id) return Number.POSITIVE_INFINITY;
     return state.progress.get(id)?.lastContactMs ?? Number.NEGATIVE_INFINITY;
   });
-  return Math.max(heardMs, state.checkQuorumFromMs) + state.options.electionTimeoutMs;
+  return heardMs + state.options.electionTimeoutMs;
 }
 
 /** A lone voter need not wait before its first election. */

@@ -21,6 +21,8 @@ export interface ApplyResult {
   /** Either `response` or `error` is null. */
   readonly response: Response | null;
   readonly error: EtcdError | null;
+  /** The command has succeeded, but its response is incomplete, so its client gets this. */
+  readonly refusal: EtcdError | null;
   /** The revision of the store afterwards. */
   readonly revision: number;
   /**
@@ -30,6 +32,8 @@ export interface ApplyResult {
   readonly firstRevision: number | null;
   /** The changes in order, all of one revision, for watches. */
   readonly changes: readonly Change[];
+  /** Whether earlier slices of a long command have made changes before these. */
+  readonly hasEarlierChanges: boolean;
   /** The leases that the command has granted: by a grant, or for a key with a time to live. */
   readonly granted: readonly { readonly id: bigint; readonly ttlSeconds: bigint }[];
   /** The changes of the v2 tree in order, or null. */

@@ -6,14 +6,17 @@ import { ops, put, txn } from '../../../test/support/state/single.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import type { Command } from '../../shared/api/gen/command_pb.ts';
 import { RangeRequestSchema } from '../../shared/api/gen/rpc_pb.ts';
+import { must } from '../../shared/lib/assert.ts';
 import { evaluate, execute } from './commands.ts';
 import { readMeta } from './meta.ts';
 import { evaluateRange } from './mvcc/range.ts';
+import { Run } from './run.ts';
+import { GuardedStore } from './store/guarded_store.ts';
 import { MemoryTableStore } from './store/memory_store.ts';
 import { Store } from './store/store.ts';
 
 function newParts(store = new MemoryTableStore()): Store {
-  return new Store(store, readMeta(store));
+  return new Store(new GuardedStore(store), readMeta(store));
 }
 
 /** Everything that can be read, at every revision. */
@@ -21,7 +24,11 @@ function contentsOf({ mvcc, leases, alarms }: Store): unknown {
   const answers: unknown[] = [mvcc.revision, mvcc.compactRevision, alarms.active];
   for (let revision = Math.max(1, mvcc.compactRevision); revision <= mvcc.revision; revision++) {
     const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision: BigInt(revision) };
-    answers.push(evaluateRange(mvcc, leases, create(RangeRequestSchema, all)));
+    answers.push(
+      mvcc.budget.runWhole(
+        evaluateRange(new Run({ mvcc, leases }, 0), create(RangeRequestSchema, all)),
+      ),
+    );
   }
   for (const lease of leases.list(null, Infinity))
     answers.push(lease, [...leases.keysOf(lease.id)]);
@@ -48,7 +55,7 @@ describe('a command', () => {
     const parts = newParts();
     execute(parts, { case: 'put', value: put('a', '1') });
     const before = contentsOf(parts);
-    const { error, changes } = execute(parts, breakingPut('a'));
+    const { error, changes } = must(execute(parts, breakingPut('a')), 'it is short');
     expect(error?.message).toBe('etcdserver: internal error');
     expect(changes).toEqual([]);
     expect(contentsOf(parts)).toEqual(before);
@@ -56,9 +63,9 @@ describe('a command', () => {
     const op = ops.put('b');
     if (breaking.case === 'put') op.request = { case: 'requestPut', value: breaking.value };
     const value = txn({ success: [ops.put('c'), ops.delete('a'), op] });
-    expect(execute(parts, { case: 'txn', value }).error?.message).toMatch(/internal/);
+    expect(execute(parts, { case: 'txn', value })?.error?.message).toMatch(/internal/);
     expect(contentsOf(parts)).toEqual(before);
-    expect(execute(parts, { case: 'put', value: put('a', '2') }).changes).toHaveLength(1);
+    expect(execute(parts, { case: 'put', value: put('a', '2') })?.changes).toHaveLength(1);
   });
 
   it('that is rolled back leaves no changes', () => {

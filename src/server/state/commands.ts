@@ -9,6 +9,7 @@ import {
 } from '../../shared/api/gen/rpc_pb.ts';
 import { KEPT_BYTES_MAX } from '../../shared/config/memory.ts';
 import { InvariantError } from '../../shared/lib/assert.ts';
+import { runWhole, type Sliced } from '../../shared/lib/sliced.ts';
 import { evaluateAlarm, refuseWhenCorrupt, refuseWhenFull } from './alarm.ts';
 import type { Response } from './apply_result.ts';
 import {
@@ -27,13 +28,16 @@ import { authorize } from './auth/command_rules.ts';
 import { login, type Place, renewToken } from './auth/login.ts';
 import { deadlinesToLeases, expireKeys } from './deadlines/deadline_commands.ts';
 import { OVERDUE, overdueFor } from './deadlines/overdue.ts';
-import { expireLease, grantLease, type Lease, NO_LEASES, revokeLease } from './lease.ts';
+import { grantLease, type Lease, NO_LEASES } from './lease.ts';
 import { agreeOnVersion, forgetEarlierWrites, setDowngrade } from './level_change.ts';
+import type { ChangesDigest } from './meta.ts';
 import type { Change } from './mvcc/change.ts';
+import { evaluateDeleteRange, expireLease, revokeLease } from './mvcc/deletion.ts';
 import { evaluateIncrement } from './mvcc/increment.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
-import { checkPut, evaluateDeleteRange, evaluatePut } from './mvcc/put.ts';
+import { checkPut, evaluatePut } from './mvcc/put.ts';
 import { evaluateTxn, hasPut, isReadOnlyTxn } from './mvcc/txn.ts';
+import { Run } from './run.ts';
 import { NO_SEAL, SEALED } from './seal.ts';
 import { configureReadLeases } from './seal_commands.ts';
 import { StorageError } from './store/guarded_store.ts';
@@ -73,7 +77,45 @@ type CommandOrigin = Caller & Pick<Command, 'timeMs'>;
 /** For a request without a command. */
 const NO_ORIGIN: CommandOrigin = { ...INTERNAL, timeMs: 0n };
 
-const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
+/** The commands whose work may grow with the store. */
+type SlicedCase =
+  'deleteRange' | 'txn' | 'leaseRevoke' | 'leaseExpire' | 'keysExpire' | 'readLeases';
+
+type SlicedEvaluator<C extends Case> = (
+  parts: Store,
+  request: RequestOf<C>,
+  run: Run,
+) => Sliced<Response>;
+
+const SLICED_HANDLERS: { readonly [C in SlicedCase]: SlicedEvaluator<C> } = {
+  deleteRange: ({ alarms }, request, run) => {
+    refuseWhenCorrupt(alarms);
+    validateDeleteRange(request);
+    return evaluateDeleteRange(run, request);
+  },
+  txn: ({ alarms, version }, request, run) => {
+    if (!isReadOnlyTxn(request)) refuseWhenCorrupt(alarms);
+    if (hasPut(request)) refuseWhenFull(alarms);
+    // The limit on operations is the proposer's. Members may have different ones.
+    validateTxn(request, Number.POSITIVE_INFINITY);
+    const keptBytesMax = version.supports('keptValuesLimit') ? KEPT_BYTES_MAX : undefined;
+    return evaluateTxn(run, request, keptBytesMax);
+  },
+  leaseRevoke: ({ alarms }, { ID }, run) => {
+    refuseWhenCorrupt(alarms);
+    return revokeLease(run, ID);
+  },
+  leaseExpire: ({ alarms }, request, run) => {
+    refuseWhenCorrupt(alarms);
+    return expireLease(run, request);
+  },
+  keysExpire: expireKeys,
+  readLeases: ({ seal }, request, run) => configureReadLeases(seal, run, request),
+};
+
+type ShortCase = Exclude<Case, SlicedCase>;
+
+const COMMAND_HANDLERS: { readonly [C in ShortCase]: Evaluator<C> } = {
   put: ({ mvcc, leases, alarms, version }, request, { timeMs }) => {
     refuseWhenCorrupt(alarms);
     refuseWhenFull(alarms);
@@ -83,24 +125,11 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     if (needsBoth && !version.supports('leaseBeforeKey')) checkPut(mvcc, leases, request, 0);
     return evaluatePut(mvcc, leases, request, Number(timeMs));
   },
-  deleteRange: ({ mvcc, leases, alarms }, request) => {
-    refuseWhenCorrupt(alarms);
-    validateDeleteRange(request);
-    return evaluateDeleteRange(mvcc, leases, request);
-  },
   increment: ({ mvcc, leases, alarms }, request, { timeMs }) => {
     refuseWhenCorrupt(alarms);
     refuseWhenFull(alarms);
     validateIncrement(request);
     return evaluateIncrement(mvcc, leases, request, Number(timeMs));
-  },
-  txn: ({ mvcc, leases, alarms, version }, request, { timeMs }) => {
-    if (!isReadOnlyTxn(request)) refuseWhenCorrupt(alarms);
-    if (hasPut(request)) refuseWhenFull(alarms);
-    // The limit on operations is the proposer's. Members may have different ones.
-    validateTxn(request, Number.POSITIVE_INFINITY);
-    const keptBytesMax = version.supports('keptValuesLimit') ? KEPT_BYTES_MAX : undefined;
-    return evaluateTxn(mvcc, leases, request, Number(timeMs), keptBytesMax);
   },
   compaction: ({ mvcc, alarms }, request) => {
     refuseWhenCorrupt(alarms);
@@ -112,22 +141,10 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     validateLeaseGrant(request);
     return grantLease(leases, request);
   },
-  leaseRevoke: ({ mvcc, leases, alarms }, request) => {
-    refuseWhenCorrupt(alarms);
-    return revokeLease(leases, mvcc, request);
-  },
-  leaseExpire: ({ mvcc, leases, alarms }, request) => {
-    refuseWhenCorrupt(alarms);
-    return expireLease(leases, mvcc, request);
-  },
   leaseCheckpoint: ({ leases, version }, request) => {
     // Just behind a downgrade, the outcome must be that of a release without the command.
     if (!version.supports('leaseCheckpoints')) throw EtcdError.of('internal');
     leases.checkpoint(request);
-    return {};
-  },
-  keysExpire: (parts, request, { timeMs }) => {
-    expireKeys(parts, request, Number(timeMs));
     return {};
   },
   deadlinesToLeases: (parts, request, { timeMs }) => {
@@ -143,7 +160,6 @@ const COMMAND_HANDLERS: { readonly [C in Case]: Evaluator<C> } = {
     setDowngrade(parts, request, origin);
     return {};
   },
-  readLeases: ({ seal, leases }, request) => configureReadLeases(seal, leases, request),
   seal: ({ seal }, _request, _origin, index) => {
     seal.seal(index);
     return {};
@@ -249,6 +265,10 @@ export interface CommandResult {
   readonly granted: readonly Lease[];
   /** For the response of an earlier command with the same idempotency key: its revision. */
   readonly firstRevision?: number;
+  /** The changes of a long command before those of its last slice. */
+  readonly earlier?: ChangesDigest;
+  /** See {@link ApplyResult}. */
+  readonly refusal?: EtcdError | null | undefined;
 }
 
 export const NO_CHANGES = { changes: [], v2: null, granted: NO_LEASES } as const;
@@ -261,27 +281,58 @@ export function failure(error: EtcdError): CommandResult {
  * Runs a command completely or not at all.
  * @param origin the client that sent it; by default the member itself
  * @param index the index of its entry
+ * @returns null, without a change, if it is permitted but does not fit in the slice
  */
 export function execute(
   parts: Store,
   request: Request,
   origin: CommandOrigin = NO_ORIGIN,
   index = 0,
-): CommandResult {
+): CommandResult | null {
   try {
-    const response = evaluate(parts, request, origin, index);
+    admit(parts, request, origin);
+    const run = isSliced(request) ? new Run(parts, Number(origin.timeMs)) : null;
+    const response = run
+      ? firstSlice(evaluateSliced(parts, request, run))
+      : evaluateShort(parts, request, origin, index);
+    if (response === null) {
+      parts.rollback();
+      return null;
+    }
     if (parts.seal.record !== NO_SEAL) parts.seal.checkChanges(parts.mvcc.changes);
-    const granted = parts.leases.takeGranted();
-    return { response, error: null, changes: parts.commit(origin), v2: parts.v2.commit(), granted };
+    return committed(parts, response, origin, run);
   } catch (error) {
-    // These errors do not concern the command: the member stops and restarts from its rows.
-    if (error instanceof StorageError || error instanceof InvariantError) throw error;
-    // An unexpected error of a handler is the same on every member.
-    const told = error instanceof EtcdError ? error : EtcdError.of('internal');
-    if (told === SEALED) return closing(parts);
-    parts.rollback();
-    return failure(told);
+    return rolledBack(parts, error);
   }
+}
+
+function firstSlice(work: Sliced<Response>): Response | null {
+  const step = work.next();
+  return step.done ? step.value : null;
+}
+
+/** Keeps the changes of a command. */
+export function committed(
+  parts: Store,
+  response: Response,
+  origin: CommandOrigin,
+  run: Run | null,
+): CommandResult {
+  const granted = parts.leases.takeGranted();
+  const changes = parts.commit(origin);
+  const refusal = run?.room.refusal(true);
+  return { response, error: null, changes, v2: parts.v2.commit(), granted, refusal };
+}
+
+/** Undoes a command that has thrown the error. */
+export function rolledBack(parts: Store, error: unknown): CommandResult {
+  // These errors do not concern the command: the member stops and restarts from its rows.
+  if (error instanceof StorageError || error instanceof InvariantError) throw error;
+  // An unexpected error of a handler is the same on every member.
+  const told = error instanceof EtcdError ? error : EtcdError.of('internal');
+  if (told === SEALED) return closing(parts);
+  parts.rollback();
+  return failure(told);
 }
 
 /** The only effect of a command that the seal refuses: copies get no new read leases. */
@@ -292,22 +343,37 @@ function closing(parts: Store): CommandResult {
   return failure(SEALED);
 }
 
-/** Evaluates a command. The caller must commit or roll back its changes. */
-export function evaluate(
-  parts: Store,
-  request: Request,
-  origin: CommandOrigin = NO_ORIGIN,
-  index = 0,
-): Response {
+/** Evaluates a small command of the member. The caller commits or rolls back its changes. */
+export function evaluate(parts: Store, request: Request): Response {
+  admit(parts, request, NO_ORIGIN);
+  if (!isSliced(request)) return evaluateShort(parts, request, NO_ORIGIN, 0);
+  return runWhole(evaluateSliced(parts, request, new Run(parts, 0)));
+}
+
+/** @throws EtcdError if the command may not run now */
+function admit(parts: Store, request: Request, origin: CommandOrigin): void {
   if (request.case === undefined) throw EtcdError.of('internal');
   if (parts.auth.enabled) authorize(parts.authorizer, origin, request);
   if (overdueFor(parts, request, Number(origin.timeMs)).length > 0) {
     refuseWhenCorrupt(parts.alarms);
     throw OVERDUE;
   }
-  // The table is indexed by the case of the request that the handler gets.
-  const evaluator = COMMAND_HANDLERS[request.case] as Evaluator<Case>;
-  return evaluator(parts, request.value, origin, index);
+}
+
+function isSliced(request: Request): boolean {
+  return request.case !== undefined && request.case in SLICED_HANDLERS;
+}
+
+// The tables are indexed by the case of the request that the handler gets.
+
+function evaluateShort(parts: Store, request: Request, origin: CommandOrigin, index: number) {
+  const evaluator = COMMAND_HANDLERS[request.case as ShortCase];
+  return evaluator(parts, request.value as never, origin, index);
+}
+
+/** Evaluates an admitted command of the kind that may take several slices. */
+export function evaluateSliced(parts: Store, request: Request, run: Run): Sliced<Response> {
+  return SLICED_HANDLERS[request.case as SlicedCase](parts, request.value as never, run);
 }
 
 /** Makes reads below the revision fail. The rows are removed later. */

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { withEvents } from '../../../test/support/state/events.ts';
-import { brief, installed, Single } from '../../../test/support/state/single.ts';
+import { brief, installed, leaseInfo, Single } from '../../../test/support/state/single.ts';
 import { LeaseExpireSchema } from '../../shared/api/gen/command_pb.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
 
@@ -13,19 +13,19 @@ describe('leases', () => {
     member = new Single();
   });
 
-  const keys = (id: bigint) => member.machine.leaseTimeToLive(id, true)?.keys.map(textOf);
+  const keys = (id: bigint) => leaseInfo(member.machine, id, true)?.keys.map(textOf);
 
   it('are granted once per id, which may be negative', () => {
     expect(member.grant(7n, 100n)).toMatchObject({ ID: 7n, TTL: 100n });
     expect(member.grant(-7n)).toMatchObject({ ID: -7n, TTL: 60n });
     expect(member.grant(7n)).toBe('etcdserver: lease already exists');
     expect(member.grant(8n, 9_000_000_001n)).toBe('etcdserver: too large lease TTL');
-    expect(member.machine.leaseTimeToLive(7n, false)).toEqual({
+    expect(leaseInfo(member.machine, 7n, false)).toEqual({
       ttl: 100n,
       grantedTtl: 100n,
       keys: [],
     });
-    expect(member.machine.leaseTimeToLive(9n, false)).toBeNull();
+    expect(leaseInfo(member.machine, 9n, false)).toBeNull();
     expect(member.machine.revision).toBe(1);
   });
 

@@ -1,16 +1,12 @@
 import { create } from '@bufbuild/protobuf';
 import type { Expiry } from '../../shared/api/deadline.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
-import type { LeaseCheckpoint, LeaseExpire } from '../../shared/api/gen/command_pb.ts';
+import type { LeaseCheckpoint } from '../../shared/api/gen/command_pb.ts';
 import type { KeyValue } from '../../shared/api/gen/kv_pb.ts';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
   LeaseGrantResponseSchema,
-  type LeaseRevokeRequest,
-  LeaseRevokeRequestSchema,
-  type LeaseRevokeResponse,
-  LeaseRevokeResponseSchema,
 } from '../../shared/api/gen/rpc_pb.ts';
 import type { Feature } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
@@ -18,7 +14,6 @@ import { must } from '../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import { concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import type { DeadlineIndex } from './deadlines/deadline_index.ts';
-import type { Change } from './mvcc/change.ts';
 import { isWithin, keyAfter, keyRangeOf, prefixRange } from './mvcc/key_range.ts';
 import type { Mvcc } from './mvcc/mvcc.ts';
 import { BufferedTable } from './store/buffered_table.ts';
@@ -49,7 +44,7 @@ const CHECKPOINTING_KEY = Uint8Array.of(3);
 /** The kind of a row and the id of its lease. */
 const ROW_KEY_BYTES = 9;
 
-interface Attachment {
+export interface Attachment {
   readonly key: Uint8Array;
   readonly lease: bigint;
 }
@@ -119,11 +114,10 @@ export class Leases {
   }
 
   /** The attached keys, sorted. */
-  *keysOf(id: bigint): Generator<Uint8Array> {
+  *keysOf(id: bigint, from: Uint8Array = EMPTY_BYTES, wanted?: number): Generator<Uint8Array> {
     const deadline = this.deadlines.get(id);
     if (deadline !== null) return yield deadline.key.slice();
-    const prefix = rowKey(ATTACHMENT_ROWS, id);
-    for (const { key } of this.table.entries(prefixRange(prefix))) yield key.slice(prefix.length);
+    for (const key of this.table.keys(attachmentRange(id, from), wanted)) yield attachedKey(key);
   }
 
   /** The first attached key in the range. It reads no other. */
@@ -136,24 +130,13 @@ export class Leases {
     return first?.key.subarray(ROW_KEY_BYTES) ?? null;
   }
 
-  /** The keys of all leases and deadlines. */
-  *attachedKeys(): Generator<Uint8Array> {
-    for (const { key } of this.deadlines.upTo(Infinity)) yield key;
-    for (const { key } of this.attachments()) yield key;
-  }
-
-  /** The keys of the leases that clients have granted, by lease, starting after the given one. */
-  *attachments(after: bigint | null = null): Generator<Attachment> {
+  /** The keys of the leases that clients have granted, by lease, from the given row on. */
+  *attachments(from: Uint8Array | null = null): Generator<Attachment> {
     const { start, end } = prefixRange(Uint8Array.of(ATTACHMENT_ROWS));
-    const rows = { start: after === null ? start : afterKeysOf(after), end };
+    const rows = { start: from ?? start, end };
     for (const { key } of this.table.entries(rows)) {
       yield { key: key.subarray(ROW_KEY_BYTES), lease: idOf(key) };
     }
-  }
-
-  /** The number of attached keys. */
-  keyCount(id: bigint): number {
-    return this.table.count(prefixRange(rowKey(ATTACHMENT_ROWS, id)));
   }
 
   /** Adds a new lease. */
@@ -329,50 +312,6 @@ export function secondsUntil(atMs: number, nowMs: number): number {
   return Math.max(1, Math.ceil((atMs - nowMs) / 1000));
 }
 
-/** Deletes the lease and its keys, in key order and in one revision. */
-export function revokeLease(
-  leases: Leases,
-  mvcc: Mvcc,
-  { ID }: LeaseRevokeRequest,
-): LeaseRevokeResponse {
-  if (!leases.has(ID)) throw EtcdError.of('leaseNotFound');
-  deleteKeys(leases, mvcc, [...leases.keysOf(ID)]);
-  // A deadline has ended with its key.
-  if (leases.get(ID) !== null) leases.remove(ID);
-  return create(LeaseRevokeResponseSchema);
-}
-
-/**
- * Ends an expired lease. The command names the generation, because the lease may have been revoked
- * and its id granted again in the meantime.
- */
-export function expireLease(
-  leases: Leases,
-  mvcc: Mvcc,
-  { leaseId, generation }: LeaseExpire,
-): LeaseRevokeResponse {
-  if (leases.get(leaseId)?.generation !== Number(generation)) throw EtcdError.of('leaseNotFound');
-  return revokeLease(leases, mvcc, create(LeaseRevokeRequestSchema, { ID: leaseId }));
-}
-
-/**
- * Deletes the keys and detaches them from their leases.
- * @param deleteOne returns null if the key does not exist
- */
-export function deleteKeys(
-  leases: Leases,
-  mvcc: Mvcc,
-  keys: readonly Uint8Array[],
-  deleteOne = (key: Uint8Array): Change | null => mvcc.delete(key, false),
-): void {
-  const attachments: Attachment[] = [];
-  for (const key of mvcc.kv.readingAhead(keys)) {
-    const lease = deleteOne(key)?.previous?.lease ?? 0n;
-    if (lease !== 0n) attachments.push({ key, lease });
-  }
-  if (attachments.length > 0) leases.detach(attachments);
-}
-
 export function leaseRow({ id, ttlSeconds, grantedTtlSeconds, generation }: Lease): Row {
   const row = new BinaryWriter(24).int64(ttlSeconds).int64(grantedTtlSeconds).varint(generation);
   return { key: rowKey(LEASE_ROWS, id), value: row.finish() };
@@ -404,6 +343,15 @@ function rowKey(kind: number, id: bigint, key: Uint8Array = EMPTY_BYTES): Uint8A
   }
   row.set(key, ROW_KEY_BYTES);
   return row;
+}
+
+/** The rows of the keys of a lease. */
+export function attachmentRange(id: bigint, from: Uint8Array = EMPTY_BYTES): KeyRange {
+  return { start: rowKey(ATTACHMENT_ROWS, id, from), end: afterKeysOf(id) };
+}
+
+export function attachedKey(rowKeyBytes: Uint8Array): Uint8Array {
+  return rowKeyBytes.slice(ROW_KEY_BYTES);
 }
 
 function afterKeysOf(id: bigint): Uint8Array {

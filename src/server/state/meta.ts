@@ -3,7 +3,12 @@ import { EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
 import { schemaMismatch } from '../../shared/lib/schema.ts';
 import type { Revision } from './mvcc/key_version.ts';
 import { ProposalDedup } from './proposal_dedup.ts';
-import { knownVersion, LARGE_VALUES_VERSION, STATE_SCHEMA_VERSION } from './schema.ts';
+import {
+  knownVersion,
+  LARGE_VALUES_VERSION,
+  STATE_SCHEMA_VERSION,
+  UNFINISHED_VERSION,
+} from './schema.ts';
 import type { TableStore } from './store/table_store.ts';
 
 export const META_KEY = utf8('meta');
@@ -14,6 +19,19 @@ export interface CompactionProgress {
   readonly revision: number;
   /** The versions before this one have been passed; null: all up to the target. */
   readonly next: Revision | null;
+}
+
+/** What the outcome checksum needs of changes that have left memory. */
+export interface ChangesDigest {
+  readonly count: number;
+  readonly crc: number;
+  readonly bytes: number;
+}
+
+/** The rows have the first changes of the entry after the applied one: see long_command.ts. */
+export interface UnfinishedEntry {
+  readonly changes: ChangesDigest;
+  readonly progress: Uint8Array;
 }
 
 /**
@@ -43,6 +61,7 @@ export interface Meta {
   readonly keyCount: number;
   /** Whether rows may refer to the table value. */
   readonly hasLargeValues: boolean;
+  readonly unfinished: UnfinishedEntry | null;
 }
 
 export function readMeta(store: TableStore): Meta {
@@ -65,11 +84,14 @@ export function emptyMeta(): Meta {
     confIndex: 0,
     keyCount: 0,
     hasLargeValues: false,
+    unfinished: null,
   };
 }
 
 export function encodeMeta(meta: Meta): Uint8Array {
-  const writer = new BinaryWriter(256)
+  const writer = new BinaryWriter(256);
+  if (meta.unfinished) writeUnfinished(writer.varint(UNFINISHED_VERSION), meta.unfinished);
+  writer
     .varint(meta.hasLargeValues ? LARGE_VALUES_VERSION : STATE_SCHEMA_VERSION)
     .varint(meta.appliedIndex)
     .varint(meta.appliedTerm)
@@ -89,7 +111,9 @@ export function encodeMeta(meta: Meta): Uint8Array {
 
 export function decodeMeta(row: Uint8Array): Meta {
   const reader = new BinaryReader(row);
-  const version = reader.varint();
+  const first = reader.varint();
+  const unfinished = first === UNFINISHED_VERSION ? readUnfinished(reader) : null;
+  const version = unfinished ? reader.varint() : first;
   const mismatch = schemaMismatch(version, knownVersion(version));
   if (mismatch !== null) throw new Error(mismatch);
   const appliedIndex = reader.varint();
@@ -115,7 +139,17 @@ export function decodeMeta(row: Uint8Array): Meta {
     confIndex,
     keyCount,
     hasLargeValues: version === LARGE_VALUES_VERSION,
+    unfinished,
   };
+}
+
+function writeUnfinished(writer: BinaryWriter, { changes, progress }: UnfinishedEntry): void {
+  writer.varint(changes.count).varint(changes.crc).varint(changes.bytes).bytes(progress);
+}
+
+function readUnfinished(reader: BinaryReader): UnfinishedEntry {
+  const changes = { count: reader.varint(), crc: reader.varint(), bytes: reader.varint() };
+  return { changes, progress: reader.bytes().slice() };
 }
 
 function writeProgress(writer: BinaryWriter, { revision, next }: CompactionProgress): void {

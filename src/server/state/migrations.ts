@@ -6,7 +6,7 @@ import { knownVersion, STATE_SCHEMA_VERSION } from './schema.ts';
 import type { TableStore } from './store/table_store.ts';
 
 /**
- * In the order of versions. The first migration will produce version 4. Versions 2 and 3 are both
+ * In the order of versions. The first migration will produce version 5. Versions 2 to 4 are all
  * current: see schema.ts.
  */
 export const STATE_MIGRATIONS: readonly Migration<TableStore>[] = [];

@@ -1,5 +1,5 @@
-import { type SnapshotPlace, SnapshotWriter } from './snapshot.ts';
-import type { Row, TableName } from './store/table_store.ts';
+import { type SnapshotPlace, type SnapshotRow, SnapshotWriter } from './snapshot.ts';
+import type { Budget } from './store/budget.ts';
 import type { OpenSnapshot } from './views.ts';
 
 /** The member has installed a snapshot while this one was being read. */
@@ -14,7 +14,8 @@ export class SnapshotClosedError extends Error {
 /** Opens rows as a snapshot, which reads them until it is closed. */
 export function openSnapshot(
   place: SnapshotPlace,
-  rows: Iterator<readonly [TableName, Row]>,
+  rows: Iterator<SnapshotRow>,
+  budget: Budget,
   closed: () => void,
 ): OpenSnapshot {
   const writer = new SnapshotWriter(place, rows);
@@ -23,6 +24,7 @@ export function openSnapshot(
     ...place,
     next: () => {
       if (!isOpen) throw new SnapshotClosedError();
+      budget.renew();
       return writer.next();
     },
     close: () => {

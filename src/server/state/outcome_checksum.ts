@@ -1,5 +1,7 @@
+import { joinCrc32c } from '../../shared/lib/crc32c.ts';
 import type { CommandResult } from './commands.ts';
-import { CHECKSUM_DEFINITION, type ChecksumAt } from './meta.ts';
+import { CHECKSUM_DEFINITION, type ChangesDigest, type ChecksumAt } from './meta.ts';
+import type { Change } from './mvcc/change.ts';
 
 /** How many recent checksums are kept: a power of two, about a second at the highest write rate. */
 const RECENT = 16_384;
@@ -56,13 +58,15 @@ export class OutcomeChecksum {
     this.#lastIndex = index;
   }
 
-  extend(revision: number, authRevision: number, { error, changes, v2 }: CommandResult): void {
+  extend(revision: number, authRevision: number, outcome: CommandResult): void {
+    const { error, changes, v2, earlier = NO_DIGEST } = outcome;
     // This runs for every command on every member, so it allocates nothing.
     let chain = mix(this.#value, this.#lastIndex);
     chain = mix(chain, revision);
     chain = mix(chain, authRevision);
     chain = mix(chain, error?.code ?? 0);
-    chain = mix(chain, changes.length);
+    chain = mix(chain, earlier.count + changes.length);
+    if (earlier.count > 0) chain = joinCrc32c(chain, earlier.crc, earlier.bytes);
     for (const { version } of changes) chain = version.checksum(chain);
     if (v2 !== null) chain = mix(chain, v2.digest);
     this.#value = chain >>> 0;
@@ -85,6 +89,18 @@ export class OutcomeChecksum {
     if (index > this.#lastIndex || index < oldest) return null;
     return { ...sum, value: this.#recent[index & (this.#recent.length - 1)] ?? 0 };
   }
+}
+
+export const NO_DIGEST: ChangesDigest = { count: 0, crc: 0, bytes: 0 };
+
+/** Adds the changes of a slice to the digest of those before. */
+export function digestOf(changes: readonly Change[], before: ChangesDigest): ChangesDigest {
+  let { crc, bytes } = before;
+  for (const { version } of changes) {
+    crc = version.checksum(crc);
+    bytes += version.checksumBytes;
+  }
+  return { count: before.count + changes.length, crc, bytes };
 }
 
 function mix(chain: number, word: number): number {

@@ -1,17 +1,12 @@
 import type { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import type { ProposalId } from './apply_result.ts';
 
-interface Last {
-  epoch: number;
-  sequence: number;
-}
-
 /**
  * Remembers the last applied command of each proposing member. A proposal that was sent twice, or
  * late by an instance that has been replaced, takes effect at most once (Raft thesis §6.3).
  */
 export class ProposalDedup {
-  readonly #last = new Map<string, Last>();
+  readonly #last = new Map<string, ProposalId>();
   #newest = '';
 
   /** The proposer of the latest command, and probably of the next one. */
@@ -19,19 +14,16 @@ export class ProposalDedup {
     return this.#newest;
   }
 
-  /** Whether the command is newer than all applied ones of its member. If so, it is remembered. */
+  /** Whether the command is newer than all applied ones of its member. */
   isNew({ memberId, epoch, sequence }: ProposalId): boolean {
     const last = this.#last.get(memberId);
-    this.#newest = memberId;
-    if (last === undefined) {
-      this.#last.set(memberId, { epoch, sequence });
-      return true;
-    }
-    if (epoch < last.epoch) return false;
-    if (epoch === last.epoch && sequence <= last.sequence) return false;
-    last.epoch = epoch;
-    last.sequence = sequence;
-    return true;
+    return last === undefined || (epoch - last.epoch || sequence - last.sequence) > 0;
+  }
+
+  /** A new command has been applied. */
+  add(origin: ProposalId): void {
+    this.#newest = origin.memberId;
+    this.#last.set(origin.memberId, origin);
   }
 
   /** The last sequence number applied for that instance of a member, or 0. */
@@ -54,7 +46,7 @@ export class ProposalDedup {
     const origins = new ProposalDedup();
     for (let left = reader.varint(); left > 0; left--) {
       const memberId = reader.text();
-      origins.isNew({ memberId, epoch: reader.varint(), sequence: reader.varint() });
+      origins.add({ memberId, epoch: reader.varint(), sequence: reader.varint() });
     }
     return origins;
   }

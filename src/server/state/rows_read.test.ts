@@ -32,12 +32,14 @@ class Metered extends Guarded {
 
   /** The rows that the work reads. A query without a result counts as one. */
   rowsOf(work: () => void): number {
-    const spies = (['get', 'scan', 'count'] as const).map((name) => vi.spyOn(this.store, name));
+    const spies = (['get', 'scan', 'countFirst'] as const).map((name) =>
+      vi.spyOn(this.store, name),
+    );
     work();
     let rows = 0;
     for (const spy of spies) {
       for (const { value } of spy.mock.results) {
-        if (typeof value === 'number') rows += value || 1;
+        if (value && 'count' in value) rows += value.count || 1;
         else rows += (Array.isArray(value) && value.length) || 1;
       }
       spy.mockRestore();

@@ -13,7 +13,14 @@ export const STATE_SCHEMA_VERSION = 2;
  */
 export const LARGE_VALUES_VERSION = 3;
 
-/** The version in which this release keeps rows of the given one: it knows both. */
+/**
+ * The rows have a part of an entry (long_command.ts), which an earlier release would apply again.
+ * The last slice of the entry returns to one of the other versions. Snapshots never have this one.
+ */
+export const UNFINISHED_VERSION = 4;
+
+/** The version in which this release keeps rows of the given one: it knows all three. */
 export function knownVersion(version: number): number {
-  return version === LARGE_VALUES_VERSION ? LARGE_VALUES_VERSION : STATE_SCHEMA_VERSION;
+  const isKnown = version === LARGE_VALUES_VERSION || version === UNFINISHED_VERSION;
+  return isKnown ? version : STATE_SCHEMA_VERSION;
 }

@@ -7,17 +7,19 @@ import {
 } from '../../shared/api/gen/read_lease_pb.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
 import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
-import type { Leases } from './lease.ts';
-import { hasPrefix } from './mvcc/key_range.ts';
+import type { Sliced } from '../../shared/lib/sliced.ts';
+import { prefixRange } from './mvcc/key_range.ts';
+import { scanVersions } from './mvcc/scan.ts';
+import type { Run } from './run.ts';
 import { NO_SEAL, type Seal, type SealRecord } from './seal.ts';
 import { validateReadLeases } from './validate.ts';
 
 /** Changes the prefixes or the duration, which waits for read leases like a write. */
-export function configureReadLeases(
+export function* configureReadLeases(
   seal: Seal,
-  leases: Leases,
+  run: Run,
   request: ReadLeasesRequest,
-): ReadLeasesResponse {
+): Sliced<ReadLeasesResponse> {
   validateReadLeases(request);
   const { record } = seal;
   const before = new Set(record.prefixes.map(mapKey));
@@ -27,7 +29,7 @@ export function configureReadLeases(
   if (names.size > readLeaseLimits.prefixesMax) throw EtcdError.of('tooManyReadLeasePrefixes');
   const added = [...names].filter((name) => !before.has(name)).map(bytesOfMapKey);
   const durationMs = request.durationMs || record.durationMs;
-  if (added.length > 0) checkNoLeases(leases, added);
+  if (yield* run.decide(hasLeasedKey(run, added))) throw EtcdError.of('prefixHasLeases');
   if (added.length > 0 || names.size !== before.size || durationMs !== record.durationMs) {
     seal.checkOpen();
     const prefixes = [...names].sort().map(bytesOfMapKey);
@@ -41,8 +43,15 @@ export function describeSeal({ prefixes, durationMs, phase }: SealRecord): ReadL
   return create(ReadLeasesResponseSchema, { prefixes: [...prefixes], durationMs, phase });
 }
 
-function checkNoLeases(leases: Leases, prefixes: readonly Uint8Array[]): void {
-  for (const key of leases.attachedKeys()) {
-    if (prefixes.some((prefix) => hasPrefix(key, prefix))) throw EtcdError.of('prefixHasLeases');
+function* hasLeasedKey({ mvcc, leases }: Run, prefixes: readonly Uint8Array[]): Sliced<boolean> {
+  if (leases.count + leases.deadlines.count === 0) return false;
+  let isFound = false;
+  for (const prefix of prefixes) {
+    const scan = { range: prefixRange(prefix), revision: mvcc.revision };
+    yield* scanVersions(mvcc, scan, ({ lease }) => {
+      isFound ||= lease !== 0n;
+      return !isFound;
+    });
   }
+  return isFound;
 }

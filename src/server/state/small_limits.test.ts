@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { cases } from '../../../test/support/cases.ts';
 import { Rig } from '../../../test/support/state/rig.ts';
 import { Single } from '../../../test/support/state/single.ts';
-import { life, live } from '../../../test/support/state/steps.ts';
+import { life, live, sealedLife } from '../../../test/support/state/steps.ts';
 import type { Command } from '../../shared/api/gen/command_pb.ts';
 import {
   DeleteRangeRequestSchema,
@@ -16,6 +16,7 @@ import { utf8 } from '../../shared/lib/bytes.ts';
 import { execute } from './commands.ts';
 import { readMeta } from './meta.ts';
 import { ALL_KEYS } from './mvcc/key_range.ts';
+import { GuardedStore } from './store/guarded_store.ts';
 import { MemoryTableStore } from './store/memory_store.ts';
 import { Store } from './store/store.ts';
 
@@ -70,7 +71,7 @@ describe('state machine with tiny limits compared with the model', () => {
 
   it('returns the same responses', () => {
     fc.assert(
-      fc.property(life, (steps) => live(new Rig(), steps)),
+      fc.property(fc.oneof(life, life, sealedLife), (steps) => live(new Rig(), steps)),
       { numRuns: cases(250), seed: 20_260_102 },
     );
   });
@@ -99,14 +100,14 @@ describe('state machine with tiny limits compared with the model', () => {
 
   it('ignores a put that was rolled back', () => {
     const store = new MemoryTableStore();
-    const parts = new Store(store, readMeta(store), {
+    const parts = new Store(new GuardedStore(store), readMeta(store), {
       memory: { ...limits, versionIndexBytesMax: 1_000 },
       needsPrevKv: () => false,
     });
     const put = (name: string) => {
-      const { changes } = execute(parts, request('put', { key: utf8(name) }));
+      const outcome = execute(parts, request('put', { key: utf8(name) }));
       parts.flush();
-      return changes[0]?.version.version;
+      return outcome?.changes[0]?.version.version;
     };
     expect([put('a'), put('a')]).toEqual([1, 2]);
     parts.mvcc.put(utf8('a'), { value: utf8('x'), lease: 0n });

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { eventsFrom } from '../../../test/support/state/events.ts';
-import { installed, range, Single } from '../../../test/support/state/single.ts';
+import { installed, leaseInfo, range, Single } from '../../../test/support/state/single.ts';
 import { limits } from '../../shared/config.ts';
 import { STATE_SCHEMA_VERSION } from './schema.ts';
 import { SnapshotError, SnapshotReceiver } from './snapshot.ts';
@@ -22,7 +22,7 @@ describe('snapshots', () => {
     for (const revision of [0, 2, 100, 301, 302]) {
       expect(machine.hashKv(revision)).toEqual(member.machine.hashKv(revision));
     }
-    expect(machine.leaseTimeToLive(7n, true)).toEqual(member.machine.leaseTimeToLive(7n, true));
+    expect(leaseInfo(machine, 7n, true)).toEqual(leaseInfo(member.machine, 7n, true));
     expect(eventsFrom(machine, 2, true)).toEqual(eventsFrom(member.machine, 2, true));
   });
 

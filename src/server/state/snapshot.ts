@@ -24,15 +24,18 @@ export interface SnapshotPlace {
   readonly term: number;
 }
 
+/** Null: the reader has spent its budget, so the chunk ends, even if it is empty. */
+export type SnapshotRow = readonly [TableName, Row] | null;
+
 /** Writes a snapshot in chunks: a header, rows, and a trailer with their number and checksum. */
 export class SnapshotWriter {
   readonly #place: SnapshotPlace;
-  readonly #rows: Iterator<readonly [TableName, Row]>;
+  readonly #rows: Iterator<SnapshotRow>;
   #state: 'header' | 'rows' | 'done' = 'header';
   #rowCount = 0;
   #checksum = 0;
 
-  constructor(place: SnapshotPlace, rows: Iterator<readonly [TableName, Row]>) {
+  constructor(place: SnapshotPlace, rows: Iterator<SnapshotRow>) {
     this.#place = place;
     this.#rows = rows;
   }
@@ -49,6 +52,7 @@ export class SnapshotWriter {
     while (writer.length < limits.snapshotChunkBytes) {
       const row = this.#rows.next();
       if (row.done) return this.#finish(writer);
+      if (row.value === null) break;
       const [table, { key, value }] = row.value;
       writer
         .varint(FIRST_TABLE + TABLES.indexOf(table))

@@ -1,9 +1,10 @@
 import { limits } from '../../shared/config.ts';
-import { assert } from '../../shared/lib/assert.ts';
 import { compareBytes, concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
-import { ALL_KEYS, keyAfter, prefixRange } from './mvcc/key_range.ts';
-import type { BufferedTable } from './store/buffered_table.ts';
-import type { KeyRange, Row, TableName, TableStore } from './store/table_store.ts';
+import { ALL_KEYS, isInRange, keyAfter, prefixRange } from './mvcc/key_range.ts';
+import type { SnapshotRow } from './snapshot.ts';
+import type { GuardedStore } from './store/guarded_store.ts';
+import type { KeyRange, Row, TableName } from './store/table_store.ts';
+import { ALL_ROWS, TABLES } from './store/table_store.ts';
 
 /** The first page is small, because its rows may be large. */
 const FIRST_PAGE_ROWS = 16;
@@ -12,93 +13,106 @@ const FIRST_PAGE_ROWS = 16;
 const ABSENT = Uint8Array.of(0);
 const PRESENT = 1;
 
+/** Earlier releases may have left rows in the last two. */
+const KEPT_TABLES = ['kept', 'v2_kept', 'deadline_kept'] as const;
+
 interface Open {
   readonly number: number;
-  /** All rows up to this key have been read. */
-  readUpTo: Uint8Array | null;
+  hasKept: boolean;
+  /** The rows that are still to be read. */
+  readonly unread: Map<TableName, KeyRange>;
 }
 
-/** All rows of the table as of the time when the snapshot was opened. */
+/** The rows of some tables as of the time when the snapshot was opened. */
 export interface SnapshotOverlay {
-  rows(): Generator<readonly [TableName, Row]>;
+  rows(): Generator<SnapshotRow>;
   close(): void;
 }
 
 /**
- * Snapshots of a table that may be larger than memory and keeps no old versions. A snapshot is read
+ * Snapshots of tables that may be larger than memory and keep no old versions. A snapshot is read
  * page by page while flushes continue. Before a flush changes a row that is still to be read, the
- * row is saved in a second table, which overlays the current rows.
+ * row is saved in the table kept, which overlays the current rows.
  */
 export class SnapshotOverlays {
-  readonly #store: TableStore;
-  readonly #table: TableName;
-  readonly #kept: TableName;
+  readonly #store: GuardedStore;
   readonly #open = new Set<Open>();
   #number = 0;
 
-  constructor(store: TableStore, table: 'v2' | 'deadline') {
+  constructor(store: GuardedStore) {
     this.#store = store;
-    this.#table = table;
-    this.#kept = `${table}_kept`;
   }
 
   /** Opens a snapshot of the current rows. Everything must be flushed. */
-  open(): SnapshotOverlay {
+  open(tables: readonly TableName[], range = ALL_KEYS): SnapshotOverlay {
     // An earlier instance may have left rows that no snapshot needs.
     this.#forgetKept();
-    const snapshot: Open = { number: ++this.#number, readUpTo: null };
+    const unread = new Map(tables.map((table) => [table, range]));
+    const snapshot: Open = { number: ++this.#number, unread, hasKept: false };
     this.#open.add(snapshot);
+    this.#store.beforeChange = (table, keys) => this.#keep(table, keys);
     return {
       rows: () => this.#rows(snapshot),
       close: () => {
-        this.#open.delete(snapshot);
-        this.#forgetKept();
+        if (this.#open.delete(snapshot)) this.#forgetKept();
       },
     };
   }
 
-  /** Saves the rows that the next flush of the table will change. */
-  keep(table: BufferedTable<Uint8Array>): void {
-    if (this.#open.size === 0) return;
-    for (const key of table.dirtyKeys()) {
-      for (const snapshot of this.#open) this.#keepRow(snapshot, key);
-    }
+  /** Another machine has the tables now, and perhaps snapshots whose saved rows must stay. */
+  abandon(): void {
+    this.#open.clear();
   }
 
   #forgetKept(): void {
-    if (this.#open.size > 0 || this.#store.scan(this.#kept, ALL_KEYS, 1).length === 0) return;
-    this.#store.clear(this.#kept);
+    if (this.#open.size > 0) return;
+    this.#store.beforeChange = null;
+    for (const table of KEPT_TABLES) {
+      if (this.#store.scan(table, ALL_KEYS, 1).length > 0) this.#store.clear(table);
+    }
   }
 
-  #keepRow({ number, readUpTo }: Open, key: Uint8Array): void {
-    if (readUpTo !== null && compareBytes(key, readUpTo) <= 0) return;
-    const name = keptKey(number, key);
-    if (this.#store.get(this.#kept, name) !== null) return;
-    const row = this.#store.get(this.#table, key);
-    const value = row === null ? ABSENT : concatBytes([Uint8Array.of(PRESENT), row]);
-    this.#store.put(this.#kept, [{ key: name, value }]);
+  /** A running member clears only a table that fits in its memory. */
+  #keep(table: TableName, keys?: readonly Uint8Array[]): void {
+    const store = this.#store;
+    for (const snapshot of this.#open) {
+      const { number, unread } = snapshot;
+      const range = unread.get(table);
+      if (range === undefined) continue;
+      for (const key of keys ?? store.scan(table, range, ALL_ROWS).map((row) => row.key)) {
+        const name = keptKey(number, table, key);
+        if (!isInRange(key, range) || store.get('kept', name) !== null) continue;
+        const row = store.get(table, key);
+        const value = row === null ? ABSENT : concatBytes([Uint8Array.of(PRESENT), row]);
+        store.put('kept', [{ key: name, value }]);
+        snapshot.hasKept = true;
+      }
+    }
   }
 
-  *#rows(snapshot: Open): Generator<readonly [TableName, Row]> {
-    const prefix = keptKey(snapshot.number, EMPTY_BYTES);
+  *#rows(snapshot: Open): Generator<SnapshotRow> {
+    for (const table of snapshot.unread.keys()) yield* this.#rowsOf(snapshot, table);
+  }
+
+  *#rowsOf(snapshot: Open, table: TableName): Generator<SnapshotRow> {
+    const { number, unread } = snapshot;
+    const prefix = keptKey(number, table, EMPTY_BYTES);
     let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax);
-    for (;;) {
-      const { readUpTo } = snapshot;
-      const start = readUpTo === null ? EMPTY_BYTES : keyAfter(readUpTo);
-      const now = this.#store.scan(this.#table, { start, end: null }, pageRows);
-      const range: KeyRange = { start: concatBytes([prefix, start]), end: prefixRange(prefix).end };
-      const kept = this.#store.scan(this.#kept, range, pageRows).map(({ key, value }) => {
-        return { key: key.slice(prefix.length), value };
-      });
+    for (let range = unread.get(table); range !== undefined; range = unread.get(table)) {
+      const now = this.#store.scan(table, range, pageRows);
+      const start = keptKey(number, table, range.start);
+      const end = range.end ? keptKey(number, table, range.end) : prefixRange(prefix).end;
+      const saved = snapshot.hasKept ? this.#store.scan('kept', { start, end }, pageRows) : [];
+      const kept = saved.map(({ key, value }) => ({ key: key.slice(prefix.length), value }));
       const ends = [now, kept].flatMap((page) => (page.length < pageRows ? [] : page.slice(-1)));
       const last = ends.map(({ key }) => key).sort(compareBytes)[0] ?? null;
       const rows = merged(now, kept).filter(
         ({ key }) => last === null || compareBytes(key, last) <= 0,
       );
-      if (last !== null) snapshot.readUpTo = last;
-      else assert(this.#open.delete(snapshot), 'a snapshot is read after it was closed');
-      for (const row of rows) yield [this.#table, row];
-      if (last === null) return;
+      if (last === null) unread.delete(table);
+      else unread.set(table, { start: keyAfter(last), end: range.end });
+      for (const row of rows) yield [table, row];
+      if (last !== null && this.#store.budget.isSpent) yield null;
       pageRows = nextPageRows([...now, ...kept], pageRows);
     }
   }
@@ -136,8 +150,8 @@ function nextPageRows(page: readonly Row[], pageRows: number): number {
   return Math.max(1, Math.min(4 * pageRows, fitting, limits.scanPageRowsMax));
 }
 
-function keptKey(number: number, key: Uint8Array): Uint8Array {
-  const head = new Uint8Array(4);
+function keptKey(number: number, table: TableName, key: Uint8Array): Uint8Array {
+  const head = Uint8Array.of(0, 0, 0, 0, TABLES.indexOf(table));
   new DataView(head.buffer).setUint32(0, number);
   return concatBytes([head, key]);
 }

@@ -10,19 +10,17 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../shared/api/gen/rpc_pb.ts';
-import { isEncodedPut } from '../../shared/api/protobuf/command_codec.ts';
 import type { Feature } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
-import type { ApplyResult } from './apply_result.ts';
+import type { ApplyResult, ProposalId } from './apply_result.ts';
 import type { AuthReader } from './auth/auth_store.ts';
 import type { Authorizer } from './auth/authorizer.ts';
 import type { TokenReader } from './auth/tokens.ts';
 import type { VersionInfo } from './cluster_version.ts';
-import { execute } from './commands.ts';
+import { type CommandResult, execute } from './commands.ts';
 import type { DeadlineReader } from './deadlines/deadline_index.ts';
 import { type KeyRequest, type KeySet, overdueFor, overdueIn } from './deadlines/overdue.ts';
-import { deletionCount } from './deletion_count.ts';
 import {
   type CommittedEntry,
   decodeEntry,
@@ -31,40 +29,51 @@ import {
   originOf,
   STALE_TERM,
 } from './entry.ts';
-import { executeOnce, recall } from './idempotency/execute_once.ts';
+import { executeOnce, recall, recordOutcome } from './idempotency/execute_once.ts';
 import type { Lease } from './lease.ts';
+import { LongCommand } from './long_command.ts';
 import { membershipError } from './member_commands.ts';
 import type { MemberInfo, Membership } from './member_table.ts';
-import { type ChecksumAt, encodeMeta, META_KEY, type Meta, readMeta } from './meta.ts';
+import {
+  type ChecksumAt,
+  encodeMeta,
+  META_KEY,
+  type Meta,
+  readMeta,
+  type UnfinishedEntry,
+} from './meta.ts';
+import type { Change } from './mvcc/change.ts';
 import { listChanges } from './mvcc/changes.ts';
 import { Compactor } from './mvcc/compaction.ts';
 import { EventReader } from './mvcc/event.ts';
-import { type KvHash, KvHasher } from './mvcc/kv_hash.ts';
+import type { KvHash } from './mvcc/kv_hash.ts';
 import { LargeValuesMove } from './mvcc/large_values_move.ts';
-import { evaluateRange } from './mvcc/range.ts';
-import type { ResponseRoom } from './mvcc/response_room.ts';
 import type { RevisionInfo } from './mvcc/revision_info.ts';
 import { Sizes } from './mvcc/sizes.ts';
 import { rowsAt } from './mvcc/snapshot_rows.ts';
-import { evaluateTxn } from './mvcc/txn.ts';
 import { openSnapshot } from './open_snapshot.ts';
-import { DEFAULT_OPTIONS } from './options.ts';
+import { DEFAULT_OPTIONS, type StateMachineOptions } from './options.ts';
 import { OutcomeChecksum } from './outcome_checksum.ts';
 import { Pins } from './pins.ts';
 import type { ProposalDedup } from './proposal_dedup.ts';
+import { Reads } from './reads.ts';
 import type { SealReader } from './seal.ts';
+import { SnapshotOverlays } from './snapshot_overlay.ts';
+import type { Budget } from './store/budget.ts';
 import { GuardedStore } from './store/guarded_store.ts';
 import { Store } from './store/store.ts';
-import type { Row, TableName, TableStore } from './store/table_store.ts';
+import type { KeyRange, TableName, TableStore } from './store/table_store.ts';
 import type { SubscriptionReader } from './subscriptions.ts';
 import type { V2Reader } from './v2/v2_store.ts';
-import type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts';
+import type { OpenHash, OpenSnapshot, StateStatus } from './views.ts';
 
 export type { CommittedEntry } from './entry.ts';
 export type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts';
 
 /** A put reads its key and its lease. Other commands may read any number of rows. */
 const PUT_ROWS = 2;
+
+const NO_REQUEST: Command['request'] = { case: undefined };
 
 /**
  * The replicated state machine: the same entries produce the same state on every member. The state
@@ -74,7 +83,9 @@ const PUT_ROWS = 2;
 export class StateMachine {
   readonly #store: GuardedStore;
   readonly #parts: Store;
-  readonly #overlayBytesMax: number;
+  readonly #options: StateMachineOptions;
+  readonly #overlays: SnapshotOverlays;
+  readonly reads: Reads;
   readonly #compactor: Compactor;
   readonly largeValues: LargeValuesMove;
   readonly events: EventReader;
@@ -82,6 +93,10 @@ export class StateMachine {
   #appliedIndex: number;
   #appliedTerm: number;
   readonly #chain: OutcomeChecksum;
+  /** The command after the applied one, while it takes several slices. */
+  #long: LongCommand | null = null;
+  /** Null until that command has written rows. */
+  #unfinished: UnfinishedEntry | null;
   #unflushedCommands = 0;
   #unflushedExpiries = 0;
   #replayRows = 0;
@@ -95,7 +110,10 @@ export class StateMachine {
     this.#store = new GuardedStore(store);
     const meta = readMeta(this.#store);
     this.#parts = new Store(this.#store, meta, options);
-    this.#overlayBytesMax = options.memory.overlayBytesMax;
+    this.#options = options;
+    this.#overlays = new SnapshotOverlays(this.#store);
+    this.reads = new Reads(this.#parts, (table, range) => this.#openOverlay([table], range));
+    this.#unfinished = meta.unfinished;
     const { historyCacheBytesMax } = options.memory;
     this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta, historyCacheBytesMax);
     // A reader of the previous instance, or of the snapshot's sender, may have held it up.
@@ -110,6 +128,23 @@ export class StateMachine {
 
   get appliedIndex(): number {
     return this.#appliedIndex;
+  }
+
+  get budget(): Budget {
+    return this.#store.budget;
+  }
+
+  /** Whether the next entry has begun and takes further slices. */
+  get isMidEntry(): boolean {
+    return this.#long !== null || this.isTorn;
+  }
+
+  /**
+   * Whether the rows have a part of that entry. Reads of keys do not see it, but leases and
+   * deadlines have no versions, and no snapshot can be opened.
+   */
+  get isTorn(): boolean {
+    return this.#unfinished !== null;
   }
 
   /** The state up to this entry is in rows, whatever has caused the flush. */
@@ -157,31 +192,83 @@ export class StateMachine {
   }
 
   /**
-   * Applies the next committed entry completely or not at all. Null if it has no effect of its own:
-   * the entry that opens a term, or a command that was applied before.
+   * Applies the next committed entry completely or not at all. A long one takes further calls, one
+   * for each slice, until it is the applied one. The first of these calls changes nothing.
+   * @param onSlice gets the changes of each slice but the last
+   * @returns null until then, and for an entry without an effect of its own: the one that opens a
+   * term, or a command that was applied before
    */
-  apply({ index, term, data, confChange = false }: CommittedEntry): ApplyResult | null {
+  apply(entry: CommittedEntry, onSlice?: (changes: readonly Change[]) => void): ApplyResult | null {
+    const { index, term, data, confChange = false } = entry;
     const follows = index === this.#appliedIndex + 1 && term >= this.#appliedTerm;
     if (!follows) assert(false, this.#misplaced(index, term));
+    this.budget.renew();
+    if (this.#long !== null) return this.#continue(entry, this.#long, onSlice);
+    if (data.length === 0) return this.#pass(entry);
+    const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
+    const origin = command === null ? NO_ORIGIN : originOf(command);
+    // A leader proposes a configuration change only once, with a sequence of its own.
+    if (command !== null && !confChange && !this.#origins.isNew(origin)) return this.#pass(entry);
+    const outcome = this.isTorn ? null : this.#execute(entry, command);
+    if (outcome !== null) return this.#applied(entry, command, origin, outcome);
+    assert(command !== null, 'a long entry has no command');
+    const isAwaited = this.#options.isAwaited?.(origin) ?? true;
+    this.#long = new LongCommand(this.#parts, command, isAwaited, this.#unfinished);
+    return null;
+  }
+
+  #execute(entry: CommittedEntry, command: Command | null): CommandResult | null {
+    const { index, term, confChange = false } = entry;
+    if (isStaleTerm(command, term, confChange, this.#parts.version)) return STALE_TERM;
+    if (command?.idempotency) return executeOnce(this.#parts, command, command.idempotency, index);
+    return execute(this.#parts, command?.request ?? NO_REQUEST, command ?? undefined, index);
+  }
+
+  #continue(
+    entry: CommittedEntry,
+    long: LongCommand,
+    onSlice?: (changes: readonly Change[]) => void,
+  ): ApplyResult | null {
+    const slice = long.slice();
+    if (slice === null) return null;
+    if ('unfinished' in slice) {
+      this.#unfinished = slice.unfinished;
+      this.#writeChanges();
+      onSlice?.(slice.changes);
+      return null;
+    }
+    const [{ command }, { outcome }] = [long, slice];
+    if (command.idempotency) recordOutcome(this.#parts, command, command.idempotency, outcome);
+    const result = this.#applied(entry, command, originOf(command), outcome);
+    this.#long = null;
+    this.#unfinished = null;
+    // No later instance repeats the work, and an earlier release can open the rows again.
+    this.flush();
+    return result;
+  }
+
+  #pass({ index, term }: CommittedEntry): null {
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.#chain.next(index);
     this.#unflushedCommands++;
     this.#replayRows++;
-    if (data.length === 0) return null;
-    const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
-    const origin = command === null ? NO_ORIGIN : originOf(command);
-    // A leader proposes a configuration change only once, with a sequence of its own.
-    if (command !== null && !confChange && !this.#origins.isNew(origin)) return null;
-    const request = command?.request ?? { case: undefined };
+    return null;
+  }
+
+  #applied(
+    entry: CommittedEntry,
+    command: Command | null,
+    origin: ProposalId,
+    outcome: CommandResult,
+  ): ApplyResult {
+    const { index, confChange } = entry;
+    this.#pass(entry);
+    if (command !== null && !confChange) this.#origins.add(origin);
+    const request = command?.request ?? NO_REQUEST;
     if (request.case === 'keysExpire') this.#unflushedExpiries += request.value.leaseIds.length;
     const isPut = request.case === 'put' || request.case === 'increment';
     this.#replayRows += isPut ? PUT_ROWS : Number.POSITIVE_INFINITY;
-    const outcome = isStaleTerm(command, term, confChange, this.#parts.version)
-      ? STALE_TERM
-      : command?.idempotency
-        ? executeOnce(this.#parts, command, command.idempotency, index)
-        : execute(this.#parts, request, command ?? undefined, index);
     this.#chain.extend(this.revision, this.#parts.auth.revision, outcome);
     if (confChange && !outcome.error) this.#parts.members.confIndex = index;
     // After an upgrade, the checksums of all members must start again at the same entry.
@@ -192,20 +279,14 @@ export class StateMachine {
       command: command ?? create(CommandSchema),
       response: outcome.response,
       error: outcome.error,
+      refusal: outcome.refusal ?? null,
       revision: this.revision,
       firstRevision: outcome.firstRevision ?? null,
       changes: outcome.changes,
+      hasEarlierChanges: Boolean(outcome.earlier?.count),
       granted: outcome.granted,
       v2Changes: outcome.v2?.changes ?? null,
     };
-  }
-
-  /** The most keys that the command in an entry would delete if it were the next one. */
-  deletionCount(data: Uint8Array): number {
-    // The leader asks for every entry, and a put must not be decoded twice.
-    if (isEncodedPut(data)) return 0;
-    const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
-    return command === null ? 0 : deletionCount(this.#parts, command.request);
   }
 
   /** Whether to flush: the unflushed changes have reached this share of the limit. */
@@ -213,7 +294,8 @@ export class StateMachine {
     return (
       this.#unflushedCommands >= share * limits.overlayCommandsMax ||
       this.#unflushedExpiries >= share * limits.unflushedExpiriesMax ||
-      this.#parts.unflushedBytes >= share * this.#overlayBytesMax ||
+      this.#parts.unflushedBytes >= share * this.#options.memory.overlayBytesMax ||
+      this.#parts.unflushedRows >= share * limits.overlayRowsMax ||
       this.#parts.isFlushUrgent
     );
   }
@@ -225,7 +307,10 @@ export class StateMachine {
 
   /** Writes all changes since the last flush with the applied index, in the current transaction. */
   flush(): void {
-    if (this.#unflushedCommands === 0) return;
+    if (this.#unflushedCommands > 0) this.#writeChanges();
+  }
+
+  #writeChanges(): void {
     this.#parts.flush();
     this.#writeMeta();
     this.#unflushedCommands = 0;
@@ -234,19 +319,14 @@ export class StateMachine {
     this.#sizeBytes = null;
   }
 
-  /** @throws EtcdError */
-  range(request: RangeRequest, caller: Caller = NOBODY, room?: ResponseRoom): RangeResponse {
-    if (this.#parts.auth.enabled) this.#parts.authorizer.checkRange(caller, request);
-    return evaluateRange(this.#parts.mvcc, this.#parts.leases, request, room);
+  /** Reads a few keys in one go. Clients' requests use {@link reads}. @throws EtcdError */
+  range(request: RangeRequest, caller: Caller = NOBODY): RangeResponse {
+    return this.budget.runWhole(this.reads.range(request, caller)());
   }
 
-  /** Evaluates a transaction without writes (see isReadOnlyTxn). @throws EtcdError */
+  /** The same for a transaction without writes. @throws EtcdError */
   readTxn(request: TxnRequest, caller: Caller = NOBODY): TxnResponse {
-    const { mvcc, leases, undoLog, authorizer } = this.#parts;
-    authorizer.checkTxn(caller, request);
-    const response = evaluateTxn(mvcc, leases, request, 0);
-    assert(undoLog.length === 0, 'a read-only transaction has written');
-    return response;
+    return this.budget.runWhole(this.reads.txn(request, caller)());
   }
 
   /** The changes of keys, newest first. @throws EtcdError */
@@ -265,9 +345,9 @@ export class StateMachine {
     return this.#parts.idempotency.revisionAt(timeMs);
   }
 
-  /** Keeps the rows of compacted versions until the returned function is called. */
-  pin(): () => void {
-    return this.#pins.pin();
+  /** Keeps the rows of compacted versions until the returned function is called: see pins.ts. */
+  pin(revision?: number): () => void {
+    return this.#pins.pin(revision);
   }
 
   /** Time and user of a revision. Null if they are unknown: it is compacted, or from before. */
@@ -282,7 +362,11 @@ export class StateMachine {
 
   /** Whether a reader keeps compacted versions, or has kept some that are not removed yet. */
   get isCompactionHeld(): boolean {
-    return this.#compactor.pending && (this.#wasCompactionHeld || this.#pins.count > 0);
+    return this.#compactor.pending && (this.#wasCompactionHeld || this.#isPinned);
+  }
+
+  get #isPinned(): boolean {
+    return this.#pins.holds(this.#compactor.target);
   }
 
   /**
@@ -291,9 +375,9 @@ export class StateMachine {
    */
   compactSlice(): boolean {
     this.#wasCompactionHeld = this.isCompactionHeld;
-    if (!this.#compactor.pending || this.#pins.count > 0) return false;
+    if (!this.#compactor.pending || this.#isPinned) return false;
     this.flush();
-    this.#store.budget.renew();
+    this.budget.renew();
     this.#compactor.slice();
     this.#writeMeta();
     this.#sizeBytes = null;
@@ -303,7 +387,7 @@ export class StateMachine {
 
   /** Sets where large versions belong, and moves some. Does nothing while rows are read. */
   moveLargeValues(areSeparate: boolean): void {
-    if (this.#pins.count > 0) return;
+    if (this.#pins.count > 0 || this.isMidEntry) return;
     this.flush();
     this.largeValues.step(areSeparate);
     this.#writeMeta();
@@ -314,11 +398,7 @@ export class StateMachine {
    * Computes the hash in one go, for few keys. @param revision 0 for the latest. @throws EtcdError
    */
   hashKv(revision: number): KvHash {
-    const hasher = new KvHasher(this.#parts.mvcc, revision);
-    for (;;) {
-      const hash = hasher.next();
-      if (hash !== null) return hash;
-    }
+    return this.budget.runWhole(this.reads.hash(revision));
   }
 
   /**
@@ -326,9 +406,12 @@ export class StateMachine {
    * it is closed. @throws EtcdError
    */
   openHash(revision: number): OpenHash {
-    const hasher = new KvHasher(this.#parts.mvcc, revision);
-    const close = this.#pins.pin();
-    return { next: () => hasher.next(), close };
+    const hashing = this.reads.hash(revision);
+    const next = () => {
+      this.budget.renew();
+      return hashing.next().value ?? null;
+    };
+    return { next, close: this.#pins.pin(this.compactRevision) };
   }
 
   get leaseCount(): number {
@@ -347,20 +430,6 @@ export class StateMachine {
   /** All leases by id, or up to `countMax` after the given one. */
   leases(after: bigint | null = null, countMax = Number.POSITIVE_INFINITY): Lease[] {
     return this.#parts.leases.list(after, countMax);
-  }
-
-  /** @throws EtcdError for keys that the caller may not see */
-  leaseTimeToLive(id: bigint, keys: boolean, caller: Caller = NOBODY): LeaseInfo | null {
-    const { leases, authorizer } = this.#parts;
-    if (keys) authorizer.checkLeaseKeys(caller, id, 'read');
-    const attached = keys ? [...leases.keysOf(id)] : [];
-    const lease = leases.get(id);
-    if (lease)
-      return { ttl: lease.ttlSeconds, grantedTtl: lease.grantedTtlSeconds, keys: attached };
-    const deadline = leases.deadlines.get(id);
-    if (deadline === null) return null;
-    const ttl = BigInt(deadline.ttlSeconds);
-    return { ttl, grantedTtl: ttl, keys: attached, deadlineMs: deadline.atMs };
   }
 
   /** The times at which keys expire. */
@@ -463,28 +532,33 @@ export class StateMachine {
    * first, because the chunks are read from rows.
    */
   openSnapshot(): OpenSnapshot {
-    this.flush();
+    const overlay = this.#openOverlay(this.#parts.unversionedTables);
     const place = { index: this.#appliedIndex, term: this.#appliedTerm };
-    const captured = this.#captureSmallTables();
+    const meta = { ...this.#meta, progress: null, deadCursor: null, hasLargeValues: false };
     const { mvcc } = this.#parts;
     const knowsInfos = () => this.supports('revisionInfo');
     const at = { revision: mvcc.revision, compactRevision: mvcc.compactRevision, knowsInfos };
-    const overlays = [this.#parts.v2, this.#parts.deadlines].map((part) => part.overlays.open());
-    const rows = rowsAt(mvcc, this.#store, at, captured, overlays);
+    const rows = rowsAt(mvcc, this.#store, at, { key: META_KEY, value: encodeMeta(meta) }, overlay);
     const unpin = this.#pins.pin();
-    return openSnapshot(place, rows, () => {
+    return openSnapshot(place, rows, this.budget, () => {
       unpin();
-      for (const overlay of overlays) overlay.close();
+      overlay.close();
     });
+  }
+
+  /** A snapshot has replaced the rows. Readers that are still open must not touch the new ones. */
+  abandon(): void {
+    this.#overlays.abandon();
+  }
+
+  #openOverlay(tables: readonly TableName[], range?: KeyRange) {
+    assert(!this.isTorn, 'a snapshot would have a part of an entry');
+    this.flush();
+    return this.#overlays.open(tables, range);
   }
 
   #misplaced(index: number, term: number): string {
     return `entry ${index} of term ${term} after ${this.#appliedIndex} of ${this.#appliedTerm}`;
-  }
-
-  #captureSmallTables(): (readonly [TableName, Row])[] {
-    const meta: Meta = { ...this.#meta, progress: null, deadCursor: null, hasLargeValues: false };
-    return [['meta', { key: META_KEY, value: encodeMeta(meta) }], ...this.#parts.smallRows];
   }
 
   get #meta(): Meta {
@@ -501,6 +575,7 @@ export class StateMachine {
       confIndex: this.#parts.members.confIndex,
       keyCount: mvcc.keyCount,
       hasLargeValues: this.#parts.largeValues.exist,
+      unfinished: this.#unfinished,
     };
   }
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { Single } from '../../../test/support/state/single.ts';
+import { leaseInfo, Single } from '../../../test/support/state/single.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
 import { MemoryTableStore } from './store/memory_store.ts';
 import type { TableName } from './store/table_store.ts';
@@ -31,7 +31,7 @@ describe('rows of version 3', () => {
     expect(member.found('\0', '\0')).toEqual(live);
     expect(member.found('large', '', { revision: 4n })).toEqual([`large=${'first '.repeat(170)}`]);
     expect(member.found('gone', '', { revision: 6n })).toEqual([`gone=${'deleted '.repeat(130)}`]);
-    expect(member.machine.leaseTimeToLive(7n, true)?.keys.map(textOf)).toEqual(['large']);
+    expect(leaseInfo(member.machine, 7n, true)?.keys.map(textOf)).toEqual(['large']);
   });
 
   it('can be moved back for an earlier release', () => {

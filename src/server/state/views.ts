@@ -19,11 +19,10 @@ export interface OpenHash {
   close(): void;
 }
 
-/** A lease and, if requested, its keys. */
+/** A lease, or the deadline of a key. */
 export interface LeaseInfo {
   readonly ttl: bigint;
   readonly grantedTtl: bigint;
-  readonly keys: readonly Uint8Array[];
   /** Only if the lease is the deadline of a key. */
   readonly deadlineMs?: number;
 }

@@ -1,4 +1,4 @@
-import type { KeyRange, Row, TableName, TableStore } from '../state/store/table_store.ts';
+import type { Counted, KeyRange, Row, TableName, TableStore } from '../state/store/table_store.ts';
 import { keyFormOf } from './key_form.ts';
 import type { MetaTable } from './meta_table.ts';
 import { blobOf, type Sql, tableNames } from './sql.ts';
@@ -18,7 +18,10 @@ export class SqlTableStore implements TableStore {
   readonly #meta: MetaTable;
   readonly #tables: readonly TableName[];
   readonly #otherBytes: () => number;
+  readonly #prefix: string;
   #generation: number;
+  /** The size of the live tables while there are scratch tables, which must not count. */
+  #bytesBeforeScratch: number | null = null;
   /** The bytes that the staged tables take in the database. */
   #stagedBytes = 0;
   /** The tables that exist. */
@@ -26,7 +29,14 @@ export class SqlTableStore implements TableStore {
   #staged: Map<TableName, Queries>;
 
   /** @param otherBytes the rest of the database, see {@link sizeBytes} */
-  constructor(sql: Sql, meta: MetaTable, tables: readonly TableName[], otherBytes = () => 0) {
+  constructor(
+    sql: Sql,
+    meta: MetaTable,
+    tables: readonly TableName[],
+    otherBytes = () => 0,
+    prefix = PREFIX,
+  ) {
+    this.#prefix = prefix;
     this.#tables = tables;
     this.#sql = sql;
     this.#meta = meta;
@@ -37,6 +47,19 @@ export class SqlTableStore implements TableStore {
     this.#staged = this.#existing(names, this.#generation + 1);
     // A transfer to an earlier instance cannot continue.
     if (this.#staged.size > 0 && this.stageLabel === null) this.#dropStaged();
+    if ([...names].some((name) => name.startsWith(SCRATCH_PREFIX))) this.dropScratch();
+  }
+
+  /** Empty tables beside the live ones, until {@link dropScratch} or the next instance. */
+  openScratch(): TableStore {
+    if (this.#bytesBeforeScratch !== null) throw new Error('the member saves another snapshot');
+    this.#bytesBeforeScratch = this.sizeBytes();
+    return new SqlTableStore(this.#sql, this.#meta, this.#tables, undefined, SCRATCH_PREFIX);
+  }
+
+  dropScratch(): void {
+    for (const name of tableNames(this.#sql, SCRATCH_PREFIX)) this.#drop({ name });
+    this.#bytesBeforeScratch = null;
   }
 
   get(table: TableName, key: Uint8Array): Uint8Array | null {
@@ -76,16 +99,17 @@ export class SqlTableStore implements TableStore {
     return rows.map(([key, value]) => ({ key: form.fromSql(key), value: blobOf(value) }));
   }
 
-  count(table: TableName, range: KeyRange): number {
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted {
     const queries = this.#live.get(table);
-    if (queries === undefined) return 0;
+    if (queries === undefined) return { count: 0, last: null };
     const start = queries.form.toSql(range.start);
     const end = range.end && queries.form.toSql(range.end);
     const row =
       end === null
-        ? this.#sql.row(queries.countFrom, start)
-        : this.#sql.row(queries.count, start, end);
-    return Number(row?.[0] ?? 0);
+        ? this.#sql.row(queries.countFrom, start, limit)
+        : this.#sql.row(queries.count, start, end, limit);
+    const count = Number(row?.[0] ?? 0);
+    return { count, last: count > 0 ? queries.form.fromSql(row?.[1]) : null };
   }
 
   put(table: TableName, rows: readonly Row[]): void {
@@ -115,6 +139,7 @@ export class SqlTableStore implements TableStore {
    * outside its database too, and a staged snapshot are subtracted.
    */
   sizeBytes(): number {
+    if (this.#bytesBeforeScratch !== null) return this.#bytesBeforeScratch;
     return Math.max(0, this.#sql.databaseBytes - this.#otherBytes() - this.#stagedBytes);
   }
 
@@ -162,7 +187,7 @@ export class SqlTableStore implements TableStore {
     if (rows.length === 0) return;
     let queries = tables.get(table);
     if (queries === undefined) {
-      queries = queriesOf(table, generation);
+      queries = queriesOf(this.#prefix, table, generation);
       this.#sql.run(`CREATE TABLE IF NOT EXISTS ${queries.name} ${queries.form.columns}`);
       tables.set(table, queries);
     }
@@ -186,13 +211,15 @@ export class SqlTableStore implements TableStore {
     this.#stagedBytes = 0;
   }
 
-  #drop({ name }: Queries): void {
+  #drop({ name }: Pick<Queries, 'name'>): void {
     this.#sql.run(`DROP TABLE IF EXISTS ${name}`);
   }
 
   #existing(names: ReadonlySet<string>, generation: number): Map<TableName, Queries> {
-    const existing = this.#tables.filter((table) => names.has(nameOf(table, generation)));
-    return new Map(existing.map((table) => [table, queriesOf(table, generation)]));
+    const existing = this.#tables.filter((table) =>
+      names.has(nameOf(this.#prefix, table, generation)),
+    );
+    return new Map(existing.map((table) => [table, queriesOf(this.#prefix, table, generation)]));
   }
 }
 
@@ -202,15 +229,16 @@ const PLACES = 64;
 const FEW = 2;
 const LABEL_ROW = 'stageLabel';
 const PREFIX = 'state_';
+const SCRATCH_PREFIX = 'state_scratch_';
 
 type Queries = ReturnType<typeof queriesOf>;
 
-function nameOf(table: TableName, generation: number): string {
-  return `${PREFIX}${table}_${generation}`;
+function nameOf(prefix: string, table: TableName, generation: number): string {
+  return `${prefix}${table}_${generation}`;
 }
 
-function queriesOf(table: TableName, generation: number) {
-  const name = nameOf(table, generation);
+function queriesOf(prefix: string, table: TableName, generation: number) {
+  const name = nameOf(prefix, table, generation);
   const from = `FROM ${name} WHERE k >= ?`;
   const places = Array(PLACES).fill('?').join(', ');
   const between = `${from} AND k < ?`;
@@ -223,8 +251,8 @@ function queriesOf(table: TableName, generation: number) {
     scanDown: `SELECT k, v ${between} ORDER BY k DESC LIMIT ?`,
     scanFrom: `SELECT k, v ${from} ORDER BY k LIMIT ?`,
     scanFromDown: `SELECT k, v ${from} ORDER BY k DESC LIMIT ?`,
-    count: `SELECT count(*) ${between}`,
-    countFrom: `SELECT count(*) ${from}`,
+    count: `SELECT count(*), max(k) FROM (SELECT k ${between} ORDER BY k LIMIT ?)`,
+    countFrom: `SELECT count(*), max(k) FROM (SELECT k ${from} ORDER BY k LIMIT ?)`,
     insert: `INSERT OR REPLACE INTO ${name} VALUES (?, ?)`,
     insertAll: `INSERT OR REPLACE INTO ${name} VALUES ${Array(PLACES / 2)
       .fill('(?, ?)')

@@ -3,6 +3,7 @@ import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../state/apply_result.ts';
+import type { Change } from '../state/mvcc/change.ts';
 import { typeOf } from '../state/mvcc/event.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -23,6 +24,8 @@ export class EarlyChanges {
   #to: number;
   readonly #changes: EarlyChange[] = [];
   #bytes = 0;
+  /** The number within its revision of the next change. */
+  #nextSub = 0;
   #isClosed = false;
 
   constructor(revision: number) {
@@ -33,8 +36,18 @@ export class EarlyChanges {
   /** Call it for each revision, in order. */
   add({ revision, changes }: ApplyResult): void {
     if (this.#isClosed) return;
+    this.addSlice(revision, changes);
+    // An earlier instance has made all changes of a long command.
+    if (this.#nextSub === 0) this.#from = revision + 1;
     this.#to = revision;
+    this.#nextSub = 0;
+  }
+
+  /** Call it before that with the earlier changes of a long command. */
+  addSlice(revision: number, changes: readonly Change[]): void {
+    if (this.#isClosed) return;
     for (const { version } of changes) {
+      if (version.sub !== this.#nextSub++) this.#from = revision + 1;
       if (this.#from > revision) return;
       const change = { revision, name: mapKey(version.key), type: typeOf(version) };
       this.#changes.push(change);

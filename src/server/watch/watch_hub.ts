@@ -4,6 +4,7 @@ import type { Event } from '../../shared/api/gen/kv_pb.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import type { ApplyResult } from '../state/apply_result.ts';
+import type { Change } from '../state/mvcc/change.ts';
 import type { EventReader } from '../state/mvcc/event.ts';
 import { BufferBudget } from './buffer_budget.ts';
 import { Collector, collectPast, collectWhole } from './collector.ts';
@@ -83,6 +84,8 @@ export class WatchHub {
   #revision: number;
   /** The large revision that unsynced watchers have reached, and those watchers. */
   #surveyed: { readonly survey: Survey; readonly watchers: readonly Watcher[] } | null = null;
+  /** The revision of a long command, and the watchers that have missed its first slices. */
+  #growing: { readonly survey: Survey; readonly late: Set<Watcher> } | null = null;
   #sliceScheduled = false;
   #isReady = false;
   /** The admissions for which streams of the previous instance wait. */
@@ -151,6 +154,17 @@ export class WatchHub {
     return false;
   }
 
+  /** Call it for each slice of a long command but the last. No watcher gets anything yet. */
+  sliceApplied(changes: readonly Change[]): void {
+    const revision = this.#seen + 1;
+    this.#early.addSlice(revision, changes);
+    if (changes[0]?.version.sub === 0) {
+      this.#distribute();
+      this.#growing = { survey: new Survey(revision, this.#synced, 0), late: new Set() };
+    }
+    for (const { version } of changes) this.#growing?.survey.add(version);
+  }
+
   /** Call it for each applied entry, in order. */
   applied(result: ApplyResult): void {
     if (result.revision === this.#seen) {
@@ -162,6 +176,7 @@ export class WatchHub {
     this.#seen = result.revision;
     if (this.#isReady && this.#admissions.size === 0) this.#early.close();
     this.#early.add(result);
+    if (result.hasEarlierChanges) return this.#distributeLong(result);
     if (this.#applied.length === 0) {
       if (this.#synced.size === 0) {
         this.#revision = this.#seen;
@@ -199,6 +214,7 @@ export class WatchHub {
     this.#early.close();
     // The new history also holds results that were not distributed yet.
     this.#applied = [];
+    this.#growing = null;
     for (const watcher of this.#watchers) {
       if (!watcher.synced) continue;
       const next = this.#next(watcher);
@@ -350,11 +366,25 @@ export class WatchHub {
     });
   }
 
-  #distributeLarge({ revision, changes }: ApplyResult): void {
-    const survey = new Survey(revision, this.#synced, 0);
+  /** A watcher that has not seen all slices, as after a restart, finds its span in history. */
+  #distributeLong(result: ApplyResult): void {
+    const growing = this.#growing;
+    this.#growing = null;
+    for (const watcher of growing?.late ?? this.#watchers) {
+      const isDue = watcher.open && watcher.synced && watcher.next <= result.revision;
+      if (isDue) this.#desync(watcher, result.revision);
+    }
+    this.#distributeLarge(result, growing?.survey);
+  }
+
+  #distributeLarge(
+    { revision, changes }: ApplyResult,
+    survey = new Survey(revision, this.#synced, 0),
+  ): void {
     for (const { version } of changes) survey.add(version);
     this.#revision = revision;
     for (const [watcher, span] of survey.spans) {
+      if (!watcher.open || !watcher.synced) continue;
       if (this.#pieces.spans.has(watcher)) this.#desync(watcher, revision);
       else this.#pieces.add(watcher, span);
     }
@@ -466,6 +496,7 @@ export class WatchHub {
   }
 
   #sync(watcher: Watcher): void {
+    this.#growing?.late.add(watcher);
     watcher.synced = true;
     this.#synced.add(watcher);
   }

@@ -153,8 +153,12 @@ export const undivided = {
  */
 export const KEPT_BYTES_MAX = 16 * MiB;
 
-/** Responses in pieces. */
+/** Large responses. */
 export const responseLimits = {
+  /** Each takes 60 bytes of memory besides its own, so these take as much as `responseBytesMax`. */
+  keysMax: 450_000,
+  /** The first keys are ordinary messages, of 300 bytes each: see mvcc/packed_key_values.ts. */
+  unpackedKeysMax: 4_096,
   /** A piece takes about a millisecond to encode. It has at least one key with its value. */
   pieceBytes: 256 * KiB,
   /** What the client of a session may leave unread before the next piece waits. */

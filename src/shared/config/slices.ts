@@ -1,8 +1,8 @@
 /** Long work runs in slices, each in an event of its own: see state/store/budget.ts. */
 export const sliceLimits = {
-  /** Each of these three takes about 30 ms. A slice ends when their shares add up to one. */
+  /** Each of these three takes up to 40 ms. A slice ends when their shares add up to one. */
   sliceRows: 8_192,
-  sliceBytes: 8 * 1024 * 1024,
+  sliceBytes: 4 * 1024 * 1024,
   sliceObjects: 65_536,
   /**
    * The shortest pause between two slices of any long work. If the platform holds SQLite's clock
@@ -14,6 +14,15 @@ export const sliceLimits = {
    * several pauses, and two clocks that disagree cannot stop the work.
    */
   sliceLagMsMax: 250,
+  /**
+   * The platform renews an object's 30 s of CPU time at each incoming request, but not at a timer.
+   * After so many slices the member rings its alarm, which counts as a request.
+   */
+  slicesPerAlarm: 128,
+  /** After an entry has taken this long, the timeouts of requests and leases wait for its end. */
+  stallGraceMs: 500,
+  /** The changes that the operator's snapshot keeps in memory: see member/server/log_replay.ts. */
+  scratchBytesMax: 16 * 1024 * 1024,
   /**
    * A compaction finds this many versions before it removes them, or more if the member has the
    * memory. The more it has found, the more of them share the rewrite of a row.

@@ -22,7 +22,7 @@ export const v2Limits = {
   v2TtlSecondsMax: 9_223_372_036,
   /** How often the leader checks for expired v2 nodes: etcd's SYNC interval. */
   v2ExpiryCheckMs: 500,
-  /** Nodes that one command expires; each may be a large directory. */
+  /** Nodes that one command expires; only the last may be a directory with children. */
   v2ExpiriesPerCommand: 100,
   /** Requests that wait for v2 events at one member: each holds a connection. */
   v2WaitsMax: 4_096,

@@ -11,7 +11,7 @@ function makeTables(): Int32Array {
   const tables = new Int32Array(8 * 256);
   for (let i = 0; i < 256; i++) {
     let value = i;
-    for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ 0x82f63b78 : value >>> 1;
+    for (let bit = 0; bit < 8; bit++) value = timesX(value);
     tables[i] = value;
   }
   for (let i = 256; i < tables.length; i++) {
@@ -52,4 +52,31 @@ function word(bytes: Uint8Array, at: number): number {
 
 function entry(place: number): number {
   return TABLES[place] as number;
+}
+
+/**
+ * The checksum of two sequences together, from that of each. A CRC is the remainder of a
+ * polynomial, so each further byte multiplies the first one by x^8.
+ */
+export function joinCrc32c(first: number, second: number, secondBytes: number): number {
+  let shifted = first;
+  let power = 0x0080_0000;
+  for (let left = secondBytes; left > 0; left = Math.floor(left / 2)) {
+    if (left % 2 === 1) shifted = multiply(shifted, power);
+    power = multiply(power, power);
+  }
+  return (shifted ^ second) >>> 0;
+}
+
+/** The highest bit is the coefficient of x^0. */
+function multiply(a: number, b: number): number {
+  let product = 0;
+  for (let bit = 31, term = b; bit >= 0; bit--, term = timesX(term)) {
+    if ((a >>> bit) & 1) product ^= term;
+  }
+  return product;
+}
+
+function timesX(value: number): number {
+  return value & 1 ? (value >>> 1) ^ 0x82f63b78 : value >>> 1;
 }

@@ -27,7 +27,7 @@ export class MemberObject {
   readonly name: string;
   readonly #clock: ClusterClock;
   readonly #bindings: (caller: Isolate) => object;
-  readonly #database = new Database(() => this.#clock.nowMs());
+  readonly database = new Database(() => this.#clock.nowMs());
   readonly #alarm: { atMs: number | null; set(atMs: number | null): void };
   readonly #sockets: AcceptedSockets = new Map();
   #cancelAlarm: () => void = () => {};
@@ -48,7 +48,7 @@ export class MemberObject {
 
   /** The size of what the object has stored; 0 without any table. */
   get storedBytes(): number {
-    return this.#database.databaseSize;
+    return this.database.databaseSize;
   }
 
   /** Ends the instance, and accepts no event until {@link start}. */
@@ -160,7 +160,7 @@ export class MemberObject {
     const isolate = new Isolate(this.#clock);
     const state = new ObjectState({
       name: this.name,
-      database: this.#database,
+      database: this.database,
       isolate,
       alarm: this.#alarm,
       nowMs: () => this.#clock.nowMs(),

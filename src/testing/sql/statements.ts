@@ -50,6 +50,7 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
     listTables,
   ],
   [/^SELECT unixepoch\('subsec'\)$/, readClock],
+  [/^SELECT count\(\*\), max\(k\) FROM \(SELECT k FROM (\w+)(.+) ORDER BY k LIMIT \?\)$/, count],
   [/^SELECT (.+?) FROM (\w+)( WHERE .+?)?( ORDER BY \w+)?( DESC)?( LIMIT (?:\?|1))?$/, select],
 ];
 
@@ -130,6 +131,18 @@ function select(parts: readonly string[]): Statement {
     const chosen = isDown ? keys.reverse() : keys;
     const rows = chosen.slice(0, limit).map((key) => columns.map((each) => cell(table, each, key)));
     return found(columns, rows);
+  };
+}
+
+function count([name = '', where = '']: readonly string[]): Statement {
+  const matching = condition(where);
+  return (database, bindings) => {
+    const table = database.table(name);
+    const { keys, rest } = matching(table, bindings);
+    const rowsRead = Math.min(keys.length, Number(rest[0]));
+    const last = keys[rowsRead - 1];
+    const row = [rowsRead, last === undefined ? null : table.column('k', last)];
+    return { ...found(['count(*)', 'max(k)'], [row]), rowsRead };
   };
 }
 

@@ -114,6 +114,7 @@ export class Rig {
         if (own.instance !== null) own.instance.alarmMs = atMs;
       },
       soon: (callback) => later(callback),
+      nextSlice: (callback) => later(callback),
       defer: (callback) => later(callback),
       log: () => {},
       fatal: (error) => {

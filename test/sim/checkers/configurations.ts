@@ -44,14 +44,15 @@ export class ConfigurationChecker {
   }
 
   /** M6: the configurations of the core and of the state machine are those of the log. */
-  stepped(instance: Instance, { confState: counted }: RaftStatus): void {
+  stepped(instance: Instance, { confState: counted, applying }: RaftStatus): void {
     if (this.#made.length === 1) return;
     const { machine } = instance.node;
     // A member without any entries knows no members.
     if (machine.appliedIndex === 0) return;
     const [expected = nobody()] = this.#upTo(machine.appliedIndex);
-    holds(nameOf(counted) === nameOf(expected), 'M6', () => {
-      return `${instance.name} counts ${nameOf(counted)} at ${machine.appliedIndex}, must be ${nameOf(expected)}`;
+    const [handedOut = nobody()] = this.#upTo(applying);
+    holds(nameOf(counted) === nameOf(handedOut), 'M6', () => {
+      return `${instance.name} counts ${nameOf(counted)} at ${applying}, must be ${nameOf(handedOut)}`;
     });
     const known = machine.membership.all.map(({ id }) => id.toString(16).padStart(16, '0')).sort();
     const members = [...expected.voters, ...expected.learners].sort();

@@ -50,12 +50,12 @@ export class ContactChecker {
 
   /** E7: contact with a quorum is younger than one election timeout, by the leader's own clock. */
   #checkContact(instance: Instance, view: View): void {
-    const { nowUs, plan, longApplyUntilUs } = this.#world;
+    const { nowUs, plan } = this.#world;
     // A follower may delay an acknowledgement without news by up to this time, to send it with
     // others.
     const limitMs = plan.electionTimeoutMs * SLACK + limits.commitDelayMs;
     const limitUs = (limitMs * 1000) / instance.owner.clockRate + 1000;
-    const sinceUs = Math.max(view.leaderSinceUs, instance.pausedUntilUs, longApplyUntilUs);
+    const sinceUs = Math.max(view.leaderSinceUs, instance.pausedUntilUs);
     if (nowUs - sinceUs <= limitUs) return;
     const { confState } = view;
     const has = (id: MemberId) =>

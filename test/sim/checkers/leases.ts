@@ -1,6 +1,7 @@
 import type { StateMachine } from '../../../src/server/state/state_machine.ts';
 import { INTERNAL } from '../../../src/shared/api/auth/caller.ts';
 import { mapKey } from '../../../src/shared/lib/bytes.ts';
+import { runWhole } from '../../../src/shared/lib/sliced.ts';
 import type { Begun } from '../clients.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';
@@ -85,7 +86,9 @@ export class LeaseChecker {
       return `${name} has the leases ${ids}, must have ${expected}`;
     });
     for (const id of ids) {
-      const keys = machine.leaseTimeToLive(id, true, INTERNAL)?.keys.map(mapKey).sort() ?? [];
+      // Without a budget, because a long read would flush the member's state.
+      machine.budget.renew(Number.NEGATIVE_INFINITY);
+      const keys = runWhole(machine.reads.leaseKeys(id, INTERNAL)).map(mapKey).sort();
       const attached = this.#log.model.keysOf(id);
       holds(keys.join() === attached.join(), 'A4', () => {
         return `${name}: lease ${id} has the keys ${keys}, must have ${attached}`;

@@ -40,6 +40,7 @@ import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import { eventsFrom } from './events.ts';
 import { Model } from './model.ts';
 import { isUnder } from './seal_model.ts';
+import { applyWhole, leaseInfo } from './single.ts';
 import { obsoleteRows } from './work.ts';
 
 const RESPONSES: Partial<Record<NonNullable<Command['request']['case']>, DescMessage>> = {
@@ -177,8 +178,28 @@ export class Rig {
   #apply(data: Uint8Array): void {
     const entry = { index: this.#entries.length + 1, term: 1, data };
     this.#entries.push(entry);
-    this.#last = this.#machine.apply(entry);
+    let slices = 0;
+    const twins: MemoryStoreImage[] = [];
+    this.#last = applyWhole(this.#machine, entry, () => {
+      if (!this.#machine.isTorn) return;
+      // The model has not applied the entry yet.
+      this.#compareRange(this.#machine, this.#model, {
+        ...EVERY_KEY,
+        countOnly: ++slices % 2 === 0,
+      });
+      twins.push(this.#store.image());
+    });
     this.#chains.push(this.#machine.chain);
+    for (const image of twins) this.#resume(image, entry);
+  }
+
+  /** A member that restarts between two slices ends with the same response and checksum. */
+  #resume(image: MemoryStoreImage, entry: CommittedEntry): void {
+    const store = new MemoryTableStore();
+    store.restore(image);
+    const machine = this.#open(store);
+    same('response after a restart', applyWhole(machine, entry)?.response, this.#last?.response);
+    same('chain after a restart', machine.chain, this.#machine.chain);
   }
 
   flush(): void {
@@ -280,7 +301,7 @@ export class Rig {
   #catchUp(machine: StateMachine): void {
     same('chain at load', machine.chain, this.#chains[machine.appliedIndex]);
     for (const entry of this.#entries.slice(machine.appliedIndex)) {
-      machine.apply(entry);
+      applyWhole(machine, entry);
       same(`chain at ${entry.index}`, machine.chain, this.#chains[entry.index]);
     }
   }
@@ -334,7 +355,7 @@ export class Rig {
     const leases = machine.leases().map(({ id }) => id);
     same('leases', leases.sort(byNumber), [...model.leases.keys()].sort(byNumber));
     for (const id of leases) {
-      const info = machine.leaseTimeToLive(id, true);
+      const info = leaseInfo(machine, id, true);
       same(`keys of lease ${id}`, info?.keys.map(String), model.keysOfLease(id).map(String));
     }
   }

@@ -1,8 +1,14 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
+import type { Change } from '../../../src/server/state/mvcc/change.ts';
 import { SnapshotReceiver } from '../../../src/server/state/snapshot.ts';
-import { type OpenSnapshot, StateMachine } from '../../../src/server/state/state_machine.ts';
+import {
+  type CommittedEntry,
+  type OpenSnapshot,
+  StateMachine,
+} from '../../../src/server/state/state_machine.ts';
 import { MemoryTableStore } from '../../../src/server/state/store/memory_store.ts';
+import { type Caller, NOBODY } from '../../../src/shared/api/auth/caller.ts';
 import { encodeCommand } from '../../../src/shared/api/command.ts';
 import { EtcdError } from '../../../src/shared/api/errors/error.ts';
 import {
@@ -94,7 +100,7 @@ export class Single {
   }
 
   applyData(data: Uint8Array): ApplyResult | null {
-    return this.machine.apply({ index: this.machine.appliedIndex + 1, term: 1, data });
+    return applyWhole(this.machine, { index: this.machine.appliedIndex + 1, term: 1, data });
   }
 
   /** The response that a client gets, or the error message. */
@@ -189,4 +195,33 @@ export function installed(chunks: readonly Uint8Array[]): StateMachine {
 /** `key=value`. */
 export function brief({ key, value }: KeyValue): string {
   return `${textOf(key)}=${textOf(value)}`;
+}
+
+/** Applies all slices of an entry. The result has the changes of all of them. */
+export function applyWhole(
+  machine: StateMachine,
+  entry: CommittedEntry,
+  between?: () => void,
+): ApplyResult | null {
+  const earlier: Change[] = [];
+  for (;;) {
+    const result = machine.apply(entry, (changes) => earlier.push(...changes));
+    if (!machine.isMidEntry)
+      return (
+        result && { ...result, changes: [...earlier, ...result.changes], hasEarlierChanges: false }
+      );
+    between?.();
+  }
+}
+
+/** A lease and, if wanted, its keys. @throws EtcdError */
+export function leaseInfo(
+  machine: StateMachine,
+  id: bigint,
+  withKeys: boolean,
+  caller: Caller = NOBODY,
+) {
+  const keys = withKeys ? machine.budget.runWhole(machine.reads.leaseKeys(id, caller)) : [];
+  const lease = machine.reads.lease(id);
+  return lease && { ...lease, keys };
 }

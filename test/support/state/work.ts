@@ -5,19 +5,31 @@ import { decodeRecord, decodeVersion } from '../../../src/server/state/mvcc/vers
 import type { TableStore } from '../../../src/server/state/store/table_store.ts';
 import { limits } from '../../../src/shared/config.ts';
 import { mapKey } from '../../../src/shared/lib/bytes.ts';
+import { budgetCheck } from '../event_budget.ts';
 
 /** For the rest of the test, a store of a thousand keys needs as many slices as a large one. */
 export function useSmallSlices(): void {
   const usual = { ...limits };
-  Object.assign(limits, {
+  budgetCheck.limits = {
+    overlayRowsMax: 64,
+    scratchBytesMax: 50_000,
+    snapshotChunkBytes: 4_000,
+    watchReplayEventsMax: 100,
+    watchPieceBytes: 8_000,
+    expiriesPerCommand: 16,
+    expiriesPerSlice: 8,
     sliceRows: 64,
     sliceObjects: 512,
     scanPageRowsMax: 8,
     historyRowBytes: 400,
     historyCacheRowsMax: 2,
     compactionRowsPerStep: 2,
+  };
+  Object.assign(limits, budgetCheck.limits);
+  onTestFinished(() => {
+    budgetCheck.limits = usual;
+    Object.assign(limits, usual);
   });
-  onTestFinished(() => void Object.assign(limits, usual));
 }
 
 /** The rows that the work reads from a store in memory. */

@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build, type Plugin } from 'esbuild';
 import { afterAll } from 'vitest';
 import type { createCluster } from '../../../src/testing/index.ts';
+import { checkedBudget } from './budget_plugin.ts';
 
 const client = fileURLToPath(new URL('../../../src/client/index.ts', import.meta.url));
 
@@ -29,9 +30,9 @@ export async function buildPackage(bundled: boolean): Promise<string> {
   });
   // Plain JavaScript without declarations, because a build runs it without a loader.
   const { buildTesting } = (await import('../../../src/build/build_testing.mjs' as string)) as {
-    buildTesting(outDirectory: string): Promise<void>;
+    buildTesting(outDirectory: string, plugins: Plugin[]): Promise<void>;
   };
-  await buildTesting(join(directory, 'testing'));
+  await buildTesting(join(directory, 'testing'), bundled ? [] : [checkedBudget]);
   return join(directory, 'testing/index.js');
 }
 

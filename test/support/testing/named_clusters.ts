@@ -3,12 +3,13 @@ import { ClusterClock } from '../../../src/testing/clock.ts';
 import { WorkerRequest } from '../../../src/testing/platform/http.ts';
 import { Isolate } from '../../../src/testing/platform/isolate.ts';
 import { MemberObject } from '../../../src/testing/platform/member_object.ts';
+import { checkedBudget } from './budget_plugin.ts';
 
 // Plain JavaScript without declarations, because a build runs it without a loader.
 const { workerLoader } = (await import('../../../src/build/build_testing.mjs' as string)) as {
-  workerLoader(): Promise<string>;
+  workerLoader(plugins: object[]): Promise<string>;
 };
-runInThisContext(await workerLoader());
+runInThisContext(await workerLoader([checkedBudget]));
 
 /** A call from a gateway or a member to an object. */
 export interface ObjectCall {

@@ -18,12 +18,15 @@ export function countedMs(elapsedMs: number, allowedMs: number): number {
  */
 export class LeaseClock {
   readonly #nowMs: () => number;
+  readonly #isStalled: () => boolean;
   #seenMs: number;
   #countedMs = 0;
   /** The cluster sleeps until this time of the lease clock. */
   #wakeAtMs = 0;
 
-  constructor(nowMs: () => number) {
+  /** @param isStalled a long entry keeps the member from answering keepalives */
+  constructor(nowMs: () => number, isStalled = () => false) {
+    this.#isStalled = isStalled;
     this.#nowMs = nowMs;
     this.#seenMs = nowMs();
   }
@@ -32,7 +35,7 @@ export class LeaseClock {
   nowMs(): number {
     const nowMs = this.#nowMs();
     const allowedMs = Math.max(this.#wakeAtMs - this.#countedMs, 0);
-    this.#countedMs += countedMs(nowMs - this.#seenMs, allowedMs);
+    if (!this.#isStalled()) this.#countedMs += countedMs(nowMs - this.#seenMs, allowedMs);
     this.#seenMs = nowMs;
     return this.#countedMs;
   }

@@ -60,7 +60,10 @@ export class Lessor implements TimedTask {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
-    this.#clock = new LeaseClock(() => environment.databaseClockMs());
+    this.#clock = new LeaseClock(
+      () => environment.databaseClockMs(),
+      () => node.isStalled,
+    );
     this.#record = new DeadlineRecord(environment.disk);
     this.#shortestTtl = new ShortestTtl(environment.disk, node.machine);
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
-import { installed } from '../../../../test/support/state/single.ts';
+import { installed, leaseInfo } from '../../../../test/support/state/single.ts';
 import {
   chunkLength,
   readSnapshotHead,
@@ -58,6 +58,8 @@ function rig() {
   member.grant(7n);
   for (let i = 0; i < 40; i++) member.put(`k${i}`, 'x'.repeat(50_000), { lease: 7n });
   const client = new Client();
+  // The pause between two chunks ends when the client reads.
+  environment.nextSlice = (callback) => client.drained(callback);
   const snapshot = new SnapshotStream(environment, node.node, client);
   return { member, client, snapshot, environment };
 }
@@ -93,7 +95,7 @@ describe('the Snapshot RPC', () => {
     });
     const machine = installed(chunksOf(file, headBytes));
     expect(machine.hashKv(0)).toEqual(expected);
-    expect(machine.leaseTimeToLive(7n, true)?.keys).toHaveLength(40);
+    expect(leaseInfo(machine, 7n, true)?.keys).toHaveLength(40);
   });
 
   it('sends small chunks at the speed of the client, with the remaining bytes', () => {

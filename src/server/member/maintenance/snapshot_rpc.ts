@@ -18,6 +18,14 @@ interface FileHash {
   update(bytes: Uint8Array): void;
 }
 
+interface Piece {
+  readonly blob: Uint8Array;
+  /** Only the hash follows. */
+  readonly isLast: boolean;
+  /** The file has read its next chunk, which took a slice. */
+  readonly needsPause: boolean;
+}
+
 /** Produces a snapshot file (api/backup/snapshot_file.ts) in pieces. */
 export class SnapshotFile {
   readonly #source: Pick<OpenSnapshot, 'next'>;
@@ -33,17 +41,18 @@ export class SnapshotFile {
     this.#next = this.#read();
   }
 
-  /** The next bytes of the file, and whether only the hash follows. Null after the last ones. */
-  next(): { readonly blob: Uint8Array; readonly isLast: boolean } | null {
+  /** The next bytes of the file. Null after the last ones. */
+  next(): Piece | null {
     if (this.#rest.length === 0) return null;
     const blob = this.#rest.subarray(0, limits.snapshotBlobBytes);
     this.#rest = this.#rest.subarray(blob.length);
-    if (this.#rest.length === 0 && this.#next !== null) {
+    const endsChunk = this.#rest.length === 0;
+    if (endsChunk && this.#next !== null) {
       this.#rest = this.#next;
       this.#next = this.#read();
     }
     this.#hash.update(blob);
-    return { blob, isLast: this.#rest.length === 0 };
+    return { blob, isLast: this.#rest.length === 0, needsPause: endsChunk && this.#next !== null };
   }
 
   #read(): Uint8Array | null {
@@ -59,7 +68,10 @@ export interface OpenSnapshotFile {
   readonly file: SnapshotFile;
 }
 
-/** Until the snapshot is closed, the removal of compacted rows pauses. @throws EtcdError */
+/**
+ * Until the snapshot is closed, the removal of compacted rows pauses. The caller first waits for
+ * `whenWhole` of the node. @throws EtcdError
+ */
 export function openSnapshotFile(
   { identity }: Pick<MemberEnvironment, 'identity'>,
   node: Node,
@@ -124,10 +136,11 @@ export class SnapshotStream {
     const sink = this.#sink;
     while (!this.#over && sink.bufferedBytes < limits.streamHighWaterBytes) {
       // A snapshot from the leader has replaced the rows that this one reads.
-      if (this.#node.machine !== this.#machine) return this.#end(REPLACED);
+      if (this.#node.machine !== this.#machine) return this.#end(EtcdError.of('stateReplaced'));
       const piece = this.#node.guard(() => this.#file.next());
       if (piece === null) return this.#end(EtcdError.of('stopped'));
       this.#send(piece.blob, piece.isLast);
+      if (piece.needsPause) return this.#environment.nextSlice(() => this.pump());
       if (!piece.isLast) continue;
       sink.send(message({ blob: this.#hash.digest() }));
       return this.#end();
@@ -165,11 +178,6 @@ export class SnapshotStream {
     this.#sink.end(error);
   }
 }
-
-const REPLACED = EtcdError.constant(
-  Code.unavailable,
-  'etcdserver: the member was sent a snapshot itself meanwhile; ask again',
-);
 
 const STALLED = EtcdError.constant(
   Code.unavailable,

@@ -48,11 +48,13 @@ export function hashKeys(environment: Timers, node: StateOwner, revision: number
  * A checksum over the current rows of all tables, in the format of a snapshot. It depends on how
  * the rows are packed, so members with equal contents may have different checksums.
  */
-export function hashTables(
+export async function hashTables(
   environment: Timers,
-  node: StateOwner,
+  node: StateOwner & Pick<Node, 'whenWhole'>,
 ): Promise<{ readonly hash: number }> {
+  await node.whenWhole();
   return inSlices(environment, node, (machine) => {
+    if (machine.isTorn) throw EtcdError.of('stateReplaced');
     // Opening a snapshot flushes the state: a failed write must stop the member.
     const snapshot = node.guard(() => machine.openSnapshot());
     if (snapshot === null) throw EtcdError.of('stopped');

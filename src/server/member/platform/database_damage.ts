@@ -3,18 +3,12 @@ import { MalformedError } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { decodeVersion } from '../../state/mvcc/version_codec.ts';
-import { StorageError } from '../../state/store/guarded_store.ts';
 import type { TableStore } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Node } from '../raft_node/node.ts';
 
 const DAMAGED = 'damaged';
-
-/** Whether the error shows a failure of the database, and not a mistake in a client's request. */
-export function isDatabaseError(error: unknown): boolean {
-  return error instanceof StorageError || error instanceof MalformedError;
-}
 
 /** Whether an earlier instance still has the database open, so a later start may succeed. */
 export function isDatabaseLocked(error: unknown): boolean {

@@ -1,20 +1,23 @@
-import { longApplyLimits } from '../../../shared/config/long_apply.ts';
+import { limits } from '../../../shared/config.ts';
 import { assert } from '../../../shared/lib/assert.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
 import { contextOf } from '../../raft/conf_change_codec.ts';
 import type { Input } from '../../raft/input.ts';
 import { type ConfState, type Entry, EntryKind, type SnapshotMeta } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { touchesMembers } from '../../state/member_commands.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
+import { isDatabaseError } from '../../state/store/guarded_store.ts';
 import type { TableStore } from '../../state/store/table_store.ts';
 import { matchesConfState } from './conf_state.ts';
 import type { NodeOptions } from './node_options.ts';
 import { StagedSnapshot } from './snapshot_receiver.ts';
 
-type ApplierOptions = Pick<NodeOptions, 'isAttended' | 'onMembers' | 'stateMachine'>;
+type ApplierOptions = Pick<NodeOptions, 'isAttended' | 'onMembers' | 'onSlice' | 'stateMachine'>;
 
-function longApplyMs(keys: number): number {
-  return keys < longApplyLimits.keysMin ? 0 : Math.ceil(keys * longApplyLimits.keyMs);
+/** A defect keeps the member from applying an entry. A restart may not help. */
+export class ApplyError extends Error {
+  override readonly name = 'ApplyError';
 }
 
 /** An entry of the log as the state machine takes it. */
@@ -38,9 +41,13 @@ export class Applier {
   #reportedIndex = 0;
   /** Whether clients watch here, as last reported to the core. */
   #reportedWatchers = false;
-  /** The keys that entries have deleted since the last report. */
-  #deletedKeys = 0;
-  #reportedMs = 0;
+  #reportedBusy = false;
+  /** Committed entries that wait for the next slice. */
+  #backlog: readonly Entry[] = [];
+  #areMembersTouched = false;
+  /** See {@link stalledMs}: the time of earlier entries, and when that of this one begins. */
+  #stalledMs = 0;
+  #stallsAtMs = Number.POSITIVE_INFINITY;
 
   constructor(store: TableStore, options: ApplierOptions, confState: () => ConfState) {
     this.#store = store;
@@ -54,29 +61,58 @@ export class Applier {
     return this.#machine;
   }
 
-  /** Applies the entries. Returns the results of those that had an effect. */
-  apply(entries: readonly Entry[]): ApplyResult[] {
+  /** Whether entries wait for the next slice. */
+  get isBusy(): boolean {
+    return this.#backlog.length > 0;
+  }
+
+  /** How long single entries have held this instance up, in all. */
+  stalledMs(nowMs: number): number {
+    return this.#stalledMs + Math.max(0, nowMs - this.#stallsAtMs);
+  }
+
+  isStalled(nowMs: number): boolean {
+    return nowMs > this.#stallsAtMs;
+  }
+
+  /**
+   * Applies one slice of the backlog and of these further entries.
+   * @returns the results of those that had an effect
+   */
+  apply(further: readonly Entry[], nowMs: number): ApplyResult[] {
+    const entries = this.isBusy ? [...this.#backlog, ...further] : further;
+    const { budget, appliedIndex: before } = this.#machine;
+    const endAt = budget.total + 1;
     const results: ApplyResult[] = [];
-    let membersTouched = false;
     for (const entry of entries) {
-      const { keyCount } = this.#machine;
-      const result = this.#machine.apply(committedEntryOf(entry));
-      if (result === null) continue;
-      results.push(result);
-      this.#deletedKeys += Math.max(0, keyCount - this.#machine.keyCount);
-      membersTouched ||= touchesMembers(result.command.request);
+      const result = this.#applyOne(entry);
+      if (result !== null) {
+        results.push(result);
+        this.#areMembersTouched ||= touchesMembers(result.command.request);
+      }
+      if (this.#machine.isMidEntry || budget.total >= endAt) break;
     }
-    if (membersTouched) this.membersChanged();
+    const count = this.#machine.appliedIndex - before;
+    this.#backlog = entries.slice(count);
+    if (count > 0 || !this.isBusy) this.#endStall(nowMs);
+    else this.#stallsAtMs = Math.min(this.#stallsAtMs, nowMs + limits.stallGraceMs);
+    // The core has the configuration of the last entry that it has handed out.
+    if (this.#areMembersTouched && !this.isBusy) this.membersChanged();
     return results;
   }
 
-  /** How long a member may be busy applying these entries; 0 unless it is long. */
-  applyMs(entries: readonly Entry[]): number {
-    if (this.#machine.keyCount < longApplyLimits.keysMin) return 0;
-    const commands = entries.filter(({ kind }) => kind === EntryKind.normal);
-    const keys = commands.reduce((n, { data }) => n + this.#machine.deletionCount(data), 0);
-    // Ranges may overlap, and a leader that has failed must not get many times the allowance.
-    return longApplyMs(Math.min(keys, this.#machine.keyCount));
+  #applyOne(entry: Entry): ApplyResult | null {
+    try {
+      return this.#machine.apply(committedEntryOf(entry), this.#options.onSlice);
+    } catch (cause) {
+      if (isDatabaseError(cause)) throw cause;
+      throw new ApplyError(`cannot apply entry ${entry.index}: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  #endStall(nowMs: number): void {
+    this.#stalledMs = this.stalledMs(nowMs);
+    this.#stallsAtMs = Number.POSITIVE_INFINITY;
   }
 
   /** The list of members, or the details of one, may have changed. */
@@ -84,25 +120,22 @@ export class Applier {
     // The same entries change both. The member must not continue if they ever differ.
     const isSame = matchesConfState(this.#confState(), this.#machine.membership.all);
     assert(isSame, 'core and state machine disagree on members');
+    this.#areMembersTouched = false;
     this.#options.onMembers?.();
   }
 
   /**
-   * Adds inputs that tell the core what has changed: the applied index, whether that took long, and
+   * Adds inputs that tell the core what has changed: the applied index, whether entries wait, and
    * whether clients watch.
    */
-  reportProgress(inputs: Input[], nowMs: number): void {
+  reportProgress(inputs: Input[]): void {
     const { appliedIndex } = this.#machine;
     if (appliedIndex > this.#reportedIndex) {
       this.#reportedIndex = appliedIndex;
       inputs.push({ type: 'applied', index: appliedIndex });
     }
-    const estimatedMs = longApplyMs(this.#deletedKeys);
-    const ms = Math.max(estimatedMs, longApplyLimits.peersSlower * (nowMs - this.#reportedMs));
-    this.#deletedKeys = 0;
-    this.#reportedMs = nowMs;
-    // First, because the other inputs have waited for the apply.
-    if (estimatedMs > 0) inputs.unshift({ type: 'longApply', ms });
+    if (this.isBusy !== this.#reportedBusy) inputs.push({ type: 'applying', isBusy: this.isBusy });
+    this.#reportedBusy = this.isBusy;
     const hasWatchers = this.#options.isAttended?.() ?? false;
     if (hasWatchers === this.#reportedWatchers) return;
     this.#reportedWatchers = hasWatchers;
@@ -130,6 +163,8 @@ export class Applier {
 
   /** The disk has replaced the state rows by the staged snapshot, which ends at `index`. */
   installed(index: number): void {
+    this.#backlog = [];
+    this.#machine.abandon();
     this.#staging = new StagedSnapshot(this.#store);
     this.#machine = new StateMachine(this.#store, this.#options.stateMachine);
     assert(this.#machine.appliedIndex === index, 'the installed state is not the one announced');

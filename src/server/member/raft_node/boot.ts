@@ -1,9 +1,8 @@
-import type { Entry } from '../../raft/message.ts';
 import { Raft } from '../../raft/raft.ts';
 import { writeInitialState } from '../../state/member_commands.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
 import type { LoadedLog, MemberDisk } from '../../storage/member_disk.ts';
 import { idToUint64 } from '../identity.ts';
-import type { Applier } from './applier.ts';
 import { confStateOf } from './conf_state.ts';
 import type { NodeEnvironment } from './node_environment.ts';
 import { type NodeOptions, raftOptions } from './node_options.ts';
@@ -46,18 +45,13 @@ export function createRaft(
   options: NodeOptions,
   environment: Pick<NodeEnvironment, 'disk' | 'nowMs'>,
   loaded: LoadedLog,
-  applier: Pick<Applier, 'machine' | 'applyMs'>,
+  { appliedIndex, membership, isTorn }: StateMachine,
 ): Raft {
-  const { appliedIndex, membership } = applier.machine;
   const confState = confStateOf(membership.all);
   const { confIndex } = membership;
   const removed = membership.isRemoved(idToUint64(options.memberId));
-  const initial = { ...loaded, applied: appliedIndex, confState, confIndex, removed };
-  const applyMs = (entries: readonly Entry[]) => applier.applyMs(entries);
-  return new Raft(
-    { ...raftOptions(options), applyMs },
-    initial,
-    environment.disk,
-    environment.nowMs(),
-  );
+  // The member began to apply the entry, so it is committed.
+  const commit = Math.max(loaded.commit, appliedIndex + Number(isTorn));
+  const initial = { ...loaded, commit, applied: appliedIndex, confState, confIndex, removed };
+  return new Raft(raftOptions(options), initial, environment.disk, environment.nowMs());
 }

@@ -9,7 +9,6 @@ const SILENT: Ready = {
   persist: null,
   messagesAfterAppend: [],
   committedEntries: [],
-  isLongApply: false,
   readStates: [],
   readFailures: [],
   droppedProposals: [],

@@ -61,6 +61,7 @@ function endsWith(checkCurrentInstance: () => void): Error[] {
       wallClockMs: () => 0,
       setAlarm: () => {},
       soon: (callback) => tasks.push(callback),
+      nextSlice: (callback) => tasks.push(callback),
       defer: (callback) => tasks.push(callback),
       log: () => {},
       fatal: (error) => ends.push(error),

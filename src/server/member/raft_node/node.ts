@@ -5,8 +5,9 @@ import { limits } from '../../../shared/config.ts';
 import type { Input } from '../../raft/input.ts';
 import type { MemberId, Message } from '../../raft/message.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { PersistBatch, Ready, SoftState } from '../../raft/ready.ts';
+import type { PersistBatch, Ready, Role, SoftState } from '../../raft/ready.ts';
 import { StorageLossError } from '../../raft/storage_loss.ts';
+import type { ApplyResult, ProposalId } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { Applier } from './applier.ts';
@@ -18,27 +19,38 @@ import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
 import type { NodeEnvironment } from './node_environment.ts';
 import type { NodeOptions, NodeStatus } from './node_options.ts';
-import { PendingPeerRequests } from './peer_requests.ts';
+import { type PeerRequest, PendingPeerRequests } from './peer_requests.ts';
 import { PendingRequests } from './pending_requests.ts';
 import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
 import { SleepRecord } from './sleep_record.ts';
 import { SnapshotSender } from './snapshot_sender.ts';
 import { checkTurn } from './turn_order.ts';
-import { type Turn, TurnScheduler } from './turn_scheduler.ts';
+import { TurnScheduler } from './turn_scheduler.ts';
+
+/** One turn of the node, after the core was stepped. */
+interface Turn {
+  readonly nowMs: number;
+  /** The member's role after the step. */
+  readonly role: Role;
+  readonly ready: Ready;
+  /** The peers' requests that the turn processes. */
+  readonly peerRequests: PeerRequest[];
+  /** The turn writes the epoch of this instance, and these messages wait for it; else null. */
+  readonly afterEpoch: readonly Message[] | null;
+  /** The index up to which the turn compacts the log, or null. */
+  readonly compacted: number | null;
+}
 
 /**
  * One member of the cluster, independent of the platform: drives the core and the state machine in
- * the right order. Everything that arrives is queued, and a turn processes the queue. It begins:
+ * the right order. Everything that arrives is queued, and a turn processes the queue:
  *
  *   1. take the inputs
  *   2. step the core with them
  *   3. send the messages that need not wait for the disk
- *
- * Then it is completed, before a long apply in a later event:
- *
  *   4. write the rows of the log
- *   5. apply committed entries, and flush the state if due
+ *   5. apply a slice of the committed entries, and flush the state if due
  *   6. send the messages that depend on these rows, through the disk's gate
  *   7. respond to clients
  *
@@ -66,6 +78,8 @@ export class Node {
   #unwrittenEpoch: number | null;
   /** A read that waits for its turn needs the cluster awake. */
   #mustWake = false;
+  /** The applier pauses between two slices, while turns go on without it. */
+  #isApplyPaused = false;
   #stopped = false;
 
   /** Loads the member from its rows. */
@@ -86,13 +100,11 @@ export class Node {
     this.#snapshots = new SnapshotSender(options.memberId, loaded.epoch, environment);
     this.#peerRequests = new PendingPeerRequests(environment.links);
     this.#fence = new Fence(options.heartbeatIntervalMs, environment, loaded.epoch);
-    this.#scheduler = new TurnScheduler(environment, {
-      begin: () => this.#begin(),
-      complete: (turn) => this.#complete(turn),
-      guard: (work) => this.guard(work),
-    });
+    this.#scheduler = new TurnScheduler(environment, () =>
+      this.guard(() => this.#complete(this.#begin())),
+    );
     this.#requests = new PendingRequests(options, loaded.epoch);
-    this.#raft = createRaft(options, environment, loaded, this.#applier);
+    this.#raft = createRaft(options, environment, loaded, this.machine);
     this.#isQuiescent = this.#raft.isQuiescent;
   }
 
@@ -127,6 +139,16 @@ export class Node {
     if (this.#isQuiescent || this.#soft.leader !== null) return 0;
     const endMs = this.#wokeMs + limits.wakeElections * this.#options.electionTimeoutMs;
     return Math.max(0, endMs - this.#nowMs);
+  }
+
+  /** Whether one entry has held the member up for so long that timeouts wait for its end. */
+  get isStalled(): boolean {
+    return this.#applier.isStalled(this.#nowMs);
+  }
+
+  /** Whether this instance has proposed the command. */
+  hasProposed({ memberId, epoch }: ProposalId): boolean {
+    return memberId === this.#options.memberId && epoch === this.#raft.status.epoch;
   }
 
   /** The size of this member's writes that are not applied yet. */
@@ -178,7 +200,7 @@ export class Node {
   ): void {
     if (this.#stopped) return done({ error: EtcdError.of('stopped') });
     const command = { timeMs, onlyInTerm, caller, request };
-    this.#requests.propose(command, this.#nowMs + timeoutMs, done);
+    this.#requests.propose(command, this.#deadlineClockMs() + timeoutMs, done);
     this.#proposalsArrived(this.#requests.areConcurrent);
   }
 
@@ -194,7 +216,7 @@ export class Node {
     if (this.#stopped) return done({ error: EtcdError.of('stopped') });
     if (this.#soft.role !== 'leader') return done({ error: EtcdError.of('notLeader') });
     const timeMs = this.#environment.wallClockMs();
-    this.#requests.proposeConfChange(request, timeMs, this.#nowMs + timeoutMs, done);
+    this.#requests.proposeConfChange(request, timeMs, this.#deadlineClockMs() + timeoutMs, done);
     this.#proposalsArrived(this.#requests.areConcurrent);
   }
 
@@ -206,7 +228,7 @@ export class Node {
     if (this.#stopped) return done(EtcdError.of('stopped'));
     if (!mayStayAsleep) this.#mustWake = true;
     const nowMs = this.#nowMs;
-    this.#requests.read(nowMs + timeoutMs, done);
+    this.#requests.read(this.#deadlineClockMs(nowMs) + timeoutMs, done);
     const dueMs = this.#requests.readsDueMs ?? Infinity;
     // Otherwise a read index request is in flight, whose response schedules the next one earlier.
     if (dueMs <= nowMs) this.#scheduler.schedule(this.#requests.areConcurrent);
@@ -217,6 +239,14 @@ export class Node {
   whenApplied(index: number, done: (error: EtcdError | null) => void): void {
     this.#requests.readAt(index, done);
     this.#scheduler.schedule();
+  }
+
+  /** Resolves in an event in which the rows have no part of an entry. @throws EtcdError */
+  async whenWhole(index = 0): Promise<void> {
+    while (this.machine.isTorn || this.machine.appliedIndex < index) {
+      if (this.#stopped) throw EtcdError.of('stopped');
+      await new Promise((resolve) => this.whenApplied(index, resolve));
+    }
   }
 
   /** Stages one chunk of a snapshot. Returns false if it does not continue the staged ones. */
@@ -268,6 +298,11 @@ export class Node {
     return this.#environment.nowMs();
   }
 
+  /** A large deletion must not time out, nor the requests behind it. */
+  #deadlineClockMs(nowMs = this.#nowMs): number {
+    return nowMs - this.#applier.stalledMs(nowMs);
+  }
+
   #enqueue(input: Input): void {
     if (this.#stopped) return;
     this.#inputs.push(input);
@@ -286,7 +321,7 @@ export class Node {
   #begin(): Turn {
     const nowMs = this.#nowMs;
     const { electionTimeoutMs, heartbeatIntervalMs } = this.#options;
-    this.#requests.expire(nowMs, this.#soft, electionTimeoutMs);
+    this.#requests.expire(this.#deadlineClockMs(nowMs), this.#soft, electionTimeoutMs);
     this.#peerRequests.expire(nowMs - electionTimeoutMs, nowMs - 2 * heartbeatIntervalMs);
     const peerRequests = this.#peerRequests.take();
     const inputs = this.#takeInputs(nowMs);
@@ -322,7 +357,7 @@ export class Node {
     if (afterEpoch) this.#writeEpoch();
     if (persist) this.#write(persist);
 
-    const results = this.#applier.apply(ready.committedEntries);
+    const results = this.#apply(turn);
     if (results.length > 0) this.#options.onTurnApplied?.(this.#nowMs - nowMs);
     const isStateWritten = this.#writeState(turn);
 
@@ -338,9 +373,26 @@ export class Node {
     else if (needsSync || isStateWritten) this.#sync(persist?.sequence);
 
     for (const result of results) this.#options.onApplied?.(result);
-    this.#requests.answer(results, ready, this.machine.appliedIndex);
-    if (this.#raft.isQuiescent !== this.#isQuiescent) this.#quiescenceChanged();
+    this.#requests.answer(results, ready, this.machine);
+    // The tasks plan their wakes by the state, so they fall asleep only with all entries applied.
+    const isHeldAwake = this.#applier.isBusy && !this.#isQuiescent;
+    if (this.#raft.isQuiescent !== this.#isQuiescent && !isHeldAwake) this.#quiescenceChanged();
     this.#scheduleNext(nowMs, ready);
+  }
+
+  #apply({ ready, nowMs }: Turn): readonly ApplyResult[] {
+    const wasBusy = this.#applier.isBusy;
+    if (wasBusy && this.#isApplyPaused) return [];
+    const results = this.#applier.apply(ready.committedEntries, nowMs);
+    // After the last slice the core hands out further entries, which need a pause too.
+    if ((wasBusy || this.#applier.isBusy) && !this.#isApplyPaused) {
+      this.#isApplyPaused = true;
+      this.#environment.nextSlice(() => {
+        this.#isApplyPaused = false;
+        this.tick();
+      });
+    }
+    return results;
   }
 
   #writeEpoch(): void {
@@ -367,7 +419,7 @@ export class Node {
   #takeInputs(nowMs: number): Input[] {
     const inputs = this.#inputs.filter((input) => this.#applier.isInstallable(input));
     this.#inputs = [];
-    this.#applier.reportProgress(inputs, nowMs);
+    this.#applier.reportProgress(inputs);
     const mayPropose = this.#isBatchComplete;
     const { machine } = this;
     let taken = mayPropose ? this.#peerRequests.takeProposals(inputs) : 0;
@@ -376,7 +428,8 @@ export class Node {
       soft.leader === null &&
       (this.#raft.isAlone || (soft.role === 'candidate' && inputs.some(isVote)));
     const mayStayAsleep = this.#mayStayAsleep;
-    const view = { nowMs, soft, machine, mayPropose, mayBeElected, mayStayAsleep };
+    const isApplyBusy = this.#applier.isBusy;
+    const view = { isApplyBusy, nowMs, soft, machine, mayPropose, mayBeElected, mayStayAsleep };
     taken += this.#requests.take(inputs, view);
     if (this.#requests.readsDueMs === null) this.#mustWake = false;
     if (taken > 0) this.#groupCommit.batchSent(taken, nowMs);
@@ -414,6 +467,18 @@ export class Node {
   #writeState({ nowMs, ready: { snapshotTargets }, compacted }: Turn): boolean {
     const flushed = this.#checkpoints.writeIfDue(this.machine, this.#soft, this.#raft, nowMs);
     for (const to of snapshotTargets) {
+      if (this.machine.isTorn) {
+        // The core asks again with its next heartbeat.
+        this.#inputs.push({
+          type: 'snapshotStatus',
+          to,
+          transferId: '',
+          index: 0,
+          term: 0,
+          ok: false,
+        });
+        continue;
+      }
       const snapshot = this.#checkpoints.openSnapshot(this.machine);
       this.#snapshots.begin(to, snapshot, this.#raft.confStateAt(snapshot.index));
     }
@@ -467,7 +532,8 @@ export class Node {
     const { readsDueMs } = this.#requests;
     const isReadDue = readsDueMs !== null && readsDueMs <= nowMs;
     const readAlarmMs = isReadDue ? null : readsDueMs;
-    this.#scheduler.setAlarm([deadlineMs, readAlarmMs, ...this.#requests.deadlinesMs(nowMs)]);
+    const deadlinesMs = this.#requests.deadlinesMs(nowMs, this.#applier.stalledMs(nowMs));
+    this.#scheduler.setAlarm([deadlineMs, readAlarmMs, ...deadlinesMs]);
     // A sleeping follower gets no heartbeats, whose turns would repeat a write that was lost.
     if (this.#isQuiescent && this.#requests.outstanding) {
       this.#scheduler.alarmNoLaterThan(nowMs + this.#options.heartbeatIntervalMs);
@@ -478,7 +544,9 @@ export class Node {
     const hasWrites = this.#requests.writesQueued && !this.#requests.isHeld(nowMs);
     const canPropose = hasWrites || this.#peerRequests.proposalCount > 0;
     const isBatchDue = canPropose && this.#soft.leader !== null && this.#isBatchComplete;
-    if (isBatchDue || hasMore || isReadDue || this.#inputs.length > 0) this.#scheduler.schedule();
+    // A busy applier has a turn for each slice. A membership change would make any other spin.
+    const isWorkDue = (isBatchDue || hasMore) && !this.#applier.isBusy;
+    if (isWorkDue || isReadDue || this.#inputs.length > 0) this.#scheduler.schedule();
   }
 }
 

@@ -18,6 +18,8 @@ export interface NodeEnvironment {
   soon(callback: () => void): void;
   /** Calls back in a separate event, after those that have already arrived. */
   defer(callback: () => void): void;
+  /** See MemberEnvironment. */
+  nextSlice(callback: () => void): void;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string): void;
   /**
    * The member cannot continue, because an invariant or a write has failed: the platform stops it,

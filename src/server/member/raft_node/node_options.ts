@@ -9,6 +9,7 @@ import type { RaftStatus } from '../../raft/raft.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberInfo } from '../../state/member_table.ts';
+import type { Change } from '../../state/mvcc/change.ts';
 import type { StateMachineOptions } from '../../state/options.ts';
 import type { CheckpointPolicy } from './checkpoints.ts';
 import type { ReadStatus } from './pending_reads.ts';
@@ -32,6 +33,8 @@ export interface NodeOptions extends CheckpointPolicy {
   readonly prng: Prng;
   /** Called for each applied command, in order; for watches, leases and metrics. */
   readonly onApplied?: (result: ApplyResult) => void;
+  /** Called before that with the changes of each slice of a long command but the last. */
+  readonly onSlice?: (changes: readonly Change[]) => void;
   /** A leader's snapshot has replaced the state, so revisions were skipped. */
   readonly onRestored?: () => void;
   /** The duration of a turn that applied something, for metrics. */

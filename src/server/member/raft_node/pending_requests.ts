@@ -28,6 +28,8 @@ export interface TurnView {
   readonly mayPropose: boolean;
   /** The step may make this member the leader, whose first batch then has the writes too. */
   readonly mayBeElected: boolean;
+  /** The state lags behind the core, so it cannot judge a membership change. */
+  readonly isApplyBusy: boolean;
   /** No read needs the cluster awake. */
   readonly mayStayAsleep: boolean;
 }
@@ -125,7 +127,8 @@ export class PendingRequests {
     if (soft.leader === null && this.writesQueued) inputs.push({ type: 'wake' });
     if (mayPropose && (soft.leader !== null || mayBeElected) && nowMs >= this.#holdUntilMs) {
       taken = this.#takeProposals(inputs);
-      if (soft.role === 'leader') this.#takeConfChange(inputs, machine, soft.term);
+      if (soft.role === 'leader' && !view.isApplyBusy)
+        this.#takeConfChange(inputs, machine, soft.term);
     }
     const readers = this.#reads.waitingCount;
     const readId = this.#reads.startReadIndex(nowMs);
@@ -173,7 +176,8 @@ export class PendingRequests {
     if (role !== 'leader') this.#confChanges.leadershipLost();
   }
 
-  answer(results: readonly ApplyResult[], ready: Ready, appliedIndex: number): void {
+  answer(results: readonly ApplyResult[], ready: Ready, machine: StateMachine): void {
+    const { appliedIndex } = machine;
     for (const result of results) {
       const { origin, command } = result;
       if (origin.memberId !== this.#memberId || origin.epoch !== this.#epoch) continue;
@@ -185,7 +189,8 @@ export class PendingRequests {
       if (requestedMs !== null) this.proofs.add(requestedMs, index, appliedIndex);
     }
     for (const { id } of ready.readFailures) this.#reads.failed(id);
-    this.#reads.applied(appliedIndex);
+    // A reader may need more than keys.
+    if (!machine.isTorn) this.#reads.applied(appliedIndex);
     this.#proposals.reached(appliedIndex);
   }
 
@@ -209,13 +214,16 @@ export class PendingRequests {
     return this.writesQueued && this.#holdUntilMs > nowMs;
   }
 
-  /** The times at which clients' requests next need a turn. */
-  deadlinesMs(nowMs: number): (number | null)[] {
+  /**
+   * The times at which clients' requests next need a turn.
+   * @param stalledMs how far the clock of their deadlines is behind
+   */
+  deadlinesMs(nowMs: number, stalledMs: number): (number | null)[] {
     return [
       this.isHeld(nowMs) ? this.#holdUntilMs : null,
-      this.#proposals.deadlineMs,
-      this.#confChanges.deadlineMs,
-      this.#reads.deadlineMs,
+      ...[this.#proposals, this.#confChanges, this.#reads].map(({ deadlineMs }) =>
+        deadlineMs === null ? null : deadlineMs + stalledMs,
+      ),
     ];
   }
 

@@ -107,7 +107,7 @@ export class Pusher implements TimedTask {
   }
 
   /** Call it for each applied entry, in order. */
-  applied({ index, changes, command: { request } }: ApplyResult): void {
+  applied({ index, changes, hasEarlierChanges, command: { request } }: ApplyResult): void {
     const mayChange = request.case === 'replicaSubscribe' || request.case === 'downgradeInfoSet';
     if (mayChange) this.subscriptionsChanged();
     if (this.#subscribers.size === 0) return;
@@ -116,11 +116,12 @@ export class Pusher implements TimedTask {
     if (index > this.#record.settledIndex) this.#backlogBytes += backlogBytesOf(request, kept);
     const isBehind = this.#backlogBytes >= replicaLimits.backlogBytesMax;
     if (isBehind) [this.#backlogBytes, this.#backlogIndex] = [0, index];
-    if (changes.length > 0 && index > this.#record.settledIndex) this.#changedIndex = index;
+    const hasChanges = hasEarlierChanges || changes.length > 0;
+    if (hasChanges && index > this.#record.settledIndex) this.#changedIndex = index;
     for (const subscriber of this.#subscribers.values()) {
       const { prefixes } = subscriber.subscription;
       const isWatched = changes.some(({ version }) => covers(prefixes, version.key));
-      if (isWatched || isBehind) this.#owe(subscriber, index);
+      if (isWatched || hasEarlierChanges || isBehind) this.#owe(subscriber, index);
     }
     if (isBehind) this.#sendSoon();
   }

@@ -2,9 +2,11 @@ import type { Batch } from '../../../shared/api/feed.ts';
 import { logBudget, withinQuota } from '../../../shared/config/disk.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
 import { assert } from '../../../shared/lib/assert.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { ConfState, Entry } from '../../raft/message.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import type { Change } from '../../state/mvcc/change.ts';
 import { isComparable } from '../../state/outcome_checksum.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { decodeBatch } from '../../storage/log_batch.ts';
@@ -16,6 +18,8 @@ import type { ReplicaEnvironment } from './environment.ts';
 /** The parts of a replica that follow its state. */
 export interface LogObserver {
   applied(result: ApplyResult): void;
+  /** See `onSlice` of the member's node. */
+  sliceApplied(changes: readonly Change[]): void;
   /** A snapshot has replaced the state. */
   restored(): void;
   /** Whether a watch wants the previous value of the key. */
@@ -40,6 +44,8 @@ export class ReplicaLog {
   readonly #applier: Applier;
   readonly #checkpoints: Checkpoints;
   #compactedIndex: number;
+  /** An earlier instance may have shown the entries up to here. */
+  #replayIndex = 0;
   /** Pushes and responses arrive side by side, and are written one after the other. */
   #last: Promise<unknown> = Promise.resolve();
   #waiting: { readonly index: number; readonly done: () => void }[] = [];
@@ -53,8 +59,10 @@ export class ReplicaLog {
     const stateMachine = {
       memory: withinQuota(config.memory, config.quotaBackendBytes),
       needsPrevKv: (name: string) => observer.needsPrevKv(name),
+      isAwaited: () => false,
     };
-    this.#applier = new Applier(disk.state, { stateMachine }, () => this.#confState);
+    const onSlice = (changes: readonly Change[]) => observer.sliceApplied(changes);
+    this.#applier = new Applier(disk.state, { stateMachine, onSlice }, () => this.#confState);
     this.#compactedIndex = disk.load().snapshot.index;
     const log = logBudget(Math.min(config.quotaBackendBytes, replicaLimits.logQuotaBytes));
     const policy = { ...config, log, prng };
@@ -74,14 +82,33 @@ export class ReplicaLog {
     return this.#compactedIndex + 1;
   }
 
-  /** Applies the entries that an earlier instance has not flushed. */
+  /** Whether the replica is busy with entries for longer than a read should wait. */
+  get isBehind(): boolean {
+    const isReplaying = this.machine.appliedIndex < this.#replayIndex;
+    return isReplaying || this.#applier.isStalled(this.#environment.nowMs());
+  }
+
+  /** Applies the entries that an earlier instance has not flushed; the first slice at once. */
   replay(): void {
+    this.#replayIndex = this.#environment.disk.load().lastIndex;
+    const replaying = this.#replay();
+    if (!replaying.next().done) this.#last = this.#continue(replaying).then(() => this.#release());
+  }
+
+  *#replay(): Sliced<void> {
     const { disk } = this.#environment;
-    const { lastIndex } = disk.load();
-    while (this.machine.appliedIndex < lastIndex) {
+    while (this.machine.appliedIndex < this.#replayIndex) {
       const next = this.machine.appliedIndex + 1;
-      this.#apply(disk.entries(next, lastIndex + 1, replicaLimits.batchBytesMax), null);
+      yield* this.#apply(
+        disk.entries(next, this.#replayIndex + 1, replicaLimits.batchBytesMax),
+        null,
+      );
     }
+  }
+
+  async #continue(work: Sliced<void>): Promise<void> {
+    do await new Promise<void>((resolve) => this.#environment.nextSlice(resolve));
+    while (this.#guard(() => work.next().done) === false);
   }
 
   /** Takes the entries that continue the log. After a gap it takes none. */
@@ -97,7 +124,8 @@ export class ReplicaLog {
         this.machine.writeLargeValues();
       });
       await this.durable();
-      this.#guard(() => this.#apply(entries, checksum));
+      const applying = this.#apply(entries, checksum);
+      if (this.#guard(() => applying.next().done) === false) await this.#continue(applying);
       this.checkpoint(false);
     });
   }
@@ -164,8 +192,14 @@ export class ReplicaLog {
     this.#waiting = this.#waiting.filter(({ index }) => index > appliedIndex);
   }
 
-  #apply(entries: readonly Entry[], expected: Batch['checksum']): void {
-    const results = this.#applier.apply(entries);
+  *#apply(entries: readonly Entry[], expected: Batch['checksum']): Sliced<void> {
+    let results = this.#applier.apply(entries, this.#environment.nowMs());
+    while (this.#applier.isBusy) {
+      for (const result of results) this.#observer.applied(result);
+      if (this.machine.needsFlush()) this.machine.flush();
+      yield;
+      results = this.#applier.apply([], this.#environment.nowMs());
+    }
     const own = this.machine.chainAt(this.machine.appliedIndex);
     const differs = own && expected && isComparable(own, expected) && own.value !== expected.value;
     assert(!differs, 'the state of the replica differs from that of its parent');

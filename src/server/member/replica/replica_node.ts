@@ -82,7 +82,8 @@ export class ReplicaNode implements ReaderNode {
 
   /** The replica has no state yet, receives a snapshot, or lags. A member responds sooner. */
   get isLoading(): boolean {
-    return this.#isLoading || this.#lag.isLagging || this.machine.appliedIndex === 0;
+    const isBehind = this.#lag.isLagging || this.log.isBehind;
+    return this.#isLoading || isBehind || this.machine.appliedIndex === 0;
   }
 
   /** Infinity without a proof or a trusted reading of the clock. */

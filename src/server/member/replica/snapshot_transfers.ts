@@ -33,6 +33,9 @@ export class SnapshotTransfers {
     if (id === null && this.#open.size >= replicaLimits.transfersMax) {
       return { kind: 'unavailable', reason: 'the parent sends other snapshots' };
     }
+    if (id === null && this.#node.machine.isTorn) {
+      return { kind: 'unavailable', reason: 'the parent applies a long entry' };
+    }
     const transferId = id ?? this.#begin();
     const transfer = this.#open.get(transferId);
     // After an installation, the snapshot would continue with the rows of the new state.

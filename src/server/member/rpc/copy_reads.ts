@@ -36,7 +36,7 @@ export interface CopyRead<T extends Message> {
   readonly wanted: Freshness;
   readonly call: Call<T>;
   /** Reads the current state, with the caller's permissions. @throws EtcdError */
-  readonly state: () => T;
+  readonly state: () => T | Promise<T>;
   readonly request: KeyRequest;
 }
 
@@ -99,7 +99,7 @@ export class CopyReads {
     const ageMs = this.#ageMs(trustedMs);
     if (!mayAnswer(read.wanted, this.#copy(read, ageMs))) return this.#prove(read);
     if (this.#reader.meetsOverdue(read.request)) return this.#prove(read);
-    let ready: Message[];
+    let ready: (Message | Promise<Message>)[];
     try {
       ready = [this.#answer(read, ageMs)];
     } catch {
@@ -123,10 +123,12 @@ export class CopyReads {
   }
 
   /** The permissions come first, so that only a user learns about revisions. @throws EtcdError */
-  #answer(read: CopyRead<Message>, ageMs: number): Message {
+  #answer(read: CopyRead<Message>, ageMs: number): Message | Promise<Message> {
     const { call, wanted, state } = read;
     const keys = rangeOf(read);
     const response = state();
+    // No caller may be left for the end of a long read.
+    if (response instanceof Promise) response.catch(() => {});
     const copy = this.#copy(read, ageMs);
     if (!reachesFloor(wanted, copy)) throw EtcdError.of('floorNotReached');
     const lacksLease = wanted.isLeased && keys && copy.readLeaseMs === 0;

@@ -319,7 +319,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.#respondLater(serve());
   }
 
-  read(read: () => Message): void {
+  read(read: () => Message | Promise<Message>): void {
     this.#keyed = null;
     this.again = read;
     let response: Message | Promise<Message>;

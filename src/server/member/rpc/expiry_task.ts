@@ -37,9 +37,9 @@ export class ExpiryTask implements TimedTask {
     return sweepMs > this.#nowMs ? sweepMs : null;
   }
 
-  applied({ changes, command }: ApplyResult): void {
+  applied({ changes, hasEarlierChanges, command }: ApplyResult): void {
     if (this.#nextMs === null) return;
-    const isRelevant = command.request.case === 'replicaSubscribe';
+    const isRelevant = hasEarlierChanges || command.request.case === 'replicaSubscribe';
     if (isRelevant || changes.some(({ version }) => version.lease !== 0n)) this.#nextMs = null;
   }
 

@@ -7,13 +7,14 @@ import { History } from '../../../shared/api/gen/history_pb.ts';
 import {
   KV,
   type RangeRequest,
-  type RangeResponse,
   type ResponseHeader,
   type TxnRequest,
   type TxnResponse,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { whenDone } from '../../../shared/lib/sliced.ts';
 import type { KeyRequest } from '../../state/deadlines/overdue.ts';
 import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
+import type { Read } from '../../state/reads.ts';
 import {
   validateDeleteRange,
   validateIncrement,
@@ -93,26 +94,27 @@ export function writeTxn(member: RunningMember, value: TxnRequest, context: Call
 }
 
 /** Executes a read-only transaction on this member's current state. @throws EtcdError */
-export function readTxn(
-  member: StateReader,
-  request: TxnRequest,
-  context: CallContext,
-): WithHeader<TxnResponse> {
-  return withHeader(member, member.machine.readTxn(request, member.caller(context)));
+export function readTxn(member: StateReader, request: TxnRequest, context: CallContext) {
+  return runRead(member, member.machine.reads.txn(request, member.caller(context)));
 }
 
 /** Reads keys from this member's current state. @throws EtcdError */
-export function range(
+export function range(member: StateReader, request: RangeRequest, context: CallContext) {
+  return runRead(member, member.machine.reads.range(request, member.caller(context)));
+}
+
+function runRead<T extends KvResponse>(
   member: StateReader,
-  request: RangeRequest,
-  context: CallContext,
-): WithHeader<RangeResponse> {
-  return withHeader(member, member.machine.range(request, member.caller(context)));
+  work: Read<T>,
+): WithHeader<T> | Promise<WithHeader<T>> {
+  const { revision } = member.machine;
+  return whenDone(member.longReads.run(work), (response) => withHeader(member, response, revision));
 }
 
 function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {
   member.requests.write(command, command.value as Message, call.context, ({ result, error }) => {
     if (error) return call.fail(error);
+    if (result.refusal) return call.fail(result.refusal);
     const revision = result.firstRevision ?? result.revision;
     call.respond(withHeader(member, result.response as KvResponse, revision));
   });
@@ -126,7 +128,7 @@ export function read(
   member: StateReader,
   isSerializable: boolean,
   call: Call<KvResponse>,
-  state: () => KvResponse,
+  state: () => KvResponse | Promise<KvResponse>,
   request: KeyRequest,
 ): void {
   const wanted = call.context.freshness;

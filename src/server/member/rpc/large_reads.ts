@@ -3,6 +3,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { approximateBytes } from '../../../shared/api/response_pieces.ts';
 import { limits } from '../../../shared/config.ts';
 import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
+import { whenDone } from '../../../shared/lib/sliced.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
 /**
@@ -20,8 +21,11 @@ export class LargeReads {
   }
 
   /** @param read reads the state. @throws EtcdError if too many reads wait */
-  run<T extends Message>(read: () => T): T | Promise<T> {
-    const response = read();
+  run<T extends Message>(read: () => T | Promise<T>): T | Promise<T> {
+    return whenDone(read(), (response) => this.#admit(response, read));
+  }
+
+  #admit<T extends Message>(response: T, read: () => T | Promise<T>): T | Promise<T> {
     const bytes = approximateBytes(response);
     if (bytes < limits.largeReplyBytes) return response;
     if (!this.#budget.tryReserve(bytes)) return this.#runLater(read, bytes);
@@ -29,7 +33,7 @@ export class LargeReads {
     return response;
   }
 
-  async #runLater<T>(read: () => T, bytes: number): Promise<T> {
+  async #runLater<T>(read: () => T | Promise<T>, bytes: number): Promise<T> {
     const room = this.#budget.reserve(bytes);
     if (room === null) throw EtcdError.of('tooManyLargeReads');
     await room;

@@ -1,4 +1,4 @@
-import { create } from '@bufbuild/protobuf';
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader } from '../../../shared/api/gen/command_pb.ts';
@@ -7,8 +7,11 @@ import {
   LeaseGrantRequestSchema,
   type LeaseGrantResponse,
   LeaseKeepAliveResponseSchema,
+  type LeaseTimeToLiveRequest,
+  type LeaseTimeToLiveResponseSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
 import { deadlineClockMs } from '../raft_node/key_expirer.ts';
 import type { RunningMember } from './running_member.ts';
@@ -26,19 +29,8 @@ export function leaseService(member: RunningMember): Route[] {
     unary(Lease.method.leaseTimeToLive, async (request, context) => {
       if (!member.lessor.leading)
         return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
-      const { ID } = request;
       await member.readable({ case: 'leaseTimeToLive', value: request }, context);
-      const lease = member.machine.leaseTimeToLive(ID, request.keys, member.caller(context));
-      const header = member.header();
-      if (lease === null) return { header, ID, TTL: -1n };
-      const grantedTTL = lease.grantedTtl;
-      const keys = [...lease.keys];
-      const TTL =
-        lease.deadlineMs === undefined
-          ? member.lessor.remainingTtl(ID)
-          : secondsLeft(lease.deadlineMs - deadlineClockMs(member.environment));
-      if (TTL === null) throw EtcdError.of('leaderChanged');
-      return { header, ID, TTL, grantedTTL, keys };
+      return member.longReads.run(() => timeToLive(member, request, context));
     }),
     unary(Lease.method.leaseLeases, async (_request, context) => {
       await member.consensus.linearizable(context);
@@ -52,6 +44,27 @@ export function leaseService(member: RunningMember): Route[] {
       return { ttls };
     }),
   ];
+}
+
+function* timeToLive(
+  member: RunningMember,
+  request: LeaseTimeToLiveRequest,
+  context: CallContext,
+): Sliced<MessageInitShape<typeof LeaseTimeToLiveResponseSchema>> {
+  const { machine, lessor, environment } = member;
+  const { ID } = request;
+  // A long entry may have begun while this read waited for others.
+  while (machine.isTorn) yield;
+  const caller = member.caller(context);
+  const [lease, header] = [machine.reads.lease(ID), member.header()];
+  const TTL =
+    lease?.deadlineMs === undefined
+      ? lessor.remainingTtl(ID)
+      : secondsLeft(lease.deadlineMs - deadlineClockMs(environment));
+  const keys = request.keys ? yield* machine.reads.leaseKeys(ID, caller) : [];
+  if (lease === null) return { header, ID, TTL: -1n };
+  if (TTL === null) throw EtcdError.of('leaderChanged');
+  return { header, ID, TTL, grantedTTL: lease.grantedTtl, keys };
 }
 
 /**

@@ -75,18 +75,32 @@ export function maintenanceService(member: RunningMember): Route[] {
 
 /** The Snapshot method, which streams a copy of this member's state. */
 export function snapshotService({ environment, node }: RunningMember): StreamRoute {
-  let open: SnapshotStream[] = [];
+  const open = new Set<{ snapshot?: SnapshotStream }>();
   return stream(Maintenance.method.snapshot, (sink) => {
-    open = open.filter(({ isOver }) => !isOver);
-    if (open.length >= limits.clientSnapshotsMax) throw EtcdError.of('tooManySnapshots');
-    const snapshot = new SnapshotStream(environment, node, sink);
-    open.push(snapshot);
+    for (const each of open) if (each.snapshot?.isOver) open.delete(each);
+    if (open.size >= limits.clientSnapshotsMax) throw EtcdError.of('tooManySnapshots');
+    const own: { snapshot?: SnapshotStream } = {};
+    open.add(own);
     let isRequested = false;
+    const start = () => {
+      if (open.has(own)) own.snapshot = new SnapshotStream(environment, node, sink);
+      if (isRequested) own.snapshot?.pump();
+    };
+    if (node.machine.isTorn)
+      node
+        .whenWhole()
+        .then(start)
+        .catch((error) => sink.end(error));
+    else start();
     const begin = () => {
-      if (!isRequested) snapshot.pump();
+      if (!isRequested) own.snapshot?.pump();
       isRequested = true;
     };
+    const closed = () => {
+      open.delete(own);
+      own.snapshot?.close();
+    };
     // The request has no fields, so an empty body is also a request.
-    return { receive: begin, halfClosed: begin, closed: () => snapshot.close() };
+    return { receive: begin, halfClosed: begin, closed };
   });
 }

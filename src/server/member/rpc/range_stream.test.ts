@@ -102,7 +102,7 @@ describe('RangeStream', () => {
     const client = open();
     await member.pass(1);
     expect(client.chunks).toHaveLength(1);
-    const expected = range(member, requestOf({}), ANONYMOUS);
+    const expected = await range(member, requestOf({}), ANONYMOUS);
     expect(expected.count).toBe(BigInt(SMALL_KEYS + LARGE_KEYS + 1));
     write('a/9', 'later');
     write('b/later', '1');

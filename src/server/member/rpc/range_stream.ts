@@ -11,8 +11,10 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { rangeStreamLimits } from '../../../shared/config/memory.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import { type Sliced, whenDone } from '../../../shared/lib/sliced.ts';
 import { keyAfter } from '../../state/mvcc/key_range.ts';
 import { ResponseRoom } from '../../state/mvcc/response_room.ts';
+import type { Read } from '../../state/reads.ts';
 import { validateRangeStream } from '../../state/validate.ts';
 import { read } from './kv_service.ts';
 import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
@@ -71,18 +73,16 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
       const revision = request.revision > 0n ? request.revision : header.revision;
       const chunkKeys = rangeStreamLimits.firstKeys;
       const cursor = { request: { ...request, revision }, header, sentKeys: 0, chunkKeys };
-      chunk = readChunk(member, cursor, member.caller(context));
-      return chunk.response;
+      return whenDone(readChunk(member, cursor, member.caller(context)), (found) => {
+        chunk = found;
+        return found.response;
+      });
     };
     const call = {
       context,
       encoded: undefined,
       respond: () => this.#send(() => chunk),
-      read: (state: () => unknown) =>
-        this.#send(() => {
-          state();
-          return chunk;
-        }),
+      read: (state: () => unknown) => this.#send(() => whenDone(state(), () => chunk)),
       fail: (error: unknown) => this.#fail(error),
     };
     read(member, request.serializable, call, first, { case: 'requestRange', value: request });
@@ -96,10 +96,17 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
     this.#over = true;
   }
 
-  #send(readNext: () => Chunk): void {
+  #send(readNext: () => Chunk | Promise<Chunk>): void {
     if (this.#over) return;
     try {
-      const { response, next } = readNext();
+      const chunk = readNext();
+      if (chunk instanceof Promise) {
+        return void chunk.then(
+          (found) => this.#send(() => found),
+          (error) => this.#over || this.#fail(error),
+        );
+      }
+      const { response, next } = chunk;
       this.#sink.send(create(RangeStreamResponseSchema, { rangeResponse: response }));
       if (next === null) this.#sink.end();
       else this.#continueAt(next);
@@ -127,12 +134,24 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
 }
 
 /** @throws EtcdError */
-function readChunk({ machine }: StateReader, cursor: Cursor, caller: Caller): Chunk {
+function readChunk(member: StateReader, cursor: Cursor, caller: Caller): Chunk | Promise<Chunk> {
+  const limit = BigInt(Math.min(cursor.chunkKeys, keysLeft(cursor)));
+  const keys = member.machine.reads.range({ ...cursor.request, limit, withoutCount: true }, caller);
+  return member.longReads.run(() => chunkOf(member, cursor, keys));
+}
+
+function keysLeft({ request, sentKeys }: Cursor): number {
+  return request.limit > 0n ? Number(request.limit) - sentKeys : Infinity;
+}
+
+function* chunkOf(
+  { machine }: StateReader,
+  cursor: Cursor,
+  readKeys: Read<RangeResponse>,
+): Sliced<Chunk> {
   const { request, header, sentKeys, chunkKeys } = cursor;
-  const wantedKeys = request.limit > 0n ? Number(request.limit) - sentKeys : Infinity;
-  const limit = BigInt(Math.min(chunkKeys, wantedKeys));
   const room = new ResponseRoom(rangeStreamLimits.chunkBytes);
-  const response = machine.range({ ...request, limit, withoutCount: true }, caller, room);
+  const response = yield* readKeys(room);
   const { kvs } = response;
   const isCut = response.more || (room.isExceeded && request.rangeEnd.length > 0);
   if (!isCut) {
@@ -141,12 +160,12 @@ function readChunk({ machine }: StateReader, cursor: Cursor, caller: Caller): Ch
   }
   const rest = { ...request, key: keyAfter(must(kvs.at(-1), 'a cut chunk has a key').key) };
   const sent = sentKeys + kvs.length;
-  if (kvs.length < wantedKeys) {
+  if (kvs.length < keysLeft(cursor)) {
     const keys = room.isExceeded ? kvs.length : Math.min(2 * chunkKeys, rangeStreamLimits.keysMax);
     const next = { request: rest, header, sentKeys: sent, chunkKeys: keys };
     return { response: { ...response, more: false, count: 0n }, next };
   }
-  const left = machine.range({ ...rest, limit: 1n, keysOnly: true }, INTERNAL);
+  const left = yield* machine.reads.range({ ...rest, limit: 1n, keysOnly: true }, INTERNAL)();
   const more = left.kvs.length > 0;
   const count = more && request.withoutCount ? 0n : BigInt(sent) + left.count;
   return { response: { ...response, header, more, count }, next: null };

@@ -9,6 +9,7 @@ import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/
 import { type MemoryBudget, responseLimits } from '../../../shared/config/memory.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
+import { RESPONSE_LOST, tooLarge } from '../../state/mvcc/response_room.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { Pieces } from './pieces.ts';
 
@@ -53,7 +54,7 @@ export class ResponseEncoder {
       chars = json.length;
       if (chars <= replyCharsMax) return json;
     }
-    if (!pieces) throw tooLarge(call, chars, replyCharsMax);
+    if (!pieces) throw tooLarge(`${chars} vs. ${replyCharsMax}`, !call.again);
     const encode = (own: Message) => jsonPieces(output, own, utf8, responseLimits.pieceBytes);
     return this.#inPieces(call, response, encode);
   }
@@ -75,7 +76,10 @@ export class ResponseEncoder {
     }
     if (call.again !== null) return this.#readAgain(call, call.again, bytes, encode);
     const [code, text] = ERRORS.replyTooLarge;
-    throw new EtcdError(code, `${text} beside those of other writes: ${DONE}`).afterEffect();
+    throw new EtcdError(
+      code,
+      `${text} beside those of other writes: ${RESPONSE_LOST}`,
+    ).afterEffect();
   }
 
   async #readAgain(
@@ -116,22 +120,13 @@ export class ResponseEncoder {
     isWaiting = false;
   }
 
-  /** The state machine has not completed a response above the limit. @throws EtcdError */
+  /** The state machine has counted less than the exact size. @throws EtcdError */
   #sizeOf(call: ServedCall, response: Message): number {
     const { responseBytesMax } = this.#memory;
     const bytes = marshalledSize(response);
-    if (bytes > responseBytesMax) throw tooLarge(call, bytes, responseBytesMax);
+    if (bytes > responseBytesMax) throw tooLarge(`${bytes} vs. ${responseBytesMax}`, !call.again);
     return bytes;
   }
 }
 
 type Encode = (response: Message) => Iterator<Uint8Array>;
-
-const DONE = 'the request was done, and only its response is lost';
-
-function tooLarge({ again }: ServedCall, size: number, sizeMax: number): EtcdError {
-  const [code, text] = ERRORS.replyTooLarge;
-  const sizes = `${text} (${size} vs. ${sizeMax})`;
-  if (again !== null) return new EtcdError(code, `${sizes}: use a limit`);
-  return new EtcdError(code, `${sizes}: ${DONE}`).afterEffect();
-}

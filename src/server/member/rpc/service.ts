@@ -29,7 +29,7 @@ export interface Call<Response extends Message = Message> {
   provenance?: Provenance | undefined;
   respond(response: Response): void;
   /** Responds with a read of the state, which is repeated later if its result finds no room. */
-  read(read: () => Response): void;
+  read(read: () => Response | Promise<Response>): void;
   fail(error: unknown): void;
 }
 
@@ -132,7 +132,7 @@ export function frequent<I extends DescMessage, O extends DescMessage>(
 ): Route {
   const serve: Serve = (request, context) =>
     new Promise((respond, fail) => {
-      const read = (state: () => Message) => respond((async () => state())());
+      const read = (state: () => Message | Promise<Message>) => respond((async () => state())());
       start(request, { context, encoded: undefined, respond, read, fail });
     });
   return { method, serve, start };

@@ -19,6 +19,7 @@ import { ResponseHeaders } from '../raft_node/response_headers.ts';
 import { awaitElection, hasLostLeader } from '../raft_node/wake_election.ts';
 import type { SealKeeper } from '../read_lease/seal_keeper.ts';
 import { CopyReads } from './copy_reads.ts';
+import { LongReads } from './long_reads.ts';
 import { RequestLimit } from './request_limit.ts';
 import type { ProgressNotifier } from './watch_progress.ts';
 import { Watching } from './watching.ts';
@@ -30,6 +31,7 @@ export abstract class StateReader {
   readonly compaction: CompactionTask;
   readonly largeValues: LargeValuesTask;
   readonly watching: Watching;
+  readonly longReads: LongReads;
   readonly copyReads: CopyReads;
   /** What responses name as their source. */
   readonly source: Source = 'member';
@@ -54,6 +56,7 @@ export abstract class StateReader {
     this.compaction = new CompactionTask(environment, node);
     this.largeValues = new LargeValuesTask(environment, node);
     this.headers = new ResponseHeaders(environment, node);
+    this.longReads = new LongReads(environment, node);
     this.copyReads = new CopyReads(this);
     this.watching = new Watching(environment, node, this.headers);
   }
@@ -116,9 +119,11 @@ export abstract class StateReader {
     });
   }
 
-  /** Whether a read would meet an overdue key now. */
+  /** Whether a read may meet an overdue key now. */
   meetsOverdue(request: KeyRequest): boolean {
     const { machine, environment } = this;
+    // The deadline of a key that the read would still see may be gone.
+    if (machine.isTorn) return true;
     if (machine.deadlines.count === 0 || isExpiryStopped(machine)) return false;
     return machine.overdueFor(request, deadlineClockMs(environment)).length > 0;
   }

@@ -9,11 +9,12 @@ import { crc32c } from '../../../shared/lib/crc32c.ts';
 import { membersOf } from '../../raft/configuration.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import type { Change } from '../../state/mvcc/change.ts';
 import { SEALED } from '../../state/seal.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { V2Service } from '../../v2/server/v2_service.ts';
 import type { MemberConfig } from '../config/member_config.ts';
-import type { MemberEnvironment } from '../environment.ts';
+import type { MemberEnvironment, TimedTask } from '../environment.ts';
 import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
 import { recordFounding } from '../maintenance/feature_delay.ts';
@@ -73,6 +74,7 @@ export class EtcdServer extends RunningMember {
     const tasks = [
       ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
       this.heldLeases,
+      longEntryTask(this.node),
       this.#expiry,
       new Move(this),
       this.sealKeeper,
@@ -112,6 +114,11 @@ export class EtcdServer extends RunningMember {
   async alarm(): Promise<void> {
     if (this.node.isQuiescent) await this.wake().catch(() => undefined);
     else this.node.guard(() => this.#schedule.alarmCleared());
+  }
+
+  sliceApplied(changes: readonly Change[]): void {
+    this.watches.sliceApplied(changes);
+    this.#schedule.setWatchdog();
   }
 
   applied(result: ApplyResult): void {
@@ -175,6 +182,16 @@ export class EtcdServer extends RunningMember {
   }
 }
 
+/** After a reset, the member finishes a long entry without a request. */
+function longEntryTask(node: Node): TimedTask {
+  return {
+    get isPending() {
+      return node.machine.isMidEntry;
+    },
+    sleep: () => null,
+  };
+}
+
 function beginsTtl({ command: { request }, granted }: ApplyResult): boolean {
   if (request.case === 'v2Change') return request.value.expirationMs !== 0n;
   return granted.length > 0 || setsDeadline(request);
@@ -213,6 +230,7 @@ function nodeOptions(
     stateMachine: {
       memory,
       needsPrevKv: (name) => server().watches.wantsPrevious(name),
+      isAwaited: (origin) => server().node.hasProposed(origin),
     },
     isFollowed: () => server().isFollowed,
     isAttended: () => server().watches.isWatched,
@@ -220,6 +238,7 @@ function nodeOptions(
       server().applied(result);
       observer.applied(result);
     },
+    onSlice: (changes) => server().sliceApplied(changes),
     onMembers: () => server().membership.membersChanged(),
     onRestored: () => server().restored(),
     onTurnApplied: (ms) => observer.turnApplied(ms),

@@ -76,8 +76,8 @@ export class MemberData {
   /** The operator's snapshot. @throws Error if the member has no database */
   snapshot(): Promise<SnapshotReply> {
     const { disk, settings: config } = this.#open.data;
-    const { after: setTimer } = this.#platform;
-    return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer });
+    const { after: setTimer, nextSlice } = this.#platform;
+    return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer, nextSlice });
   }
 
   /** Lowers the default quota if the platform allows only a smaller database. @throws Error */

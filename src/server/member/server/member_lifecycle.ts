@@ -3,6 +3,7 @@ import type { FeedReply, FeedRequest } from '../../../shared/api/feed.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { StorageLossError } from '../../raft/storage_loss.ts';
+import { isDatabaseError } from '../../state/store/guarded_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { ABSENT } from '../clusters/named_cluster.ts';
@@ -17,12 +18,8 @@ import type { MemberDirectory } from '../membership/member_directory.ts';
 import { REMOVED } from '../membership/peer_identity.ts';
 import { hasDataToDrop } from '../membership/readmission.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
-import {
-  isDatabaseError,
-  isDatabaseLocked,
-  recordDamage,
-  stopMember,
-} from '../platform/database_damage.ts';
+import { isDatabaseLocked, recordDamage, stopMember } from '../platform/database_damage.ts';
+import { ApplyError } from '../raft_node/applier.ts';
 import { CallBatches } from '../rpc/call_batches.ts';
 import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { socketIdOf } from '../streams/client_sockets.ts';
@@ -35,6 +32,7 @@ import type { Instance, ObjectPlatform, OpenData } from './object_platform.ts';
 import { handlePeerFrame } from './peer_handler.ts';
 
 const STARTING = 'the member is starting';
+const APPLY_REMEDY = 'deploy another release, or save a snapshot as the operator and restore it';
 const MAKES_WAY = 'a move is replacing the member';
 
 /**
@@ -54,6 +52,8 @@ export class MemberLifecycle implements Host, Instance {
   #isWakeDue = false;
   /** The settings or the database did not let this instance start, which a deploy may change. */
   #awaitsDeploy = false;
+  /** Runs a member that was opened for its operator only. */
+  #heldStart: (() => void) | null = null;
 
   constructor(platform: ObjectPlatform, env: AccessEnv = {}) {
     this.platform = platform;
@@ -82,8 +82,10 @@ export class MemberLifecycle implements Host, Instance {
   /**
    * Reads settings and rows. It never throws: clients get an error as the reason of a 503.
    * @param bindings null if the object belongs to no cluster; it then writes nothing
+   * @param isHeld a member with a log applies none of it before {@link release}
    */
-  async open(name: string, bindings: MemberBindings | null): Promise<void> {
+  async open(name: string, bindings: MemberBindings | null, isHeld = false): Promise<void> {
+    this.#heldStart = null;
     if (bindings === null) {
       this.#status = { kind: 'absent', reason: ABSENT };
       // An instance that ended during the deletion of the cluster has left its sockets open.
@@ -94,13 +96,27 @@ export class MemberLifecycle implements Host, Instance {
     try {
       this.meter.usage.load();
       const data = await this.data.open(name, bindings);
-      if (typeof data !== 'string') await this.#start(data);
+      if (typeof data !== 'string') await this.#start(data, isHeld);
       else if (this.#status.kind !== 'failed') this.wait(data);
     } catch (error) {
-      this.#awaitsDeploy = true;
-      this.fail(messageOf(error));
-      if (isDatabaseLocked(error)) this.platform.ctx.abort(messageOf(error));
+      this.#startFailed(error);
     }
+  }
+
+  /** Like {@link open}, it never throws. */
+  release(): void {
+    try {
+      this.#heldStart?.();
+    } catch (error) {
+      this.#startFailed(error);
+    }
+    this.#heldStart = null;
+  }
+
+  #startFailed(error: unknown): void {
+    this.#awaitsDeploy = true;
+    this.fail(messageOf(error));
+    if (isDatabaseLocked(error)) this.platform.ctx.abort(messageOf(error));
   }
 
   /**
@@ -215,7 +231,7 @@ export class MemberLifecycle implements Host, Instance {
       this.platform.sql.row('SELECT value FROM meta WHERE name = ?', 'epoch');
   }
 
-  async #start(data: OpenData): Promise<void> {
+  async #start(data: OpenData, isHeld: boolean): Promise<void> {
     const { settings } = data;
     const env = this.platform.joinEnvironment(data, this);
     for (const note of settings.notes) env.log('warn', note);
@@ -229,7 +245,18 @@ export class MemberLifecycle implements Host, Instance {
     }
     // A client's first request to a cluster of one member creates it, and waits here.
     const joined = (await join.resume()) ?? (join.isAlone ? await join.join() : null);
-    if (joined && !settings.initialCorruptCheck) return this.#run(joined, data, env);
+    const start = () => this.#takePart(join, joined, data, env);
+    if (isHeld && joined && data.disk.load().lastIndex > 0) this.#heldStart = start;
+    else start();
+  }
+
+  #takePart(
+    join: ClusterJoin,
+    joined: JoinedMember | null,
+    data: OpenData,
+    env: JoinEnvironment,
+  ): void {
+    if (joined && !data.settings.initialCorruptCheck) return this.#run(joined, data, env);
     // Not awaited: the object's start delays requests of peers, which may be starting as well.
     void (joined ? this.#compareWithPeers(joined, env) : join.join())
       .then((admitted) => admitted && this.#run(admitted, data, env))
@@ -322,6 +349,10 @@ export class MemberLifecycle implements Host, Instance {
     if (damage !== null) return this.fail(damage);
     if (error instanceof StorageLossError) return this.#join?.readmission.recordLoss(error);
     console.error(`stopping: ${error.stack ?? error.message}`);
+    // The next instance would end at the same entry, and with it the operator's requests.
+    if (error instanceof ApplyError && this.#status.kind === 'catchingUp') {
+      return this.#startFailed(`the member ${error.message}: ${APPLY_REMEDY}`);
+    }
     this.wait(`stopped: ${error.message}`);
     this.platform.ctx.abort(error.message);
   }

@@ -46,6 +46,8 @@ export class MemberObject extends ObjectRole {
   readonly #cluster: ClusterEndpoint;
   readonly #inspections: InspectionEndpoint;
   readonly #peers: PeerEndpoint;
+  /** A step of a restore has opened the data, and no other event has needed the member since. */
+  #held: Promise<void> | null = null;
 
   constructor(platform: ObjectPlatform, env: MemberBindings) {
     const lifecycle = new MemberLifecycle(platform, env);
@@ -57,11 +59,27 @@ export class MemberObject extends ObjectRole {
     this.#peers = new PeerEndpoint(lifecycle);
   }
 
-  protected start(): Promise<void> {
+  protected async start(): Promise<void> {
+    if (this.#held === null) return this.#openMember(false);
+    await this.#held;
+    this.#held = null;
+    this.#lifecycle.release();
+  }
+
+  override reopen(): Promise<void> {
+    this.#held = null;
+    return super.reopen();
+  }
+
+  #openMember(isHeld: boolean): Promise<void> {
     const name = objectName(this.platform);
     const cluster = this.#cluster.named;
     this.#lifecycle.named = cluster;
-    return this.#lifecycle.open(name, cluster ? cluster.start() : ownVariables(name, this.#env));
+    return this.#lifecycle.open(
+      name,
+      cluster ? cluster.start() : ownVariables(name, this.#env),
+      isHeld,
+    );
   }
 
   protected async wake(): Promise<void> {
@@ -203,7 +221,10 @@ export class MemberObject extends ObjectRole {
 
   /** Takes a step of a restore in place, which the gateway has authorized. */
   async restoreInPlace(step: RestoreStep): Promise<RestoreStatus> {
-    if (!this.isOpen) await this.open();
+    // An entry of the log may be what the operator rescues the member from.
+    if (!this.isOpening)
+      this.#held ??= this.platform.ctx.blockConcurrencyWhile(() => this.#openMember(true));
+    await (this.#held ?? this.open());
     return this.#lifecycle.data.restoreInPlace(step);
   }
 

@@ -33,6 +33,10 @@ export abstract class ObjectRole {
   /** Handles the alarm, after the start. */
   protected abstract wake(): Promise<void>;
 
+  protected get isOpening(): boolean {
+    return this.#opening !== null;
+  }
+
   /** Starts before the first event that needs it. A scrape of the metrics does not. */
   open(): Promise<void> {
     this.#opening ??= this.platform.ctx.blockConcurrencyWhile(async () => {

@@ -111,6 +111,7 @@ export class ReplicaServer extends StateReader implements ServingMember {
   static #observer(server: () => ReplicaServer): ReplicaObserver {
     return {
       applied: (result) => server().#applied(result),
+      sliceApplied: (changes) => server().watches.sliceApplied(changes),
       restored: () => server().#restored(),
       needsPrevKv: (name) => server().watches.wantsPrevious(name),
       quiescenceChanged: (isQuiescent) => server().#schedule.quiescenceChanged(isQuiescent),

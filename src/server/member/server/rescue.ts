@@ -2,22 +2,22 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import type { SnapshotReply } from '../../../shared/api/backup/restore_step.ts';
 import type { SnapshotInfo } from '../../../shared/api/backup/snapshot_file.ts';
 import { ETCD_VERSION } from '../../../shared/config/etcd_version.ts';
-import { namedMemory } from '../../../shared/config/memory.ts';
 import { restartLimits } from '../../../shared/config/restart.ts';
 import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES, equalBytes } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { META_KEY } from '../../state/meta.ts';
-import { type OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
-import { ScratchStore } from '../../state/store/scratch_store.ts';
+import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
 import type { MemberConfig } from '../config/member_config.ts';
 import { openSnapshotFile, SnapshotFile } from '../maintenance/snapshot_rpc.ts';
 import { recordedClusterId } from '../membership/readmission.ts';
-import { committedEntryOf } from '../raft_node/applier.ts';
 import type { EtcdServer } from './etcd_server.ts';
+import { LogReplay } from './log_replay.ts';
 
 type Hash = ReturnType<typeof sha256.create>;
+
+const ENDED = 'the snapshot has ended: ask again';
 
 /** What a rescue needs of the object around the member. */
 export interface RescueEnvironment {
@@ -26,6 +26,7 @@ export interface RescueEnvironment {
   /** Null while the member does not take part in its cluster. */
   server(): EtcdServer | null;
   setTimer(callback: () => void, ms: number): void;
+  nextSlice(callback: () => void): void;
 }
 
 /** A snapshot file that is being read. */
@@ -45,7 +46,7 @@ export async function rescueSnapshot(env: RescueEnvironment): Promise<SnapshotRe
   const hash = sha256.create();
   try {
     const server = await confirmedServer(env);
-    const source = server === null ? wholeLog(env, hash) : appliedState(server, hash);
+    const source = server === null ? await wholeLog(env, hash) : appliedState(server, hash);
     return { body: streamOf(source, hash, env) };
   } catch (error) {
     return { problem: messageOf(error) };
@@ -67,44 +68,53 @@ function appliedState({ environment, node }: EtcdServer, hash: Hash): Source {
   return { file, isIntact: () => node.machine === machine, close: () => snapshot.close() };
 }
 
-/** Applies the rest of the log in memory, because a later leader may still replace it. */
-function wholeLog(env: RescueEnvironment, hash: Hash): Source {
+async function wholeLog(env: RescueEnvironment, hash: Hash): Promise<Source> {
   const { disk } = env;
-  const { lastIndex, commit } = disk.load();
-  // The smallest budget, because the member's own machine may be in memory too.
-  const options = { memory: namedMemory, needsPrevKv: () => false };
-  const machine = new StateMachine(new ScratchStore(disk.state), options);
-  while (machine.appliedIndex < lastIndex) {
-    const batch = disk.entries(machine.appliedIndex + 1, lastIndex + 1, limits.rowBytesMax);
-    for (const entry of batch) machine.apply(committedEntryOf(entry));
-    if (machine.needsFlush()) machine.flush();
-  }
-  // A restored member has keys before it has a log.
-  if (lastIndex === 0 && machine.revision <= 1) throw new Error('the member has no data');
-  const snapshot = machine.openSnapshot();
-  const live = env.server()?.machine;
-  const uncommitted = lastIndex - Math.max(commit, live?.appliedIndex ?? 0);
-  const info = infoOf(env, machine, snapshot, uncommitted);
+  const node = env.server()?.node;
+  await node?.whenWhole(node.status.raft.commit).catch(() => {});
+  const { lastIndex, commit, hardState } = disk.load();
   // Every change of the state's rows also writes this one. The pin holds compaction back.
   const metaRow = () => disk.state.get('meta', META_KEY) ?? EMPTY_BYTES;
-  const before = metaRow();
-  return {
-    file: new SnapshotFile(snapshot, info, hash),
-    isIntact: () => equalBytes(metaRow(), before),
-    close: live?.pin() ?? (() => {}),
+  const [before, unpin, replay] = [metaRow(), node?.machine.pin(), new LogReplay(disk)];
+  const isIntact = () => equalBytes(metaRow(), before);
+  const close = () => {
+    unpin?.();
+    replay.close();
   };
+  try {
+    const replaying = replay.upTo(lastIndex);
+    let step = replaying.next();
+    for (; !step.done; step = replaying.next()) {
+      await new Promise<void>((resolve) => env.nextSlice(resolve));
+      // The leader of a later term may have replaced entries.
+      if (!isIntact() || disk.load().hardState.term !== hardState.term) throw new Error(ENDED);
+    }
+    const machine = step.value;
+    // A restored member has keys before it has a log.
+    if (lastIndex === 0 && machine.revision <= 1) throw new Error('the member has no data');
+    const snapshot = machine.openSnapshot();
+    const committed = Math.max(commit, node?.machine.appliedIndex ?? 0);
+    const info = infoOf(env, machine, snapshot, committed, lastIndex);
+    return { file: new SnapshotFile(snapshot, info, hash), isIntact, close };
+  } catch (error) {
+    close();
+    throw error;
+  }
 }
 
 function infoOf(
   { disk, config }: RescueEnvironment,
   machine: StateMachine,
   { index, term }: OpenSnapshot,
-  uncommitted: number,
+  committedIndex: number,
+  lastIndex: number,
 ): SnapshotInfo {
   const { revision } = machine;
   const cluster = recordedClusterId(disk.meta) ?? '';
   const writtenMs = machine.revisionInfo(revision)?.timeMs ?? null;
-  const unconfirmed = { member: config.name, uncommitted, writtenMs };
+  const uncommitted = Math.max(0, index - committedIndex);
+  const unapplied = index < lastIndex && { unapplied: lastIndex - index };
+  const unconfirmed = { member: config.name, uncommitted, writtenMs, ...unapplied };
   return { version: ETCD_VERSION, cluster, revision, index, term, unconfirmed };
 }
 
@@ -124,11 +134,12 @@ function streamOf(source: Source, hash: Hash, env: RescueEnvironment): ReadableS
     }, limits.snapshotStallMs);
   watch(0);
   return new ReadableStream({
-    pull: (controller) => {
+    pull: async (controller) => {
       try {
-        if (isOver || !source.isIntact()) throw new Error('the snapshot has ended: ask again');
+        if (isOver || !source.isIntact()) throw new Error(ENDED);
         pieces++;
         const piece = source.file.next();
+        if (piece?.needsPause) await new Promise<void>((resolve) => env.nextSlice(resolve));
         if (piece !== null) return controller.enqueue(piece.blob.slice());
         controller.enqueue(hash.digest());
         controller.close();

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
-import type { Leases } from '../lease.ts';
+import { attachmentRange, type Leases } from '../lease.ts';
 import { keyRangeOf } from '../mvcc/key_range.ts';
 import type { RangePermissions } from './range_permissions.ts';
 
@@ -32,7 +32,7 @@ export function coversAllLeases(permitted: RangePermissions, leases: Leases): bo
     current = lease;
     if (scanned < SCANNED_KEYS_MAX) continue;
     if (!coversLease(permitted, leases, lease)) return false;
-    attachments = leases.attachments(lease);
+    attachments = leases.attachments(attachmentRange(lease).end);
   }
   return true;
 }

@@ -10,7 +10,14 @@ import {
   WRITE,
 } from '../../../../test/support/state/auth.ts';
 import { withEvents } from '../../../../test/support/state/events.ts';
-import { deleteRange, ops, put, range, txn } from '../../../../test/support/state/single.ts';
+import {
+  deleteRange,
+  leaseInfo,
+  ops,
+  put,
+  range,
+  txn,
+} from '../../../../test/support/state/single.ts';
 import type { Caller } from '../../../shared/api/auth/caller.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
@@ -269,7 +276,7 @@ describe('permissions checked against an oracle', () => {
         for (const { who, stale, request: asked } of given.steps) {
           const { machine } = member;
           const keysOf = (id: bigint) =>
-            (machine.leaseTimeToLive(id, true, member.as('root'))?.keys ?? []).map(mapKey);
+            (leaseInfo(machine, id, true, member.as('root'))?.keys ?? []).map(mapKey);
           const oracle = oracleOf(who);
           const caller = {
             ...member.as(who),
@@ -321,11 +328,9 @@ describe('permissions checked against an oracle', () => {
           expect(refusalOf(() => machine.readTxn(reading, caller))).toBe(mayCompare);
           let mayList = true;
           for (const id of LEASES) {
-            const keys = machine.leaseTimeToLive(id, true, member.as('root'))?.keys ?? [];
+            const keys = leaseInfo(machine, id, true, member.as('root'))?.keys ?? [];
             const mayKnow = keys.every((one) => oracle.allowsKey('read', mapKey(one)));
-            expect(refusalOf(() => machine.leaseTimeToLive(id, true, caller))).toBe(
-              expected(mayKnow),
-            );
+            expect(refusalOf(() => leaseInfo(machine, id, true, caller))).toBe(expected(mayKnow));
             mayList &&= mayKnow;
             const mayEnd = keys.every((one) => oracle.allowsKey('write', mapKey(one)));
             expect(refusalOf(() => machine.authorizer.checkLeaseKeys(caller, id, 'write'))).toBe(

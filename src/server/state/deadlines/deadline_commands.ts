@@ -2,23 +2,27 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { DeadlinesToLeases, KeysExpire } from '../../../shared/api/gen/command_pb.ts';
 import { limits } from '../../../shared/config.ts';
 import { compareBytes } from '../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { refuseWhenCorrupt } from '../alarm.ts';
-import { deleteKeys } from '../lease.ts';
+import { deleteKeys } from '../mvcc/deletion.ts';
+import type { Run } from '../run.ts';
 import type { Store } from '../store/store.ts';
 
 /**
  * Deletes the keys whose deadlines have passed at the time of the command, in key order and in one
  * revision. A key that was replaced since the proposal has another id, and stays.
  */
-export function expireKeys(parts: Store, { leaseIds }: KeysExpire, timeMs: number): void {
+export function* expireKeys(parts: Store, { leaseIds }: KeysExpire, run: Run): Sliced<object> {
   checkApplicable(parts);
   if (!parts.version.supports('expiryWhenCorrupt')) refuseWhenCorrupt(parts.alarms);
-  const { leases, mvcc } = parts;
-  const keys = leaseIds.flatMap((id) => {
+  const { leases, timeMs } = run;
+  const keys = [...new Set(leaseIds)].flatMap((id) => {
     const deadline = leases.deadlines.get(id);
     return deadline !== null && deadline.atMs <= timeMs ? [deadline.key] : [];
   });
-  deleteKeys(leases, mvcc, keys.sort(compareBytes));
+  keys.sort(compareBytes);
+  yield* deleteKeys(run, (from) => keys.slice(from === null ? 0 : keys.indexOf(from)));
+  return {};
 }
 
 /** @throws EtcdError at the limit of leases */

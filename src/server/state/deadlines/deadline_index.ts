@@ -1,6 +1,5 @@
 import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
-import { SnapshotOverlays } from '../snapshot_overlay.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
 import { BYTES_CODEC } from '../store/row_codec.ts';
 import type { Row, TableStore } from '../store/table_store.ts';
@@ -43,7 +42,6 @@ export type DeadlineReader = Pick<DeadlineIndex, 'count' | 'firstMs' | 'get' | '
  */
 export class DeadlineIndex {
   readonly table: BufferedTable<Uint8Array>;
-  readonly overlays: SnapshotOverlays;
   readonly #undoLog: UndoLog;
   #totals: Totals;
   /** No deadline has a lower id. Searches begin here, behind rows that the next flush deletes. */
@@ -55,7 +53,6 @@ export class DeadlineIndex {
 
   constructor(store: TableStore, undoLog: UndoLog) {
     this.table = new BufferedTable(store, 'deadline', BYTES_CODEC, undoLog);
-    this.overlays = new SnapshotOverlays(store, 'deadline');
     this.#undoLog = undoLog;
     this.#totals = decodeTotals(this.table.get(TOTALS_KEY));
   }
@@ -134,11 +131,6 @@ export class DeadlineIndex {
   /** Leaves no row, so that earlier releases can read the snapshots. The index must be empty. */
   close(): void {
     this.#setTotals(NO_TOTALS);
-  }
-
-  flush(): void {
-    this.overlays.keep(this.table);
-    this.table.flush();
   }
 
   /** The page that has the id or would get it. */

@@ -1,7 +1,14 @@
 import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Guarded, READ, refusalOf } from '../../../../test/support/state/auth.ts';
-import { increment, installed, ops, range, Single } from '../../../../test/support/state/single.ts';
+import {
+  increment,
+  installed,
+  leaseInfo,
+  ops,
+  range,
+  Single,
+} from '../../../../test/support/state/single.ts';
 import { DEADLINE_REQUIRED } from '../../../shared/api/deadline.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import {
@@ -106,12 +113,12 @@ describe('a deadline', () => {
     member.put('b', '', { ttl: 60n });
     const [a, b] = [leaseOf('a'), leaseOf('b')];
     const info = { grantedTtl: 60n, keys: [utf8('a')], deadlineMs: START_MS + 60_000 };
-    expect(member.machine.leaseTimeToLive(a, true)).toMatchObject(info);
+    expect(leaseInfo(member.machine, a, true)).toMatchObject(info);
     expect(member.grant(a)).toBe(ERRORS.leaseExists[1]);
     member.revoke(a);
     member.timeMs += 20_000;
     member.txn({ success: [ops.delete('b'), ops.put('c', '', { lease: b })] });
-    expect(member.machine.leaseTimeToLive(b, true)).toMatchObject({ ttl: 40n, keys: [utf8('c')] });
+    expect(leaseInfo(member.machine, b, true)).toMatchObject({ ttl: 40n, keys: [utf8('c')] });
     expect([member.found('a', 'z'), listed(member.machine)]).toEqual([['c='], []]);
   });
 
@@ -234,8 +241,8 @@ describe('the index', () => {
     expect(rowCount()).toBeLessThan(25);
   });
 
-  it('changes each row once in a large deletion, whose undo log must fit in memory', () => {
-    const count = 1_000;
+  it('changes each row once for a page of deleted keys', () => {
+    const count = 500;
     const undoSteps = (fields: { ttl?: bigint }) => {
       for (let i = 0; i < count; i++) member.put(`login/${(i * 389) % count}`, '', fields);
       const rows = rowCount();
@@ -256,7 +263,7 @@ describe('the index', () => {
     member.put('b', '', { ttl: 60n });
     member.put('c', '', { ttl: 60n });
     member.delete('a', 'c');
-    expect(member.machine.leaseTimeToLive(7n, true)?.keys).toEqual([]);
+    expect(leaseInfo(member.machine, 7n, true)?.keys).toEqual([]);
     expect(listed(member.machine)).toEqual(['c 60000']);
   });
 });

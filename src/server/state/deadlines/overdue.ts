@@ -6,8 +6,8 @@ import type {
   TxnRequest,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
-import { compareBytes, EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
-import { ALL_KEYS, keyRangeOf, prefixRange } from '../mvcc/key_range.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { ALL_KEYS, isInRange, keyRangeOf, prefixRange } from '../mvcc/key_range.ts';
 import type { Mvcc } from '../mvcc/mvcc.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { DeadlineReader } from './deadline_index.ts';
@@ -84,7 +84,7 @@ function search(parts: Parts, set: KeySet, nowMs: number): bigint[] | null {
   let [keys, bytes] = [0, 0];
   for (const range of set.ranges()) {
     keys++;
-    for (const { lease, payloadBytes } of parts.mvcc.range(range, parts.mvcc.revision)) {
+    for (const { lease, payloadBytes } of parts.mvcc.kv.scan(range)) {
       if (isOverdue(parts, lease, nowMs)) ids.add(lease);
       if (ids.size === limits.expiriesPerCommand) return [...ids];
       bytes += payloadBytes;
@@ -97,10 +97,6 @@ function search(parts: Parts, set: KeySet, nowMs: number): bigint[] | null {
 
 function isOverdue({ deadlines }: Parts, id: bigint, nowMs: number): boolean {
   return timeOfId(id) <= nowMs && deadlines.get(id) !== null;
-}
-
-function isInRange(key: Uint8Array, { start, end }: KeyRange): boolean {
-  return compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0);
 }
 
 interface Targets {

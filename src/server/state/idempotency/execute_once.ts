@@ -12,6 +12,7 @@ import {
 import { isRecordedError } from '../../../shared/api/idempotency.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
+import { must } from '../../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES, equalBytes } from '../../../shared/lib/bytes.ts';
 import { authorize } from '../auth/command_rules.ts';
@@ -35,27 +36,37 @@ const ERROR_MARK = 0;
 /**
  * Runs a command that has an idempotency key, unless the record has the key: then the result is
  * that of the first command with it. Like every command, a repeat needs the permissions of now.
+ * @returns null for a long command, whose caller records the outcome
  */
 export function executeOnce(
   parts: Store,
   command: Command,
   key: Idempotency,
   index: number,
-): CommandResult {
+): CommandResult | null {
   const { request } = command;
-  const schema = RESPONSES[request.case ?? ''];
-  if (schema === undefined) return failure(EtcdError.of('internal'));
-  const timeMs = timeOf(command);
-  const first = recall(parts, command, request, key, timeMs);
+  if (RESPONSES[request.case ?? ''] === undefined) return failure(EtcdError.of('internal'));
+  const first = recall(parts, command, request, key, timeOf(command));
   if (first !== null) return first;
   const outcome = execute(parts, request, command, index);
-  const { error, changes, granted } = outcome;
-  if (error === null || (isRecordedError(error) && refusalOf(parts, command, request) === null)) {
-    const result = encodeResult(outcome, schema, IdempotencyRecord.resultBytesMax(key));
-    const isUnnumbered = changes.length === 0 && granted.length > 0;
-    parts.idempotency.add(key, { timeMs, revision: parts.mvcc.revision }, result, isUnnumbered);
-  }
+  if (outcome !== null) recordOutcome(parts, command, key, outcome);
   return outcome;
+}
+
+export function recordOutcome(
+  parts: Store,
+  command: Command,
+  key: Idempotency,
+  outcome: CommandResult,
+): void {
+  const { request } = command;
+  const { error, changes, earlier, granted } = outcome;
+  if (error && (!isRecordedError(error) || refusalOf(parts, command, request) !== null)) return;
+  const schema = must(RESPONSES[request.case ?? ''], 'the command may have a key');
+  const result = encodeResult(outcome, schema, IdempotencyRecord.resultBytesMax(key));
+  const isUnnumbered = changes.length === 0 && !earlier?.count && granted.length > 0;
+  const at = { timeMs: timeOf(command), revision: parts.mvcc.revision };
+  parts.idempotency.add(key, at, result, isUnnumbered);
 }
 
 /** The result of a request whose key the record has, or may have dropped. It changes nothing. */
@@ -112,12 +123,13 @@ function repeated(
 
 /** Null if it is too large. */
 function encodeResult(
-  { response, error }: CommandResult,
+  { response, error, refusal }: CommandResult,
   schema: DescMessage,
   bytesMax: number,
 ): Uint8Array | null {
   if (error)
     return new BinaryWriter().varint(ERROR_MARK).varint(error.code).text(error.message).finish();
+  if (refusal) return null;
   const bytes = marshalledSize(response as Message);
   if (bytes > bytesMax) return null;
   return bytes === 0 ? EMPTY_BYTES : encodeBinary(schema, response as Message);

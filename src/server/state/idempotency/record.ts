@@ -98,7 +98,7 @@ export class IdempotencyRecord {
   }
 
   /** The size of the largest result that the record keeps. */
-  static resultBytesMax({ bytesMax }: Idempotency): number {
+  static resultBytesMax({ bytesMax }: Pick<Idempotency, 'bytesMax'>): number {
     return Math.max(idempotencyLimits.inlineResultBytesMax, SHARE.result * bytesMax);
   }
 
@@ -160,12 +160,6 @@ export class IdempotencyRecord {
     this.#isCleared = false;
     this.#isForgottenChanged = false;
     this.#unflushedBytes = 0;
-  }
-
-  /** All rows, with unflushed changes. */
-  rows(): Row[] {
-    const rows = Object.values(this.#logs).flatMap((log: PackedLog) => log.rows());
-    return this.#newestForgotten === NEVER ? rows : [this.#forgottenRow, ...rows];
   }
 
   get #logs(): Logs {

@@ -8,11 +8,11 @@ import { Event_EventType } from '../../../shared/api/gen/kv_pb.ts';
 import { historyLimits as limits } from '../../../shared/config/history.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { BinaryReader } from '../../../shared/lib/binary.ts';
-import { compareBytes, equalBytes } from '../../../shared/lib/bytes.ts';
+import { equalBytes } from '../../../shared/lib/bytes.ts';
 import type { Leases } from '../lease.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { previousOf } from './event.ts';
-import { keyRangeOf } from './key_range.ts';
+import { isInRange, keyRangeOf } from './key_range.ts';
 import {
   compareRevisions,
   detached,
@@ -39,7 +39,7 @@ export function listChanges(
   request: HistoryRequest,
   infoOf: RevisionInfoOf,
 ): HistoryResponse {
-  const { currentRevision, compactRevision } = mvcc;
+  const { currentRevision, compactRevision } = mvcc.view;
   const revision = request.maxRevision > 0n ? Number(request.maxRevision) : currentRevision;
   if (revision > currentRevision) throw EtcdError.of('futureRevision');
   const oldest = Math.max(Number(request.minRevision), compactRevision, 1);
@@ -171,9 +171,8 @@ function* visitRest(
   revision: number,
   key: Uint8Array,
 ): Generator<Visit> {
-  if (!isInside(key, range)) return;
-  const newest = mvcc.latestOf(key);
-  const version = newest && mvcc.versionAt(newest, revision);
+  if (!isInRange(key, range)) return;
+  const version = recentVersion(mvcc, key, { revision, sub: LAST_SUB });
   const isKnown = version?.modRevision === revision;
   let isBehind = false;
   // Compaction removes the link to a deletion at its revision: then the whole revision is searched.
@@ -190,13 +189,9 @@ function* visitRange(mvcc: Mvcc, range: KeyRange, from: Revision): Generator<Vis
   for (const record of mvcc.history.backFrom(from)) {
     const { revision, sub, body } = record;
     const key = new BinaryReader(body).bytes();
-    const version = isInside(key, range) ? mvcc.history.versionOf(record) : null;
+    const version = isInRange(key, range) ? mvcc.history.versionOf(record) : null;
     yield { revision, sub, version, size: version?.payloadBytes ?? body.length };
   }
-}
-
-function isInside(key: Uint8Array, { start, end }: KeyRange): boolean {
-  return compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0);
 }
 
 /** Follows the links from each version of the key to the one before. */

@@ -60,7 +60,11 @@ export class EventReader {
    * not flush or compact while reading.
    */
   *versionsFrom({ revision, sub }: Revision): Generator<KeyVersion> {
-    for (const record of this.#mvcc.history.from(revision, sub)) yield decodeRecord(record);
+    for (const record of this.#mvcc.history.from(revision, sub)) {
+      // The rest belongs to an unfinished command.
+      if (record.revision > this.#mvcc.revision) return;
+      yield decodeRecord(record);
+    }
   }
 
   complete(version: KeyVersion): KeyVersion {

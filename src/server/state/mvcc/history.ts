@@ -3,7 +3,8 @@ import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES, mapKey } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
-import type { Row, TableStore } from '../store/table_store.ts';
+import type { GuardedStore } from '../store/guarded_store.ts';
+import type { Row } from '../store/table_store.ts';
 import { HistoryRow } from './history_row.ts';
 import type { HistoryVersion } from './history_version.ts';
 import { keyAfter } from './key_range.ts';
@@ -49,6 +50,10 @@ class IndexedRow {
       this.#places.push({ revision: reader.varint(), sub: reader.varint() });
       reader.skip();
     }
+  }
+
+  get length(): number {
+    return this.#places.length;
   }
 
   get bytes(): number {
@@ -102,7 +107,7 @@ export function packRows(records: readonly HistoryRecord[]): Row[] {
  * are in memory; the others are packed, many in a row.
  */
 export class History {
-  readonly #store: TableStore;
+  readonly #store: GuardedStore;
   readonly #values: LargeValues;
   #pending: HistoryVersion[] = [];
   #pendingBytes = 0;
@@ -122,7 +127,7 @@ export class History {
   /** The rows that {@link at} has read from the store. */
   rowsLookedUp = 0;
 
-  constructor(store: TableStore, values: LargeValues, cacheBytesMax: number) {
+  constructor(store: GuardedStore, values: LargeValues, cacheBytesMax: number) {
     this.#store = store;
     this.#values = values;
     this.#cache = new Cache(limits.historyCacheRowsMax, cacheBytesMax);
@@ -271,6 +276,7 @@ export class History {
     const found = this.#scanBack(place);
     if (found === undefined) return null;
     const row = new IndexedRow(found.value);
+    this.#store.budget.chargeObjects(row.length / 4);
     this.#cache.set(mapKey(found.key), row, row.bytes);
     return row;
   }

@@ -108,4 +108,8 @@ export class HistoryVersion implements KeyVersion {
   checksum(seed: number): number {
     return crc32c(this.#row, seed, this.#body, this.#previous);
   }
+
+  get checksumBytes(): number {
+    return this.#previous - this.#body;
+  }
 }

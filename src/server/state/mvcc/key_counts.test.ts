@@ -34,7 +34,7 @@ describe('counts of keys', () => {
       if (revision % 100 === 0) past.set(revision, new Set(live));
       const end = prng.next() < 0.2 ? null : bytesOfMapKey(name());
       const wanted = { start: bytesOfMapKey(name()), end };
-      const count = counts.count(wanted, counted);
+      const { count } = counts.count(wanted, (part) => ({ count: counted(part), next: null }));
       if (revision % 7 === 0) expect(count).toBe(counted(wanted));
       const [then, keys] = must([...past].at(-intBetween(prng, 1, Math.min(past.size, 12))), 'one');
       const growth = counts.growthSince(then, wanted);
@@ -48,11 +48,11 @@ describe('counts of keys', () => {
     const read: string[] = [];
     const countInStore = ({ start, end }: Range) => {
       read.push(`${mapKey(start)}-${end && mapKey(end)}`);
-      return 10;
+      return { count: 10, next: null };
     };
-    expect(counts.count({ start: utf8('c'), end: null }, countInStore)).toBe(10);
-    expect(counts.count({ start: utf8('b'), end: null }, countInStore)).toBe(20);
-    expect(counts.count({ start: utf8('c'), end: null }, countInStore)).toBe(10);
+    expect(counts.count({ start: utf8('c'), end: null }, countInStore).count).toBe(10);
+    expect(counts.count({ start: utf8('b'), end: null }, countInStore).count).toBe(20);
+    expect(counts.count({ start: utf8('c'), end: null }, countInStore).count).toBe(10);
     expect(read).toEqual(['c-null', 'b-c']);
   });
 });

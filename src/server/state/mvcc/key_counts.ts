@@ -1,5 +1,6 @@
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import { lowerBound } from '../store/binary_search.ts';
+import type { PartialCount } from '../store/buffered_table.ts';
 import type { KeyRange } from '../store/table_store.ts';
 
 /** Beyond this many fences, or characters in them, every second one is dropped. */
@@ -49,21 +50,26 @@ export class KeyCounts {
     this.#knownSince = revision;
   }
 
-  /** @param countInStore counts the keys of a range in the tables, with unflushed changes */
-  count({ start, end }: KeyRange, countInStore: (range: KeyRange) => number): number {
+  /** @param countInStore counts the first keys of a range in the tables, with unflushed changes */
+  count({ start, end }: KeyRange, countInStore: (range: KeyRange) => PartialCount): PartialCount {
     const from = mapKey(start);
     const to = end === null ? null : mapKey(end);
     // Clients name all keys like this. Only an import can have left a key before it, the empty one.
-    if (from === '\0' && to === null) return this.total - this.#countInPart('', from, countInStore);
+    if (from === '\0' && to === null) {
+      return { count: this.total - this.#countInPart('', from, countInStore).count, next: null };
+    }
     let count = 0;
+    let rest: Uint8Array | null = null;
     for (let low: string | null = from; low !== null && (to === null || low < to); ) {
       const next: string | null = this.#fences[this.#partOf(low) + 1] ?? null;
       const high: string | null = next === null || (to !== null && to < next) ? to : next;
-      count += this.#countInPart(low, high, countInStore);
-      low = high;
+      const part = this.#countInPart(low, high, countInStore);
+      count += part.count;
+      rest = part.next;
+      low = rest === null ? high : null;
     }
     this.#thin();
-    return count;
+    return { count, next: rest };
   }
 
   /** By how much the count of the range has grown since that revision; null if it is unknown. */
@@ -106,21 +112,29 @@ export class KeyCounts {
   }
 
   /** Counts a range that lies within one part, and makes it a part of its own. */
-  #countInPart(from: string, to: string | null, countInStore: (range: KeyRange) => number): number {
+  #countInPart(
+    from: string,
+    to: string | null,
+    countInStore: (range: KeyRange) => PartialCount,
+  ): PartialCount {
     const part = this.#partOf(from);
     const whole = this.#counts[part] as number;
     const left = from === this.#fences[part] ? [] : [from];
-    const right = to === null || to === this.#fences[part + 1] ? [] : [to];
-    const fences = [...left, ...right];
-    if (fences.length === 0 && !Number.isNaN(whole)) return whole;
+    const partEnd = this.#fences[part + 1] ?? null;
+    const isKnown = left.length === 0 && to === partEnd && !Number.isNaN(whole);
+    if (isKnown) return { count: whole, next: null };
     const end = to === null ? null : bytesOfMapKey(to);
-    const inside = countInStore({ start: bytesOfMapKey(from), end });
-    if (fences.length === 2 && inside < FENCED_KEYS_MIN) return inside;
+    const counted = countInStore({ start: bytesOfMapKey(from), end });
+    const { count: inside, next } = counted;
+    const reached = next === null ? to : mapKey(next);
+    const right = reached === null || reached === partEnd ? [] : [reached];
+    const fences = [...left, ...right];
+    if (fences.length === 2 && inside < FENCED_KEYS_MIN) return counted;
     const outside = () => (fences.length === 2 ? UNKNOWN : whole - inside);
     this.#fences.splice(part + 1, 0, ...fences);
     this.#counts.splice(part, 1, ...left.map(outside), inside, ...right.map(outside));
     for (const name of fences) this.#fenceChars += name.length;
-    return inside;
+    return counted;
   }
 
   #thin(): void {

@@ -48,3 +48,14 @@ export function isWithin(inner: KeyRange, outer: KeyRange): boolean {
   if (compareBytes(inner.start, outer.start) < 0) return false;
   return outer.end === null || (inner.end !== null && compareBytes(inner.end, outer.end) <= 0);
 }
+
+export function isInRange(key: Uint8Array, { start, end }: KeyRange): boolean {
+  return compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0);
+}
+
+/** The keys that are in both ranges, which may be none. */
+export function intersection(a: KeyRange, b: KeyRange): KeyRange {
+  const endsFirst = a.end !== null && (b.end === null || compareBytes(a.end, b.end) < 0);
+  const start = compareBytes(a.start, b.start) > 0 ? a.start : b.start;
+  return { start, end: endsFirst ? a.end : b.end };
+}

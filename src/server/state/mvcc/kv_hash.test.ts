@@ -17,7 +17,7 @@ function hashWhile(member: Single, revision: number, meanwhile: (slice: number) 
 }
 
 describe('a hash computed in slices', () => {
-  const keys = limits.hashSliceKeysMax * 2 + 10;
+  const keys = limits.sliceRows;
   const name = (i: number) => `k${String(i).padStart(6, '0')}`;
   const filled = () => {
     const member = new Single();

@@ -127,7 +127,7 @@ export class LargeValuesMove {
   #save(): void {
     const { areSeparate, cursor } = this.#progress;
     // Versions may still be written to the table, if the member has asked for this too early.
-    if (areSeparate || cursor !== null || this.#store.count('value', ALL_KEYS) > 0) {
+    if (areSeparate || cursor !== null || this.#store.countFirst('value', ALL_KEYS, 1).count > 0) {
       this.#store.put('meta', [{ key: PROGRESS_KEY, value: encodeProgress(this.#progress) }]);
       return;
     }

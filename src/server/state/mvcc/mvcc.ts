@@ -3,9 +3,11 @@ import { limits } from '../../../shared/config.ts';
 import { compareBytes, mapKey } from '../../../shared/lib/bytes.ts';
 import type { Meta } from '../meta.ts';
 import type { StateMachineOptions } from '../options.ts';
+import type { Budget } from '../store/budget.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
 import type { CacheEntry } from '../store/generational_cache.ts';
-import type { KeyRange, TableStore } from '../store/table_store.ts';
+import type { GuardedStore } from '../store/guarded_store.ts';
+import type { KeyRange } from '../store/table_store.ts';
 import type { UndoLog } from '../store/undo_log.ts';
 import type { Change } from './change.ts';
 import { History } from './history.ts';
@@ -14,14 +16,21 @@ import { fullVersion, KeyIndex, type KeyMeta, metaOf } from './key_index.ts';
 import { ALL_KEYS } from './key_range.ts';
 import { type KeyVersion, revisionOf, tombstone } from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
-import { type CutPage, PageCounts } from './page_counts.ts';
-import { pastVersions } from './past_versions.ts';
+import { PageCounts } from './page_counts.ts';
 import { ResponseRoom } from './response_room.ts';
 import { RevisionInfos } from './revision_info.ts';
-import { batchesOf } from './version_batches.ts';
 import { VERSION_CODEC } from './version_codec.ts';
 
-type MvccMeta = Pick<Meta, 'revision' | 'compactRevision' | 'compactedRevision' | 'keyCount'>;
+type MvccMeta = Pick<
+  Meta,
+  'revision' | 'compactRevision' | 'compactedRevision' | 'keyCount' | 'unfinished'
+>;
+
+/** The newest and the oldest revision that a request may read. */
+export type View = Pick<Mvcc, 'currentRevision' | 'compactRevision'>;
+
+/** A version with its entries in tables, index and undo log, and its rows at the next flush. */
+const OBJECTS_PER_CHANGE = 24;
 
 /** The entry of a key that is about to change. */
 interface Replaced {
@@ -45,16 +54,19 @@ export class Mvcc {
   readonly kv: BufferedTable<KeyVersion>;
   readonly tombstones: BufferedTable<KeyVersion>;
   readonly history: History;
+  readonly budget: Budget;
   readonly infos: RevisionInfos;
   readonly #values: LargeValues;
   readonly #index: KeyIndex;
-  readonly #counts: KeyCounts;
-  readonly #pageCounts: PageCounts;
+  readonly counts: KeyCounts;
+  readonly pageCounts: PageCounts;
   readonly #options: StateMachineOptions;
   readonly #undoLog: UndoLog;
   #revision: number;
   #compactRevision: number;
   #changes: Change[] = [];
+  /** The changes of earlier slices of the command, which are in rows. */
+  #takenCount: number;
   /** The size of the complete previous versions in `#changes`. */
   #previousBytes = 0;
   /** The entry that was read last, until any key changes. */
@@ -64,7 +76,7 @@ export class Mvcc {
   #compactedRevision: number;
 
   constructor(
-    store: TableStore,
+    store: GuardedStore,
     undoLog: UndoLog,
     meta: MvccMeta,
     options: StateMachineOptions,
@@ -78,7 +90,9 @@ export class Mvcc {
         return indexed?.isApart ? values.find(key, indexed) : null;
       },
     };
+    this.budget = store.budget;
     this.#values = values;
+    this.#takenCount = meta.unfinished?.changes.count ?? 0;
     this.kv = new BufferedTable(store, 'kv', codec, undoLog, {
       entriesMax: options.memory.kvCacheEntriesMax,
       bytesMax: options.memory.kvCacheBytesMax,
@@ -92,8 +106,8 @@ export class Mvcc {
     this.#revision = meta.revision;
     this.#compactRevision = meta.compactRevision;
     this.#compactedRevision = meta.compactedRevision;
-    this.#counts = new KeyCounts(meta.keyCount, meta.revision);
-    this.#pageCounts = new PageCounts(this.#counts);
+    this.counts = new KeyCounts(meta.keyCount, this.currentRevision);
+    this.pageCounts = new PageCounts(this.counts);
     this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
   }
 
@@ -104,7 +118,11 @@ export class Mvcc {
 
   /** The revision as the command itself sees it: one more once it has changed something. */
   get currentRevision(): number {
-    return this.#revision + (this.#changes.length > 0 ? 1 : 0);
+    return this.#revision + (this.#nextSub > 0 ? 1 : 0);
+  }
+
+  get #nextSub(): number {
+    return this.#takenCount + this.#changes.length;
   }
 
   /** Reads below it fail; -1 before the first compaction. */
@@ -124,7 +142,7 @@ export class Mvcc {
 
   /** The number of live keys. Maintained, because counting them would be slow and billed. */
   get keyCount(): number {
-    return this.#counts.total;
+    return this.counts.total;
   }
 
   get unflushedBytes(): number {
@@ -137,13 +155,21 @@ export class Mvcc {
     return this.#changes;
   }
 
-  /** Ends the command: its changes become one revision. Returns them in order. */
+  /** Ends the command: its changes become one revision. Returns those of its last slice. */
   commit(): readonly Change[] {
+    const changes = this.takeChanges();
+    this.#revision = this.currentRevision;
+    this.#takenCount = 0;
+    return changes;
+  }
+
+  /** Ends a slice of the command, whose changes cannot be taken back any more. */
+  takeChanges(): readonly Change[] {
     const changes = this.#changes;
     if (changes.length === 0) return changes;
     this.#changes = [];
     this.#previousBytes = 0;
-    this.#revision++;
+    this.#takenCount += changes.length;
     return changes;
   }
 
@@ -206,14 +232,14 @@ export class Mvcc {
       deleted: false,
       createRevision: old ? old.createRevision : revision,
       modRevision: revision,
-      sub: this.#changes.length,
+      sub: this.#nextSub,
       version: old ? old.version + 1 : 1,
       lease,
       hasDeadline,
       value,
       previous: before && revisionOf(before),
       payloadBytes,
-      isApart: this.#values.takes(payloadBytes, revision, this.#changes.length),
+      isApart: this.#values.takes(payloadBytes, revision, this.#nextSub),
     };
     const change = this.#record(draft, old, name);
     if (dead) this.tombstones.set(key, null, dead, name);
@@ -230,7 +256,7 @@ export class Mvcc {
     const name = mapKey(key);
     const { slot, old } = this.#replaced(key, name, whole);
     if (old === null) return null;
-    const draft = tombstone(key, this.#revision + 1, this.#changes.length, revisionOf(old));
+    const draft = tombstone(key, this.#revision + 1, this.#nextSub, revisionOf(old));
     const change = this.#record(draft, old, name);
     this.#index.delete(key);
     this.kv.replace(slot, null);
@@ -259,59 +285,20 @@ export class Mvcc {
   }
 
   /** @throws EtcdError when the revision cannot be read */
-  checkReadable(revision: number): void {
-    if (revision > this.currentRevision) throw EtcdError.of('futureRevision');
-    if (revision < this.#compactRevision) throw EtcdError.of('compacted');
+  checkReadable(revision: number, view: View): void {
+    if (revision > view.currentRevision) throw EtcdError.of('futureRevision');
+    if (revision < view.compactRevision) throw EtcdError.of('compacted');
   }
 
-  /**
-   * The live versions of the range at a revision, in key order.
-   * @param wanted the approximate number of versions that the caller will read
-   */
-  range(range: KeyRange, revision: number, reverse = false, wanted?: number): Iterable<KeyVersion> {
-    if (revision >= this.currentRevision) return this.kv.scan(range, reverse, wanted);
-    return this.#historicRange(range, revision, reverse, wanted);
-  }
-
-  /** The version of the key at the given revision, or null. */
-  versionAt(newest: KeyVersion, revision: number): KeyVersion | null {
-    const [version = null] = this.versionsAt([newest], revision);
-    return version;
+  /** What a read that begins now sees: nothing of an unfinished command. */
+  get view(): View {
+    return { currentRevision: this.#revision, compactRevision: this.#compactRevision };
   }
 
   /** The latest version of a key, which may be a tombstone. */
   latestOf(key: Uint8Array): KeyVersion | null {
     const name = mapKey(key);
     return this.kv.get(key, name) ?? this.tombstones.get(key, name);
-  }
-
-  /** The number of live keys of the range at a revision. */
-  count(range: KeyRange, revision: number): number {
-    const isPast = revision < this.currentRevision;
-    const growth = isPast ? this.#counts.growthSince(revision, range) : 0;
-    if (growth !== null) {
-      return this.#counts.count(range, (part) => this.kv.count(part)) - growth;
-    }
-    let count = 0;
-    for (const batch of batchesOf(this.newestOfAll(range))) {
-      // A live key has existed since its creation, however often it has changed.
-      const unsure = batch.filter(
-        ({ deleted, createRevision }) => deleted || createRevision > revision,
-      );
-      count += batch.length - unsure.length;
-      for (const version of this.versionsAt(unsure, revision)) {
-        if (version !== null && !version.deleted) count++;
-      }
-    }
-    return count;
-  }
-
-  /** {@link count} for the range of a page. */
-  countFor(page: CutPage): number {
-    const count = this.#pageCounts.recall(page) ?? this.count(page.range, page.revision);
-    // The running command may still add to its own revision, or fail.
-    if (page.revision <= this.#revision) this.#pageCounts.remember(page, count);
-    return count;
   }
 
   flush(): void {
@@ -326,6 +313,7 @@ export class Mvcc {
    */
   #record(draft: KeyVersion, previous: Change['previous'], name: string): Change {
     this.#lastRead = null;
+    this.budget.chargeObjects(OBJECTS_PER_CHANGE);
     const change = { version: this.history.append(draft), previous };
     this.#previousBytes += fullVersion(previous)?.payloadBytes ?? 0;
     // Most commands change one key, and push() would allocate room for seventeen.
@@ -336,28 +324,7 @@ export class Mvcc {
   }
 
   #grow(name: string, by: number): void {
-    if (by !== 0) this.#counts.grow(this.#revision + 1, name, by);
-  }
-
-  *#historicRange(
-    range: KeyRange,
-    revision: number,
-    reverse: boolean,
-    wanted?: number,
-  ): Generator<KeyVersion> {
-    const newest = this.#counts.mayHaveDeleted(revision, range)
-      ? this.newestOfAll(range, reverse, wanted)
-      : this.kv.scan(range, reverse, wanted);
-    for (const batch of batchesOf(newest, wanted)) {
-      for (const version of this.versionsAt(batch, revision)) {
-        if (version !== null && !version.deleted) yield version;
-      }
-    }
-  }
-
-  /** {@link versionAt} for many keys, which share the rows that it reads. */
-  versionsAt(batch: readonly KeyVersion[], revision: number): Generator<KeyVersion | null> {
-    return pastVersions(this.history, batch, revision, this.#compactRevision);
+    if (by !== 0) this.counts.grow(this.#revision + 1, name, by);
   }
 
   /** Merges the tables kv and dead in key order. A key is in exactly one of them. */

@@ -1,19 +1,10 @@
-import { create } from '@bufbuild/protobuf';
 import { hasDeadline } from '../../../shared/api/deadline.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
-import type { KeyValue } from '../../../shared/api/gen/kv_pb.ts';
-import {
-  type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  DeleteRangeResponseSchema,
-  type PutRequest,
-  type PutResponse,
-} from '../../../shared/api/gen/rpc_pb.ts';
+import type { PutRequest, PutResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { blankPutResponse } from '../../../shared/api/protobuf/zero_messages.ts';
 import { equalBytes } from '../../../shared/lib/bytes.ts';
-import { deleteKeys, type Leases } from '../lease.ts';
+import type { Leases } from '../lease.ts';
 import { fullVersion } from './key_index.ts';
-import { keyRangeOf } from './key_range.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { ResponseRoom } from './response_room.ts';
@@ -74,35 +65,7 @@ export function evaluatePut(
   const response = blankPutResponse();
   const previous = request.prevKv && hasRoom ? fullVersion(replaced) : null;
   if (previous === null) return response;
-  response.prevKv = toKeyValue(previous);
-  room?.add(previous.payloadBytes);
+  const kv = toKeyValue(previous);
+  response.prevKv = room?.keep(kv) ?? kv;
   return response;
-}
-
-/**
- * Deletes the keys in key order and in one revision. Without any key, nothing changes.
- * @param room as for a range: beyond it, the response lacks previous versions
- */
-export function evaluateDeleteRange(
-  mvcc: Mvcc,
-  leases: Leases,
-  request: DeleteRangeRequest,
-  room: ResponseRoom = mvcc.responseRoom(),
-): DeleteRangeResponse {
-  const { key, rangeEnd, prevKv } = request;
-  const keys = rangeEnd.length > 0 ? [...mvcc.kv.keys(keyRangeOf(key, rangeEnd))] : [key];
-  const prevKvs: KeyValue[] = [];
-  let deleted = 0n;
-  deleteKeys(leases, mvcc, keys, (each) => {
-    const isWanted = prevKv && !room.isExceeded;
-    const change = mvcc.delete(each, isWanted);
-    if (change === null) return null;
-    deleted++;
-    const previous = isWanted ? fullVersion(change.previous) : null;
-    if (previous === null) return change;
-    prevKvs.push(toKeyValue(previous));
-    room.add(previous.payloadBytes);
-    return change;
-  });
-  return create(DeleteRangeResponseSchema, { deleted, prevKvs });
 }

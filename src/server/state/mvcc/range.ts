@@ -6,71 +6,57 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
-import type { Leases } from '../lease.ts';
+import { runWhole, type Sliced } from '../../../shared/lib/sliced.ts';
+import type { Run } from '../run.ts';
 import type { KeyRange } from '../store/table_store.ts';
-import { keyAfter, keyRangeOf } from './key_range.ts';
+import { keyRangeOf } from './key_range.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { CutPage } from './page_counts.ts';
-import { payloadBytes, Ranking } from './ranking.ts';
+import { Ranking } from './ranking.ts';
 import type { ResponseRoom } from './response_room.ts';
+import { countForPage, countKeys, scanVersions, versionAt } from './scan.ts';
 
 /**
- * Evaluates a validated range request at its revision.
- * @param room a response that exceeds it may be incomplete: the member rejects it, or, in a stream,
- * continues after its last key
+ * Evaluates a validated range request at its revision. A response that exceeds the room may be
+ * incomplete: the member rejects it, or, in a stream, continues after its last key.
  * @throws EtcdError
  */
-export function evaluateRange(
-  mvcc: Mvcc,
-  leases: Leases,
-  request: RangeRequest,
-  room: ResponseRoom = mvcc.responseRoom(),
-): RangeResponse {
-  const found = readRange(mvcc, request, room);
-  if (request.withDeadlines) for (const kv of found.kvs) leases.settleDeadline(kv, mvcc);
+export function* evaluateRange(run: Run, request: RangeRequest): Sliced<RangeResponse> {
+  const { mvcc, leases, room, view } = run;
+  const revision = request.revision > 0n ? Number(request.revision) : view.currentRevision;
+  mvcc.checkReadable(revision, view);
+  if (room.isExceeded) return response([], false, 0);
+  const isPoint = request.rangeEnd.length === 0 && revision === mvcc.currentRevision;
+  const found = isPoint ? readKey(run, request) : yield* readRange(run, request, revision);
+  for (const kv of request.withDeadlines ? found.kvs : []) {
+    leases.settleDeadline(kv, mvcc);
+    if (!isPoint && run.mustPause) yield;
+  }
   return found;
 }
 
-function readRange(mvcc: Mvcc, request: RangeRequest, room: ResponseRoom): RangeResponse {
-  const wanted = Number(request.revision);
-  mvcc.checkReadable(wanted > 0 ? wanted : mvcc.currentRevision);
-  const revision = wanted > 0 ? wanted : mvcc.currentRevision;
-  if (room.isExceeded) return response([], false, 0);
+function* readRange(run: Run, request: RangeRequest, revision: number): Sliced<RangeResponse> {
+  const { mvcc, room } = run;
   const range = keyRangeOf(request.key, request.rangeEnd);
-  if (request.rangeEnd.length === 0 && revision === mvcc.currentRevision) {
-    if (request.countOnly) return response([], false, mvcc.summary(request.key) === null ? 0 : 1);
-    return pointRange(mvcc.newest(request.key), request, room);
-  }
-  if (request.countOnly) return response([], false, mvcc.count(range, revision));
+  if (request.countOnly) return response([], false, yield* countKeys(mvcc, range, revision));
   const limit = request.limit > 0n ? Number(request.limit) : Number.POSITIVE_INFINITY;
-  const found = isKeyOrder(request)
-    ? readInKeyOrder(mvcc, range, revision, request, limit, room)
-    : readSorted(mvcc, range, revision, request, limit, room);
-  return response(found.kvs, found.more, found.count);
+  const read = isKeyOrder(request) ? readInKeyOrder : readSorted;
+  return yield* read(mvcc, range, revision, request, limit, room);
 }
 
+/** @param count the number of keys in the range, regardless of limit and filters */
 function response(kvs: KeyValue[], more: boolean, count: number): RangeResponse {
   return { $typeName: 'etcdserverpb.RangeResponse', kvs, more, count: BigInt(count) };
 }
 
-interface Found {
-  readonly kvs: KeyValue[];
-  readonly more: boolean;
-  /** The number of keys in the range, regardless of limit and filters. */
-  readonly count: number;
-}
-
-function pointRange(
-  version: KeyVersion | null,
-  request: RangeRequest,
-  room: ResponseRoom,
-): RangeResponse {
+function readKey({ mvcc, room }: Run, request: RangeRequest): RangeResponse {
+  if (request.countOnly) return response([], false, mvcc.summary(request.key) === null ? 0 : 1);
+  const version = mvcc.newest(request.key);
   if (version === null) return response([], false, 0);
   if (!passes(version, request)) return response([], false, 1);
   const kv = toKeyValue(version, request.keysOnly, request.withDeadlines);
-  room.add(payloadBytes(kv));
-  return response([kv], false, 1);
+  return response([room.keep(kv)], false, 1);
 }
 
 /** As in etcd, NONE sorts by key if the target is the key, and ascending for other targets. */
@@ -79,62 +65,56 @@ function isKeyOrder({ sortTarget }: RangeRequest): boolean {
 }
 
 /** Stops one key after the limit, which sets `more`. */
-function readInKeyOrder(
+function* readInKeyOrder(
   mvcc: Mvcc,
   range: KeyRange,
   revision: number,
   request: RangeRequest,
   limit: number,
   room: ResponseRoom,
-): Found {
+): Sliced<RangeResponse> {
   const reverse = request.sortOrder === SortOrder.DESCEND;
   const kvs: KeyValue[] = [];
   const firstKeys: Uint8Array[] = [];
   let seen = 0;
   /** The first key after a full page, whether or not it passes the filters. */
-  let cut: Pick<CutPage, 'nextKey' | 'passed'> | null = null;
-  for (const version of mvcc.range(range, revision, reverse, limit + 1)) {
+  let cut = null as Pick<CutPage, 'nextKey' | 'passed'> | null;
+  let more = false;
+  yield* scanVersions(mvcc, { range, revision, reverse, wanted: limit + 1 }, (version) => {
     if (kvs.length === limit) cut ??= { nextKey: version.key, passed: seen };
     if (++seen <= 2) firstKeys.push(version.key);
-    if (!passes(version, request)) continue;
-    if (cut !== null) {
-      const page = { range, revision, reverse, firstKeys, ...cut };
-      const count = request.withoutCount ? 0 : mvcc.countFor(page);
-      return { kvs, more: true, count };
-    }
-    const kv = toKeyValue(version, request.keysOnly, request.withDeadlines);
-    kvs.push(kv);
-    room.add(payloadBytes(kv));
-    if (room.isExceeded) break;
-  }
-  return { kvs, more: false, count: seen };
+    if (!passes(version, request)) return true;
+    more = cut !== null;
+    if (!more) kvs.push(room.keep(toKeyValue(version, request.keysOnly, request.withDeadlines)));
+    return !more && !room.isExceeded;
+  });
+  if (!more || cut === null) return response(kvs, false, seen);
+  const page = { range, revision, reverse, firstKeys, ...cut };
+  return response(kvs, true, request.withoutCount ? 0 : yield* countForPage(mvcc, page));
 }
 
 /** Any other order needs the whole range. Ties stay in key order. */
-function readSorted(
+function* readSorted(
   mvcc: Mvcc,
   range: KeyRange,
   revision: number,
   request: RangeRequest,
   limit: number,
   room: ResponseRoom,
-): Found {
-  const ranking = new Ranking(request, limit, room.bytesMax, (key) => {
-    const [version] = mvcc.range({ start: key, end: keyAfter(key) }, revision, false, 1);
-    return must(version, 'a key of the range has a version').value;
+): Sliced<RangeResponse> {
+  const ranking = new Ranking(request, limit, room, (key) => {
+    return must(runWhole(versionAt(mvcc, key, revision)), 'a key of the range has a version').value;
   });
   let passed = 0;
   let count = 0;
-  for (const version of mvcc.range(range, revision)) {
+  yield* scanVersions(mvcc, { range, revision }, (version) => {
     count++;
-    if (!passes(version, request)) continue;
+    if (!passes(version, request)) return true;
     passed++;
     ranking.add(version);
-    if (ranking.isHopeless) break;
-  }
-  const kvs = ranking.result();
-  for (const kv of kvs) room.add(payloadBytes(kv));
-  return { kvs, more: passed > limit, count };
+    return !ranking.isHopeless;
+  });
+  return response(ranking.result(), passed > limit, count);
 }
 
 function passes({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {

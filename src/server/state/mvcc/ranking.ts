@@ -4,14 +4,19 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { responseLimits } from '../../../shared/config/memory.ts';
+import { limits } from '../../../shared/config.ts';
 import { compareBytes } from '../../../shared/lib/bytes.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
+import { Packer, payloadBytes } from './packed_key_values.ts';
+import { KEY_VALUE_BYTES_MIN, type ResponseRoom } from './response_room.ts';
 
 /** A key and what it is sorted by. */
 interface Candidate {
-  readonly kv: KeyValue;
-  readonly by: number | Uint8Array;
-  /** `by` is only the beginning of the value. */
+  kv: KeyValue;
+  /** Null: by the value that the response has. */
+  readonly by: number | Uint8Array | null;
+  /** `by` is at most the beginning of the value. */
   readonly isCut: boolean;
 }
 
@@ -20,6 +25,13 @@ const SPARE = 64;
 
 /** What is kept of a value that only decides the order, once such values have filled the room. */
 const BEGINNING_BYTES = 128;
+/** The memory of such a value besides its bytes. */
+const COMPARED_BYTES_MIN = 128;
+/**
+ * The member refuses to sort more of these, which it may have to read again for each comparison.
+ * The idempotency record keeps no response of half as many keys, so no state depends on this.
+ */
+const BEGINNINGS_MAX = 65_536;
 
 /**
  * The first keys of a range in another order than that of the keys. It keeps only those that may
@@ -29,84 +41,100 @@ const BEGINNING_BYTES = 128;
 export class Ranking {
   readonly #request: RangeRequest;
   readonly #limit: number;
-  readonly #roomBytes: number;
+  readonly #room: ResponseRoom;
+  readonly #packer = new Packer();
   readonly #readValue: (key: Uint8Array) => Uint8Array;
   #candidates: Candidate[] = [];
   /** Of the keys and values of the candidates. */
   #bytes = 0;
   /** Of the values that were kept only to be compared. */
   #comparedBytes = 0;
+  #beginnings = 0;
 
   /** @param readValue reads a value again */
   constructor(
     request: RangeRequest,
     limit: number,
-    roomBytes: number,
+    room: ResponseRoom,
     readValue: (key: Uint8Array) => Uint8Array,
   ) {
     this.#request = request;
     this.#limit = limit;
-    this.#roomBytes = roomBytes;
+    this.#room = room;
     this.#readValue = readValue;
   }
 
   /** Whether the response is too large, whichever keys follow. */
   get isHopeless(): boolean {
-    return this.#limit === Number.POSITIVE_INFINITY && this.#bytes > this.#roomBytes;
+    if (this.#beginnings > BEGINNINGS_MAX) return true;
+    if (Math.min(this.#limit, this.#candidates.length) > responseLimits.keysMax) return true;
+    return this.#limit === Number.POSITIVE_INFINITY && this.#bytes > this.#room.bytesMax;
   }
 
   add(version: KeyVersion): void {
-    const candidate = this.#candidate(version);
-    this.#candidates.push(candidate);
-    this.#bytes += payloadBytes(candidate.kv);
-    const areTooMany = this.#candidates.length >= 2 * this.#limit + SPARE;
-    if (areTooMany || this.#bytes > 1.25 * this.#roomBytes) this.#dropLast();
+    this.#keep(this.#candidate(version));
+    const spare = Math.min(this.#limit, responseLimits.keysMax / 8) + SPARE;
+    const areTooMany = this.#candidates.length >= this.#limit + spare;
+    if (areTooMany || this.#bytes > 1.25 * this.#room.bytesMax) this.#dropLast();
   }
 
+  /** The keys of the response, which take their room. */
   result(): KeyValue[] {
-    this.#dropLast();
+    if (!this.isHopeless) this.#dropLast();
+    this.#room.add(this.#bytes, this.#candidates.length);
+    if (this.isHopeless && !this.#room.isExceeded) this.#room.exceed();
     return this.#candidates.map(({ kv }) => kv);
   }
 
   #candidate(version: KeyVersion): Candidate {
     const { keysOnly, sortTarget, withDeadlines } = this.#request;
-    const kv = toKeyValue(version, keysOnly, withDeadlines);
+    const kv = this.#packed(toKeyValue(version, keysOnly, withDeadlines));
     const by = sortValue(version, sortTarget);
-    if (typeof by === 'number' || !keysOnly) return { kv, by, isCut: false };
-    this.#comparedBytes += by.length;
-    const isCut = this.#comparedBytes > this.#roomBytes && by.length > BEGINNING_BYTES;
+    if (typeof by === 'number') return { kv, by, isCut: false };
+    if (!keysOnly) return { kv, by: null, isCut: false };
+    const isCut = this.#comparedBytes > limits.responseBytesMax;
     return { kv, by: isCut ? by.slice(0, BEGINNING_BYTES) : by, isCut };
+  }
+
+  #packed(kv: KeyValue): KeyValue {
+    return this.#candidates.length < responseLimits.unpackedKeysMax ? kv : this.#packer.pack(kv);
+  }
+
+  #keep(candidate: Candidate): void {
+    const { kv, by, isCut } = candidate;
+    this.#candidates.push(candidate);
+    this.#bytes += KEY_VALUE_BYTES_MIN + payloadBytes(kv);
+    if (isCut) this.#beginnings++;
+    else if (by instanceof Uint8Array) this.#comparedBytes += COMPARED_BYTES_MIN + by.length;
   }
 
   #dropLast(): void {
     const sign = this.#request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-    this.#candidates.sort((a, b) => sign * this.#compare(a, b));
-    let count = 0;
-    this.#bytes = 0;
-    for (const { kv } of this.#candidates) {
-      if (count === this.#limit || this.#bytes > this.#roomBytes) break;
-      this.#bytes += payloadBytes(kv);
-      count++;
+    const sorted = this.#candidates.sort((a, b) => sign * this.#compare(a, b));
+    const dropsSome = sorted.length > this.#limit || this.#bytes > this.#room.bytesMax;
+    if (!dropsSome) return;
+    const arePacked = sorted.length > responseLimits.unpackedKeysMax;
+    this.#candidates = [];
+    [this.#bytes, this.#comparedBytes, this.#beginnings] = [0, 0, 0];
+    for (const candidate of sorted) {
+      if (this.#candidates.length === this.#limit || this.#bytes > this.#room.bytesMax) break;
+      // Or it would keep its block in memory, with all the dropped keys in it.
+      if (arePacked) candidate.kv = this.#packer.pack(candidate.kv);
+      this.#keep(candidate);
     }
-    this.#candidates.length = count;
   }
 
   #compare(a: Candidate, b: Candidate): number {
-    if (typeof a.by === 'number' || typeof b.by === 'number') return Number(a.by) - Number(b.by);
-    if (!a.isCut && !b.isCut) return compareBytes(a.by, b.by);
+    const [first, second] = [a.by ?? a.kv.value, b.by ?? b.kv.value];
+    if (typeof first === 'number' || typeof second === 'number') return +first - +second;
+    if (!a.isCut && !b.isCut) return compareBytes(first, second);
+    const whole = ({ isCut, kv }: Candidate, kept: Uint8Array) =>
+      isCut && kept.length === BEGINNING_BYTES ? this.#readValue(kv.key) : kept;
     return (
-      compareBytes(a.by.subarray(0, BEGINNING_BYTES), b.by.subarray(0, BEGINNING_BYTES)) ||
-      compareBytes(
-        a.isCut ? this.#readValue(a.kv.key) : a.by,
-        b.isCut ? this.#readValue(b.kv.key) : b.by,
-      )
+      compareBytes(first.subarray(0, BEGINNING_BYTES), second.subarray(0, BEGINNING_BYTES)) ||
+      compareBytes(whole(a, first), whole(b, second))
     );
   }
-}
-
-/** What a key takes of the room of a response. */
-export function payloadBytes({ key, value }: KeyValue): number {
-  return key.length + value.length;
 }
 
 function sortValue(version: KeyVersion, target: SortTarget): number | Uint8Array {

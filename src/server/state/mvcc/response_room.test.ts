@@ -1,18 +1,30 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { withEvents } from '../../../../test/support/state/events.ts';
-import { brief, deleteRange, ops, range, Single } from '../../../../test/support/state/single.ts';
+import {
+  brief,
+  deleteRange,
+  ops,
+  range,
+  Single,
+  txn,
+} from '../../../../test/support/state/single.ts';
+import { INTERNAL } from '../../../shared/api/auth/caller.ts';
 import type { KeyValue } from '../../../shared/api/gen/kv_pb.ts';
 import {
   type DeleteRangeResponse,
   RangeRequest_SortOrder as Order,
+  RangeResponseSchema,
   RangeRequest_SortTarget as Target,
   type TxnResponse,
 } from '../../../shared/api/gen/rpc_pb.ts';
-import { KEPT_BYTES_MAX } from '../../../shared/config/memory.ts';
+import { encodeJson } from '../../../shared/api/json/json.ts';
+import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
+import { KEPT_BYTES_MAX, responseLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import { StateMachine } from '../state_machine.ts';
 import { MemoryTableStore } from '../store/memory_store.ts';
+import { ResponseRoom } from './response_room.ts';
 
 const KEYS = 300;
 const VALUE_BYTES = 20_000;
@@ -66,6 +78,12 @@ describe('a response that is too large', () => {
     expect(store.valuesRead).toBeLessThan(KEYS / 2);
   }
 
+  /** What a stream would get of the range. */
+  function firstKeys(request: ReturnType<typeof range>): KeyValue[] {
+    const { budget, reads } = member.machine;
+    return budget.runWhole(reads.range(request, INTERNAL)(new ResponseRoom(responseBytesMax))).kvs;
+  }
+
   const bytesOf = (kvs: readonly KeyValue[]): number =>
     kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
@@ -74,7 +92,8 @@ describe('a response that is too large', () => {
     ['in another order', { sortTarget: Target.MOD }],
     ['at an old revision', { revision: BigInt(KEYS) }],
   ])('ends a range %s', (_, fields) => {
-    expectCutOff(bytesOf(member.machine.range(range(...ALL, fields)).kvs));
+    expectCutOff(bytesOf(firstKeys(range(...ALL, fields))));
+    expect(member.range(...ALL, fields)).toMatch(/too large .*: use a limit/);
   });
 
   it('ends the ranges of a transaction together', () => {
@@ -88,7 +107,7 @@ describe('a response that is too large', () => {
 
   it('keeps only the first ones of a range in another order with a high limit', () => {
     const fields = { sortTarget: Target.MOD, sortOrder: Order.DESCEND, limit: 500n };
-    const { kvs } = member.machine.range(range(...ALL, fields));
+    const kvs = firstKeys(range(...ALL, fields));
     expect(bytesOf(kvs)).toBeGreaterThan(responseBytesMax);
     expect(bytesOf(kvs)).toBeLessThan(2 * responseBytesMax);
   });
@@ -131,6 +150,30 @@ describe('a response that is too large', () => {
   });
 });
 
+it('many small keys are packed, and too many are refused', () => {
+  const member = new Single();
+  for (let i = 0; i < KEYS; i++) member.put(keyOf(i), `${(i * 37) % KEYS}`);
+  const encoded = () =>
+    [Target.KEY, Target.VALUE, Target.MOD].map((sortTarget) => {
+      const response = member.machine.range(range(...ALL, { sortTarget, limit: 100n }));
+      return [
+        encodeJson(RangeResponseSchema, response, true),
+        encodeBinary(RangeResponseSchema, response),
+      ];
+    });
+  const [unpacked, usual] = [encoded(), { ...responseLimits }];
+  onTestFinished(() => void Object.assign(responseLimits, usual));
+  Object.assign(responseLimits, { keysMax: 100, unpackedKeysMax: 10 });
+  expect(encoded()).toEqual(unpacked);
+  for (const sortTarget of [Target.KEY, Target.MOD]) {
+    expect(member.range(...ALL, { sortTarget })).toMatch('(more than 100 keys): use a limit');
+  }
+  const value = txn({ success: [ops.range(...ALL), ops.put('z')] });
+  const { error, refusal } = member.apply({ case: 'txn', value });
+  expect([error, member.found('z')]).toEqual([null, ['z=']]);
+  expect(refusal?.message).toMatch('the request was done');
+});
+
 it('a deletion keeps few previous values, although watchers want them all', () => {
   const member = memberWith(new CountingStore(), KEYS, true);
   const { events } = withEvents(member.apply({ case: 'deleteRange', value: deleteRange(...ALL) }));
@@ -151,7 +194,7 @@ it('large values behind small ones are read as the reader gets to them', () => {
   const member = memberWith(store, KEYS, false);
   for (let i = 0; i < 90; i++) member.put(`a${i}`);
   member.machine.flush();
-  member.machine.range(range('a', 'l'));
+  member.range('a', 'l');
   expect(store.valuesRead).toBeLessThan(50);
 });
 

@@ -1,11 +1,12 @@
 import { limits } from '../../../shared/config.ts';
+import type { SnapshotRow } from '../snapshot.ts';
 import type { SnapshotOverlay } from '../snapshot_overlay.ts';
-import type { KeyRange, Row, TableName, TableStore } from '../store/table_store.ts';
+import type { Row, TableName, TableStore } from '../store/table_store.ts';
 import { type History, packRows, recordsOf } from './history.ts';
 import { ALL_KEYS, keyAfter } from './key_range.ts';
-import type { HistoryRecord, KeyVersion } from './key_version.ts';
+import type { HistoryRecord } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
-import { batchesOf } from './version_batches.ts';
+import { scanVersions } from './scan.ts';
 import { encodeVersion, isKeyRecord } from './version_codec.ts';
 
 /** The revisions at the time when the snapshot was opened. */
@@ -25,43 +26,38 @@ export function* rowsAt(
   mvcc: Mvcc,
   store: TableStore,
   at: SnapshotPoint,
-  captured: readonly (readonly [TableName, Row])[],
-  overlays: readonly SnapshotOverlay[],
-): Generator<readonly [TableName, Row]> {
-  yield* captured;
-  for (const overlay of overlays) yield* overlay.rows();
+  meta: Row,
+  overlay: SnapshotOverlay,
+): Generator<SnapshotRow> {
+  yield ['meta', meta];
+  yield* overlay.rows();
   yield* keyRows(mvcc, at);
   yield* historyRows(mvcc.history, store, at.revision);
   if (!at.knowsInfos()) return;
   for (const row of mvcc.infos.rowsTo(at.revision)) yield ['revision', row];
 }
 
-/** The tables kv and dead. A scan must not span a change, so each page is a scan of its own. */
+/** The tables kv and dead. */
 function* keyRows(
   mvcc: Mvcc,
   { revision, compactRevision }: SnapshotPoint,
-): Generator<readonly [TableName, Row]> {
-  let range: KeyRange = ALL_KEYS;
-  for (;;) {
-    const wanted = limits.scanPageRowsMax;
-    const [batch = []] = batchesOf(mvcc.newestOfAll(range, false, wanted), wanted);
-    if (batch.length === 0) return;
-    const versions = mvcc.versionsAt(batch, revision);
-    const page: (readonly [TableName, Row])[] = [];
-    let last = range.start;
-    let bytes = 0;
-    for (const { key } of batch) {
-      last = key;
-      const version: KeyVersion | null = versions.next().value;
-      if (version === null || (version.deleted && version.modRevision <= compactRevision)) continue;
-      const value = encodeVersion(version);
-      page.push([version.deleted ? 'dead' : 'kv', { key, value }]);
-      bytes += key.length + value.length;
-      if (bytes >= limits.scanPageBytes) break;
-    }
-    range = { start: keyAfter(last), end: null };
-    yield* page;
+): Generator<SnapshotRow> {
+  const rows: SnapshotRow[] = [];
+  const scan = { range: ALL_KEYS, revision, withTombstones: true };
+  const slices = scanVersions(mvcc, scan, (version) => {
+    if (version.deleted && version.modRevision <= compactRevision) return true;
+    const row = { key: version.key, value: encodeVersion(version) };
+    rows.push([version.deleted ? 'dead' : 'kv', row]);
+    // The receiver writes the row.
+    mvcc.budget.chargeRows(1, row.value.length);
+    return true;
+  });
+  for (const _ of slices) {
+    yield* rows.splice(0);
+    // A new chunk may have begun among these rows.
+    if (mvcc.budget.isSpent) yield null;
   }
+  yield* rows;
 }
 
 /**

@@ -9,13 +9,12 @@ import type {
   TxnResponse,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { hasOperation } from '../../../shared/api/txn_operations.ts';
-import { must } from '../../../shared/lib/assert.ts';
-import type { Leases } from '../lease.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
+import type { Run } from '../run.ts';
+import { evaluateDeleteRange } from './deletion.ts';
 import { evaluateIncrement } from './increment.ts';
-import type { Mvcc } from './mvcc.ts';
-import { checkPut, evaluateDeleteRange, evaluatePut } from './put.ts';
+import { checkPut, evaluatePut } from './put.ts';
 import { evaluateRange } from './range.ts';
-import type { ResponseRoom } from './response_room.ts';
 import { allHold } from './txn_compare.ts';
 
 /** The branch that was taken, and those of nested transactions. */
@@ -25,42 +24,33 @@ interface Path {
   readonly nested: ReadonlyMap<RequestOp, Path>;
 }
 
-/** What all operations of a transaction share. */
-interface Run {
-  readonly mvcc: Mvcc;
-  readonly leases: Leases;
-  readonly timeMs: number;
-  readonly room: ResponseRoom;
-}
-
 /**
  * Evaluates all comparisons first, including nested ones, so that they do not see the transaction's
  * own writes. Then it checks the chosen branches, and only then runs the operations, in one
  * revision.
- * @param timeMs of the command
  * @param keptBytesMax of the values that its puts with `ignore_value` write again
  */
-export function evaluateTxn(
-  mvcc: Mvcc,
-  leases: Leases,
+export function* evaluateTxn(
+  run: Run,
   request: TxnRequest,
-  timeMs: number,
   keptBytesMax = Number.POSITIVE_INFINITY,
-): TxnResponse {
-  const path = choosePath(mvcc, request);
-  const run = { mvcc, leases, timeMs, room: mvcc.responseRoom() };
-  checkPath(run, path, keptBytesMax);
-  return execute(run, path);
+): Sliced<TxnResponse> {
+  const path = yield* choosePath(run, request);
+  if (!run.isResumed) checkPath(run, path, keptBytesMax);
+  return yield* execute(run, path);
 }
 
 /** In etcd's order, all puts and then all ranges, which decides the error that the client gets. */
-function checkPath({ mvcc, leases, timeMs }: Run, path: Path, keptBytesMax: number): void {
+function checkPath({ mvcc, leases, timeMs, view }: Run, path: Path, keptBytesMax: number): void {
   let keptBytes = 0;
   for (const put of putsOf(path)) {
     keptBytes += checkPut(mvcc, leases, put, timeMs);
     if (keptBytes > keptBytesMax) throw EtcdError.of('tooManyKeptBytes');
   }
-  for (const range of rangesOf(path)) checkRange(mvcc, range);
+  // The revision that the transaction will create counts as a future one.
+  for (const { revision } of rangesOf(path)) {
+    if (revision !== 0n) mvcc.checkReadable(Number(revision), view);
+  }
 }
 
 /** Whether no branch writes, so that the transaction need not go through the log. */
@@ -76,12 +66,14 @@ export function hasPut(request: TxnRequest): boolean {
   return hasOperation(request, 'requestPut') || hasOperation(request, 'requestIncrement');
 }
 
-function choosePath(mvcc: Mvcc, { compare, success, failure }: TxnRequest): Path {
-  const succeeded = allHold(mvcc, compare);
+function* choosePath(run: Run, { compare, success, failure }: TxnRequest): Sliced<Path> {
+  const succeeded = yield* run.decide(allHold(run, compare));
   const ops = succeeded ? success : failure;
   const nested = new Map<RequestOp, Path>();
   for (const op of ops) {
-    if (op.request.case === 'requestTxn') nested.set(op, choosePath(mvcc, op.request.value));
+    if (op.request.case !== 'requestTxn') continue;
+    if (run.mvcc.budget.isSpent) yield;
+    nested.set(op, yield* choosePath(run, op.request.value));
   }
   return { succeeded, ops, nested };
 }
@@ -102,51 +94,47 @@ function* rangesOf(path: Path): Generator<RangeRequest> {
   for (const op of opsOf(path)) if (op.case === 'requestRange') yield op.value;
 }
 
-/** The revision that the transaction will create counts as a future one. */
-function checkRange(mvcc: Mvcc, { revision }: RangeRequest): void {
-  if (revision !== 0n) mvcc.checkReadable(Number(revision));
-}
-
-function execute(run: Run, path: Path): TxnResponse {
-  const responses = path.ops.map((op) => executeOp(run, path, op));
+function* execute(run: Run, path: Path): Sliced<TxnResponse> {
+  const responses: ResponseOp[] = [];
+  for (const op of path.ops) {
+    const nested = path.nested.get(op);
+    responses.push(yield* nested ? executeNested(run, nested) : run.perform(executeOp(run, op)));
+  }
   return { $typeName: 'etcdserverpb.TxnResponse', succeeded: path.succeeded, responses };
 }
 
-/**
- * Responses inside a transaction have a header with the revision only; as in etcd, that of a nested
- * transaction is empty.
- */
-function executeOp(run: Run, path: Path, op: RequestOp): ResponseOp {
-  const { mvcc, leases, timeMs, room } = run;
-  const { request } = op;
+/** As in etcd, the header of a nested transaction is empty. */
+function* executeNested(run: Run, path: Path): Sliced<ResponseOp> {
+  const value = yield* execute(run, path);
+  value.header = revisionHeader(0);
+  return responseOp({ case: 'responseTxn', value });
+}
+
+/** Responses inside a transaction have a header with the revision only. */
+function* executeOp(run: Run, { request }: RequestOp): Sliced<ResponseOp> {
+  const { mvcc, leases, timeMs, room, view } = run;
   switch (request.case) {
     case 'requestRange': {
-      const value = evaluateRange(mvcc, leases, request.value, room);
-      value.header = revisionHeader(mvcc.currentRevision);
+      const value = yield* evaluateRange(run, request.value);
+      value.header = revisionHeader(view.currentRevision);
       return responseOp({ case: 'responseRange', value });
     }
     case 'requestPut': {
       const value = evaluatePut(mvcc, leases, request.value, timeMs, room);
-      value.header = revisionHeader(mvcc.currentRevision);
+      value.header = revisionHeader(view.currentRevision);
       return responseOp({ case: 'responsePut', value });
     }
     case 'requestDeleteRange': {
-      const value = evaluateDeleteRange(mvcc, leases, request.value, room);
-      value.header = revisionHeader(mvcc.currentRevision);
+      const value = yield* evaluateDeleteRange(run, request.value);
+      value.header = revisionHeader(view.currentRevision);
       return responseOp({ case: 'responseDeleteRange', value });
     }
     case 'requestIncrement': {
       const value = evaluateIncrement(mvcc, leases, request.value, timeMs);
-      value.header = revisionHeader(mvcc.currentRevision);
+      value.header = revisionHeader(view.currentRevision);
       return responseOp({ case: 'responseIncrement', value });
     }
-    case 'requestTxn': {
-      const nested = must(path.nested.get(op), 'no path of a nested txn');
-      const value = execute(run, nested);
-      value.header = revisionHeader(0);
-      return responseOp({ case: 'responseTxn', value });
-    }
-    case undefined:
+    default:
       throw EtcdError.of('keyNotFound');
   }
 }

@@ -4,31 +4,38 @@ import {
   Compare_CompareTarget as Target,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { compareBytes, EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
+import type { Run } from '../run.ts';
 import { fullVersion, type KeyMeta } from './key_index.ts';
 import { keyRangeOf } from './key_range.ts';
 import type { Mvcc } from './mvcc.ts';
+import { scanVersions } from './scan.ts';
 
 /** Whether all comparisons hold; true without any. */
-export function allHold(mvcc: Mvcc, compares: readonly Compare[]): boolean {
-  return compares.every((compare) => holds(mvcc, compare));
+export function* allHold({ mvcc, view }: Run, compares: readonly Compare[]): Sliced<boolean> {
+  for (const [at, compare] of compares.entries()) {
+    if (at > 0 && mvcc.budget.isSpent) yield;
+    if (!(yield* holds(mvcc, compare, view.currentRevision))) return false;
+  }
+  return true;
 }
 
 /**
  * Every key of the range must satisfy the comparison. An empty range counts as one missing key: its
  * numbers are zero, and any comparison of its value fails.
  */
-function holds(mvcc: Mvcc, compare: Compare): boolean {
+function* holds(mvcc: Mvcc, compare: Compare, revision: number): Sliced<boolean> {
   const { key, target } = compare;
-  if (compare.rangeEnd.length === 0) {
+  if (compare.rangeEnd.length === 0 && revision === mvcc.currentRevision) {
     return matches(compare, target === Target.VALUE ? mvcc.newest(key) : mvcc.summary(key));
   }
   const range = keyRangeOf(key, compare.rangeEnd);
-  let empty = true;
-  for (const version of mvcc.range(range, mvcc.currentRevision)) {
-    empty = false;
-    if (!matches(compare, version)) return false;
-  }
-  return !empty || matches(compare, null);
+  let isMatch = matches(compare, null);
+  yield* scanVersions(mvcc, { range, revision }, (version) => {
+    isMatch = matches(compare, version);
+    return isMatch;
+  });
+  return isMatch;
 }
 
 function matches(compare: Compare, version: KeyMeta | null): boolean {

@@ -1,4 +1,8 @@
 import { limits } from '../../../shared/config.ts';
+import { runWhole, type Sliced } from '../../../shared/lib/sliced.ts';
+
+/** SQLite counts this many rows in the time in which the member reads one. */
+export const COUNTED_PER_ROW = 16;
 
 /**
  * The work that one slice may do. The platform's clock stands still while code runs, so the store
@@ -18,6 +22,17 @@ export class Budget {
 
   get isSpent(): boolean {
     return this.#total - this.#renewedAt >= 1;
+  }
+
+  /** The rows that the rest of the slice can count; at least a few. */
+  get countableRows(): number {
+    const left = 1 - (this.#total - this.#renewedAt);
+    return COUNTED_PER_ROW * Math.max(1, Math.ceil(left * limits.sliceRows));
+  }
+
+  /** For a caller that cannot wait, and knows that the work is small. */
+  runWhole<T>(work: Sliced<T>): T {
+    return runWhole(work, () => this.renew());
   }
 
   /** A slice begins. @param usedSlices what its event has already used of it */

@@ -3,7 +3,7 @@ import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryWriter, MalformedError } from '../../../shared/lib/binary.ts';
 import { bytesOfMapKey, mapKey, ownBytes } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import { isEmptyRange, keyAfter } from '../mvcc/key_range.ts';
+import { isEmptyRange, isInRange, keyAfter } from '../mvcc/key_range.ts';
 import { lowerBound } from './binary_search.ts';
 import { Doorkeeper } from './doorkeeper.ts';
 import {
@@ -15,11 +15,19 @@ import {
 import { ReadAhead } from './read_ahead.ts';
 import type { RowCodec } from './row_codec.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { ALL_ROWS } from './table_store.ts';
 import type { UndoLog } from './undo_log.ts';
 
 export interface TableEntry<T> {
   readonly key: Uint8Array;
   readonly value: T;
+}
+
+/** The count of the beginning of a range. */
+export interface PartialCount {
+  readonly count: number;
+  /** Where the rest begins; null if there is none. */
+  readonly next: Uint8Array | null;
 }
 
 /** A scan starts with few rows, because they may be large, and reads more once they prove small. */
@@ -79,11 +87,6 @@ export class BufferedTable<T> {
 
   get dirtyCount(): number {
     return this.#dirty.length;
-  }
-
-  /** The keys that the next flush writes or deletes. */
-  dirtyKeys(): Uint8Array[] {
-    return this.#dirty.map(({ name }) => bytesOfMapKey(name));
   }
 
   get(key: Uint8Array, name = mapKey(key)): T | null {
@@ -147,8 +150,8 @@ export class BufferedTable<T> {
   }
 
   /** The keys of the range, without what another table has of their values. */
-  *keys(range: KeyRange): Generator<Uint8Array> {
-    const pages = this.#pages(range, false, Number.POSITIVE_INFINITY, (page) => page);
+  *keys(range: KeyRange, wanted = Number.POSITIVE_INFINITY): Generator<Uint8Array> {
+    const pages = this.#pages(range, false, wanted, (page) => page);
     for (const page of pages) for (const { key } of page) yield key;
   }
 
@@ -166,24 +169,22 @@ export class BufferedTable<T> {
     }
   }
 
-  /** The rows of the range as a flush would write them. */
-  *rows(range: KeyRange): Generator<Row> {
-    for (const { key, value } of this.entries(range)) {
-      const writer = new BinaryWriter(this.#codec.sizeOf(value));
-      this.#codec.write(writer, value);
-      yield { key, value: writer.finish() };
-    }
+  /** The number of entries in the range, of a table with a limit on them. */
+  count(range: KeyRange): number {
+    return this.countFirst(range, ALL_ROWS).count;
   }
 
-  /** The number of entries in the range. It does not read them. */
-  count(range: KeyRange): number {
-    if (isEmptyRange(range)) return 0;
-    let count = this.#store.count(this.#table, range);
-    for (const name of this.#dirtyNames(range, false)) {
+  /** Counts the entries among the first `rowsMax` rows of the range. It does not read them. */
+  countFirst(range: KeyRange, rowsMax: number): PartialCount {
+    if (isEmptyRange(range)) return { count: 0, next: null };
+    let { count, last } = this.#store.countFirst(this.#table, range, rowsMax);
+    const behind = last !== null && count === rowsMax ? keyAfter(last) : null;
+    const next = behind && isInRange(behind, range) ? behind : null;
+    for (const name of this.#dirtyNames({ start: range.start, end: next ?? range.end }, false)) {
       const slot = must(this.#slots.find(name), 'dirty slots are not forgotten');
       count += (slot.value === null ? 0 : 1) - (slot.stored ? 1 : 0);
     }
-    return count;
+    return { count, next };
   }
 
   /** Writes every change: a row for each live key, and a deletion for each removed one. */

@@ -1,14 +1,16 @@
 import { MalformedError } from '../../../shared/lib/binary.ts';
-import { Budget } from './budget.ts';
-import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { Budget, COUNTED_PER_ROW } from './budget.ts';
+import type { Counted, KeyRange, Row, TableName, TableStore } from './table_store.ts';
 
 /** The database has failed. Unlike an error of a command, this stops the member. */
 export class StorageError extends Error {
   override readonly name = 'StorageError';
 }
 
-/** SQLite counts this many rows in the time in which the member reads one. */
-export const COUNTED_PER_ROW = 16;
+/** Whether the error shows a failure of the database, and not a mistake in a client's request. */
+export function isDatabaseError(error: unknown): boolean {
+  return error instanceof StorageError || error instanceof MalformedError;
+}
 
 /**
  * Charges all work of the store to a budget, and wraps its errors, so that they are never mistaken
@@ -16,6 +18,8 @@ export const COUNTED_PER_ROW = 16;
  */
 export class GuardedStore implements TableStore {
   readonly budget = new Budget();
+  /** Called before rows change; without keys, all rows of the table do. */
+  beforeChange: ((table: TableName, keys?: readonly Uint8Array[]) => void) | null = null;
   readonly #store: TableStore;
 
   constructor(store: TableStore) {
@@ -40,18 +44,23 @@ export class GuardedStore implements TableStore {
     return rows;
   }
 
-  count(table: TableName, range: KeyRange): number {
-    const count = guard(() => this.#store.count(table, range));
-    this.budget.chargeRows(count / COUNTED_PER_ROW);
-    return count;
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted {
+    const counted = guard(() => this.#store.countFirst(table, range, limit));
+    this.budget.chargeRows(1 + counted.count / COUNTED_PER_ROW);
+    return counted;
   }
 
   put(table: TableName, rows: readonly Row[]): void {
+    this.beforeChange?.(
+      table,
+      rows.map(({ key }) => key),
+    );
     guard(() => this.#store.put(table, rows));
     this.#charge(rows);
   }
 
   delete(table: TableName, keys: readonly Uint8Array[]): void {
+    this.beforeChange?.(table, keys);
     // SQLite walks all pages of a large row to free them.
     const bytesBefore = table === 'value' ? this.sizeBytes() : 0;
     guard(() => this.#store.delete(table, keys));
@@ -59,6 +68,7 @@ export class GuardedStore implements TableStore {
   }
 
   clear(table: TableName): void {
+    this.beforeChange?.(table);
     guard(() => this.#store.clear(table));
   }
 

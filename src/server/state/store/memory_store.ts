@@ -1,6 +1,6 @@
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import { lowerBound } from './binary_search.ts';
-import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type { Counted, KeyRange, Row, TableName, TableStore } from './table_store.ts';
 
 interface MemoryTable {
   readonly rows: Map<string, Uint8Array>;
@@ -57,6 +57,13 @@ export class MemoryTableStore implements TableStore {
     if (found === undefined) return 0;
     const { from, to } = span(found, range);
     return to - from;
+  }
+
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted {
+    const found = this.#live.get(table);
+    const { names, from, to } = found ? span(found, range) : { names: [], from: 0, to: 0 };
+    const count = Math.min(limit, to - from);
+    return { count, last: count > 0 ? bytesOfMapKey(names[from + count - 1] as string) : null };
   }
 
   put(table: TableName, rows: readonly Row[]): void {

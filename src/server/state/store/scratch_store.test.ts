@@ -29,7 +29,11 @@ it('reads like a copy of its base, and leaves the base as it is', () => {
         else if (kind === 'delete') store.delete('kv', keys);
         else store.clear('kv');
         const values = store.getAll('kv', [range.start, ...keys]);
-        return [store.scan('kv', range, limit, reverse), store.count('kv', range), values];
+        return [
+          store.scan('kv', range, limit, reverse),
+          store.countFirst('kv', range, limit),
+          values,
+        ];
       });
       expect(actual).toEqual(expected);
     }

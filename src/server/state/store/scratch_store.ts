@@ -2,12 +2,18 @@ import { assert } from '../../../shared/lib/assert.ts';
 import { compareBytes, EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { type Counted, counted } from './table_store.ts';
+
+/** An entry of a map, with a string and a buffer. */
+const ROW_BYTES = 250;
 
 /**
  * Reads the rows of another store, and keeps all changes in memory. The other store must not change
  * meanwhile.
  */
 export class ScratchStore implements TableStore {
+  /** At least the memory of the changes. */
+  bytes = 0;
   readonly #base: TableStore;
   readonly #written = new MemoryTableStore();
   /** The keys of the base whose rows are replaced or deleted. */
@@ -33,14 +39,13 @@ export class ScratchStore implements TableStore {
     return rows.sort((a, b) => (reverse ? -1 : 1) * compareBytes(a.key, b.key)).slice(0, limit);
   }
 
-  count(table: TableName, range: KeyRange): number {
-    const written = this.#written.count(table, range);
-    if (this.#cleared.has(table)) return written;
-    return written + this.#base.count(table, range) - this.#hidden.count(table, range);
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted {
+    return counted(this.scan(table, range, limit));
   }
 
   put(table: TableName, rows: readonly Row[]): void {
     for (const { key } of rows) this.#hide(table, key);
+    for (const { value } of rows) this.bytes += value.length;
     this.#written.put(table, rows);
   }
 
@@ -75,6 +80,7 @@ export class ScratchStore implements TableStore {
   }
 
   #hide(table: TableName, key: Uint8Array): void {
+    this.bytes += ROW_BYTES + key.length;
     if (this.#base.get(table, key) !== null) this.#hidden.put(table, [{ key, value: EMPTY_BYTES }]);
   }
 

@@ -10,19 +10,19 @@ import { Leases } from '../lease.ts';
 import { MemberTable } from '../member_table.ts';
 import type { Meta } from '../meta.ts';
 import type { Change } from '../mvcc/change.ts';
-import { ALL_KEYS } from '../mvcc/key_range.ts';
 import { LargeValues } from '../mvcc/large_values.ts';
 import { Mvcc } from '../mvcc/mvcc.ts';
 import { DEFAULT_OPTIONS } from '../options.ts';
 import { Seal } from '../seal.ts';
 import { Subscriptions } from '../subscriptions.ts';
 import { V2Store } from '../v2/v2_store.ts';
-import type { Row, TableName, TableStore } from './table_store.ts';
+import type { GuardedStore } from './guarded_store.ts';
+import type { TableName } from './table_store.ts';
 import { UndoLog } from './undo_log.ts';
 
 /**
- * The tables of the state machine. A new one needs a field here, a place in `smallTables` if it is
- * small, and its commands in the table of handlers. Rollback, flush and snapshots then include it.
+ * The tables of the state machine. A new one needs a field here, a place in `plainTables`, and
+ * its commands in the table of handlers. Rollback, flush and snapshots then include it.
  */
 export class Store {
   readonly undoLog = new UndoLog();
@@ -41,7 +41,7 @@ export class Store {
   readonly seal: Seal;
   readonly subscriptions: Subscriptions;
 
-  constructor(store: TableStore, meta: Meta, options = DEFAULT_OPTIONS) {
+  constructor(store: GuardedStore, meta: Meta, options = DEFAULT_OPTIONS) {
     const { hasLargeValues } = meta;
     const isEnabled = () => this.version.supports('largeValues');
     this.largeValues = new LargeValues(store, hasLargeValues, isEnabled);
@@ -62,8 +62,8 @@ export class Store {
     this.subscriptions = new Subscriptions(store, this.undoLog);
   }
 
-  /** Small tables: a snapshot copies them when it is opened. */
-  get smallTables() {
+  /** The tables that are only rows, without versions. */
+  get plainTables() {
     const { leases, alarms, members, version, auth, tokens, seal } = this;
     return [
       leases.table,
@@ -74,14 +74,19 @@ export class Store {
       tokens.table,
       seal.table,
       this.subscriptions.table,
+      this.deadlines.table,
     ];
+  }
+
+  get unflushedRows(): number {
+    const { mvcc, leases } = this;
+    return mvcc.kv.dirtyCount + mvcc.tombstones.dirtyCount + leases.table.dirtyCount;
   }
 
   get unflushedBytes(): number {
     let bytes =
       this.mvcc.unflushedBytes + this.v2.table.dirtyBytes + this.idempotency.unflushedBytes;
-    bytes += this.deadlines.table.dirtyBytes;
-    for (const table of this.smallTables) bytes += table.dirtyBytes;
+    for (const table of this.plainTables) bytes += table.dirtyBytes;
     return bytes;
   }
 
@@ -96,12 +101,9 @@ export class Store {
     return members.table.dirtyBytes + version.table.dirtyBytes + seal.table.dirtyBytes > 0;
   }
 
-  /** The rows of the small tables and of the idempotency keys, with unflushed changes. */
-  get smallRows(): (readonly [TableName, Row])[] {
-    const rows = this.smallTables.flatMap((table) =>
-      [...table.rows(ALL_KEYS)].map((row) => [table.name, row] as const),
-    );
-    return [...rows, ...this.idempotency.rows().map((row) => ['idempotency', row] as const)];
+  /** The tables that a snapshot reads through an overlay. */
+  get unversionedTables(): TableName[] {
+    return [...this.plainTables.map(({ name }) => name), 'idempotency', 'v2'];
   }
 
   /**
@@ -111,8 +113,9 @@ export class Store {
   commit(origin?: Pick<Command, 'timeMs' | 'username' | 'subject'>): readonly Change[] {
     this.undoLog.commit();
     const { mvcc, version } = this;
+    const before = mvcc.revision;
     const changes = mvcc.commit();
-    if (origin && changes.length > 0 && version.supports('revisionInfo')) {
+    if (origin && mvcc.revision > before && version.supports('revisionInfo')) {
       const info = { timeMs: Number(origin.timeMs), user: this.#authorOf(origin) };
       mvcc.infos.add(mvcc.revision, info);
     }
@@ -130,9 +133,8 @@ export class Store {
   flush(): void {
     this.mvcc.flush();
     this.v2.flush();
-    this.deadlines.flush();
     this.idempotency.flush();
-    for (const table of this.smallTables) table.flush();
+    for (const table of this.plainTables) table.flush();
   }
 
   /** The user in the history. A subject must not pass for a user of the cluster. */

@@ -6,11 +6,11 @@
 
 /**
  * kv: the latest version of each live key. dead: tombstones, until they are compacted. history: all
- * versions in revision order, packed. v2: the tree of the v2 API; v2_kept: its rows as open
- * snapshots need them. revision: time and user of each revision, packed. value: large versions, see
+ * versions in revision order, packed. v2: the tree of the v2 API; kept: earlier rows that open
+ * snapshots need. revision: time and user of each revision, packed. value: large versions, see
  * mvcc/large_values.ts. idempotency: the keys of recent writes, packed. deadline: when keys
- * expire, packed; deadline_kept: like v2_kept. The others are small. Snapshots name a table by its
- * place in this list: add new ones at the end.
+ * expire, packed; only earlier releases write v2_kept and deadline_kept. Snapshots name a table by
+ * its place in this list: add new ones at the end.
  */
 export const TABLES = [
   'kv',
@@ -32,6 +32,7 @@ export const TABLES = [
   'subscription',
   'deadline',
   'deadline_kept',
+  'kept',
 ] as const;
 export type TableName = (typeof TABLES)[number];
 
@@ -46,6 +47,16 @@ export interface KeyRange {
   readonly end: Uint8Array | null;
 }
 
+/** A limit that no table reaches. */
+export const ALL_ROWS = 2 ** 31 - 1;
+
+/** The first rows of a range. */
+export interface Counted {
+  readonly count: number;
+  /** The key of the last one; null if there is none. */
+  readonly last: Uint8Array | null;
+}
+
 export interface TableStore {
   /** The value as bytes that the caller may keep; null when there is no such row. */
   get(table: TableName, key: Uint8Array): Uint8Array | null;
@@ -53,8 +64,8 @@ export interface TableStore {
   getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[];
   /** Up to `limit` rows in key order, as a complete list: no cursor stays open. */
   scan(table: TableName, range: KeyRange, limit: number, reverse?: boolean): Row[];
-  /** The number of rows in the range. */
-  count(table: TableName, range: KeyRange): number;
+  /** Counts up to `limit` rows without reading them. */
+  countFirst(table: TableName, range: KeyRange, limit: number): Counted;
   /** Inserts or replaces rows; each counts as one row written. */
   put(table: TableName, rows: readonly Row[]): void;
   delete(table: TableName, keys: readonly Uint8Array[]): void;
@@ -68,4 +79,8 @@ export interface TableStore {
   stageClear(): void;
   /** Replaces the live tables by the staged ones, which are empty afterwards. */
   stageInstall(): void;
+}
+
+export function counted(rows: readonly Row[]): Counted {
+  return { count: rows.length, last: rows.at(-1)?.key ?? null };
 }

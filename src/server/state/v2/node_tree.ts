@@ -111,6 +111,17 @@ export class Tree {
     return null;
   }
 
+  /** The nodes that have expired, up to the first directory, which may be large. */
+  countExpired(nowMs: number, countMax: number): number {
+    let count = 0;
+    for (const key of this.#table.keys(prefixRange(EXPIRATIONS_PREFIX), 2)) {
+      const { expirationMs, path } = ofExpirationKey(key);
+      if (expirationMs > nowMs || ++count === countMax) break;
+      if (this.get(path)?.value === null && !this.isEmpty(path)) break;
+    }
+    return count;
+  }
+
   /** Adds the paths of one level. @returns whether to read the next level */
   #listLevel(directory: string, levels: number, paths: string[], nodesMax: number): boolean {
     const before = paths.length;

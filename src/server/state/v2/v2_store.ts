@@ -2,7 +2,6 @@ import { V2Error, type V2ErrorCode } from '../../../shared/api/v2/v2_error.ts';
 import type { V2Action, V2Event, V2Node } from '../../../shared/api/v2/v2_event.ts';
 import { limits } from '../../../shared/config.ts';
 import { crc32c } from '../../../shared/lib/crc32c.ts';
-import { SnapshotOverlays } from '../snapshot_overlay.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
 import { BYTES_CODEC } from '../store/row_codec.ts';
 import type { TableStore } from '../store/table_store.ts';
@@ -32,6 +31,7 @@ export interface V2Reader {
   readonly index: number;
   /** The earliest expiration, which may have passed; null if no node has one. */
   readonly nextExpirationMs: number | null;
+  readonly tree: Pick<Tree, 'countExpired'>;
   /** The node and its children, without hidden names. @throws V2Error */
   get(path: string, recursive: boolean, nowMs: number): V2Event;
   /** The value of a file; null if there is no such file. */
@@ -52,7 +52,6 @@ export interface V2Reader {
 export class V2Store implements V2Reader {
   readonly table: BufferedTable<Uint8Array>;
   readonly tree: Tree;
-  readonly overlays: SnapshotOverlays;
   readonly #history: History;
   #changes: V2Change[] = [];
   #digest = 0;
@@ -63,7 +62,6 @@ export class V2Store implements V2Reader {
       bytesMax: limits.v2CacheBytesMax,
     });
     this.tree = new Tree(this.table);
-    this.overlays = new SnapshotOverlays(store, 'v2');
     this.#history = new History(this.table);
   }
 
@@ -145,7 +143,6 @@ export class V2Store implements V2Reader {
   }
 
   flush(): void {
-    this.overlays.keep(this.table);
     this.table.flush();
   }
 

@@ -45,7 +45,9 @@ export class V2Expirer implements TimedTask {
   #propose(): void {
     const { node, lessor, environment } = this.#member;
     this.#proposing = true;
-    const value = create(V2ExpireSchema, { countMax: limits.v2ExpiriesPerCommand });
+    const { tree } = node.machine.v2;
+    const countMax = tree.countExpired(environment.wallClockMs(), limits.v2ExpiriesPerCommand);
+    const value = create(V2ExpireSchema, { countMax });
     const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
     const done = ({ result }: ProposalOutcome) => {
       this.#proposing = false;

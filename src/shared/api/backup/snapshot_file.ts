@@ -31,6 +31,8 @@ export interface SnapshotInfo {
     readonly member: string;
     /** How many of the last entries were not known to be committed. */
     readonly uncommitted: number;
+    /** How many of the last entries it lacks, because the member cannot apply the first. */
+    readonly unapplied?: number;
     /** The time of the revision, if the state has it. */
     readonly writtenMs: number | null;
   };

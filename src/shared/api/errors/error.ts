@@ -269,6 +269,10 @@ export const ERRORS = {
     Code.invalidArgument,
     'edgetcd: hashedPassword is not a hash that can be checked here; send the password instead',
   ],
+  stateReplaced: [
+    Code.unavailable,
+    'etcdserver: the member was sent a snapshot itself meanwhile; ask again',
+  ],
   replyTooLarge: [Code.resourceExhausted, 'etcdserver: the answer is too large'],
 
   // Sessions.

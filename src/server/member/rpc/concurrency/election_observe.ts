@@ -7,6 +7,7 @@ import {
   type LeaderRequestSchema,
   LeaderResponseSchema,
 } from '../../../../shared/api/gen/election_pb.ts';
+import type { RangeResponse } from '../../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../../shared/config.ts';
 import { ownBytes } from '../../../../shared/lib/bytes.ts';
 import { hideStoreCode } from '../hide_store_code.ts';
@@ -30,7 +31,9 @@ class Observer implements StreamSession<typeof LeaderRequestSchema> {
   readonly #context: CallContext;
   #stop = () => {};
   #isClosed = false;
-  #isDraining = false;
+  /** The stream waits for its client or for a long read, and then looks again. */
+  #isWaiting = false;
+  #hasMissedChange = false;
   /** The mod revision of the key that was sent last. Each change of the leader has another one. */
   #sentRevision = 0n;
 
@@ -81,24 +84,36 @@ class Observer implements StreamSession<typeof LeaderRequestSchema> {
   }
 
   #sendLatest(name: Uint8Array): void {
-    if (this.#isClosed || this.#isDraining) return;
+    this.#hasMissedChange = this.#isWaiting;
+    if (this.#isClosed || this.#isWaiting) return;
     if (this.#sink.bufferedBytes > limits.streamHighWaterBytes) {
-      this.#isDraining = true;
+      this.#isWaiting = true;
       this.#sink.drained(() => {
-        this.#isDraining = false;
+        this.#isWaiting = false;
         this.#sendLatest(name);
       });
       return;
     }
     try {
-      const { header, kvs } = range(this.#member, ownerRange(name), this.#context);
-      const [kv] = kvs;
-      if (!kv || kv.modRevision === this.#sentRevision) return;
-      this.#sentRevision = kv.modRevision;
-      this.#sink.send(create(LeaderResponseSchema, { header, kv }));
+      const read = range(this.#member, ownerRange(name), this.#context);
+      if (read instanceof Promise) this.#sendLater(name, read).catch((error) => this.#fail(error));
+      else this.#send(read);
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  async #sendLater(name: Uint8Array, read: Promise<RangeResponse>): Promise<void> {
+    this.#isWaiting = true;
+    this.#send(await read);
+    this.#isWaiting = false;
+    if (this.#hasMissedChange) this.#sendLatest(name);
+  }
+
+  #send({ header, kvs: [kv] }: RangeResponse): void {
+    if (this.#isClosed || !kv || kv.modRevision === this.#sentRevision) return;
+    this.#sentRevision = kv.modRevision;
+    this.#sink.send(create(LeaderResponseSchema, { header, kv }));
   }
 
   #fail(error: unknown): void {

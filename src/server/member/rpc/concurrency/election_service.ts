@@ -29,7 +29,7 @@ export function electionService(member: RunningMember, queue: LockQueue): Route[
     unary(Election.method.leader, async ({ name }, context) => {
       const value = ownerRange(name);
       await member.readable({ case: 'requestRange', value }, context);
-      const { header, kvs } = range(member, value, context);
+      const { header, kvs } = await range(member, value, context);
       const [kv] = kvs;
       if (!kv) throw EtcdError.of('electionNoLeader');
       return { header, kv };

@@ -166,16 +166,20 @@ export class LockQueue {
   async #waitUntilHeld(waiter: LockWaiter, waitLimits: WaitLimits): Promise<ResponseHeader | null> {
     for (;;) {
       await this.#waiters.wait(this.#member.consensus.linearizable(waitLimits.context), waitLimits);
-      const response = readTxn(this.#member, positionTxn(waiter), waitLimits.context);
+      const response = await readTxn(this.#member, positionTxn(waiter), waitLimits.context);
       const position = positionOf(waiter, response);
       if (position.kind === 'owner') return response.header;
       if (position.kind === 'out') return null;
-      await this.#waitUntilDeleted(position.key, waitLimits);
+      await this.#waitUntilDeleted(position.key, Number(response.header.revision), waitLimits);
     }
   }
 
-  /** Waits until a key that exists in this member's current state may have been deleted. */
-  async #waitUntilDeleted(key: Uint8Array, waitLimits: WaitLimits): Promise<void> {
+  /** Waits until a key that existed at that revision may have been deleted. */
+  async #waitUntilDeleted(
+    key: Uint8Array,
+    revision: number,
+    waitLimits: WaitLimits,
+  ): Promise<void> {
     const { watches, environment } = this.#member;
     const { electionTimeoutMs } = environment.config;
     const leaderLossMs = waitLimits.context.requireLeader
@@ -184,7 +188,8 @@ export class LockQueue {
     let stop = () => {};
     const deleted = new Promise<void>((resolve) => {
       const changed = () => resolve();
-      stop = watches.watch({ key, noPut: true }, { events: changed, compacted: changed });
+      const spec = { key, noPut: true, startRevision: revision + 1 };
+      stop = watches.watch(spec, { events: changed, compacted: changed });
     });
     try {
       await this.#waiters.wait(deleted, { ...waitLimits, leaderLossMs });
@@ -213,7 +218,7 @@ export class LockQueue {
     if (!(failure instanceof EtcdError) || failure.code !== Code.unavailable) return;
     await this.#retry(lease, async () => {
       await this.#member.consensus.linearizable(ANONYMOUS);
-      const response = this.#member.machine.readTxn(strayTxn(name, lease), INTERNAL);
+      const response = await this.#read(strayTxn(name, lease));
       const waiter = strayOf(name, lease, response);
       if (waiter !== null && waiter.revision > after) await this.#leaveQueue(waiter);
     });
@@ -227,11 +232,15 @@ export class LockQueue {
   async #leaveQueue(waiter: LockWaiter): Promise<void> {
     for (let tries = 0; tries < LEAVE_TRIES_MAX; tries++) {
       await this.#member.consensus.linearizable(ANONYMOUS);
-      const response = this.#member.machine.readTxn(positionTxn(waiter), INTERNAL);
+      const response = await this.#read(positionTxn(waiter));
       const position = positionOf(waiter, response);
       if (position.kind !== 'waits') return;
       if (await this.#write(abandonTxn(waiter, position.key))) return;
     }
+  }
+
+  #read(request: TxnRequest): TxnResponse | Promise<TxnResponse> {
+    return this.#member.longReads.run(this.#member.machine.reads.txn(request, INTERNAL));
   }
 
   /** @returns whether the comparisons succeeded */

@@ -1,0 +1,188 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Etcd } from '../../src/client/index.ts';
+import { INTERNAL } from '../../src/shared/api/auth/caller.ts';
+import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
+import { installed, range } from '../support/state/single.ts';
+import { useSmallSlices } from '../support/state/work.ts';
+import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
+
+/** With small slices, these keys stand for millions. An event above its budget fails the test. */
+const KEYS = 1_000;
+const OPERATOR = 'the-token-of-the-operator-0123456789';
+const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
+const ALL = { key_utf8: 'k/', prefix: true };
+
+// biome-ignore lint/suspicious/noExplicitAny: the JSON of any response
+type Json = any;
+
+/** A deployment with a root password, whose members have been evicted since they took the keys. */
+async function filled(variables = {}, fields = {}) {
+  useSmallSlices();
+  const secrets = { ETCD_ROOT_PASSWORD: 'secret', EDGETCD_OPERATOR_TOKEN: OPERATOR };
+  const site = new NamedClusterSite({ ...secrets, ...variables }, reliable);
+  onTestFinished(() => site.close());
+  const hurry = <T>(work: PromiseLike<T>) => site.clock.hurry(Promise.resolve(work), 120_000);
+  const headers = { authorization: '' };
+  const send = (path: string, body: object) =>
+    site.fetchAnew(`/v3/${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  const post = (path: string, body: object): Promise<Json> =>
+    hurry(send(path, body).then((response) => response.json()));
+  while (!headers.authorization) {
+    await site.clock.advance(500);
+    const { token = '' } = await post('auth/authenticate', { name: 'root', password: 'secret' });
+    headers.authorization = token;
+  }
+  if ('lease' in fields) await post('lease/grant', { ID: fields.lease, TTL: 1_000 });
+  const fill = async (keyCount = KEYS): Promise<number> => {
+    let revision = 0;
+    for (let at = 0; at < KEYS; at += 20) {
+      const success = Array.from({ length: 20 }, (_, i) => ({
+        request_put: { key_utf8: `k/${((at + i) * 37) % keyCount}`, value_utf8: 'v', ...fields },
+      }));
+      revision = Number((await post('kv/txn', { success })).header.revision);
+    }
+    return revision;
+  };
+  const revision = await fill();
+  await site.clock.advance(2_000);
+  site.deploy({});
+  const count = async (more = {}) =>
+    Number((await post('kv/range', { ...ALL, count_only: true, ...more })).count ?? 0);
+  const asOperator = (path: string, member = 'm1') => {
+    const own = { authorization: `Bearer ${OPERATOR}`, 'x-etcd-endpoint': member };
+    return hurry(site.fetchAnew(path, { headers: own }));
+  };
+  const rescued = async (member?: string) => {
+    const bytes = await hurry((await asOperator('/snapshot', member)).arrayBuffer());
+    const file = new SnapshotStream();
+    return installed([...file.push(new Uint8Array(bytes)), ...file.finish()]);
+  };
+  /** The version in the first byte of the row meta. */
+  const isTorn = () =>
+    site.objects.some(({ database }) => {
+      const row = database.table('state_meta_0').get('meta') as ArrayBuffer;
+      return new Uint8Array(row)[0] === 4;
+    });
+  const beginDeletion = async () => {
+    send('kv/deleterange', ALL).catch(() => {});
+    while (!isTorn()) await site.clock.advance(1);
+  };
+  return {
+    site,
+    revision,
+    hurry,
+    send,
+    post,
+    fill,
+    count,
+    asOperator,
+    rescued,
+    isTorn,
+    beginDeletion,
+  };
+}
+
+describe('no event exceeds its budget', () => {
+  it('in a deletion of expiring keys that a client watches', async () => {
+    const { site, revision, hurry, post, count } = await filled(THREE, { ttl: 600 });
+    const fetch = async (input: string | URL | Request, init?: RequestInit) => {
+      const { pathname, search } = new URL(String(input));
+      return site.fetchAnew(pathname + search, init);
+    };
+    const auth = { username: 'root', password: 'secret' };
+    const etcd = new Etcd({ binding: { fetch }, clock: site.clock, auth });
+    onTestFinished(() => etcd.close());
+    const watched = (async () => {
+      const keys = new Set<string>();
+      for await (const { key } of etcd
+        .watch()
+        .prefix('k/')
+        .startRevision(revision + 1)) {
+        if (keys.add(key).size === KEYS) return keys.size;
+      }
+    })();
+    await site.clock.advance(100);
+    const { header, deleted, prev_kvs } = await post('kv/deleterange', { ...ALL, prev_kv: true });
+    expect([header.revision, deleted]).toEqual([`${revision + 1}`, `${KEYS}`]);
+    expect(prev_kvs).toHaveLength(KEYS);
+    expect(await hurry(watched)).toBe(KEYS);
+    expect([await count(), await count({ revision })]).toEqual([0, KEYS]);
+  });
+
+  it('when a lease with many keys is listed, saved, and expires', async () => {
+    const { site, revision, post, rescued } = await filled({}, { lease: 7 });
+    expect((await post('lease/timetolive', { ID: 7, keys: true })).keys).toHaveLength(KEYS);
+    expect((await rescued()).keyCount).toBe(KEYS);
+    await site.clock.advance(1_200_000);
+    const { header, count } = await post('kv/range', ALL);
+    expect([header.revision, count]).toEqual([`${revision + 1}`, undefined]);
+  });
+
+  it('in reads of all keys, alone and in a transaction', async () => {
+    const { revision, post, hurry, send } = await filled();
+    const newest = { ...ALL, sort_target: 'MOD', sort_order: 'DESCEND', limit: 1 };
+    const compare = [{ ...ALL, target: 'VERSION', result: 'EQUAL', version: 1 }];
+    const reads = [newest, ALL, { ...ALL, min_mod_revision: revision }];
+    const alone = await Promise.all(reads.map((read) => post('kv/range', read)));
+    expect(alone.map(({ kvs }) => kvs.length)).toEqual([1, KEYS, 20]);
+    const success = [
+      { request_put: { key_utf8: 'a' } },
+      ...reads.map((request_range) => ({ request_range })),
+    ];
+    const { responses } = await post('kv/txn', { compare, success });
+    expect(responses.slice(1).map((op: Json) => op.response_range.kvs)).toEqual(
+      alone.map(({ kvs }) => kvs),
+    );
+    expect(await post('maintenance/hashkv', {})).toHaveProperty('hash');
+    expect(await post('election/leader', { name: btoa('k') })).toHaveProperty('kv');
+    const streamed = await hurry(send('kv/rangestream', ALL).then((response) => response.text()));
+    expect(streamed).toContain(`"count":"${KEYS}"`);
+  });
+
+  it('in a compaction of keys that are overwritten in turn', async () => {
+    const { post, fill, count } = await filled();
+    const revision = await fill(50);
+    await fill(50);
+    const size = async () => Number((await post('maintenance/status', {})).dbSize);
+    const before = await size();
+    await post('kv/compaction', { revision, physical: true });
+    expect(await size()).toBeLessThan(before - 10 * KEYS);
+    expect(await count({ revision })).toBe(KEYS);
+  });
+});
+
+describe('a deletion in slices', () => {
+  it('shows no part of itself, and ends after a reset without a request', async () => {
+    const { site, revision, post, count, isTorn, beginDeletion } = await filled();
+    await beginDeletion();
+    const first = await post('kv/range', { key_utf8: 'k/0', serializable: true });
+    expect([first.header.revision, first.count]).toEqual([`${revision}`, '1']);
+    site.deploy({});
+    expect(isTorn()).toBe(true);
+    await site.clock.advance(100_000);
+    expect(isTorn()).toBe(false);
+    expect(await count()).toBe(0);
+  });
+
+  it('does not continue for the status of a restore', async () => {
+    const { site, asOperator, beginDeletion } = await filled();
+    await beginDeletion();
+    site.deploy({});
+    const tombstoneBytes = () => site.objects[0]?.database.table('state_dead_0').bytes;
+    const before = tombstoneBytes();
+    expect((await asOperator('/restore')).status).toBe(200);
+    await site.clock.advance(3_000);
+    expect(tombstoneBytes()).toBe(before);
+  });
+
+  it.each([{}, { EDGETCD_RESTORE: 'true' }])('is whole in a snapshot, with %o', async (mode) => {
+    const { site, revision, rescued, beginDeletion } = await filled();
+    await beginDeletion();
+    site.deploy(mode);
+    const machine = await rescued();
+    expect([machine.revision, machine.keyCount]).toEqual([revision + 1, 0]);
+    const before = range('k/', 'k0', { revision: BigInt(revision) });
+    expect(machine.range(before, INTERNAL).kvs).toHaveLength(KEYS);
+    expect(site.objects[0]?.database.tableNames().join()).not.toContain('scratch');
+  });
+});

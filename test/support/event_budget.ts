@@ -1,0 +1,18 @@
+/**
+ * P6: what one event may do. A turn applies up to two slices of entries, flushes them and earlier
+ * ones, and serves a slice of reads. Each of these ends one step after its budget is spent.
+ */
+export const EVENT_SLICES_MAX = 8;
+
+interface BudgetCheck {
+  /** Each fails the current test: see restore_globals.ts. */
+  readonly overruns: Error[];
+  /** For the Workers that start from now on. */
+  limits: object;
+}
+
+const globals = globalThis as { budgetCheck?: BudgetCheck };
+globals.budgetCheck ??= { overruns: [], limits: {} };
+
+/** The tests share it with the bundles of the Worker. */
+export const { budgetCheck } = globals;
