@@ -187,6 +187,7 @@ describe.each([1, 40])('a user with %i ranges', (ranges) => {
 
 it('a new user reads the others only once after an earlier release', () => {
   const member = new Metered();
+  member.enableFeatures();
   for (let i = 0; i < 100; i++) member.give(auth.addUser(`u${i}`));
   member.machine.flush();
   const value = encodeConfig({ enabled: false, everEnabled: false, revision: 101 });

@@ -55,6 +55,8 @@ const FEATURES = {
   expiryWhenCorrupt: 6,
   /** A downgrade returns to the level that the cluster had before: see state/level_change.ts. */
   formerLevel: 6,
+  /** The table `auth` has the numbers of users and roles. */
+  authCounts: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

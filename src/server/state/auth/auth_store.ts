@@ -38,6 +38,7 @@ export type AuthReader = Pick<
 export class Auth {
   readonly table: BufferedTable<Uint8Array>;
   readonly #undoLog: UndoLog;
+  readonly #storesCounts: () => boolean;
   #config: AuthConfig;
   /** A field of its own, because every command reads it. */
   #enabled: boolean;
@@ -45,7 +46,9 @@ export class Auth {
   readonly #permissions = permissionCache();
   readonly #subjectPermissions = permissionCache();
 
-  constructor(store: TableStore, undoLog: UndoLog) {
+  /** @param storesCounts whether all members do; until then only memory has the counts */
+  constructor(store: TableStore, undoLog: UndoLog, storesCounts: () => boolean) {
+    this.#storesCounts = storesCounts;
     this.table = new BufferedTable(store, 'auth', BYTES_CODEC, undoLog);
     this.#undoLog = undoLog;
     const row = this.table.get(CONFIG_KEY);
@@ -153,8 +156,11 @@ export class Auth {
   #configure(config: AuthConfig): void {
     const before = this.#config;
     this.#undoLog.record(() => this.#adopt(before));
-    this.table.set(CONFIG_KEY, encodeConfig(config), this.table.get(CONFIG_KEY));
-    this.#adopt(config);
+    const { counts = this.counts, ...bare } = config;
+    const counted = { ...bare, counts };
+    const row = encodeConfig(this.#storesCounts() ? counted : bare);
+    this.table.set(CONFIG_KEY, row, this.table.get(CONFIG_KEY));
+    this.#adopt(counted);
   }
 
   #adopt(config: AuthConfig): void {

@@ -53,7 +53,7 @@ export class Store {
     this.alarms = new Alarms(store, this.undoLog);
     this.members = new MemberTable(store, this.undoLog, meta.confIndex);
     this.version = new ClusterVersion(store, this.undoLog);
-    this.auth = new Auth(store, this.undoLog);
+    this.auth = new Auth(store, this.undoLog, () => this.version.supports('authCounts'));
     this.tokens = new Tokens(store, this.undoLog);
     this.authorizer = new Authorizer(this.auth, this.leases, this.version);
     this.v2 = new V2Store(store, this.undoLog);
