@@ -137,9 +137,11 @@ describe('keys that were overwritten many times since a revision', () => {
     member.fill('other', 2_000);
     for (let round = 0; round < 100; round++) member.fill('k', 1 + ((round * 7) % 50));
     member.evict();
-    const stored = member.store.count('history', { start: new Uint8Array(0), end: null });
-    const all = () => expect(member.found('k', 'l', { revision })).toEqual(old);
-    expect(member.rowsOf(all)).toBeLessThan(50 + stored + 5);
+    const scan = vi.spyOn(member.store, 'scan');
+    expect(member.found('k', 'l', { revision })).toEqual(old);
+    const firstKeys = scan.mock.results.flatMap(({ value }) => value[0]?.key.join() ?? []);
+    // The two searches meet in a row, and the revision ends within another.
+    expect(firstKeys.length - new Set(firstKeys).size).toBeLessThanOrEqual(2);
   });
 
   it('share their rows in a snapshot', () => {
