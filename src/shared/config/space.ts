@@ -11,7 +11,7 @@ export const spaceLimits = {
   /** SQLite frees whole pages, so a compaction may free so much more than it removes. */
   reclaimSlackBytes: 16_384,
   /** A refused write raises no alarm while this share of the quota is free for smaller ones. */
-  alarmFreeShare: 1 / 16,
+  alarmFreeShare: 1 / 8,
   /** Between these sizes, a database may be at the 1 GB of the Free plan, by either definition. */
   probeFromBytes: 900_000_000,
   probeToBytes: 1040 * MiB,
