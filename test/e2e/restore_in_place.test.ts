@@ -128,12 +128,13 @@ describe('a restore in place', () => {
       );
       const client = new DeploymentClient([url], TOKEN);
       await eventually('m1 knows', 30_000, async () => (await client.status('m1')).isOut === true);
-      const since = (await client.backups()).own.length;
+      const saved = async () => (await client.backups()).flatMap(({ backups }) => backups);
+      const since = (await saved()).length;
       // Without a change after the last backup there is no other one.
       await put(url, 'key', 'old');
-      await eventually('a backup', 60_000, async () => (await client.backups()).own.length > since);
+      await eventually('a backup', 60_000, async () => (await saved()).length > since);
       await put(url, 'key', 'new');
-      const backup = must((await client.backups()).own.at(-1), 'a backup');
+      const backup = must((await saved()).at(-1), 'a backup').name;
       await restoreDeployment(client, { backup }, BUMP, silent);
       expect(await get(url, 'key')).toBe('old');
     } finally {

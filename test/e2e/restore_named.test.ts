@@ -93,7 +93,10 @@ class Named extends DeploymentClient {
   /** Puts a key. @returns the first backup in the bucket that has it */
   async putAndBackUp(key: string, value: string): Promise<string> {
     const revision = await this.put(key, value);
-    const find = async () => (await this.backups()).own.find((n) => n.includes(`-r${revision}-`));
+    const find = async () =>
+      (await this.backups())
+        .flatMap(({ backups }) => backups.map(({ name }) => name))
+        .find((n) => n.includes(`-r${revision}-`));
     await eventually(`a backup of revision ${revision}`, 30_000, async () => {
       // A cluster that sleeps puts its backup off until the wake that its tasks share.
       await this.send('POST', '/v3/lease/leases', {});

@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { backupName } from '../../src/shared/api/backup/backup.ts';
+import { readBackups } from '../../src/shared/browse/backups.ts';
 import { NamedClusterSite, type Network, reliable } from '../support/testing/named_clusters.ts';
 
 const MINUTE_MS = 60_000;
@@ -45,7 +47,8 @@ function open(variables: Readonly<Record<string, string>> = {}, network: Network
     [...names].flatMap((name) =>
       name.includes(`/${cluster}/`) ? Number(/-r(\d+)-/.exec(name)?.[1]) : [],
     );
-  return { site, clock: site.clock, send, saved };
+  const report = async () => readBackups(await (await send('/metrics', {})).text());
+  return { site, clock: site.clock, send, saved, report, names, bucket: BACKUPS };
 }
 
 it('saves a backup that is due although the sleeping leader is lost', async () => {
@@ -102,5 +105,59 @@ describe.each([1, 3])('a named cluster of %i', (members) => {
     const read = await send('/clusters/new/v3/kv/range', { key: 'AA==' });
     const { header } = (await read.json()) as { header: { revision: string } };
     expect(backups).toEqual([Number(header.revision)]);
+  });
+});
+
+describe('a scheduled backup', () => {
+  const KEY = { key_utf8: 'k' };
+
+  it('neither counts nor deletes those of another owner, or of none', async () => {
+    const { clock, send, names } = open({ EDGETCD_BACKUP_RETENTION: '1h' });
+    const others = [0, 1_000, clock.nowMs()].flatMap((atMs) =>
+      ['', 'f'.repeat(16)].map((owner) => backupName('edgetcd', atMs, 'r9-1', owner)),
+    );
+    for (const name of others) names.add(name);
+    await send('/v3/kv/put', KEY);
+    await clock.advance(20 * MINUTE_MS);
+    expect([...names]).toEqual([...others, expect.stringContaining('-r2-')]);
+  });
+
+  it.each([10001, 10043])('repeats a request after the error %i', async (code) => {
+    const { clock, send, names, bucket } = open({ EDGETCD_QUIESCE_AFTER: '0' });
+    for (const method of ['list', 'put'] as const) {
+      vi.spyOn(bucket, method).mockRejectedValueOnce(new Error(`${method}: try again (${code})`));
+    }
+    await send('/v3/kv/put', KEY);
+    await clock.advance(10_000);
+    expect(names.size).toBe(1);
+  });
+
+  it.each(['m1=do://m1', 'm1=do://m1,m2=do://m2,m3=do://m3'])(
+    'of %s shows its failure until it succeeds',
+    async (ETCD_INITIAL_CLUSTER) => {
+      const { site, clock, send, report, bucket } = open({ ETCD_INITIAL_CLUSTER });
+      const put = vi.spyOn(bucket, 'put').mockRejectedValue(new Error('put: denied (10003)'));
+      while (!(await send('/v3/kv/put', KEY)).ok) await clock.advance(1_000);
+      await clock.advance(60 * MINUTE_MS);
+      site.deploy({});
+      expect((await report())?.text).toMatch(/has failed \d times and is \d+ minutes late/);
+      put.mockRestore();
+      await clock.advance(2 * DAY_MS);
+      expect(await report()).toEqual({ isHealthy: true, text: expect.stringContaining('UTC') });
+    },
+  );
+
+  it('that resets the member does not start again with it', async () => {
+    const { site, clock, send, report, bucket } = open({ EDGETCD_QUIESCE_AFTER: '0' });
+    const put = vi.spyOn(bucket, 'put').mockReturnValue(new Promise(() => {}));
+    for (let restarts = 0; restarts < 3; restarts++) {
+      await send('/v3/kv/put', KEY);
+      await clock.advance(5_000);
+      site.deploy({});
+    }
+    expect(put).toHaveBeenCalledTimes(1);
+    expect((await report())?.text).toContain('has failed once');
+    await clock.advance(11 * MINUTE_MS);
+    expect(put).toHaveBeenCalledTimes(2);
   });
 });

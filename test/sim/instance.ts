@@ -53,6 +53,7 @@ export class Instance
   readonly peerStats = new PeerStats();
   readonly signedTokens = null;
   readonly backupBucket = null;
+  backupOwner = () => '0123456789abcdef';
   readonly epoch: number;
   readonly #observer: Observer;
   #running: Running | null = null;

@@ -6,6 +6,7 @@ import { BUMP_REVISION, RESTORED_REVISION_MAX } from '../../shared/config/restor
 import type { Commands } from '../command.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG, SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { DeploymentClient } from '../snapshot/deployment_client.ts';
+import { findBackup } from '../snapshot/find_backup.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
 import {
@@ -72,7 +73,7 @@ async function restoreInPlace(task: Task): Promise<void> {
   const restore = (from: RestoreSource) =>
     restoreDeployment(client, from, bumpRevision, console, interruption.signal);
   if (wanted !== null) {
-    const backup = await findBackup(client, wanted);
+    const backup = findBackup(await client.backups(), wanted);
     console.line(`restoring ${backup}`);
     await restore({ backup });
     console.line('Writes after that backup are lost');
@@ -83,18 +84,4 @@ async function restoreInPlace(task: Task): Promise<void> {
     for (const notice of lossNotice(snapshot, bumpRevision)) console.line(notice);
   }
   console.line('the cluster serves the restored data');
-}
-
-/** A backup of a deleted cluster of the same name is found only by its own name. */
-async function findBackup(client: DeploymentClient, wanted: string): Promise<string> {
-  const { own, ofDeleted } = await client.backups();
-  const found = wanted === 'latest' ? own.at(-1) : [...own, ...ofDeleted].find((n) => n === wanted);
-  if (found !== undefined) return found;
-  const newest = own.slice(-5).join(', ');
-  if (newest !== '') {
-    throw new StartError(`the bucket has no backup ${wanted}; the newest are ${newest}`);
-  }
-  const last = ofDeleted.at(-1);
-  const hint = last ? `; the last one of a deleted cluster of this name is ${last}` : '';
-  throw new StartError(`the bucket has no backup yet${hint}`);
 }

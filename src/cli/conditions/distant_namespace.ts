@@ -35,6 +35,7 @@ export interface Route {
 /** The namespace of the members as a distant caller uses it. */
 export function distantNamespace(namespace: MemberNamespace, route: Route): MemberNamespace {
   return {
+    idFromName: (name) => namespace.idFromName?.(name),
     getByName(name, options) {
       if (options?.locationHint !== undefined) route.created(name, options.locationHint);
       return distantMember(namespace.getByName(name, options), name, route);

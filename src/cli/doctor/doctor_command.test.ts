@@ -6,6 +6,7 @@ import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { runHere } from '../../../test/support/cli/run.ts';
 import { builtModule } from '../../../test/support/testing/build.ts';
 import { pause } from '../../shared/lib/timers.ts';
+import { renderBackups } from '../../shared/metrics/backups.ts';
 
 const { createCluster } = await builtModule();
 const cluster = await createCluster();
@@ -66,4 +67,13 @@ it('a first write with an unknown outcome leaves no key', async () => {
   });
   const { code } = await runHere(['doctor', '--thorough', '--endpoints', url]);
   expect([code, await cluster.client().getAll().keys()]).toEqual([1, []]);
+});
+
+it('fails while the backups do', async () => {
+  const metrics = renderBackups([{ lastMs: 0, failures: 2, overdueMs: 0 }]);
+  const { url } = await behind(async (path, _, forward) =>
+    path === '/metrics' ? new Response(metrics) : forward(),
+  );
+  const { code, output } = await runHere(['doctor', '--endpoints', url]);
+  expect([code, output]).toEqual([1, expect.stringMatching(/^FAIL +backups.*failed 2 times/m)]);
 });

@@ -1,4 +1,5 @@
 import { EtcdError, type messages } from '../../client/index.ts';
+import { readBackups } from '../../shared/browse/backups.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
 import { counted, durationText, sizeText } from '../client/go_text.ts';
 import type { Commands } from '../command.ts';
@@ -12,7 +13,7 @@ const PREFIX = '/edgetcd-doctor/';
 
 export const commands: Commands = {
   doctor: {
-    about: 'Checks a cluster: reach, leader, lag, space, alarms, equal data, access, clocks.',
+    about: 'Checks a cluster: reach, leader, lag, space, alarms, backups, data, access, clocks.',
     usage: '[flags]',
     flags: [
       { flag: 'thorough', meaning: 'Also try writes, watches, locks, leases, sleep and limits' },
@@ -44,6 +45,7 @@ async function doctor(task: Task): Promise<number> {
   // Each further request would wait for a leader until its timeout.
   if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
+  await checkBackups(task, report);
   if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
   if (isThorough) {
     const { checkThoroughly } = await import('./thorough_check.ts');
@@ -146,6 +148,20 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
       );
     }
   });
+}
+
+/** Only the metrics tell. In a federation, only those of the leader do. */
+async function checkBackups(task: Task, report: Report): Promise<void> {
+  for (const endpoint of task.target.endpoints) {
+    const etcd = await task.target.clientOf([endpoint]);
+    try {
+      const backups = readBackups(await etcd.maintenance.metrics());
+      if (backups) report.line(backups.isHealthy ? 'ok' : 'FAIL', `backups: ${backups.text}`);
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      report.line('note', `backups: the metrics cannot be read: ${reasonOf(error)}`);
+    }
+  }
 }
 
 /** All members must have the same keys at one revision. */

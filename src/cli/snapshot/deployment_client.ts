@@ -135,14 +135,9 @@ export class DeploymentClient {
     }
   }
 
-  /**
-   * The names of the backups in the bucket, oldest first: those of the cluster, and those of
-   * deleted clusters of its name. @throws StartError
-   */
-  async backups(): Promise<{ readonly own: string[]; readonly ofDeleted: string[] }> {
-    const [endpoint = ''] = this.#endpoints;
-    const { backups, ofDeleted = [] } = await this.#fetch<BackupList>(endpoint, '/backups');
-    return { own: backups.map(({ name }) => name), ofDeleted: ofDeleted.map(({ name }) => name) };
+  /** The bucket as each endpoint sees it: a federation has several owners. @throws StartError */
+  backups(): Promise<BackupList[]> {
+    return Promise.all(this.#endpoints.map((url) => this.#fetch<BackupList>(url, '/backups')));
   }
 
   /**

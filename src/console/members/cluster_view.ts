@@ -1,5 +1,6 @@
 import type { messages } from '../../client/index.ts';
 import { locationInUrl } from '../../shared/api/placement/peer_url.ts';
+import type { BackupReport } from '../../shared/browse/backups.ts';
 import type { ReplicaState } from '../../shared/browse/cost.ts';
 
 /** `silent`: it does not respond. `hidden`: this server tells only its own status, as etcd does. */
@@ -27,6 +28,7 @@ export interface ClusterView {
   readonly quotaBytes?: number;
   /** Also from the metrics. */
   readonly replicas?: readonly ReplicaState[];
+  readonly backups?: BackupReport | null;
 }
 
 export interface Quorum {

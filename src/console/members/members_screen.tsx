@@ -69,7 +69,7 @@ function Tools({ cluster, reload }: Props) {
 
 /** What is wrong with the cluster as a whole. */
 function Health({ cluster, reload }: Props) {
-  const { voters, leader, isComplete, members } = cluster;
+  const { voters, leader, isComplete, members, backups } = cluster;
   const running = voters.count - voters.silent;
   return (
     <>
@@ -81,6 +81,7 @@ function Health({ cluster, reload }: Props) {
       {isComplete && leader === null && hasQuorum(voters) && (
         <Problem text="There is no leader. An election takes a few seconds." retry={reload} />
       )}
+      {backups?.isHealthy === false && <Problem text={`Backups: ${backups.text}.`} />}
       {members.flatMap((member) =>
         member.alarms.map((alarm) => <Alarm member={member} alarm={alarm} reload={reload} />),
       )}

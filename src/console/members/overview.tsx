@@ -21,6 +21,7 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
             {size(used)} of {size(quota)} used
           </Fact>
         )}
+        {cluster.backups?.isHealthy && <Fact name="Backups">{cluster.backups.text}</Fact>}
       </dl>
       {quota > 0 && (
         <>

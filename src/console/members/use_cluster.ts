@@ -1,5 +1,6 @@
 import { useCallback, useState } from 'preact/hooks';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
+import { type BackupReport, readBackups } from '../../shared/browse/backups.ts';
 import { type ReplicaState, readCost } from '../../shared/browse/cost.ts';
 import { problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
@@ -47,10 +48,12 @@ async function readCluster(
   let alarms: readonly messages.AlarmMember[] = [];
   let quotaBytes = 0;
   let replicas: readonly ReplicaState[] = [];
+  let backups: BackupReport | null = null;
   const showAll = (): void =>
     show({
       ...viewOf(members, statuses, alarms, places),
       replicas,
+      backups,
       ...(quotaBytes > 0 && { quotaBytes }),
     });
   showAll();
@@ -69,6 +72,7 @@ async function readCluster(
     // Only root may read them.
     const metrics = await etcd.maintenance.metrics(options).catch(() => '');
     quotaBytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics)?.[1]);
+    backups = readBackups(metrics);
     const cost = readCost(metrics);
     replicas = cost.replicas;
     const placed = kindOf(members) === 'objects' ? cost.members : [];

@@ -1,5 +1,5 @@
 import { bindingRolesOf } from '../../shared/api/auth/binding_roles.ts';
-import type { BackupBucket } from '../../shared/api/backup/backup.ts';
+import type { BackupBucket, OwningNamespace } from '../../shared/api/backup/backup.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import { type Jurisdiction, readPlacement } from '../../shared/api/placement/jurisdiction.ts';
 import {
@@ -24,7 +24,7 @@ import {
 } from './discovery_config.ts';
 
 /** The part of the members' namespace that the gateway uses. */
-export interface MemberNamespace {
+export interface MemberNamespace extends OwningNamespace {
   getByName(name: string, options?: StubOptions): MemberRpc;
   jurisdiction?(jurisdiction: Jurisdiction): this;
 }

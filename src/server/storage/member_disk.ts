@@ -28,7 +28,7 @@ export type ValueName =
   | 'keyComparison'
   | 'featureDelay'
   | 'firstLevel'
-  | 'lastBackup'
+  | 'backups'
   | 'tokenSweep'
   | 'shortestTtl'
   | 'pushes'

@@ -35,8 +35,21 @@ export const backupLimits = {
    * many share an isolate. A cluster that falls asleep before saves it at its next shared wake.
    */
   firstBackupSpreadMs: 8_000,
-  /** The delay before a failed backup is repeated: each attempt reads the whole state. */
+  /**
+   * The delay before a failed backup is repeated, unless the interval is shorter. It doubles with
+   * each failure, because each attempt reads the whole state and may be what resets the member.
+   */
   backupRetryMs: 10 * 60_000,
+  /** Leaves the member time to restart and to serve, even with the shortest interval. */
+  backupRetryMsMin: 15_000,
+  /** A bucket that works again gets its backup on the same day. */
+  backupRetryMsMax: 4 * 3_600_000,
+  /** The first pause before a request to R2 is repeated: R2 takes one write of a key a second. */
+  bucketRetryMs: 1_000,
+  /** The pauses double, and the backup holds its snapshot of the state meanwhile. */
+  bucketRetriesMax: 3,
+  /** A backup is overdue this long after it was due: it may wait for a wake, and take minutes. */
+  backupGraceMs: 30 * 60_000,
 } as const;
 
 export const backupDefaults = {

@@ -1,3 +1,4 @@
+import type { BackupHealth } from '../api/backup/backup.ts';
 import type { HostLocation } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
 import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';
@@ -43,6 +44,8 @@ export interface MemberUsage {
   readonly members: readonly MemberHint[] | null;
   /** Absent in earlier releases. */
   readonly activity?: Activity;
+  /** Absent without a bucket. */
+  readonly backups?: BackupHealth | undefined;
   /** Where the replicas are that have followed this member. */
   readonly replicas?: readonly HostLocation[];
 }

@@ -24,6 +24,7 @@ export class FakeEnvironment implements MemberEnvironment {
   readonly peerStats = new PeerStats();
   signedTokens: MemberEnvironment['signedTokens'] = null;
   readonly backupBucket = null;
+  backupOwner = () => '0123456789abcdef';
   /** The time of all clocks. */
   timeMs = 0;
   timers: Timer[] = [];

@@ -2,6 +2,7 @@ import type { MemberRpc } from '../../../shared/api/call.ts';
 import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { usageLimits } from '../../../shared/config/prices.ts';
 import { within } from '../../../shared/lib/timers.ts';
+import { renderBackups } from '../../../shared/metrics/backups.ts';
 import { renderBill } from '../../../shared/metrics/deployment_bill.ts';
 import { renderMembers } from '../../../shared/metrics/deployment_members.ts';
 import { renderReplicas } from '../../../shared/metrics/deployment_replicas.ts';
@@ -31,7 +32,8 @@ export async function billOf(cluster: Cluster, endpoint: string | null): Promise
   const replicas = endpoint === null ? await cluster.replicas.list([...usages.values()]) : [];
   const bill = renderBill(usages, endpoint === null, replicas);
   const members = renderMembers(usages, (member) => cluster.placeOf(member));
-  return bill + members + renderReplicas(replicas);
+  const backups = renderBackups([...usages.values()].flatMap((usage) => usage?.backups ?? []));
+  return bill + members + backups + renderReplicas(replicas);
 }
 
 /** Has neither field if the member is unreachable, or of a release without this request. */

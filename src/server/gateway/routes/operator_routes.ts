@@ -1,4 +1,4 @@
-import { type BackupList, listBackups } from '../../../shared/api/backup/backup.ts';
+import { type BackupList, backupOwner, listBackups } from '../../../shared/api/backup/backup.ts';
 import type {
   RestoredMember,
   RestoreStatus,
@@ -36,7 +36,7 @@ function refusal({ settings }: Deployment, headers: Headers): Response | null {
 export async function showBackups(
   request: Request,
   site: Deployment,
-  { BACKUPS }: Pick<GatewayEnv, 'BACKUPS'>,
+  { BACKUPS, MEMBER }: Pick<GatewayEnv, 'BACKUPS' | 'MEMBER'>,
 ): Promise<Response> {
   if (request.method !== 'GET') return textError(405, 'Method Not Allowed', { Allow: 'GET' });
   const refused = refusal(site, request.headers);
@@ -45,9 +45,15 @@ export async function showBackups(
   const all = await listBackups(BACKUPS, site.settings.cluster);
   const afterMs = await ownBackupsAfterMs(site);
   if (afterMs === null) return textError(503, 'no member of the cluster is available');
-  const backups = all.filter(({ atMs }) => atMs > afterMs);
-  const ofDeleted = all.slice(0, all.length - backups.length);
-  const list: BackupList = { backups, ...(ofDeleted.length > 0 && { ofDeleted }) };
+  const self = backupOwner(MEMBER, site.cluster.jurisdiction);
+  const ofOthers = all.filter(({ owner = self }) => owner !== self);
+  const ours = all.filter(({ owner = self }) => owner === self);
+  const ofDeleted = ours.filter(({ atMs }) => atMs <= afterMs);
+  const list: BackupList = {
+    backups: ours.slice(ofDeleted.length),
+    ...(ofDeleted.length > 0 && { ofDeleted }),
+    ...(ofOthers.length > 0 && { ofOthers }),
+  };
   return Response.json(list);
 }
 

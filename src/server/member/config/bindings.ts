@@ -1,4 +1,4 @@
-import type { BackupBucket } from '../../../shared/api/backup/backup.ts';
+import type { BackupBucket, OwningNamespace } from '../../../shared/api/backup/backup.ts';
 import type { MemberRpc } from '../../../shared/api/call.ts';
 import type { ClusterDefinition } from '../../../shared/api/clusters/definition.ts';
 import type { FeedRpc } from '../../../shared/api/feed.ts';
@@ -7,7 +7,7 @@ import type { AccessEnv } from './access_variables.ts';
 import type { MemberEnv } from './member_config.ts';
 
 /** The namespace of the members, as one of them uses it. */
-interface MemberObjects extends PeerNamespace {
+interface MemberObjects extends PeerNamespace, OwningNamespace {
   getByName(
     ...args: Parameters<PeerNamespace['getByName']>
   ): ReturnType<PeerNamespace['getByName']> &

@@ -1,4 +1,5 @@
 import type { BackupBucket } from '../../../shared/api/backup/backup.ts';
+import type { Retry } from '../../../shared/api/backup/bucket_retry.ts';
 import { limits } from '../../../shared/config.ts';
 import { assert } from '../../../shared/lib/assert.ts';
 
@@ -9,6 +10,7 @@ import { assert } from '../../../shared/lib/assert.ts';
 export class BackupUpload {
   readonly #bucket: BackupBucket;
   readonly #name: string;
+  readonly #retry: Retry;
   readonly #partBytesMax: number;
   /**
    * It grows with the content, because most backups are small and many clusters share an isolate.
@@ -18,9 +20,15 @@ export class BackupUpload {
   #upload: R2MultipartUpload | null = null;
   readonly #uploaded: R2UploadedPart[] = [];
 
-  constructor(bucket: BackupBucket, name: string, partBytes: number = limits.backupPartBytes) {
+  constructor(
+    bucket: BackupBucket,
+    name: string,
+    retry: Retry,
+    partBytes: number = limits.backupPartBytes,
+  ) {
     this.#bucket = bucket;
     this.#name = name;
+    this.#retry = retry;
     this.#partBytesMax = partBytes;
   }
 
@@ -38,12 +46,15 @@ export class BackupUpload {
 
   async finish(): Promise<void> {
     assert(this.#partBytes > 0, 'an upload has content');
-    if (this.#upload === null) {
-      await this.#bucket.put(this.#name, this.#part.subarray(0, this.#partBytes));
+    const upload = this.#upload;
+    if (upload === null) {
+      await this.#retry(() =>
+        this.#bucket.put(this.#name, this.#part.subarray(0, this.#partBytes)),
+      );
       return;
     }
     await this.#send();
-    await this.#upload.complete(this.#uploaded);
+    await this.#retry(() => upload.complete(this.#uploaded));
   }
 
   /** Lets R2 delete the parts at once; it would keep them for a week. */
@@ -59,9 +70,12 @@ export class BackupUpload {
   }
 
   async #send(): Promise<void> {
-    this.#upload ??= await this.#bucket.createMultipartUpload(this.#name);
+    this.#upload ??= await this.#retry(() => this.#bucket.createMultipartUpload(this.#name));
+    const upload = this.#upload;
     const part = this.#part.subarray(0, this.#partBytes);
-    this.#uploaded.push(await this.#upload.uploadPart(this.#uploaded.length + 1, part));
+    this.#uploaded.push(
+      await this.#retry(() => upload.uploadPart(this.#uploaded.length + 1, part)),
+    );
     this.#partBytes = 0;
   }
 }

@@ -1,4 +1,5 @@
 import type { BackupBucket } from '../../../shared/api/backup/backup.ts';
+import { bucketRetry } from '../../../shared/api/backup/bucket_retry.ts';
 import {
   type RestoredMember,
   type RestoreStatus,
@@ -215,7 +216,7 @@ export class InPlaceRestore {
     if (this.#isComplete) return null;
     const at = this.#receivedBytes;
     const range = { offset: at, length: limits.restoreStepBytes };
-    const object = await bucket.get(name, { range });
+    const object = await bucketRetry(this.#env.clock)(() => bucket.get(name, { range }));
     if (object === null) throw new Error(`the bucket has no backup ${name}`);
     const bytes = new Uint8Array(await object.arrayBuffer());
     return { kind: 'write', at, bytes, isLast: at + bytes.length >= object.size };

@@ -1,9 +1,14 @@
+import type { BackupHealth } from '../../../shared/api/backup/backup.ts';
 import type { CallContext, PlainReply } from '../../../shared/api/call.ts';
 import { PROBE_PATH } from '../../../shared/api/limit_probes.ts';
+import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { type Activity, ASLEEP } from '../../../shared/metrics/activity.ts';
 import { unhealthyReply } from '../../../shared/metrics/health.ts';
+import { hasMetaTable, MetaTable } from '../../storage/meta_table.ts';
+import { jurisdictionOf } from '../clusters/cluster_variables.ts';
 import { ABSENT } from '../clusters/named_cluster.ts';
 import type { MemberBindings } from '../config/bindings.ts';
+import { backupHealth, decodeBackupRecord } from '../maintenance/backup_record.ts';
 import { recordedSuccessors } from '../membership/forwarding.ts';
 import { REMOVED } from '../membership/peer_identity.ts';
 import { activityOf } from './activity.ts';
@@ -51,7 +56,7 @@ export class InspectionEndpoint {
     if (refusal !== null) return refusal;
     const successors = isScrape ? recordedSuccessors(platform.sql) : null;
     if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
-    if (path === '/usage') return usageReply(meter, await this.#activity());
+    if (path === '/usage') return usageReply(meter, await this.#activity(), this.#backups());
     if (!this.#object.isOpen) {
       if (isScrape) return serveSleeping(meter);
       await this.#object.open();
@@ -63,6 +68,15 @@ export class InspectionEndpoint {
     if (path === '/root') return { ...(await checkRoot(server, caller)), ...instead };
     const reply = await serveStatus(path, query, server, reason, meter);
     return server === null ? { ...reply, state: stateOf(status), ...instead } : reply;
+  }
+
+  /** From the row, so that a member which sleeps or cannot start reports too. */
+  #backups(): BackupHealth | undefined {
+    const { sql } = this.#lifecycle.platform;
+    const jurisdiction = this.#cluster.named?.definition?.jurisdiction ?? null;
+    if (!bucketIn(this.#env, jurisdiction, jurisdictionOf(this.#env))) return undefined;
+    const row = hasMetaTable(sql) ? new MetaTable(sql).bytes('backups') : null;
+    return backupHealth(decodeBackupRecord(row), Date.now());
   }
 
   async #activity(): Promise<Activity> {

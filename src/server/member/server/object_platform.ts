@@ -1,3 +1,4 @@
+import { backupOwner } from '../../../shared/api/backup/backup.ts';
 import { type Jurisdiction, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
@@ -206,6 +207,7 @@ export class ObjectPlatform {
       peerStats: this.meter.peerStats,
       signedTokens,
       backupBucket: this.meter.usage.metered(bindings.BACKUPS),
+      backupOwner: () => backupOwner(bindings.MEMBER, settings.jurisdiction),
       setAlarm: (atMs) =>
         this.#timers.set(atMs, () => {
           if (atMs !== null) this.meter.rang(atMs);

@@ -101,8 +101,12 @@ export function serveSleeping(meter: MetricsRecorder): PlainReply {
 }
 
 /** Serves /usage: what the platform bills for the member, and what keeps it awake. */
-export function usageReply(meter: MetricsRecorder, activity: Activity): PlainReply {
-  const usage: MemberUsage = { ...meter.usage.usage, activity };
+export function usageReply(
+  meter: MetricsRecorder,
+  activity: Activity,
+  backups?: MemberUsage['backups'],
+): PlainReply {
+  const usage: MemberUsage = { ...meter.usage.usage, activity, backups };
   const body = JSON.stringify(usage);
   return { status: 200, contentType: 'application/json', body };
 }

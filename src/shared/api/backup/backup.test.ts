@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest';
-import { type BackupBucket, backupName, listBackups } from './backup.ts';
+import {
+  type BackupBucket,
+  backupName,
+  backupOwner,
+  listBackups,
+  parseBackupName,
+} from './backup.ts';
 
 /** Lists as R2 does: with a delimiter, without what is in folders below the prefix. */
 function bucketOf(keys: readonly string[]): BackupBucket {
@@ -19,3 +25,14 @@ it('a cluster has only its own backups, not those of the named clusters', async 
     expect(backups.map(({ name }) => name)).toEqual([names[i]]);
   }
 });
+
+it.each(['r1-0', 'r12-5f3a9c01'])(
+  'the name of %s has an owner, in the form of earlier releases',
+  (state) => {
+    const [owner, other] = ['a', 'b'].map((id) => backupOwner({ idFromName: () => id }, null));
+    expect(owner).not.toBe(other);
+    const name = backupName('edgetcd', 0, state, owner);
+    expect(name).toMatch(/Z-r\d+-[0-9a-f]+\.snapshot$/);
+    expect(parseBackupName(name)).toEqual({ name, atMs: 0, state, owner });
+  },
+);

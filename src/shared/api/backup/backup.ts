@@ -1,3 +1,4 @@
+import { digestOf } from '../clusters/access.ts';
 import type { ClusterDefinition } from '../clusters/definition.ts';
 
 /** The part of an R2 bucket that backups need. */
@@ -8,16 +9,29 @@ export type BackupBucket = Pick<
 
 /** A backup, as its name describes it. */
 export interface Backup {
-  /** `edgetcd/20261223T183540Z-r123-5f3a9c01.snapshot`, so that names sort by time. */
+  /** `edgetcd/20261223T183540Z-r123-5f3a9c01<owner>.snapshot`, so that names sort by time. */
   readonly name: string;
   readonly atMs: number;
   /** Identifies the state: the revision, and the checksum of all outcomes. */
   readonly state: string;
+  /** See {@link backupOwner}. Earlier releases recorded none. */
+  readonly owner?: string;
 }
 
-/** The response to GET /backups. Both lists begin with the oldest. */
+/** Whether the scheduled backups work. */
+export interface BackupHealth {
+  /** In milliseconds since 1970; 0 before the first backup. */
+  readonly lastMs: number;
+  readonly failures: number;
+  readonly overdueMs: number;
+}
+
+/** The response to GET /backups. All lists begin with the oldest. */
 export interface BackupList {
+  /** Those of this Worker, and those without an owner. */
   readonly backups: readonly Backup[];
+  /** Those of other Workers, or of one that was lost; absent if there are none. */
+  readonly ofOthers?: readonly Backup[];
   /** Those of deleted clusters that had the name of this one; absent if there are none. */
   readonly ofDeleted?: readonly Backup[];
 }
@@ -30,19 +44,34 @@ export function ownBackupsAfterMs(definition: ClusterDefinition | null): number 
   return definition === null || definition.replacedMs === null ? 0 : definition.createdMs;
 }
 
-const NAME = /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+)\.snapshot$/;
+/** A Worker's wrapper around its namespace may lack the method. */
+export interface OwningNamespace {
+  idFromName?(name: string): unknown;
+}
 
-export function backupName(cluster: string, atMs: number, state: string): string {
+/**
+ * Identifies the objects that a backup is of. A bucket belongs to the account, but a namespace to
+ * one Worker or Preview. Unlike the id of the cluster, its ids outlast a restore.
+ */
+export function backupOwner(namespace: OwningNamespace, jurisdiction: string | null): string {
+  return digestOf(`${namespace.idFromName?.('backups')} ${jurisdiction}`);
+}
+
+/** The owner has no separator, so that an earlier release still finds the backup. */
+const NAME =
+  /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+?)([0-9a-f]{16})?\.snapshot$/;
+
+export function backupName(cluster: string, atMs: number, state: string, owner = ''): string {
   const time = new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, '');
-  return `${cluster}/${time}-${state}.snapshot`;
+  return `${cluster}/${time}-${state}${owner}.snapshot`;
 }
 
 /** Null if it is not the name of a backup. */
 export function parseBackupName(name: string): Backup | null {
-  const [, year, month, day, hour, minute, second, state] = NAME.exec(name) ?? [];
+  const [, year, month, day, hour, minute, second, state, owner] = NAME.exec(name) ?? [];
   if (state === undefined) return null;
   const atMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-  return Number.isNaN(atMs) ? null : { name, atMs, state };
+  return Number.isNaN(atMs) ? null : { name, atMs, state, ...(owner && { owner }) };
 }
 
 /** The backups of a cluster, oldest first. Other objects in the bucket are left out. */

@@ -1,0 +1,36 @@
+import type { Backup, BackupHealth } from '../../../shared/api/backup/backup.ts';
+import { limits } from '../../../shared/config.ts';
+import { textOf } from '../../../shared/lib/bytes.ts';
+
+/** The row in which a member keeps what it knows about backups. Times are of the wall clock. */
+export interface BackupRecord {
+  readonly last: Backup | null;
+  /** When the changes since then should be saved; null if there are none, or another one leads. */
+  readonly dueMs: number | null;
+  /** An attempt has begun. An instance that starts with this knows that the attempt was cut off. */
+  readonly isRunning: boolean;
+  /** The attempts that have failed since the last backup. */
+  readonly failures: number;
+  readonly retryAtMs: number;
+}
+
+export const NO_BACKUP: BackupRecord = {
+  last: null,
+  dueMs: null,
+  isRunning: false,
+  failures: 0,
+  retryAtMs: 0,
+};
+
+export function decodeBackupRecord(row: Uint8Array | null): BackupRecord {
+  return row === null ? NO_BACKUP : (JSON.parse(textOf(row)) as BackupRecord);
+}
+
+export function backupHealth({ last, dueMs, failures }: BackupRecord, nowMs: number): BackupHealth {
+  const lateMs = nowMs - (dueMs ?? nowMs);
+  return {
+    lastMs: last?.atMs ?? 0,
+    failures: dueMs === null ? 0 : failures,
+    overdueMs: lateMs > limits.backupGraceMs ? lateMs : 0,
+  };
+}
