@@ -15,3 +15,12 @@ it('does not run a timer that is canceled after it has become due', async () => 
   });
   expect(ran).toEqual([]);
 });
+
+it('follows real time after it has passed a distant timer', async () => {
+  const clock = new ClusterClock();
+  onTestFinished(() => clock.close());
+  for (const hours of [1, 24]) clock.after(hours * 3_600_000, () => {});
+  await clock.advance(7_200_000);
+  const fired = new Promise((resolve) => clock.after(1, () => resolve('fired')));
+  expect(await fired).toBe('fired');
+});

@@ -152,6 +152,8 @@ export class ClusterClock implements Clock {
       if (!isDone()) this.#stillMs = untilMs;
       this.#offsetMs = this.#stillMs - Math.floor(real.nowMs());
       this.#stillMs = null;
+      // The real timer was set by the old offset.
+      this.#clearWake();
       this.#setWake();
     });
     this.#moving = moved;
@@ -173,14 +175,18 @@ export class ClusterClock implements Clock {
     }
   }
 
+  #clearWake(): void {
+    if (this.#wake !== null) real.clearTimeout(this.#wake.timer);
+    this.#wake = null;
+  }
+
   /** Sets the real timer for the next of ours. */
   #setWake(): void {
     const atMs = this.#timers[0]?.atMs ?? Infinity;
     if (this.#stillMs !== null) return;
     // A wake that comes too early does no harm, and is cheaper than a new timer.
     if (this.#wake !== null && this.#wake.atMs <= atMs && atMs !== Infinity) return;
-    if (this.#wake !== null) real.clearTimeout(this.#wake.timer);
-    this.#wake = null;
+    this.#clearWake();
     if (atMs === Infinity) return;
     const delayMs = Math.min(TIMER_MS_MAX, Math.max(0, atMs - this.nowMs()));
     const timer = real.setTimeout(() => {

@@ -15,6 +15,7 @@ interface Run {
 export function workerGlobals(clock: ClusterClock, run: Run): object {
   return {
     ...timersOf(clock, run),
+    console: consoleOf(run),
     Date: dateOf(clock),
     crypto: cryptoOf(clock),
     Request: WorkerRequest,
@@ -63,6 +64,11 @@ function timersOf(clock: ClusterClock, run: Run): object {
   };
   const clear = (timer?: Cancel): void => timer?.();
   return { setTimeout, setInterval, clearTimeout: clear, clearInterval: clear };
+}
+
+/** On the platform, a run that has ended cannot go on to report the loss of its storage. */
+function consoleOf(run: Run): object {
+  return new Proxy({}, { get: (_, name) => (run.isOver ? () => {} : Reflect.get(console, name)) });
 }
 
 function dateOf(clock: ClusterClock): DateConstructor {
