@@ -196,3 +196,10 @@ it('edit accepts keys that cannot be the name of a file', async () => {
     expect(await etcd.get(key).string()).toBe('new');
   }
 });
+
+it('auth enable gives the user root its role, as etcdctl does', async () => {
+  const { run } = await start();
+  expect((await run('auth enable')).code).not.toBe(0);
+  await run('user add root:secret');
+  expect(await run('auth enable')).toMatchObject({ code: 0, output: 'Authentication Enabled\n' });
+});

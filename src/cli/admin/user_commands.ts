@@ -1,4 +1,5 @@
 import type { messages } from '../../client/index.ts';
+import { ERRORS } from '../../shared/api/errors/error.ts';
 import { isMessage, printHeader, printMessage } from '../client/print.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
@@ -86,23 +87,22 @@ export const commands: Commands = {
     },
   },
   'auth enable': {
-    about: 'Requires users to log in. There must be a user root with the role root.',
+    about: 'Requires users to log in. There must be a user root, who gets the role root.',
     usage: '[flags]',
     formats: ALL_FORMATS,
     examples: ['auth enable'],
-    run: (task) => {
-      named(task, 0, 'auth enable command does not accept any arguments');
-      return callPlainly(task, '/v3/auth/enable', 'Authentication Enabled');
-    },
+    run: enable,
   },
   'auth disable': {
     about: 'Lets everybody do everything.',
     usage: '[flags]',
     formats: ALL_FORMATS,
     examples: ['auth disable --user root'],
-    run: (task) => {
+    run: async (task) => {
       named(task, 0, 'auth disable command does not accept any arguments');
-      return callPlainly(task, '/v3/auth/disable', 'Authentication Disabled');
+      await (await task.etcd()).call('/v3/auth/disable', {});
+      // Text in every format, as with etcdctl.
+      task.out.line('Authentication Disabled');
     },
   },
   'auth status': {
@@ -138,15 +138,21 @@ async function call<P extends Path>(
   else out.line(done);
 }
 
-/** Prints text in every format, as etcdctl does. */
-async function callPlainly(
-  task: Task,
-  path: '/v3/auth/enable' | '/v3/auth/disable',
-  done: string,
-): Promise<void> {
+/** Like etcdctl, it creates and grants the role root if the user root lacks it. */
+async function enable(task: Task): Promise<void> {
+  named(task, 0, 'auth enable command does not accept any arguments');
   const etcd = await task.etcd();
-  await etcd.call(path, {});
-  task.out.line(done);
+  const unless =
+    ([, message]: readonly [number, string]) =>
+    (error: Error) => {
+      if (error.message !== message) throw error;
+    };
+  if (!(await etcd.call('/v3/auth/enable', {}).catch(unless(ERRORS.rootRoleNotGranted)))) {
+    await etcd.call('/v3/auth/role/add', { name: 'root' }).catch(unless(ERRORS.roleExists));
+    await etcd.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await etcd.call('/v3/auth/enable', {});
+  }
+  task.out.line('Authentication Enabled');
 }
 
 async function add(task: Task): Promise<void> {
