@@ -41,6 +41,27 @@ async function setUp({ iterations = 1_000, signed, rootPassword }: SetUp = {}) {
 }
 
 describe('a login', () => {
+  it.each([
+    ['new', 'old', 1],
+    ['new', 'new', 1],
+    ['old', 'old', 0],
+    ['old', 'wrong', 0],
+  ])(
+    'of root, with the secret %s and the password %s, warns %i times',
+    async (rootPassword, given, count) => {
+      const { state, environment, logIn, passwords } = await setUp({ rootPassword });
+      const value = {
+        $typeName: 'edgetcd.AuthBootstrap',
+        rootHash: await passwords.hash('old'),
+      } as const;
+      state.give({ case: 'authBootstrap', value });
+      await Promise.allSettled([logIn('root', given), logIn('root', given)]);
+      expect(environment.logged.filter((line) => /user passwd root/.test(line))).toHaveLength(
+        count,
+      );
+    },
+  );
+
   it('returns a valid token', async () => {
     const { state, authentication, add, logIn } = await setUp();
     await add('ann', 'secret');

@@ -2,8 +2,10 @@ import type { CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { AuthLogin } from '../../../shared/api/gen/command_pb.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { equalSecrets } from '../../../shared/lib/constant_time.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { User } from '../../state/auth/auth_records.ts';
+import { ROOT } from '../../state/auth/permissions.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Consensus } from '../raft_node/consensus.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -18,6 +20,7 @@ export class Login {
   readonly #node: Node;
   readonly #authentication: Authentication;
   readonly #consensus: Consensus;
+  #hasWarned = false;
 
   constructor(
     environment: MemberEnvironment,
@@ -43,8 +46,9 @@ export class Login {
   }
 
   async #logIn(name: string, password: string, context: CallContext): Promise<string> {
-    // The user may have been created through another member a moment ago.
-    await this.#consensus.linearizable(context, 'login');
+    // The user may have been created through another member a moment ago. Like a get, this
+    // lets the cluster sleep on: a wrong password and a signed token then write nothing.
+    await this.#consensus.linearizable(context, 'login', true);
     const { auth } = this.#node.machine;
     if (!auth.enabled) throw EtcdError.of('authNotEnabled');
     const { revision } = auth;
@@ -52,12 +56,26 @@ export class Login {
     if (user?.noPassword) throw EtcdError.of('noPasswordUser');
     const { passwords } = this.#authentication;
     const isCorrect = await passwords.matches(password, user?.passwordHash ?? null);
+    if (name === ROOT) this.#checkRootSecret(password, isCorrect);
     if (user === null || !isCorrect) throw EtcdError.of('authFailed');
     const upgradedHash = await this.#upgraded(user, password);
     const { signedTokens } = this.#environment;
     if (signedTokens === null) return this.#issue(user, upgradedHash, context);
     if (upgradedHash !== '') await this.#record(user, { upgradedHash }, context);
     return signedTokens.sign(name, revision, this.#environment.wallClockMs());
+  }
+
+  /** A login shows for free whether root still has the password of the secret. */
+  #checkRootSecret(password: string, isCorrect: boolean): void {
+    const { rootPassword } = this.#environment.config.auth;
+    if (rootPassword === null || this.#hasWarned) return;
+    if (equalSecrets(password, rootPassword) === isCorrect) return;
+    this.#hasWarned = true;
+    this.#environment.log(
+      'warn',
+      'ETCD_ROOT_PASSWORD has no effect, because root already has another password: change that ' +
+        'with `edgetcd user passwd root --user root`, or delete the secret',
+    );
   }
 
   async #upgraded(user: User, password: string): Promise<string> {

@@ -43,9 +43,14 @@ export class Consensus {
   }
 
   /** On return the local state contains every write completed before the call. @throws EtcdError */
-  linearizable(context: CallContext, kind?: ReadKind): Promise<void> {
+  linearizable(context: CallContext, kind?: ReadKind, mayStayAsleep = false): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#requests.readBarrier(context, (error) => (error ? reject(error) : resolve()), kind);
+      this.#requests.readBarrier(
+        context,
+        (error) => (error ? reject(error) : resolve()),
+        kind,
+        mayStayAsleep,
+      );
     });
   }
 }
