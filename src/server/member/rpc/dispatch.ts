@@ -17,6 +17,7 @@ import { isRead } from '../../../shared/api/read_methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import { awaitElection } from '../raft_node/wake_election.ts';
+import { summaryOf } from './call_summary.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
@@ -42,7 +43,7 @@ export interface CallMeter {
   /** @returns the start time, for `handled` */
   started(path: string): number;
   streamStarted(path: string): number;
-  handled(path: string, code: Code, startMs: number): void;
+  handled(path: string, code: Code, startMs: number, summary?: () => string): void;
   received(chars: number): void;
   sent(chars: number): void;
 }
@@ -261,6 +262,8 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
   readonly #path: string;
   readonly #done: OnResponse<Out>;
   readonly #startMs: number;
+  readonly #requestBytes: number;
+  #request: Message | null = null;
   /** Of a write with an idempotency key: the refusal by the limit on requests. */
   #limited: unknown = null;
   /** Of such a write, from its admission until the member has consulted the record. */
@@ -283,6 +286,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.#path = path;
     this.#done = done;
     this.#startMs = dispatcher.host.meter.started(path);
+    this.#requestBytes = body.length;
     dispatcher.host.meter.received(body.length);
   }
 
@@ -308,6 +312,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     }
     const { method, route } = served;
     this.method = method;
+    this.#request = request;
     this.context = admitted;
     if (admitted.isInternal) this.caller = this.#dispatcher.member.caller(admitted);
     const kind = admitted.idempotency && KEYED.get(this.#path);
@@ -340,7 +345,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     } catch (error) {
       return this.fail(error);
     }
-    if (!(encoded instanceof Promise)) return this.#finish(encoded, null);
+    if (!(encoded instanceof Promise)) return this.#finish(encoded, null, response);
     encoded.then(
       (pieces) => this.#finish(pieces, null),
       (error) => this.fail(error),
@@ -371,10 +376,22 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     );
   }
 
-  #finish(response: Out | Pieces | null, error: EtcdError | null): void {
+  #finish(
+    response: Out | Pieces | null,
+    error: EtcdError | null,
+    message: Message | null = null,
+  ): void {
     const { meter } = this.#dispatcher.host;
-    meter.handled(this.#path, error?.code ?? Code.ok, this.#startMs);
-    meter.sent(response instanceof Pieces ? response.bytes : (response?.length ?? 0));
+    const bytes = response instanceof Pieces ? response.bytes : (response?.length ?? 0);
+    meter.handled(this.#path, error?.code ?? Code.ok, this.#startMs, () =>
+      summaryOf({
+        ...this.#request,
+        ...message,
+        requestBytes: this.#requestBytes,
+        responseBytes: bytes,
+      }),
+    );
+    meter.sent(bytes);
     this.#done(response, error, this.provenance);
   }
 }

@@ -5,6 +5,7 @@ import { TxnResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { Sql } from '../../storage/sql.ts';
 import type { ClusterIdentity } from '../identity.ts';
+import { summaryOf } from '../rpc/call_summary.ts';
 import { MetricsRecorder } from './metrics_recorder.ts';
 
 const SELF = '00000000000000aa';
@@ -45,6 +46,14 @@ function call(path: string, ms: number): void {
 }
 
 describe('slow calls', () => {
+  it('name their options and their size, but no data', () => {
+    const fields = { key: 'secret', limit: 1n, keysOnly: false, count: 5_000n, kvs: ['secret'] };
+    meter.handled('/v3/kv/range', Code.ok, meter.started('/v3/kv/range') - 400, () =>
+      summaryOf(fields),
+    );
+    expect(lines).toEqual(['warn /v3/kv/range took 400 ms: limit=1 count=5000 kvs=1']);
+  });
+
   it('are logged individually, and summarized if there are many', () => {
     call('/v3/kv/put', 300);
     expect(lines).toEqual([]);

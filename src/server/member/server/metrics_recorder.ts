@@ -93,10 +93,10 @@ export class MetricsRecorder {
   }
 
   /** Counts a call that has ended. */
-  handled(path: string, code: Code, startMs: number): void {
+  handled(path: string, code: Code, startMs: number, summary?: () => string): void {
     const ms = this.#nowMs() - startMs;
     this.metrics.calls.handled(path, code, ms / 1000);
-    if (ms > this.#warningUnaryMs) this.#logSlowCall(path, ms);
+    if (ms > this.#warningUnaryMs) this.#logSlowCall(path, ms, summary);
   }
 
   /** Characters of a client's request. */
@@ -255,14 +255,14 @@ export class MetricsRecorder {
   /**
    * Logs at most one line per interval: logging every call would slow an overloaded member down.
    */
-  #logSlowCall(path: string, ms: number): void {
+  #logSlowCall(path: string, ms: number, summary?: () => string): void {
     // Streams last as long as their clients want, and some calls wait for locks or elections.
     if (methodOf(path)?.kind !== 'unary' || waits(path)) return;
     this.#slowCalls++;
     const nowMs = this.#nowMs();
     if (nowMs - this.#slowLoggedMs < SLOW_CALLS_INTERVAL_MS) return;
     const others = this.#slowCalls > 1 ? ` (${this.#slowCalls} such calls)` : '';
-    this.#log('warn', `${path} took ${ms} ms${others}`);
+    this.#log('warn', `${path} took ${ms} ms${others}${summary ? `: ${summary()}` : ''}`);
     this.#slowLoggedMs = nowMs;
     this.#slowCalls = 0;
   }
