@@ -57,8 +57,13 @@ export class HttpServer implements Adapter {
       headersTimeout: httpLimits.headMs,
       keepAliveTimeout: options.keepAliveTimeout ?? httpLimits.idleClientMs,
     });
-    // Node's types lack the option.
-    this.#server = Object.assign(server, { httpAllowHalfOpen: isHalfOpen });
+    // Node's types lack the options.
+    this.#server = Object.assign(server, {
+      httpAllowHalfOpen: isHalfOpen,
+      // Since Node 26 the body of an upgrade is not on the socket, so #upgrade cannot replay it.
+      shouldUpgradeCallback: (request: IncomingMessage) =>
+        isUpgrade(request) || request.method === 'CONNECT',
+    });
     server.on('request', (request, response) => this.#received(request, response));
     server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
     server.on('connect', (_request, socket) => closeWith(socket, 405, 'this is not a proxy'));
@@ -142,7 +147,7 @@ export class HttpServer implements Adapter {
     }
     socket.unshift(head);
     if (!isUpgrade(request)) {
-      // No other protocol is supported. Without these headers it is an ordinary request.
+      // Node before 22.21 ignores the callback. Without these headers it is an ordinary request.
       const { method, url, httpVersion, rawHeaders } = request;
       const kept = [...pairs(without(rawHeaders, /^(upgrade|connection)$/i))].map((pair) =>
         pair.join(': '),
