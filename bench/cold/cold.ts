@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -29,6 +29,8 @@ interface Subject {
   readonly name: string;
   readonly script: string;
   readonly members: number;
+  /** It has a root password and is called by a service binding. An older rival runs open. */
+  readonly isBound?: boolean;
 }
 
 /** One request of a series, on average; the latency is the median. */
@@ -114,13 +116,19 @@ async function subjectsOf(checkout: string, suffix: string): Promise<Subject[]> 
   const entry = `import * as product from ${JSON.stringify(join(checkout, 'src/worker.ts'))};
 import { withConditions } from ${JSON.stringify(conditionsModule)};
 const { default: gateway, EtcdMember } = withConditions(product);
-export { EtcdMember, gateway as default };`;
+export * from ${JSON.stringify(join(checkout, 'src/worker.ts'))};
+export { EtcdMember };
+export default {
+  fetch: (request, env, ctx) =>
+    ctx.exports.EtcdService?.({ props: {} }).fetch(request) ?? gateway.fetch(request, env, ctx),
+};`;
   try {
     writeFileSync(join(directory, 'entry.js'), entry);
     const script = await bundleWorker(join(directory, 'entry.js'));
+    const isBound = readFileSync(join(checkout, 'src/worker.ts'), 'utf8').includes('EtcdService');
     return [
-      { name: `one member${suffix}`, script, members: 1 },
-      { name: `three${suffix}`, script, members: 3 },
+      { name: `one member${suffix}`, script, members: 1, isBound },
+      { name: `three${suffix}`, script, members: 3, isBound },
     ];
   } finally {
     rmSync(directory, { recursive: true, force: true });
@@ -129,7 +137,7 @@ export { EtcdMember, gateway as default };`;
 
 /** @returns the URL of a deployment that has served a put */
 async function start(
-  { script, members }: Subject,
+  { script, members, isBound }: Subject,
   syncMs: number,
   stops: (() => Promise<void>)[],
   signal: AbortSignal,
@@ -143,7 +151,9 @@ async function start(
     ETCD_ELECTION_TIMEOUT: String(Math.max(1_000, 5 * syncMs)),
     ETCD_LOG_LEVEL: 'error',
     EDGETCD_ACCESS_LOG: 'off',
-    ALLOW_NONE_AUTHENTICATION: 'yes',
+    ...(isBound
+      ? { ETCD_ROOT_PASSWORD: crypto.randomUUID(), EDGETCD_BINDING_ROLES: 'root' }
+      : { ALLOW_NONE_AUTHENTICATION: 'yes' }),
   };
   const listeners = [{ host: HOST, port }];
   const spec = { script, bindings, persistPath, listeners, v8Flags: [], onLine: () => {} };
