@@ -11,6 +11,10 @@ RUN node src/build/build.mjs && node src/build/image.mjs /image
 # Only the built package and workerd, without the sources and the development tools.
 FROM node:24-bookworm-slim
 
+# workerd verifies HTTPS peers by the system's certificates, and the slim image has none.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates \
+  && rm -rf /var/lib/apt/lists/*
+
 WORKDIR /opt/edgetcd
 COPY --from=build /image .
 RUN ln -s /opt/edgetcd/dist/cli/edgetcd.js /usr/local/bin/edgetcd \

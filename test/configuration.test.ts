@@ -1,12 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { memberConfig, SettingsError } from '../src/server/member/config/member_config.ts';
 import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/server/member/config/unsupported_vars.ts';
 
 /** docs/reference/configuration.md describes every variable correctly. */
 
-const root = new URL('..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('..', import.meta.url));
 const document = readFileSync(join(root, 'docs/reference/configuration.md'), 'utf8');
 
 /** The rows of the table under a heading, by cell, without the markup of code. */

@@ -2,12 +2,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 
 /**
  * `npm run hunt -- 30`: runs the property tests for 30 minutes (by default 10), each round with a
  * new seed. It stops at the first failure, and prints the seed.
  */
-const root = new URL('..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('..', import.meta.url));
 const minutes = Number(process.argv[2] ?? 10);
 if (!(minutes > 0)) throw new Error(`not a number of minutes: ${process.argv[2]}`);
 

@@ -1,10 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 
 /** docs/internals/development.md defines the codes that comments, assertions and checkers cite. */
 
-const root = new URL('..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('..', import.meta.url));
 const rows = readFileSync(join(root, 'docs/internals/development.md'), 'utf8').matchAll(
   /^\| ([A-Z]\d+) \|/gm,
 );

@@ -1,11 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, parseCLI, type TestSpecification } from 'vitest/node';
 import { NIGHTLY_FILES, NIGHTLY_TITLES } from './nightly.ts';
 import { ALL_CASES, QUICK } from './support/cases.ts';
 
-const root = new URL('..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('..', import.meta.url));
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
   allowUnknownOptions: true,
 });
@@ -15,6 +16,9 @@ const IN_NODE =
 /** These files run whole test clusters, or the compiler or a build in another process. */
 const INTEGRATION =
   /^(src\/(testing\/cluster|.*\/(life_cycle|browse\/history|doctor_command)|(client|testing)\/package)|test\/(integration\/.*|watch_places|(console_)?build))\.test\.ts$/;
+/** Self-hosting and the benchmarks, which need Linux or macOS, and tests with shell scripts. */
+const NEEDS_POSIX =
+  /^(src\/node\/(supervisor|tls|toolchain|common\/(bind|service))|src\/cli\/(local|run|find_command|http_fetch)|test\/(bench|self_hosting|system|doors))/;
 /** restore_globals.ts undoes spies, stubs and fake timers, but it cannot undo these. */
 const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files take longest, or mostly wait, during which other files can use the CPU. */
@@ -25,9 +29,12 @@ const FIRST = [
 
 const inNode = ['src', 'test']
   .flatMap((folder) =>
-    readdirSync(root + folder, { recursive: true }).map((name) => `${folder}/${name}`),
+    readdirSync(root + folder, { recursive: true }).map((name) =>
+      `${folder}/${name}`.replaceAll('\\', '/'),
+    ),
   )
-  .filter((path) => IN_NODE.test(path));
+  .filter((path) => IN_NODE.test(path))
+  .filter((path) => process.platform !== 'win32' || !NEEDS_POSIX.test(path));
 const setupFiles = ['test/support/property_seed.ts', 'test/support/restore_globals.ts'];
 
 /** Most files share their imports, which take longer to load than their tests take to run. */

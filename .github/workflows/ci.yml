@@ -55,6 +55,39 @@ jobs:
         env:
           STEP: ${{ matrix.step }}
 
+  systems:
+    name: ${{ matrix.os }}, Node ${{ matrix.node }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { os: windows-latest, node: 24 }
+          - { os: macos-latest, node: 24 }
+          - { os: ubuntu-latest, node: 20 }
+          - { os: ubuntu-latest, node: 26 }
+    env:
+      # These machines lack the tools that some tests compare with.
+      CI: "false"
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm test
+      - run: npm test -- src/testing command_line
+        shell: bash
+      - run: npm run deploy -- --dry-run
+        shell: bash
+      - run: npm run edgetcd -- init "$RUNNER_TEMP/app"
+        shell: bash
+      - run: |
+          npm run dev -- --ip 127.0.0.1 >dev.log 2>&1 &
+          curl --fail --retry 60 --retry-delay 2 --retry-all-errors http://127.0.0.1:8787/health
+          npm run edgetcd -- lock job --endpoints http://127.0.0.1:8787 -- npm -v
+        shell: bash
+
   # The container has no conda, from whose channel conda-forge actionlint comes. The runner has.
   workflows:
     name: the workflows

@@ -58,6 +58,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     init: ['add edgetcd to a project', () => import('./local/init_command.ts')],
     dev: ['run a deployment on this machine', wrangler, WRANGLER_NODE],
     deploy: ['deploy to Cloudflare', wrangler, WRANGLER_NODE],
+    wrangler: ['run another command of wrangler', wrangler, WRANGLER_NODE],
     proxy: ['forward requests to a cluster', () => import('./local/proxy_command.ts')],
     'grpc-proxy': ['serve gRPC for a deployment', () => import('./local/grpc_proxy_command.ts')],
     restore: [

@@ -45,7 +45,9 @@ export async function readLine({ input }: Streams): Promise<string> {
   return (await text(input)).split('\n', 1)[0]?.trimEnd() ?? '';
 }
 
-const [CTRL_C, BACKSPACE] = ['\u0003', '\u007f'];
+const CTRL_C = '\u0003';
+/** Windows sends the second. */
+const BACKSPACES = ['\u007f', '\b'];
 
 /** Asks for a password, which stays invisible. @throws Failure without a terminal */
 export async function readSecret({ input, err }: Streams, question: string): Promise<string> {
@@ -61,7 +63,7 @@ export async function readSecret({ input, err }: Streams, question: string): Pro
       for (const character of String(chunk)) {
         if (character === '\r' || character === '\n') return secret;
         if (character === CTRL_C) throw badArguments('interrupted');
-        secret = character === BACKSPACE ? secret.slice(0, -1) : secret + character;
+        secret = BACKSPACES.includes(character) ? secret.slice(0, -1) : secret + character;
       }
     }
   } finally {

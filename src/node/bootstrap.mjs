@@ -7,7 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { runProgram, runWithNode } from './run_program.mjs';
-import { currentNode, npmCommand } from './toolchain.mjs';
+import { checkRunsMembers, currentNode, npmCommand } from './toolchain.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
@@ -43,6 +43,9 @@ const commands = {
     args: ['check', '--config-path=.ci', '--write', '.'],
   },
 };
+
+const RUNS_MEMBERS =
+  /^(start|member|bench|record-release|document:console|test:(?!integration|sim|workerd).+)$/;
 
 /** Runs the projects of one suite of test/vitest.config.ts. */
 function suite(name, ...flags) {
@@ -100,9 +103,14 @@ async function runTypescript(entry, args) {
 }
 
 const [name = 'start', ...args] = process.argv.slice(2);
+try {
+  if (RUNS_MEMBERS.test(name === 'edgetcd' ? args[0] : name)) checkRunsMembers();
+} catch (error) {
+  fail(`edgetcd: ${error.message}`);
+}
 // The program `edgetcd` needs a newer Node only for its commands that run wrangler.
 const isProgram = name === 'edgetcd' || !Object.hasOwn(commands, name);
-const runsWrangler = [name, ...args].some((word) => word === 'dev' || word === 'deploy');
+const runsWrangler = [name, ...args].some((word) => /^(dev|deploy|wrangler)$/.test(word));
 const use = isProgram && !runsWrangler ? 'own' : 'tools';
 const node = await currentNode(use).catch((error) => fail(error.message));
 if (node !== process.execPath) {

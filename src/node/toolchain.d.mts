@@ -6,3 +6,4 @@ export function installed(
   reason?: string,
   integrity?: string,
 ): Promise<string>;
+export function checkRunsMembers(): void;

@@ -51,6 +51,17 @@ const run = promisify(execFile);
 export class InstallError extends Error {}
 
 /**
+ * Members as processes need signals and a POSIX shell.
+ * @throws {InstallError} on Windows
+ */
+export function checkRunsMembers() {
+  if (process.platform !== 'win32') return;
+  throw new InstallError(
+    'members run as processes only on Linux or macOS: use WSL, or the command dev',
+  );
+}
+
+/**
  * The path of a Node that is new enough: this one, or else conda-forge's, or else one from npm.
  * @param {'own' | 'tools'} use whether the command runs only edgetcd's own programs
  * @param {string} version the version of this Node

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installed } from './toolchain.mjs';
+import { checkRunsMembers, installed } from './toolchain.mjs';
 
 type Tool = 'workerd' | 'wrangler';
 
@@ -46,6 +46,7 @@ export const consoleBuild = isCheckout
  * users of the package need only the client or the Worker.
  */
 export async function toolDirectory(tool: Tool): Promise<string> {
+  if (tool === 'workerd') checkRunsMembers();
   if (isCheckout) return rootDirectory;
   const version = EDGETCD_TOOLS[tool];
   // Any wrangler has the commands. workerd must not be older than the Worker's compatibility date.

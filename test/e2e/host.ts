@@ -1,13 +1,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { basename, delimiter, dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { eventually } from './cluster.ts';
 
 export type Environment = Readonly<Record<string, string>>;
 
-const root = new URL('../..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /**
  * A simulated machine or container: runs a command in a separate environment that has only the path

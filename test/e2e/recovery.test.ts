@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
@@ -17,7 +18,7 @@ import { freePorts } from './real_etcd.ts';
  * Runs the commands of docs/operation/backup.md, with addresses and directories of this machine.
  */
 
-const root = new URL('../..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const [START = ''] = valuesOf(
   readUnit(read('contrib/systemd/edgetcd.service')),

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test } from 'vitest';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { must } from '../../src/shared/lib/assert.ts';
@@ -15,7 +16,7 @@ import { freePorts } from './real_etcd.ts';
  * their environments, but with addresses and directories of this machine.
  */
 
-const root = new URL('../..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const PORTS = 27_340;
 const SECRET = 'a long random text';

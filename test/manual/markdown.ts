@@ -11,7 +11,7 @@ export const read = (path: string): string => readFileSync(join(root, path), 'ut
 export function pagesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md') && !name.includes('node_modules'))
-    .map((name) => `${folder}/${name}`)
+    .map((name) => `${folder}/${name}`.replaceAll('\\', '/'))
     .sort();
 }
 

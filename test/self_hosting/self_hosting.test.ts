@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { readMemberCommandLine } from '../../src/cli/local/member_options.ts';
 import { readProxyOptions } from '../../src/cli/local/proxy_options.ts';
@@ -12,7 +13,7 @@ import { environmentOf, readEnvironment, readUnit, valuesOf } from './unit_file.
 
 /** Checks the files for self-hosting; test/e2e runs their commands. */
 
-const root = new URL('../..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const scripts = (JSON.parse(read('package.json')) as { scripts: Record<string, string> }).scripts;
 

@@ -1,10 +1,11 @@
+import { fileURLToPath } from 'node:url';
 import { cloudflareTest } from '@cloudflare/vitest-plugin';
 import type { TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { QUICK } from '../support/cases.ts';
 import { bundledDeployment, quietBindings } from '../support/deployment.ts';
 import { bundledSource } from './bundled_source.ts';
 
-const root = new URL('../..', import.meta.url).pathname;
+const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Tests that create clusters with options of their own. */
 const NAMED_ONLY = ['bounds', 'presence'];

@@ -2,6 +2,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { duplicateSignalMs } from '../../node/common/service.ts';
+import { killTree, spawnOnWindows } from './windows_child.ts';
+
+const isWindows = process.platform === 'win32';
 
 /** Signals that end a command, and that its child gets, too. */
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -23,14 +26,12 @@ export async function runChild(
   env: Readonly<Record<string, string>>,
   lost: AbortSignal,
 ): Promise<number> {
-  const isGroup = process.platform !== 'win32';
-  const child = spawn(file, args, {
-    env: { ...process.env, ...env },
-    stdio: 'inherit',
-    detached: isGroup,
-  });
+  const options = { env: { ...process.env, ...env }, stdio: 'inherit' } as const;
+  const child = isWindows
+    ? spawnOnWindows(file, args, options)
+    : spawn(file, args, { ...options, detached: true });
   const exited = once(child, 'exit') as Promise<[code: number | null, signal: NodeJS.Signals]>;
-  const pass = (signal: NodeJS.Signals): void => sendTo(child, signal, isGroup);
+  const pass = (signal: NodeJS.Signals): void => sendTo(child, signal);
   let late: ReturnType<typeof setTimeout> | undefined;
   const end = (): void => {
     pass('SIGTERM');
@@ -51,10 +52,12 @@ export async function runChild(
   }
 }
 
-function sendTo(child: ChildProcess, signal: NodeJS.Signals, isGroup: boolean): void {
+function sendTo(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.pid === undefined) return;
+  // The console of Windows gives Ctrl-C to the child itself.
+  if (isWindows) return signal === 'SIGINT' ? undefined : killTree(child);
   try {
-    process.kill(isGroup ? -child.pid : child.pid, signal);
+    process.kill(-child.pid, signal);
   } catch {
     // The child has ended.
   }

@@ -78,11 +78,12 @@ function renewed(logIn: () => Promise<string | null>): () => Promise<string | nu
 
 async function openBrowser(url: string, warn: (text: string) => void): Promise<void> {
   const { spawn } = await import('node:child_process');
+  // Not by cmd.exe, for which an & ends the URL.
   const [program, ...args] =
     process.platform === 'darwin'
       ? ['open']
       : process.platform === 'win32'
-        ? ['cmd', '/c', 'start', '']
+        ? ['rundll32', 'url.dll,FileProtocolHandler']
         : ['xdg-open'];
   const child = spawn(program ?? '', [...args, url], { stdio: 'ignore', detached: true });
   child.on('error', () => warn('no browser was found: open the URL yourself'));

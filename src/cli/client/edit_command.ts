@@ -17,7 +17,7 @@ export const commands: Commands = {
   edit: {
     about: 'Opens the value of a key in an editor, and saves it if nobody has changed the key.',
     usage: '<key> [flags]',
-    notes: ['The editor is $VISUAL, $EDITOR or vi. The key keeps its lease.'],
+    notes: ['The editor is $VISUAL, $EDITOR, or else vi or Notepad. The key keeps its lease.'],
     examples: ['edit config/page', 'EDITOR="code --wait" edgetcd edit config/page'],
     run: edit,
   },
@@ -57,11 +57,13 @@ function fileNameOf(key: string): string {
 }
 
 async function runEditor({ environment }: Task, file: string): Promise<void> {
-  const editor = environment['VISUAL'] || environment['EDITOR'] || 'vi';
+  const isWindows = process.platform === 'win32';
+  const editor = environment['VISUAL'] || environment['EDITOR'] || (isWindows ? 'notepad' : 'vi');
   // The variable may contain arguments, which a shell divides.
-  const child = spawn('/bin/sh', ['-c', `${editor} "$1"`, 'edgetcd', file], {
+  const child = spawn(`${editor} "${isWindows ? '%EDGETCD_FILE%' : '$EDGETCD_FILE'}"`, {
+    shell: true,
     stdio: 'inherit',
-    env: environment as NodeJS.ProcessEnv,
+    env: { ...(environment as NodeJS.ProcessEnv), EDGETCD_FILE: file },
   });
   const [code] = await once(child, 'exit');
   if (code !== 0) throw new Failure(`the editor ${editor} ended with ${code}; nothing was saved`);

@@ -17,14 +17,21 @@ it.each([
     'git+https://git.example/edgetcd.git',
   ],
   [{ devDependencies: { edgetcd: 'file:../edgetcd.tgz' } }, 'file:../../edgetcd.tgz'],
-  [{}, '^1.2.3'],
+  [{ dependencies: { edgetcd: './e.tgz' } }, 'file:../e.tgz'],
 ])('a new project gets the package from where it came: %j', (manifest, spec) => {
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest));
-  expect(packageSpec(installed, '1.2.3', project)).toBe(spec);
+  expect(packageSpec(installed, project)).toBe(spec);
+  const byYarn = join(tmpdir(), 'edgetcd.zip', 'node_modules', 'edgetcd');
+  expect(packageSpec(byYarn, project, directory)).toBe(spec);
   const byPnpm = join(directory, 'node_modules', '.pnpm', 'edgetcd@1', 'node_modules', 'edgetcd');
-  expect(packageSpec(byPnpm, '1.2.3', project)).toBe(spec);
+  expect(packageSpec(byPnpm, project)).toBe(spec);
 });
 
 it('a new project links to a checkout', () => {
-  expect(packageSpec(join(directory, 'checkout'), '1.2.3', project)).toBe('file:../checkout');
+  expect(packageSpec(join(directory, 'checkout'), project)).toBe('file:../checkout');
+});
+
+it('a new project links to a global installation', () => {
+  const global = join(directory, 'lib', 'node_modules', 'edgetcd');
+  expect(packageSpec(global, project)).toBe('file:../lib/node_modules/edgetcd');
 });

@@ -25,6 +25,7 @@ interface Configuration {
   };
   readonly compatibility_date?: string;
   readonly compatibility_flags?: readonly string[];
+  readonly previews?: Configuration;
   readonly env?: Readonly<Record<string, Configuration>>;
 }
 
@@ -140,10 +141,13 @@ function readConfiguration(path: string, text: string): Configuration {
 
 function manualSteps(path: string, configuration: Configuration): string[] {
   const { compatibility_date: date, compatibility_flags: flags = [], env = {} } = configuration;
-  const steps = Object.entries(env).flatMap(([name, { durable_objects }]) =>
-    durable_objects?.bindings?.some((binding) => binding.name === BINDING.name)
-      ? []
-      : [`add to env.${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
+  const sections = Object.entries(env).map(([name, each]) => [`env.${name}`, each] as const);
+  const { previews } = configuration;
+  const steps = [...sections, ...(previews ? [['previews', previews] as const] : [])].flatMap(
+    ([name, { durable_objects }]) =>
+      durable_objects?.bindings?.some((binding) => binding.name === BINDING.name)
+        ? []
+        : [`add to ${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
   );
   if (date === undefined || date >= SIGNAL_DATE) return steps;
   const raise = `raise compatibility_date in ${path} to ${SIGNAL_DATE} or later`;

@@ -3,7 +3,6 @@ import { relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { Console } from '../../node/common/console.ts';
 import { StartError } from '../../node/common/start_error.ts';
-import { version } from '../../node/common/version.ts';
 import { packageDirectory, templateDirectory } from '../../node/tools.ts';
 import { type Command, CommandLine } from '../../shared/lib/command.ts';
 import type { Commands, LocalCommand } from '../command.ts';
@@ -37,7 +36,7 @@ async function run(argv: readonly string[]): Promise<void> {
   const line = new CommandLine(COMMAND, argv);
   line.check(1);
   const directory = resolve(line.args[0] ?? '.');
-  const spec = packageSpec(packageDirectory, version, directory);
+  const spec = packageSpec(packageDirectory, directory);
   const plan = planProject(directory, templateDirectory, spec);
   show(plan);
   if (line.isOn('dry-run') || !(await isAgreed(plan, line.isOn('yes')))) return;

@@ -1,6 +1,5 @@
 import { Console } from '../../node/common/console.ts';
 import { countBuffersAsObjects } from '../../node/common/external_memory.ts';
-import { StartError } from '../../node/common/start_error.ts';
 import { planJoiningMember } from '../../node/supervisor/join_member.ts';
 import { LocalCluster } from '../../node/supervisor/local_cluster.ts';
 import { planCluster } from '../../node/supervisor/plan_cluster.ts';
@@ -16,9 +15,6 @@ export async function startCluster(
   options: StartOptions | JoinOptions | MemberOptions,
 ): Promise<void> {
   const console = new Console(options.logLevel);
-  if (process.platform === 'win32') {
-    throw new StartError('members run on Linux and macOS: on Windows, use WSL');
-  }
   for (const note of options.notes) console.warning(note);
   countBuffersAsObjects();
   const open = () =>

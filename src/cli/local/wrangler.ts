@@ -1,7 +1,11 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { StartError } from '../../node/common/start_error.ts';
-import { isInProject, TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import {
+  isShadowed,
+  projectConfiguration,
+  TYPED_CONFIGURATION,
+} from '../../node/common/wrangler_files.ts';
 import { runProgram } from '../../node/run_program.mjs';
 import { rootDirectory, toolDirectory } from '../../node/tools.ts';
 import type { Flag } from '../../shared/lib/flags.ts';
@@ -24,13 +28,10 @@ export const WRANGLER_NOTES = ["All other flags are wrangler's own."];
  * Runs a command of wrangler on the Worker of this project, or outside of one on edgetcd alone.
  * @returns the exit code
  */
-export async function runWrangler(
-  name: 'dev' | 'deploy',
-  args: readonly string[],
-): Promise<number> {
+export async function runWrangler(name: string, args: readonly string[]): Promise<number> {
   const directory = await toolDirectory('wrangler');
   const program = join(directory, 'node_modules', 'wrangler', 'bin', 'wrangler.js');
-  return runProgram(process.execPath, [program, name, ...placeOf(name, args), ...args], {
+  return runProgram(process.execPath, [program, name, ...args, ...placeOf(name, args)], {
     env: { WRANGLER_SEND_METRICS: 'false', ...process.env },
   });
 }
@@ -38,16 +39,19 @@ export async function runWrangler(
 /** The configuration of edgetcd alone. */
 export const ownConfiguration = join(rootDirectory, 'wrangler.toml');
 
-function placeOf(name: 'dev' | 'deploy', args: readonly string[]): string[] {
+function placeOf(name: string, args: readonly string[]): string[] {
   const has = (flag: RegExp): boolean => args.some((arg) => flag.test(arg));
-  if (isInProject(process.cwd()) || has(/^(--config|-c)(=|$)/)) return [];
-  if (existsSync(TYPED_CONFIGURATION)) {
+  if (has(/^(--config|-c|--cwd)(=|$)/)) return [];
+  const own = projectConfiguration(process.cwd());
+  if (existsSync(TYPED_CONFIGURATION) && dirname(own ?? '') !== process.cwd()) {
     throw new StartError(
       `${TYPED_CONFIGURATION} configures this Worker: use \`cf ${name}\`, or the project's own script`,
     );
   }
+  // With the flag, wrangler would ignore the configuration that a framework's build has written.
+  if (own !== null) return isShadowed(own) ? ['--config', own] : [];
   const configuration = ['--config', ownConfiguration];
   // By default wrangler keeps the data beside the configuration, which an update replaces.
-  const isKept = name === 'deploy' || has(/^--persist-to(=|$)/);
+  const isKept = name !== 'dev' || has(/^--persist-to(=|$)/);
   return isKept ? configuration : [...configuration, '--persist-to', join('.wrangler', 'state')];
 }

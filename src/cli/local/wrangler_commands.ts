@@ -56,9 +56,19 @@ const DEPLOY: Command = {
   examples: ['npm run deploy -- --dry-run', 'npm run deploy -- --name staging'],
 };
 
+const WRANGLER: Command = {
+  name: 'npm run wrangler --',
+  about: 'Runs any command of wrangler on the Worker that deploy deploys, with a Node that fits.',
+  usage: '<command> [flags]',
+  flags: [['Flags', WRANGLER_FLAGS.filter(({ flag }) => flag !== 'var')]],
+  notes: WRANGLER_NOTES,
+  examples: ['npm run wrangler -- secret put ETCD_ROOT_PASSWORD', 'npm run wrangler -- help'],
+};
+
 export const commands: Commands<LocalCommand> = {
   dev: { ...DEV, run: dev },
   deploy: { ...DEPLOY, run: (argv) => runWrangler('deploy', argv) },
+  wrangler: { ...WRANGLER, run: ([name = 'help', ...args]) => runWrangler(name, args) },
 };
 
 /** Wrangler listens on loopback unless a flag sets another address. */

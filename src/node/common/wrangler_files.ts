@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 
 /** The names of a Worker's configuration, in the order in which wrangler looks for them. */
 export const CONFIGURATIONS = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml'];
@@ -7,7 +7,7 @@ export const CONFIGURATIONS = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml
 /** The configuration of Cloudflare's `cf`, which wrangler does not look for. */
 export const TYPED_CONFIGURATION = 'cloudflare.config.ts';
 
-/** The configuration that wrangler finds from the directory: it also looks in those above. */
+/** The nearest configuration, in the directory or above. */
 export function projectConfiguration(directory: string): string | null {
   const above = dirname(directory);
   const name = CONFIGURATIONS.find((each) => existsSync(join(directory, each)));
@@ -15,6 +15,11 @@ export function projectConfiguration(directory: string): string | null {
   return above === directory ? null : projectConfiguration(above);
 }
 
-export function isInProject(directory: string): boolean {
-  return projectConfiguration(directory) !== null;
+/** Whether wrangler would take another one: it looks for each name in all directories above. */
+export function isShadowed(configuration: string): boolean {
+  const preferred = CONFIGURATIONS.slice(0, CONFIGURATIONS.indexOf(basename(configuration)));
+  for (let at = dirname(configuration); ; at = dirname(at)) {
+    if (preferred.some((name) => existsSync(join(at, name)))) return true;
+    if (at === dirname(at)) return false;
+  }
 }

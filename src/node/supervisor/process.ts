@@ -18,7 +18,9 @@ export function findProcess(pid: number): ProcessId | null {
 
 /** Whether exactly this process still runs. */
 export function isAlive(id: ProcessId): boolean {
-  return findProcess(id.pid)?.started === id.started;
+  if (findProcess(id.pid)?.started === id.started) return true;
+  // Earlier releases recorded the local time.
+  return process.platform !== 'linux' && startedByPs(id.pid, {}) === id.started;
 }
 
 /**
@@ -61,12 +63,13 @@ function startedByProc(pid: number): string | null {
   }
 }
 
-function startedByPs(pid: number): string | null {
+/** In UTC, because a laptop changes its time zone while a process runs. */
+function startedByPs(pid: number, zone: { TZ?: string } = { TZ: 'UTC' }): string | null {
   try {
     const text = execFileSync('ps', ['-o', 'stat=,lstart=', '-p', String(pid)], {
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
-      env: { ...process.env, LC_ALL: 'C' },
+      env: { ...process.env, LC_ALL: 'C', ...zone },
     }).trim();
     const [state = '', ...started] = text.split(/\s+/);
     return state === '' || state.startsWith('Z') ? null : started.join(' ');
