@@ -4,7 +4,9 @@ import app from './worker.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await createCluster();
+  cluster = await createCluster({
+    variables: { ETCD_ROOT_PASSWORD: 'secret', ALLOW_NONE_AUTHENTICATION: '' },
+  });
 });
 afterAll(() => cluster.close());
 
@@ -14,7 +16,7 @@ function visitor() {
   return async (method: string, path: string, value?: unknown) => {
     const body = value === undefined ? null : JSON.stringify(value);
     const init = { method, body, headers: { cookie } };
-    const response = await app.request(path, init, { ETCD: cluster.binding });
+    const response = await app.request(path, init, { ETCD: cluster.service() });
     cookie = response.headers.get('set-cookie')?.split(';')[0] ?? cookie;
     return response;
   };
@@ -24,7 +26,7 @@ const send = visitor();
 
 /** Reads the data of server-sent events, one after another. */
 async function openLive() {
-  const response = await app.request('/live', {}, { ETCD: cluster.binding });
+  const response = await app.request('/live', {}, { ETCD: cluster.service() });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
   const next = async (): Promise<unknown> => {

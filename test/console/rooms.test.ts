@@ -33,7 +33,11 @@ beforeAll(async () => {
   const alias = { edgetcd: join(root, 'src/index.ts'), 'edgetcd/client': entry };
   const entryPoints = [join(example, 'worker.ts')];
   const [worker] = buildSync({ ...workerBundle, entryPoints, alias, write: false }).outputFiles;
-  const secrets = { EDGETCD_CLUSTER_KEY: 'k'.repeat(32), EDGETCD_OPERATOR_TOKEN: 'operator' };
+  const secrets = {
+    EDGETCD_CLUSTER_KEY: 'k'.repeat(32),
+    EDGETCD_OPERATOR_TOKEN: 'operator',
+    ETCD_ROOT_PASSWORD: 'secret',
+  };
   const options = convertV4MiniflareOptions({
     name: 'rooms',
     modules: true,

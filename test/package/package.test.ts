@@ -15,6 +15,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
+import { blocksOf, read } from '../manual/markdown.ts';
+import { inProduction } from './production.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const workshop = mkdtempSync(join(tmpdir(), 'edgetcd-package-'));
@@ -55,14 +57,17 @@ const RESOLUTIONS = [
   ['--module', 'nodenext', '--moduleResolution', 'nodenext'],
 ];
 
+let tarball = '';
+beforeAll(() => {
+  // Where the quick start expects it.
+  const checkout = join(workshop, 'edgetcd');
+  mkdirSync(checkout);
+  run(root, 'npm', 'pack', '--silent', '--pack-destination', checkout);
+  tarball = join(checkout, ...readdirSync(checkout));
+});
+
 const specs = {
-  'from a tarball': () => {
-    const [file = ''] = run(root, 'npm', 'pack', '--silent', '--pack-destination', workshop)
-      .trim()
-      .split('\n')
-      .slice(-1);
-    return join(workshop, file);
-  },
+  'from a tarball': () => tarball,
   'from a git repository': () => `git+file://${root}`,
 };
 
@@ -85,6 +90,21 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     const [, id] = /^edgetcd version: [\d.]+\+([\da-f]{8})$/m.exec(edgetcd('version')) ?? [];
     const worker = join(directory, 'node_modules', 'edgetcd', 'dist', 'index.js');
     expect(readFileSync(worker, 'utf8')).toContain(must(id, 'the version has an id'));
+  });
+
+  it("serves the README's Worker, and no visitor, with a root password", async () => {
+    const dist = 'node_modules/edgetcd/dist';
+    await using site = inProduction(
+      directory,
+      `${dist}/index.js`,
+      `${dist}/wrangler.toml`,
+      'README.md',
+    );
+    expect(await site.text('http://app/')).toBe('visit 1');
+    await eventually('a visitor must log in', 20_000, async () =>
+      (await site.text('http://store/v3/keys/visits')).includes('user name is empty'),
+    );
+    expect(await site.text('http://app/')).toBe('visit 2');
   });
 
   it('contains the manual', () => {
@@ -185,4 +205,36 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     });
     await server.stop('SIGINT');
   });
+});
+
+it('the quick start works as written, and its Worker in production', async () => {
+  const [page, project] = ['docs/quick-start.md', join(workshop, 'my-worker')];
+  mkdirSync(project);
+  for (const { language, code, directives } of blocksOf(read(page))) {
+    const { file, prints = '', streams, 'not run': reason } = directives;
+    if (file !== undefined) writeFileSync(join(project, file), code);
+    if (language !== 'sh' || reason !== undefined) continue;
+    if (streams === undefined) {
+      const script = code.replace('edgetcd deploy', '$& --dry-run --outdir built');
+      expect(run(project, 'sh', '-ec', script)).toContain(prints);
+      continue;
+    }
+    const port = String(await freeFirstPort());
+    const [, program = '', ...args] = `${code} --port ${port} --inspector-port 0`.split(/\s+/);
+    const server = new StartedProgram(
+      join(project, 'node_modules/.bin', program),
+      args,
+      {},
+      project,
+    );
+    try {
+      await server.waitFor(/Ready on/, 120_000);
+      expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe(streams);
+    } finally {
+      await server.stop('SIGINT');
+    }
+  }
+  await using site = inProduction(project, 'built/index.js', 'wrangler.toml', page);
+  expect(await site.text('http://store/')).toBe('visit 1');
+  expect(await site.text('http://app/')).toBe('visit 2');
 });

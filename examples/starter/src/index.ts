@@ -2,8 +2,9 @@ import { createGateway, type Env } from 'edgetcd';
 import { Etcd } from 'edgetcd/client';
 import { countVisit } from './visits.ts';
 
-// The platform creates the members of the cluster from this class.
-export { EtcdMember } from 'edgetcd';
+// The platform creates the members of the cluster from the first class. Other Workers of this
+// account can bind the second.
+export { EtcdMember, EtcdService } from 'edgetcd';
 
 const gateway = createGateway();
 
