@@ -16,7 +16,7 @@ it('the Worker loads without an error whose stack trace would slow its start', (
   const { outputFiles } = buildSync({ ...workerBundle, entryPoints, format: 'cjs', write: false });
   const saw = vi.fn();
   const module = { exports: {} };
-  const require = () => ({ DurableObject: class {} });
+  const require = () => ({ DurableObject: class {}, WorkerEntrypoint: class {} });
   const globals = { saw, module, require, TextEncoder, TextDecoder, Headers, Request };
   runInNewContext(watched(outputFiles[0]?.text ?? ''), globals);
   expect(module.exports).toHaveProperty('createGateway');
