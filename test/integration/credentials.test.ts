@@ -63,6 +63,22 @@ describe('a service binding', () => {
     expect(await codeOf(bound(props).get('a'))).toBe(code);
   });
 
+  it.each([true, false])(
+    'loses no call while authentication begins (keys: %s)',
+    async (idempotency) => {
+      await using open = await createCluster();
+      const etcd = new Etcd({ binding: open.service(), idempotency });
+      await etcd.call('/v3/auth/user/add', { name: 'root', password: 'secret' });
+      await etcd.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
+      const enabled = etcd.call('/v3/auth/enable', {});
+      await Promise.all([
+        enabled,
+        ...[1, 2, 3].flatMap(() => [etcd.increment('a'), etcd.get('a')]),
+      ]);
+      expect(await etcd.get('a')).toBe('3');
+    },
+  );
+
   it('is refused without the variable, even by an open deployment', async () => {
     const open = await createCluster({ members: 1, variables: { EDGETCD_BINDING_ROLES: '' } });
     onTestFinished(() => open.close());

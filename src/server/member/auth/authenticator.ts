@@ -67,13 +67,15 @@ export class Authenticator {
       return known.then(() => this.authenticate(service, name, context, isOpen));
     }
     if (!this.#machine.auth.enabled) {
-      if (!this.#environment.config.auth.open && admission === undefined) throw this.#closed();
+      // The first request of a deployment is still on its way when the root password takes effect.
+      if (admission !== undefined) return withAdmitted(context, admission);
+      if (!this.#environment.config.auth.open) throw this.#closed();
       return context;
     }
     const rule = methodRule(service, name);
     if (rule === 'anyone') return context;
     if (admission !== undefined) {
-      return this.#checked(rule, { ...context, credential: { kind: 'admitted', ...admission } });
+      return this.#checked(rule, withAdmitted(context, admission));
     }
     const { token } = context;
     if (token === null) return this.#checked(rule, context);
@@ -253,6 +255,10 @@ function callerOf(
 ): Caller {
   const caller = { username, subject, authRevision, internal: false };
   return sponsor ? { ...caller, sponsor: sponsorName(sponsor) } : caller;
+}
+
+function withAdmitted(context: CallContext, admission: Admission): CallContext {
+  return { ...context, credential: { kind: 'admitted', ...admission } };
 }
 
 function withInvalidToken(context: CallContext): CallContext {

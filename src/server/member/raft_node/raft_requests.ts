@@ -44,6 +44,9 @@ const AUTH_ATTEMPTS_MAX = 8;
 /** What needs a confirmed read index. */
 export type ReadKind = 'read' | 'keepalive' | 'login';
 
+/** A write keeps the request as the client sent it, from which its digests are made. */
+type Proposed = CommandRequest & { readonly sent?: SentRequest };
+
 const NEVER_MS = Number.NEGATIVE_INFINITY;
 
 /** Called once, with the result of applying the write (never an error result) or with an error. */
@@ -85,7 +88,7 @@ export class RaftRequests {
   }
 
   /** Replicates a command and applies it. @throws EtcdError when it is rejected at once */
-  propose(request: CommandRequest, context: CallContext, done: ProposalCallback): void {
+  propose(request: Proposed, context: CallContext, done: ProposalCallback): void {
     this.#checkLeader(context);
     if (isLarger(request, this.#config.requestBytesMax)) throw EtcdError.of('requestTooLarge');
     const caller = this.#authentication.access.caller(context);
@@ -209,7 +212,7 @@ export class RaftRequests {
       // As a member of an earlier release would.
       return this.propose(request, context, done);
     }
-    this.propose({ ...request, idempotency }, context, (outcome) => {
+    this.propose({ ...request, idempotency, sent }, context, (outcome) => {
       // A downgrade has overtaken the command, which had no effect.
       const isOvertaken = outcome.error === STALE_TERM.error;
       done(isOvertaken ? { error: EtcdError.of('notCapable') } : outcome);
@@ -227,7 +230,7 @@ export class RaftRequests {
 
   #proposeAs(
     caller: Caller,
-    request: CommandRequest,
+    request: Proposed,
     context: CallContext,
     done: ProposalCallback,
     startMs: number,
@@ -248,11 +251,16 @@ export class RaftRequests {
       }
       // Users or roles have changed since the proposal, so the caller is authenticated again.
       const { access } = this.#authentication;
-      const again = isOldRevision(error) && !caller.internal && access.canRefresh(context);
+      const isUnnamed = caller.username === '' && EtcdError.is(error, 'userEmpty');
+      const isStale = isOldRevision(error) || (isUnnamed && this.#node.machine.auth.enabled);
+      const again = isStale && !caller.internal && access.canRefresh(context);
       if (!again || attempt >= AUTH_ATTEMPTS_MAX) {
         return done({ error: this.#timedOut(context, error) });
       }
       try {
+        // The digests of an idempotency key depend on the user, whom the caller has only now.
+        const sent = isUnnamed && request.sent;
+        if (sent) return this.#write(request, sent, context, done);
         this.#proposeAs(
           access.caller(context),
           request,
