@@ -204,9 +204,11 @@ describe('a named cluster', () => {
     const backup = await room.putAndBackUp('key', 'of the deleted one');
     await room.send('DELETE', '');
     await room.send('PUT', '', {});
-    expect(await room.backups()).toEqual({ own: [], ofDeleted: [backup] });
+    expect(await room.backups()).toMatchObject([{ backups: [], ofDeleted: [{ name: backup }] }]);
     const own = await room.putAndBackUp('key', 'of the new one');
-    expect(await room.backups()).toEqual({ own: [own], ofDeleted: [backup] });
+    expect(await room.backups()).toMatchObject([
+      { backups: [{ name: own }], ofDeleted: [{ name: backup }] },
+    ]);
     await room.restore({ backup });
     expect(await room.get('key')).toBe('of the deleted one');
   });
