@@ -53,9 +53,14 @@ export async function contend<T>(
   }
 }
 
-/** Every key below the name is a place in the queue, and one without a lease never leaves it. */
-export function blockedBy({ key }: KeyValue): EtcdError {
-  const text = `the key ${textOf(key)} has no lease, and blocks the lock or election above it`;
+/** Every key below the name is a place in the queue, but contenders have ordinary leases. */
+export function isData({ lease, deadlineMs }: KeyValue): boolean {
+  return lease === 0n || Boolean(deadlineMs);
+}
+
+export function blockedBy({ key, deadlineMs }: KeyValue): EtcdError {
+  const end = deadlineMs ? 'a deadline instead of a lease' : 'no lease';
+  const text = `the key ${textOf(key)} has ${end}, and blocks the lock or election above it`;
   return new EtcdError(Code.failedPrecondition, `${text}: keep data under another name`);
 }
 
@@ -67,13 +72,19 @@ export function unlessBlocked<T>(
   waiting: Promise<T>,
 ): Promise<T> {
   const key = concatBytes([name, utf8('/')]);
-  const queue = { key, rangeEnd: endOfPrefix(key), keysOnly: true, limit: 100 };
+  const queue = {
+    key,
+    rangeEnd: endOfPrefix(key),
+    keysOnly: true,
+    withDeadlines: true,
+    limit: 100,
+  };
   const request = { ...queue, sortTarget: 'CREATE', sortOrder: 'ASCEND' } as const;
   return new Promise((resolve, reject) => {
     const check = async (): Promise<void> => {
       const { kvs } = await calls.unary('/v3/kv/range', request, limits);
-      const first = kvs.find((kv) => kv.lease === 0n || kv.lease === lease);
-      if (first?.lease === 0n) reject(blockedBy(first));
+      const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
+      if (first && isData(first)) reject(blockedBy(first));
     };
     const timer = setTimeout(() => check().catch(() => {}), SUSPICIOUS_MS);
     waiting.then(resolve, reject).finally(() => clearTimeout(timer));

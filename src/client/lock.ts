@@ -1,5 +1,5 @@
 import type { KeyValue, RangeRequest } from '../shared/api/gen/messages.ts';
-import { blockedBy, contend, type Enter, unlessBlocked } from './contest.ts';
+import { blockedBy, contend, type Enter, isData, unlessBlocked } from './contest.ts';
 import { EtcdLockFailedError, EtcdLockHeldError } from './error.ts';
 import type { EncodedRange, KeySpace } from './key_space.ts';
 import { type Comparison, comparison } from './kv/txn.ts';
@@ -117,7 +117,7 @@ export class LockBuilder {
   }
 
   #heldBy(holder?: KeyValue): Error {
-    return holder?.lease === 0n ? blockedBy(holder) : new EtcdLockHeldError(this.#name);
+    return holder && isData(holder) ? blockedBy(holder) : new EtcdLockHeldError(this.#name);
   }
 
   /** The keys of the holder and of the clients that wait. */
@@ -127,7 +127,13 @@ export class LockBuilder {
 
   /** Reads the oldest key of the queue. */
   get #oldest(): Init<RangeRequest> {
-    return { ...this.#queue, sortTarget: 'CREATE', sortOrder: 'ASCEND', limit: 1 };
+    return {
+      ...this.#queue,
+      sortTarget: 'CREATE',
+      sortOrder: 'ASCEND',
+      withDeadlines: true,
+      limit: 1,
+    };
   }
 
   /** The key of the holder. */
