@@ -36,7 +36,7 @@ export class BackendExport {
   readonly #receiver: SnapshotReceiver;
   readonly #keys: ReturnType<BboltWriter['bucket']>;
   #meta: Meta | null = null;
-  readonly #leases: Lease[] = [];
+  readonly #leases: Row[] = [];
   #alarms: Row[] = [];
   #auth: Row[] = [];
 
@@ -56,7 +56,7 @@ export class BackendExport {
     const { index } = this.#receiver.finish();
     const meta = must(this.#meta, 'a complete snapshot has a meta row');
     this.#writeMeta(meta, index);
-    this.#fill(Bucket.lease, this.#leases.map(leaseEntry));
+    this.#fill(Bucket.lease, this.#leases);
     this.#fill(Bucket.alarm, this.#alarms.map(alarmEntry));
     this.#writeAuth();
     for (const name of [Bucket.cluster, Bucket.members, Bucket.membersRemoved]) {
@@ -68,9 +68,11 @@ export class BackendExport {
   #take(table: TableName, rows: readonly Row[]): void {
     if (table === 'history') for (const { value } of rows) this.#writeVersions(value);
     else if (table === 'meta') this.#meta = decodeMeta(must(rows[0], 'one row').value);
-    else if (table === 'lease') this.#leases.push(...rows.flatMap((row) => leaseOfRow(row) ?? []));
+    else if (table === 'lease')
+      this.#leases.push(...rows.flatMap((row) => leaseOfRow(row) ?? []).map(leaseEntry));
     else if (table === 'deadline')
-      for (const deadline of rows.flatMap(deadlinesOfRow)) this.#leases.push(leaseOf(deadline));
+      for (const deadline of rows.flatMap(deadlinesOfRow))
+        this.#leases.push(deadlineEntry(deadline));
     else if (table === 'alarm') this.#alarms.push(...rows);
     else if (table === 'auth') this.#auth.push(...rows);
   }
@@ -80,7 +82,7 @@ export class BackendExport {
       const version = decodeRecord(record);
       const { deleted, key } = version;
       // etcd stores only the key of a tombstone.
-      const kept = deleted ? create(KeyValueSchema, { key }) : toKeyValue(version);
+      const kept = deleted ? create(KeyValueSchema, { key }) : toKeyValue(version, false, true);
       this.#keys.add(revisionKey(record, deleted), toBinary(KeyValueSchema, kept));
     }
   }
@@ -126,10 +128,11 @@ function isOf(prefix: Uint8Array): (row: Row) => boolean {
   return ({ key }) => key[0] === prefix[0] && key.length > 1;
 }
 
-/** etcd has no deadlines, so the key gets a lease with the time that is left now. */
-function leaseOf({ id, atMs }: Deadline): Lease {
-  const ttlSeconds = BigInt(secondsUntil(atMs, Date.now()));
-  return { id, ttlSeconds, grantedTtlSeconds: ttlSeconds, generation: 0 };
+/** etcd sees a lease with the time that is left now. An import finds the deadline in the id. */
+function deadlineEntry({ id, atMs, ttlSeconds }: Deadline): Row {
+  const TTL = BigInt(secondsUntil(atMs, Date.now()));
+  const lease = create(LeaseSchema, { ID: id, TTL, deadlineTtl: BigInt(ttlSeconds) });
+  return { key: bigEndian64(id), value: toBinary(LeaseSchema, lease) };
 }
 
 function leaseEntry({ id, ttlSeconds, grantedTtlSeconds }: Lease): Row {

@@ -12,6 +12,8 @@ import {
   userKey,
 } from '../../server/state/auth/auth_records.ts';
 import { ROOT } from '../../server/state/auth/permissions.ts';
+import { rowsOfDeadlines } from '../../server/state/deadlines/deadline_index.ts';
+import type { Deadline } from '../../server/state/deadlines/deadline_page.ts';
 import { attachmentRow, leaseRow, leaseTotalsRow } from '../../server/state/lease.ts';
 import { emptyMeta, encodeMeta, META_KEY } from '../../server/state/meta.ts';
 import { packRows } from '../../server/state/mvcc/history.ts';
@@ -19,6 +21,7 @@ import type { HistoryRecord, KeyVersion } from '../../server/state/mvcc/key_vers
 import { encodeRecord, encodeVersion } from '../../server/state/mvcc/version_codec.ts';
 import { SnapshotWriter } from '../../server/state/snapshot.ts';
 import type { Row, TableName } from '../../server/state/store/table_store.ts';
+import { timeOfId } from '../../shared/api/deadline.ts';
 import { type AlarmMember, AlarmMemberSchema, AlarmType } from '../../shared/api/gen/rpc_pb.ts';
 import { IMPORTED_KEYS_AT_ONCE } from '../../shared/config/node/bridge.ts';
 import { limits } from '../../shared/config.ts';
@@ -43,6 +46,7 @@ export class BackendImport {
   readonly #revision: number;
   /** The TTL of each lease. */
   readonly #leases = new Map<bigint, bigint>();
+  readonly #deadlines: Deadline[] = [];
   /** The revisions of live keys whose lease the file lacks. etcd keeps such keys for good. */
   readonly #orphans = new Set<string>();
   readonly #keyCount: number = 0;
@@ -59,15 +63,25 @@ export class BackendImport {
     this.#file = new BboltReader(file);
     this.#versions = new VersionScan(this.#file, keysMax);
     this.#revision = Math.max(this.#versions.lastRevision, this.#compactRevision);
+    const marked = new Map<bigint, { readonly ttlSeconds: number; readonly keys: Uint8Array[] }>();
     for (const [, value] of this.#file.entries(Bucket.lease)) {
-      const { id, ttl } = readLease(value);
+      const { id, ttl, deadlineTtl } = readLease(value);
       this.#leases.set(id, ttl);
+      const isDeadline = id > 0n && deadlineTtl > 0n && deadlineTtl <= limits.leaseTtlSecondsMax;
+      if (isDeadline) marked.set(id, { ttlSeconds: Number(deadlineTtl), keys: [] });
     }
-    for (const { place, deleted, lease } of this.#versions.newest()) {
+    for (const { key, place, deleted, lease } of this.#versions.newest()) {
       if (deleted) continue;
       this.#keyCount++;
+      marked.get(lease)?.keys.push(key);
       if (lease !== 0n && !this.#leases.has(lease))
         this.#orphans.add(idOf(place.revision, place.sub));
+    }
+    for (const [id, { ttlSeconds, keys }] of marked) {
+      // etcd may have run on the file, and attached other keys.
+      if (keys[0] === undefined || keys.length > 1) continue;
+      this.#deadlines.push({ id, atMs: timeOfId(id), ttlSeconds, key: keys[0] });
+      this.#leases.delete(id);
     }
     this.#alarms = Array.from(this.#file.entries(Bucket.alarm), ([key]) =>
       decoded(AlarmMemberSchema, key, 'an alarm'),
@@ -104,6 +118,10 @@ export class BackendImport {
     if (this.#orphans.size > 0) {
       notices.push(`Keys that name a lease which the file lacks get none: ${this.#orphans.size}`);
     }
+    if (this.#leases.size > 0) {
+      const which = 'Leases, and deadlines that an earlier release has saved as leases,';
+      notices.push(`${which} begin again with their TTL: ${this.#leases.size}`);
+    }
     if (this.#leases.size >= limits.leasesMax) {
       notices.push(`No client gets a new lease until fewer than ${limits.leasesMax} are left`);
     }
@@ -125,6 +143,7 @@ export class BackendImport {
       yield ['alarm', { key: keyOfAlarm(alarm), value: EMPTY_BYTES }];
     for (const row of this.#authRows()) yield ['auth', row];
     for (const row of this.#leaseRows()) yield ['lease', row];
+    for (const row of rowsOfDeadlines(this.#deadlines)) yield ['deadline', row];
     yield* this.#keyRows();
     yield* this.#historyRows();
   }
@@ -155,7 +174,7 @@ export class BackendImport {
   #withKnownLease(version: KeyVersion): KeyVersion {
     const isOrphan =
       version.lease !== 0n && this.#orphans.has(idOf(version.modRevision, version.sub));
-    return isOrphan ? { ...version, lease: 0n } : version;
+    return isOrphan ? { ...version, lease: 0n, hasDeadline: false } : version;
   }
 
   /** The leases, and their attachments to live keys. */

@@ -60,13 +60,15 @@ export function checkVersion({ revision }: Revision, deleted: boolean, bytes: Ui
   );
 }
 
-export function readLease(bytes: Uint8Array): { readonly id: bigint; readonly ttl: bigint } {
-  const { ID: id, TTL } = decoded(LeaseSchema, bytes, 'a lease');
+export function readLease(
+  bytes: Uint8Array,
+): Readonly<Record<'id' | 'ttl' | 'deadlineTtl', bigint>> {
+  const { ID: id, TTL, deadlineTtl } = decoded(LeaseSchema, bytes, 'a lease');
   if (id === 0n || TTL > limits.leaseTtlSecondsMax) {
     throw damaged(`the lease ${id.toString(16)} has a TTL of ${TTL} seconds`);
   }
   // etcd also raises a TTL to its minimum when it loads a lease.
-  return { id, ttl: TTL > 0n ? TTL : 1n };
+  return { id, ttl: TTL > 0n ? TTL : 1n, deadlineTtl };
 }
 
 /** @param passwordRevision the auth revision of the file */

@@ -23,3 +23,10 @@ export const DEADLINE_REQUIRED_TTL = -1n;
 
 /** etcd's message. */
 export const LEASE_PROVIDED = 'etcdserver: lease is provided';
+
+/** The lease id of a deadline is its time in milliseconds, followed by so many bits. */
+export const SEQUENCE_BITS = 21n;
+
+export function timeOfId(id: bigint): number {
+  return Number(id >> SEQUENCE_BITS);
+}

@@ -1,3 +1,4 @@
+import { timeOfId } from '../../../shared/api/deadline.ts';
 import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
@@ -12,7 +13,6 @@ import {
   idAt,
   LAST_ID,
   pageKey,
-  timeOfId,
 } from './deadline_page.ts';
 
 /** After all pages, because ids are positive. */
@@ -176,6 +176,22 @@ export class DeadlineIndex {
 /** The deadlines in a row of the table `deadline`. */
 export function deadlinesOfRow({ key, value }: Row): readonly Deadline[] {
   return key.length === TOTALS_KEY.length ? [] : decodePage(value);
+}
+
+/** The table `deadline` of a state that has these deadlines. */
+export function* rowsOfDeadlines(deadlines: readonly Deadline[]): Generator<Row> {
+  const sorted = deadlines.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const sizes = sorted.map((deadline) => encodePage([deadline]).length);
+  let [from, bytes] = [0, 0];
+  for (const [at, { id }] of sorted.entries()) {
+    bytes += sizes[at] ?? 0;
+    if (bytes + (sizes[at + 1] ?? Infinity) <= limits.deadlineRowBytes) continue;
+    yield { key: pageKey(id), value: encodePage(sorted.slice(from, at + 1)) };
+    [from, bytes] = [at + 1, 0];
+  }
+  const count = sorted.length;
+  const value = encodeTotals(count === 0 ? NO_TOTALS : { count, sequence: count });
+  if (value !== null) yield { key: TOTALS_KEY, value };
 }
 
 const NO_IDS: ReadonlySet<bigint> = new Set();

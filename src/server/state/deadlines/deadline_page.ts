@@ -1,3 +1,4 @@
+import { SEQUENCE_BITS } from '../../../shared/api/deadline.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 
 /** The time at which one key expires. To clients it is a lease with that key. */
@@ -11,17 +12,12 @@ export interface Deadline {
   readonly key: Uint8Array;
 }
 
-const SEQUENCE_BITS = 21n;
 const SEQUENCES = 2 ** Number(SEQUENCE_BITS);
 
 export const LAST_ID = 2n ** 63n - 1n;
 
 export function idAt(atMs: number, sequence: number): bigint {
   return (BigInt(atMs) << SEQUENCE_BITS) | BigInt(sequence % SEQUENCES);
-}
-
-export function timeOfId(id: bigint): number {
-  return Number(id >> SEQUENCE_BITS);
 }
 
 /** The key of a row is the highest id that it may have, in big-endian order. */

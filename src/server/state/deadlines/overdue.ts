@@ -1,3 +1,4 @@
+import { timeOfId } from '../../../shared/api/deadline.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import type {
@@ -11,7 +12,6 @@ import { ALL_KEYS, isInRange, keyRangeOf, prefixRange } from '../mvcc/key_range.
 import type { Mvcc } from '../mvcc/mvcc.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { DeadlineReader } from './deadline_index.ts';
-import { timeOfId } from './deadline_page.ts';
 
 /**
  * A key is overdue from its deadline until a command has deleted it. A request must not see such a

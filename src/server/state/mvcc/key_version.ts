@@ -1,6 +1,6 @@
+import { timeOfId } from '../../../shared/api/deadline.ts';
 import type { KeyValue } from '../../../shared/api/gen/kv_pb.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
-import { timeOfId } from '../deadlines/deadline_page.ts';
 
 /** A revision: the main number, and the position of the change within it. */
 export interface Revision {

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file backend.proto.
  */
 export const file_backend: GenFile = /*@__PURE__*/
-  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":2,"label":1,"type":3},{"jsonName":"RemainingTTL","name":"RemainingTTL","number":3,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Lease"}],"enumType":[],"service":[],"extension":[],"name":"backend.proto","package":"leasepb","syntax":"proto3"}');
+  fileDesc('{"dependency":[],"messageType":[{"field":[{"jsonName":"ID","name":"ID","number":1,"label":1,"type":3},{"jsonName":"TTL","name":"TTL","number":2,"label":1,"type":3},{"jsonName":"RemainingTTL","name":"RemainingTTL","number":3,"label":1,"type":3},{"jsonName":"deadlineTtl","name":"deadline_ttl","number":1000,"label":1,"type":3}],"extension":[],"nestedType":[],"enumType":[],"oneofDecl":[],"name":"Lease"}],"enumType":[],"service":[],"extension":[],"name":"backend.proto","package":"leasepb","syntax":"proto3"}');
 
 /**
  * @generated from message leasepb.Lease
@@ -34,6 +34,13 @@ export type Lease = Message<"leasepb.Lease"> & {
    * @generated from field: int64 RemainingTTL = 3;
    */
   RemainingTTL: bigint;
+
+  /**
+   * Not a field of etcd, which ignores it. The lease stands for a deadline that had this TTL.
+   *
+   * @generated from field: int64 deadline_ttl = 1000;
+   */
+  deadlineTtl: bigint;
 };
 
 /**
