@@ -35,6 +35,7 @@ const starts = () => import('./local/start_commands.ts');
 const wrangler = () => import('./local/wrangler_commands.ts');
 const clusters = () => import('./admin/cluster_commands.ts');
 const keys = () => import('./client/key_commands.ts');
+const reversions = () => import('./client/undo_commands.ts');
 const history = () => import('./client/history_commands.ts');
 const logins = () => import('./client/login_commands.ts');
 const leases = () => import('./client/lease_commands.ts');
@@ -146,7 +147,8 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     edit: ['change a value in an editor', () => import('./client/edit_command.ts')],
     log: ['list past changes', history],
     diff: ['compare two revisions', history],
-    'restore --rev': ['return keys to a revision', history, { selectedBy: ['rev'] }],
+    'restore --rev': ['return keys to a revision', reversions, { selectedBy: ['rev'] }],
+    undo: ['take back the changes of a revision', reversions],
     export: ['print keys as lines of JSON', () => import('./client/export_command.ts')],
     import: ['write the keys of a file', () => import('./client/import_command.ts')],
     login: ['save a profile, or switch to one', logins],

@@ -1,8 +1,8 @@
 import { Code, EtcdError } from '../client/index.ts';
 import { StartError } from '../node/common/start_error.ts';
 import { LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
-import { KeysChangedError } from '../shared/browse/changes.ts';
 import { ImportError } from '../shared/browse/import/source.ts';
+import { KeysChangedError } from '../shared/browse/writer.ts';
 import { CommandError } from '../shared/lib/command.ts';
 
 /** The exit codes: etcdctl's, and from 10 on ours. */

@@ -127,12 +127,12 @@ it('the command that undoes a deletion names the same cluster, and no secret', a
     must(/undo: edgetcd (.*)/.exec((await run(line, environment, true)).errors)?.[1], 'a hint');
   const variables = { ETCDCTL_ENDPOINTS: url, ETCDCTL_USER: 'bob:hush' };
   expect(await undo('del -y --prefix a* --cluster room', variables)).toBe(
-    `restore --rev 7 --prefix 'a*' --endpoints=${url} --cluster=room`,
+    `undo 8 --prefix 'a*' --endpoints=${url} --cluster=room`,
   );
   expect(await undo('del --user ann:hush --token hush -- -a', variables)).toBe(
-    `restore --rev 7 --endpoints=${url} --user=ann -- -a`,
+    `undo 8 --endpoints=${url} --user=ann -- -a`,
   );
   expect(
     await undo('del a', withProfile({ endpoints: [url], cluster: 'room', token: 'hush' })),
-  ).toBe(`restore --rev 7 a --endpoints=${url} --cluster=room --profile=p`);
+  ).toBe(`undo 8 a --endpoints=${url} --cluster=room --profile=p`);
 });

@@ -39,6 +39,11 @@ export interface NamedCluster {
   readonly unreachable?: readonly string[];
   /** It is a copy that does not have all keys yet, and serves no client. */
   readonly incomplete?: true;
+  /**
+   * In the result of a copy: the keys whose lease has ended, or whose deadline an earlier release
+   * did not record. `ended` were left out, and `guessed` have the end that the key has now.
+   */
+  readonly inexact?: { readonly ended: number; readonly guessed: number };
 }
 
 /** The options of a new cluster. Each replaces that of EDGETCD_CLUSTER_TEMPLATE. */

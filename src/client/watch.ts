@@ -102,6 +102,12 @@ export class WatchBuilder implements AsyncIterable<WatchEvent> {
     return this;
   }
 
+  /** The versions in events have `expiresAt` if they have a deadline. */
+  withDeadlines(): this {
+    this.#request.withDeadlines = true;
+    return this;
+  }
+
   /** Omits events of this type. */
   ignore(type: 'put' | 'delete'): this {
     const filter = isPut(type) ? 'NOPUT' : 'NODELETE';

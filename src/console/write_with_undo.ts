@@ -1,8 +1,17 @@
-import { type Change, KeysChangedError, Writer } from '../shared/browse/changes.ts';
+import { KeysChangedError, type OnConflict, type Parts, Writer } from '../shared/browse/writer.ts';
+import { notesOf } from '../shared/records/ended_leases.ts';
+import type { Change } from '../shared/records/record.ts';
 import { withoutPause } from './activity.ts';
 import { problemOf, usedClient } from './connection.ts';
 import { notify } from './ui/notices.tsx';
-import { counted } from './ui/text.tsx';
+import { counted, plainText } from './ui/text.tsx';
+
+interface Writing<T extends Change> {
+  readonly progress?: (writer: Writer<T>) => void;
+  /** The changes, if they are checked on their way to the writer. */
+  readonly parts?: Parts<T>;
+  readonly onConflict?: OnConflict;
+}
 
 /**
  * Writes changes, which overwrite nobody, and offers to take them back.
@@ -12,18 +21,19 @@ import { counted } from './ui/text.tsx';
 export async function writeWithUndo<T extends Change>(
   changes: readonly T[],
   done: string | ((written: number) => string),
-  progress?: (writer: Writer<T>) => void,
+  { progress, parts = [changes], onConflict }: Writing<T> = {},
 ): Promise<string | null> {
   const undo: Change[] = [];
   const action = {
     label: 'Undo',
-    run: () => void writeOrNotify(undo.toReversed(), `${counted(undo.length, 'key')} as before`),
+    run: () => void takeBack(undo.toReversed()),
   };
   try {
-    const writer = new Writer<T>(usedClient(), changes.length, undo);
+    const writer = new Writer<T>(usedClient(), changes.length, { undo, onConflict });
     progress?.(writer);
-    await withoutPause(() => writer.write([changes], () => progress?.(writer)));
+    await withoutPause(() => writer.write(parts, () => progress?.(writer)));
     notify(typeof done === 'string' ? done : done(undo.length), action);
+    for (const note of notesOf(writer.losses)) notify(note);
     return null;
   } catch (error) {
     if (undo.length > 0) {
@@ -31,6 +41,22 @@ export async function writeWithUndo<T extends Change>(
     }
     return writeProblemOf(error);
   }
+}
+
+async function takeBack(undo: readonly Change[]): Promise<void> {
+  const skipped: Uint8Array[] = [];
+  const done = (count: number) => `${counted(count, 'key')} as before`;
+  await writeOrNotify(undo, done, { onConflict: (key) => skipped.push(key) });
+  notifySkipped(skipped);
+}
+
+const NAMED_MAX = 3;
+
+export function notifySkipped(keys: readonly Uint8Array[]): void {
+  if (keys.length === 0) return;
+  const names = keys.slice(0, NAMED_MAX).map(plainText).join(', ');
+  const more = keys.length > NAMED_MAX ? ', …' : '';
+  notify(`Skipped ${counted(keys.length, 'key')} that changed since: ${names}${more}`, null, true);
 }
 
 export function writeProblemOf(error: unknown): string {
@@ -44,7 +70,8 @@ export function writeProblemOf(error: unknown): string {
 export async function writeOrNotify(
   changes: readonly Change[],
   done: string | ((written: number) => string),
+  writing?: Writing<Change>,
 ): Promise<void> {
-  const problem = await writeWithUndo(changes, done);
+  const problem = await writeWithUndo(changes, done, writing);
   if (problem !== null) notify(problem, null, true);
 }

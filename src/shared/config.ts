@@ -87,6 +87,8 @@ export const limits = {
   rowBytesMax: 1_900_000,
   /** What an entry may add to its request: indices, ids, lengths. */
   entryOverheadBytes: 4_096,
+  /** What a transaction with `is_copy` may add to the limit of a request: mostly its key again. */
+  copyOverheadBytes: 262_144,
   /** Bytes of entries in one append, so that the follower can process one request in one turn. */
   appendBytesMax: 1_048_576,
   /** Appends in flight to one peer. With more, an overloaded cluster sends smaller batches. */
@@ -374,7 +376,8 @@ export function requestTimeoutMs(electionTimeoutMs: number): number {
 }
 
 assert(
-  limits.requestBytesMax + limits.entryOverheadBytes <= limits.rowBytesMax,
+  limits.requestBytesMax + limits.copyOverheadBytes + limits.entryOverheadBytes <=
+    limits.rowBytesMax,
   'an accepted request must fit in a row',
 );
 assert(

@@ -34,8 +34,33 @@ describe('each screen does its work', () => {
     await page.getByText(/^1 key restored/).waitFor();
     expect(await etcd.get('plan/a')).toBe('second');
     expect(await etcd.get('plan/b')).toBe('kept');
-    await page.getByRole('button', { name: 'Undo' }).click();
+    await page.getByRole('button', { name: 'Undo', exact: true }).click();
     await expect.poll(() => etcd.get('plan/a').exists(), { timeout: 20_000 }).toBe(false);
+  });
+
+  it('Changes: shows the deletions of a restore first, and undoes one revision', async () => {
+    const { etcd } = site;
+    const order = (id: number) => `orders/${'tenant-0123456789/'.repeat(5)}${id}`;
+    await Promise.all(Array.from({ length: 150 }, (_, i) => etcd.put(order(1_000 + i), 'old')));
+    const { revision } = await etcd.delete().prefix('orders/');
+    for (const id of [1_000, 2_001, 2_002]) await etcd.put(order(id), 'new');
+    const open = async (at: number, name: string) => {
+      const page = await site.visit(`#/changes?prefix=orders/&rev=${at}`);
+      await allowEditing(page);
+      await page.getByRole('button', { name }).click();
+      await page.getByText('Creates 149 keys').waitFor();
+      return page.getByRole('dialog');
+    };
+    const restore = await open(revision - 1, 'Restore all');
+    expect(await restore.innerText()).toMatch(
+      /Deletes 2 keys.*…\d+\/2001.*Changes 1 key.*Creates/s,
+    );
+    const undo = await open(revision, 'Undo this revision');
+    expect(await undo.innerText()).toMatch(/Skips 1 key that changed since.*1000/s);
+    await undo.getByRole('button', { name: 'Revert 149 keys' }).click();
+    await undo.waitFor({ state: 'hidden' });
+    expect(await etcd.getAll().prefix('orders/').count()).toBe(152);
+    expect(await etcd.get(order(1_000))).toBe('new');
   });
 
   it('Locks: names the holder and its token, and passes the lock on', async () => {

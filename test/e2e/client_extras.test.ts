@@ -231,7 +231,7 @@ describe('on a terminal', () => {
     expect(no).toMatchObject({ code: 1, output: '', errors: expect.stringContaining('2 keys?') });
     const yes = await runEdgetcd(urls.ours, args, { isTTY: true, input: 'y\n' });
     expect(yes).toMatchObject({ code: 0, output: '2\n' });
-    const undo = must(/undo: edgetcd (restore .*)\n/.exec(yes.errors)?.[1], 'it says how');
+    const undo = must(/undo: edgetcd (undo .*)\n/.exec(yes.errors)?.[1], 'it says how');
     await said(urls.ours, undo);
     expect(await said(urls.ours, 'get --prefix t/ --count-only')).toBe('2\n');
   });

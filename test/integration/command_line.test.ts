@@ -123,14 +123,13 @@ it('two mirrors in opposite directions come to rest', async () => {
     await returned();
   }
   const { header } = await source.call('/v3/kv/range', { key: utf8('a/') });
-  expect(header?.revision).toBe(3);
+  // The last revision has removed the metadata that the plain put has ended.
+  expect(header?.revision).toBe(4);
 });
 
-it('import names the way out for a value that leaves no room for its comparison', async () => {
-  const { etcd, url, run } = await start();
-  await etcd.put('a/k').value('v'.repeat(limits.requestBytesMax - 20));
-  const { output: input } = await run('export');
-  await run('del a/k');
+it('import names the way out for a value that no put accepts', async () => {
+  const { url } = await start();
+  const input = JSON.stringify({ key: 'a/k', value: 'v'.repeat(limits.requestBytesMax) });
   const { errors } = await runHere(['import', '--endpoints', url], { input });
   expect(errors).toMatch(/too large.*ETCD_MAX_REQUEST_BYTES.*\n.*"a\/k"/);
 });
@@ -146,17 +145,6 @@ it.each([
   await kv.put('k', '2', { metadata });
   expect(await run(`restore ${keys} --rev 2`)).toMatchObject({ code: 0 });
   expect(await kv.getWithMetadata('k')).toMatchObject({ value: '1', metadata: 'old' });
-});
-
-it('restore says that a deleted key returns without its lease or deadline', async () => {
-  const { etcd, run } = await start();
-  await run('put a/timed 1 --ttl 600');
-  await run('put a/lasting 1');
-  await run('del --prefix a/');
-  const { errors } = await run('restore --prefix a/ --rev 3');
-  const { kvs } = await etcd.call('/v3/kv/range', { key: utf8('a/timed') });
-  expect(kvs).toMatchObject([{ lease: 0n }]);
-  expect(errors).toContain('note: 1 key had a lease or a deadline');
 });
 
 /** Up to revision 4. Another client replaces one value, which ends its metadata. */

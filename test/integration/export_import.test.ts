@@ -1,14 +1,15 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd } from '../../src/client/index.ts';
-import { attributeKeyIn } from '../../src/shared/api/attributes.ts';
-import { describedKeys, describeKey } from '../../src/shared/browse/attributes.ts';
-import { Writer } from '../../src/shared/browse/changes.ts';
 import { planParts } from '../../src/shared/browse/import/plan.ts';
 import { readKeyFile } from '../../src/shared/browse/import/read_file.ts';
 import { keyLine } from '../../src/shared/browse/key_lines.ts';
 import { keysWith } from '../../src/shared/browse/keys.ts';
+import { exportedRecords, readRecord } from '../../src/shared/browse/records.ts';
+import { Writer } from '../../src/shared/browse/writer.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { noLosses } from '../../src/shared/records/ended_leases.ts';
+import { attributeKeyIn } from '../../src/shared/records/second_key.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -23,7 +24,7 @@ async function start() {
 
 async function exported(etcd: Etcd, prefix = ''): Promise<object[]> {
   const lines: object[] = [];
-  for await (const key of describedKeys(etcd, keysWith(utf8(prefix)))) {
+  for await (const key of exportedRecords(etcd, keysWith(utf8(prefix)), noLosses())) {
     lines.push(JSON.parse(keyLine(key)));
   }
   return lines;
@@ -127,7 +128,10 @@ it('entries with a lease, as adapters stored them without deadlines, read the sa
     { key: 'c/full', value: 'v', expiration, metadata: [1], namespace: 'c/' },
     { key: 'c/timed', value: 'v', expiration },
   ]);
-  expect(await describeKey(etcd, utf8('c/full'))).toMatchObject({ expiresMs, metadata: [1] });
+  expect(await readRecord(etcd, utf8('c/full'))).toMatchObject({
+    expiresMs,
+    metadata: { json: '[1]' },
+  });
 });
 
 it('a user with the right to one namespace sees its metadata', async () => {
@@ -143,15 +147,16 @@ it('a user with the right to one namespace sees its metadata', async () => {
   await etcd.call('/v3/auth/enable', {});
   const user = cluster.client({ auth: { username: 'app', password: 'app' } });
   expect(await exported(user, 'app/k')).toMatchObject([{ metadata: 1 }]);
-  expect(await describeKey(user, utf8('app/k'))).toMatchObject({ metadata: 1 });
+  expect(await readRecord(user, utf8('app/k'))).toMatchObject({ metadata: { json: '1' } });
 });
 
 it('a key that expires during an export does not become a lasting one', async () => {
   const { cluster, etcd } = await start();
   const lasting = Array.from({ length: 500 }, (_, i) => ({ key: `a${i}`, value: '' }));
   await imported(etcd, [...lasting, { key: 'b', value: '', expiration_ttl: 60 }]);
+  vi.spyOn(Date, 'now').mockImplementation(() => cluster.clock.nowMs());
   let count = 0;
-  for await (const _ of describedKeys(etcd, keysWith(utf8('')))) {
+  for await (const _ of exportedRecords(etcd, keysWith(utf8('')), noLosses())) {
     if (count++ > 0) continue;
     await cluster.clock.advance(61_000);
     expect(await etcd.get('b')).toBeNull();

@@ -32,7 +32,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   cli: {
     // The commands read their configuration with the code of the members and the gateway.
     values: [
-      ...['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node'],
+      ...['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node', 'records'],
       ...besideCommands,
     ],
     packages: [node, 'ws'],
@@ -82,13 +82,14 @@ export const layers: Readonly<Record<string, Layer>> = {
   'node/common': { values: ['api'], packages: [node] },
   // The page in browsers.
   console: {
-    values: ['api', 'browse', 'client', 'config'],
+    values: ['api', 'browse', 'client', 'config', 'records'],
     packages: ['preact', '@preact/signals', 'lucide-preact', '@codemirror', '@lezer/highlight'],
   },
-  browse: { values: ['api', 'client', 'config', 'metrics'], packages: ['js-yaml'] },
+  browse: { values: ['api', 'client', 'config', 'metrics', 'records'], packages: ['js-yaml'] },
+  records: { values: ['api', 'config'] },
   client: { values: ['api'] },
   // The app brings the client.
-  'client/adapters': { values: ['api', 'config'], types: ['client'] },
+  'client/adapters': { values: ['api', 'config', 'records'], types: ['client'] },
   // The build adds the Worker.
   testing: { values: ['client'], types: ['api', 'storage'] },
   gateway: {
@@ -115,6 +116,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     values: [
       'api',
       'config',
+      'records',
       'state',
       'storage',
       'member/auth',

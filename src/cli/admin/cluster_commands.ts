@@ -7,6 +7,8 @@ import {
 } from '../../client/index.ts';
 import { intIn, oneOf, textValue } from '../../node/common/flag_values.ts';
 import { type CommandLine, Wanted } from '../../shared/lib/command.ts';
+import { noLosses } from '../../shared/records/ended_leases.ts';
+import { printLosses } from '../client/changes.ts';
 import type { ClientCommand, Commands } from '../command.ts';
 import { Failure } from '../failure.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG } from '../global_flags.ts';
@@ -128,6 +130,7 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
       try {
         const cluster = await request((await target.etcd()).clusters);
         if (cluster) task.out.line(isJson(task) ? jsonOf(cluster) : descriptionOf(cluster));
+        if (cluster) printLosses(task.err, { ...noLosses(), ...cluster.inexact });
       } catch (error) {
         const isOff = error instanceof EtcdError && error.code === Code.unimplemented;
         if (!isOff || !error.message.includes('(404 ')) throw error;

@@ -44,7 +44,7 @@ async function del(task: Task): Promise<number | void> {
   const revision = response.header?.revision ?? 0;
   if (response.deleted === 0 || !err.isTerminal || revision <= 1) return;
   const flags = ['prefix', 'from-key'].filter((flag) => line.isOn(flag)).map((flag) => `--${flag}`);
-  const words = ['restore', '--rev', String(revision - 1), ...flags];
+  const words = ['undo', String(revision), ...flags];
   err.line(`undo: ${commandFor(task, words, args)}`);
 }
 

@@ -1,9 +1,11 @@
-import { describedKeys } from '../../shared/browse/attributes.ts';
 import { keyLine } from '../../shared/browse/key_lines.ts';
+import { exportedRecords } from '../../shared/browse/records.ts';
+import { noLosses } from '../../shared/records/ended_leases.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';
 import type { Task } from '../task.ts';
+import { printLosses } from './changes.ts';
 import { selectedKeys } from './key_requests.ts';
 
 export const commands: Commands = {
@@ -28,8 +30,15 @@ async function exportKeys(task: Task): Promise<void> {
   if (task.args.length > 2) throw badArguments('export accepts a key and a range end');
   const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
   const keys = task.args.length === 0 ? all : selectedKeys(task);
-  for await (const key of describedKeys(await task.etcd(), keys, wholeNumber(task, 'rev'))) {
+  const losses = noLosses();
+  for await (const key of exportedRecords(
+    await task.etcd(),
+    keys,
+    losses,
+    wholeNumber(task, 'rev'),
+  )) {
     task.out.line(keyLine(key));
     await task.out.drained();
   }
+  printLosses(task.err, losses);
 }

@@ -4,18 +4,15 @@ import { pagesOf } from '../../shared/browse/history.ts';
 import type { HistoryPage } from '../../shared/browse/history_page.ts';
 import { jsonField } from '../../shared/browse/key_lines.ts';
 import { type Keys, keysAt } from '../../shared/browse/keys.ts';
-import { planRestore } from '../../shared/browse/restore.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
-import { wholeNumber } from '../parsed.ts';
+import { type Parsed, wholeNumber } from '../parsed.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
 import { brief, printChanges } from './changes.ts';
-import { counted } from './go_text.ts';
 import { selectedKeys } from './key_requests.ts';
-import { isAgreed, writeAll } from './write_changes.ts';
 
-const KEYS: readonly ClientFlag[] = [
+export const KEYS: readonly ClientFlag[] = [
   { flag: 'prefix', meaning: 'All keys with the prefix' },
   { flag: 'from-key', meaning: 'All keys from this one on' },
 ];
@@ -36,26 +33,10 @@ export const commands: Commands = {
     examples: ['diff --prefix config/ --rev 41..44'],
     run: diff,
   },
-  'restore --rev': {
-    about: 'Gives keys the values that they had at a revision.',
-    usage: '<revision> <key> [range end] [flags]',
-    flags: [
-      ...KEYS,
-      { flag: 'rev', value: '<revision>', meaning: 'The revision to return to' },
-      { flag: 'dry-run', meaning: 'Only show what would change' },
-      { flag: 'yes', short: 'y', meaning: 'Do not ask' },
-    ],
-    notes: [
-      'It deletes keys that did not exist then, and overwrites nothing that changes meanwhile.',
-      'Without --rev, restore creates a cluster from a snapshot: see restore --help.',
-    ],
-    examples: ['restore config/color --rev 41', 'restore --prefix config/ --rev 41 --dry-run'],
-    run: restore,
-  },
 };
 
 /** @throws Failure */
-function keysOf(task: Task, command: string): Keys {
+export function keysOf(task: Parsed, command: string): Keys {
   if (task.args.length > 0 && task.args.length < 3) return selectedKeys(task);
   throw badArguments(`${command} needs a key, and accepts a range end`);
 }
@@ -123,17 +104,4 @@ async function diff(task: Task): Promise<void> {
   const etcd = await task.etcd();
   const [before, after] = [from, to].map((revision) => keysAt(etcd, keys, Number(revision)));
   if (before && after) printChanges(task.out, await differences(before, after));
-}
-
-async function restore(task: Task): Promise<void> {
-  const revision = wholeNumber(task, 'rev');
-  if (revision < 1) throw badArguments('restore needs --rev with the revision to return to');
-  const keys = keysOf(task, 'restore');
-  const etcd = await task.etcd();
-  const { changes, withoutLease } = await planRestore(etcd, keys, revision);
-  if (withoutLease > 0) {
-    const effect = 'restored keys have none, so they stay until somebody deletes them';
-    task.err.line(`note: ${counted(withoutLease, 'key')} had a lease or a deadline; ${effect}`);
-  }
-  if (await isAgreed(task, changes, 'Restore')) await writeAll(task, [changes], changes.length);
 }

@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
-import { type Planned, plan, planParts } from '../../shared/browse/import/plan.ts';
+import { type Planned, plan, planParts, previewParts } from '../../shared/browse/import/plan.ts';
 import { bytesIn, type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
 import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
 import { importLimits } from '../../shared/config/import.ts';
@@ -10,7 +10,7 @@ import type { Task } from '../task.ts';
 import { printChanges } from './changes.ts';
 import { argumentBytes, counted, sizeText } from './go_text.ts';
 import { openInput } from './import_input.ts';
-import { asks, confirm, isAgreed, progressOf, writeAll } from './write_changes.ts';
+import { asks, confirm, newSummary, progressOf, writeAll } from './write_changes.ts';
 
 export const commands: Commands = {
   import: {
@@ -62,21 +62,25 @@ async function importKeys(task: Task): Promise<void> {
 
 async function writeFile(task: Task, file: KeyFile): Promise<void> {
   const etcd = await task.etcd();
-  const placeOf = ({ wanted }: Planned): string => ` in line ${wanted.line}`;
-  if (file.whole !== null) {
-    const planned = await plan(etcd, file.whole, progressOf(task, file.count, 'compared'));
-    if (!(await isAgreed(task, planned, 'Write'))) return;
-    await writeAll(task, [planned], planned.length, placeOf);
-  } else if (task.line.isOn('dry-run')) {
-    for await (const keys of file.parts()) {
-      printChanges(task.out, await plan(etcd, keys));
+  const { format, whole, count } = file;
+  const planned = whole && (await plan(etcd, format, whole, progressOf(task, count, 'compared')));
+  const isDry = task.line.isOn('dry-run');
+  if (isDry || asks(task)) {
+    const summary = newSummary();
+    for await (const changes of planned
+      ? [planned]
+      : previewParts(etcd, file, progressOf(task, count, 'compared'))) {
+      summary.add(changes);
+      if (isDry) printChanges(task.out, changes);
       await task.out.drained();
     }
-  } else {
-    // A list of all changes would be too long to read, and outdated before the last part.
-    if (asks(task)) await confirm(task, `Write up to ${counted(file.count, 'key')}`);
-    await writeAll(task, planParts(etcd, file), file.count, placeOf);
+    if (isDry) return task.err.line(`this would ${summary.text}`);
+    await confirm(task, 'Write', summary);
   }
+  const placeOf = ({ line }: Planned): string => ` in line ${line}`;
+  await writeAll(task, planned ? [planned] : planParts(etcd, file), planned?.length ?? count, {
+    placeOf,
+  });
 }
 
 function refusal({ message, choices }: ImportError): Failure {

@@ -8,6 +8,7 @@ import { FORMATS } from '../global_flags.ts';
 import { wholeNumber } from '../parsed.ts';
 import { accessOf, Target } from '../target.ts';
 import type { Task } from '../task.ts';
+import { printLosses } from './changes.ts';
 import { firstSignal } from './child.ts';
 import { argumentBytes } from './go_text.ts';
 
@@ -72,13 +73,21 @@ async function makeMirror(task: Task): Promise<void> {
   const plan = { source, target, prefix, targetPrefix, revision, txnOpsMax, onPause };
   const mirror = new Mirror(plan, ended.signal);
   void firstSignal().then(() => ended.abort());
+  let reported = '';
+  const reportLosses = (): void => {
+    const counts = JSON.stringify(mirror.losses);
+    if (counts !== reported) printLosses(task.err, mirror.losses);
+    reported = counts;
+  };
   const report = setInterval(() => {
+    reportLosses();
     task.out.line(String(mirror.total));
     task.out.flush();
   }, REPORT_MS);
   try {
     await mirror.run();
   } catch (error) {
+    reportLosses();
     if (mirror.revision > 0) task.err.line(`to continue, use --rev ${mirror.revision + 1}`);
     if (!ended.signal.aborted) throw error;
   } finally {

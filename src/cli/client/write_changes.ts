@@ -1,34 +1,23 @@
+import type { Progress } from '../../shared/browse/changes.ts';
+import { Summary } from '../../shared/browse/summary.ts';
 import {
-  type Change,
   KeysChangedError,
+  type OnConflict,
   type Parts,
-  type Progress,
   Writer,
-} from '../../shared/browse/changes.ts';
+} from '../../shared/browse/writer.ts';
+import type { Change } from '../../shared/records/record.ts';
 import { asFailure, Exit, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
 import { hasTerminal, isConfirmed } from '../terminal.ts';
-import { printChanges } from './changes.ts';
+import { printLosses, printSummary } from './changes.ts';
 import { counted, quoted } from './go_text.ts';
 
 /** Writes many keys for a user: it asks first, shows progress, and says how far it has come. */
 
-/** Shows the changes. @returns false if the user only wanted to see them @throws Failure */
-export async function isAgreed(
-  task: Task,
-  changes: readonly Change[],
-  verb: string,
-): Promise<boolean> {
-  const { out, err, line } = task;
-  if (line.isOn('dry-run')) {
-    printChanges(out, changes);
-    return false;
-  }
-  if (changes.length > 0 && asks(task)) {
-    printChanges(err, changes);
-    await confirm(task, `${verb} ${counted(changes.length, 'key')}`);
-  }
-  return true;
+/** Few changes of each kind, so that the deletions are still on the screen at the question. */
+export function newSummary(): Summary {
+  return new Summary(10);
 }
 
 export function asks(task: Task): boolean {
@@ -36,7 +25,10 @@ export function asks(task: Task): boolean {
 }
 
 /** @throws Failure unless the user agrees */
-export async function confirm(task: Task, action: string): Promise<void> {
+export async function confirm(task: Task, verb: string, summary: Summary): Promise<void> {
+  if (summary.total === 0) return;
+  printSummary(task.err, summary);
+  const action = `${verb} ${counted(summary.total, 'key')} (${summary.text})`;
   if (await isConfirmed(task, `${task.target.urls}: ${action}?`)) return;
   throw new Failure('nothing was written');
 }
@@ -44,12 +36,13 @@ export async function confirm(task: Task, action: string): Promise<void> {
 const PROGRESS_MS = 2_000;
 
 /** Prints a line from time to time, so short work prints none. */
-export function progressOf({ err }: Task, all: number, verb: string): Progress {
+export function progressOf({ err }: Task, all: number | null, verb: string): Progress {
   let shownMs = Date.now();
   return (done) => {
     if (Date.now() - shownMs < PROGRESS_MS || done === all) return;
     shownMs = Date.now();
-    err.line(`${done.toLocaleString('en')} of ${counted(all, 'key')} ${verb}`);
+    const of = all === null ? '' : ` of ${counted(all, 'key')}`;
+    err.line(`${done.toLocaleString('en')}${of} ${verb}`);
   };
 }
 
@@ -60,19 +53,25 @@ function leftOut(count: number): string {
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
+interface Writing<T> {
+  /** Says where a change comes from. */
+  readonly placeOf?: (change: T) => string;
+  readonly onConflict?: OnConflict;
+}
+
 /**
  * @param parts of the changes, each of which is written before the next is taken
  * @param all how many changes there are at most
- * @param placeOf says where a change comes from @throws Failure
+ * @throws Failure
  */
 export async function writeAll<T extends Change>(
   task: Task,
   parts: Parts<T>,
   all: number,
-  placeOf: (change: T) => string = () => '',
+  { placeOf = () => '', onConflict }: Writing<T>,
 ): Promise<void> {
   const show = progressOf(task, all, 'written');
-  const writer = new Writer<T>(await task.etcd(), all);
+  const writer = new Writer<T>(await task.etcd(), all, { onConflict });
   let isInterrupted = false;
   // The request in progress ends first, so that the count is exact. A second signal does not wait.
   const interrupt = (): void => {
@@ -84,9 +83,9 @@ export async function writeAll<T extends Change>(
       if (isInterrupted && writer.done < all) throw new Failure('interrupted', Exit.interrupted);
       show(writer.written);
     });
-    const { done, written, revision } = writer;
+    const { expired, written, revision } = writer;
     const last = revision === 0 ? '' : ` at revision ${revision}`;
-    task.err.line(`${counted(written, 'key')} written${last}${leftOut(done - written)}`);
+    task.err.line(`${counted(written, 'key')} written${last}${leftOut(expired)}`);
   } catch (error) {
     const failure = asFailure(error, task.hasWritten);
     if (failure === null || error instanceof KeysChangedError) throw error;
@@ -102,6 +101,7 @@ export async function writeAll<T extends Change>(
     ];
     throw new Failure(lines.join('\n'), failure.exit);
   } finally {
+    printLosses(task.err, writer.losses);
     for (const signal of SIGNALS) process.off(signal, interrupt);
   }
 }

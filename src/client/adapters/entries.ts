@@ -1,12 +1,12 @@
+import { Code } from '../../shared/api/errors/client_errors.ts';
+import { deadlineLimits } from '../../shared/config/deadlines.ts';
+import { compareBytes, concatBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import {
   type Attributes,
   areCurrent,
   attributeKeyIn,
   NOT_TEXT,
-} from '../../shared/api/attributes.ts';
-import { Code } from '../../shared/api/errors/client_errors.ts';
-import { deadlineLimits } from '../../shared/config/deadlines.ts';
-import { compareBytes, concatBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
+} from '../../shared/records/second_key.ts';
 import type {
   EtcdError,
   KeyValue,
@@ -69,10 +69,12 @@ export class Entries {
     const [values = [], attributes = []] = results.map((part) =>
       part.type === 'txn' ? part.results.map((result) => kvsOf(result)[0]) : [],
     );
-    // A cached response may be from before the deadline.
-    const isOver = ({ expiresAt = Infinity }: KeyValue) =>
-      options.maxStalenessMs !== undefined && expiresAt <= Date.now();
-    return values.map((kv, i) => (kv && !isOver(kv) ? entryOf(kv, attributes[i]) : null));
+    const entries = values.map((kv, i) => (kv ? entryOf(kv, attributes[i]) : null));
+    const { maxStalenessMs, ...fresh } = options;
+    // A cached entry whose time is over may have been renewed since.
+    const isOver = (kv: KeyValue | undefined, i: number) =>
+      kv !== undefined && (entries[i] === null || (kv.expiresAt ?? Infinity) <= Date.now());
+    return maxStalenessMs !== undefined && values.some(isOver) ? this.read(names, fresh) : entries;
   }
 
   /** A page may have fewer entries than the limit although more follow. @throws EtcdError */

@@ -32,7 +32,7 @@ export class KeyValue {
   readonly version: number;
   /** The id of the lease to which the key is attached, or 0n. */
   readonly lease: bigint;
-  /** When the key expires, in milliseconds since 1970. Only a read `withDeadlines()` has it. */
+  /** When the key expires, in milliseconds since 1970. It needs `withDeadlines()`. */
   declare readonly expiresAt?: number;
 
   constructor(kv: api.KeyValue, space: KeySpace) {

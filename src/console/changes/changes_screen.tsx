@@ -9,7 +9,7 @@ import { Empty, Problem, ScreenHead } from '../ui/screen.tsx';
 import { Bytes } from '../ui/text.tsx';
 import { ChangeList } from './change_list.tsx';
 import { type ChangeLog, NOW } from './change_log.ts';
-import { RestoreDialog } from './restore_dialog.tsx';
+import { type Past, RestoreDialog } from './restore_dialog.tsx';
 import { RevisionPane } from './revision_pane.tsx';
 import { Timeline } from './timeline.tsx';
 import { useChangeLog } from './use_change_log.ts';
@@ -33,7 +33,7 @@ function ChangesOf({ name, prefix }: Props) {
   const { at } = place;
   const { log, problem, retry, reached } = useChangeLog(keys, at);
   const [chosen, setChosen] = useState<Uint8Array | null>(null);
-  const [restored, setRestored] = useState<{ keys: Keys; revision: number } | null>(null);
+  const [restored, setRestored] = useState<{ keys: Keys; past: Past } | null>(null);
   void log.version.value;
   const isFuture = at !== NOW && log.now > 0 && at > log.now;
   useEffect(() => {
@@ -73,7 +73,7 @@ function ChangesOf({ name, prefix }: Props) {
           <RevisionPane
             {...{ log, keys, place, move, chosen }}
             choose={setChosen}
-            restore={(keys, revision) => setRestored({ keys, revision })}
+            restore={(keys, past) => setRestored({ keys, past })}
           />
         </div>
       )}

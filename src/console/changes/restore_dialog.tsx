@@ -1,36 +1,41 @@
 import { useState } from 'preact/hooks';
 import type { Keys } from '../../shared/browse/keys.ts';
-import { planRestore, type RestorePlan } from '../../shared/browse/restore.ts';
+import { restoreOf } from '../../shared/browse/restore.ts';
+import { type Span, Undo } from '../../shared/browse/undo.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Problem } from '../ui/screen.tsx';
-import { Bytes, counted, number } from '../ui/text.tsx';
+import { counted, number } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
-import { writeWithUndo } from '../write_with_undo.ts';
-import { Kind } from './compared_keys.tsx';
-import { Brief } from './difference.tsx';
-import { differenceOf } from './listed_change.ts';
+import { type Plan, planOf } from './plan.ts';
+import { PlannedChanges, SkippedKeys } from './planned_changes.tsx';
+
+/** The revision to which the keys return, or the revisions to undo. */
+export type Past = number | Span;
 
 interface Props {
   readonly keys: Keys;
-  readonly revision: number;
+  readonly past: Past;
   readonly close: () => void;
 }
 
-const SHOWN_CHANGES = 100;
-
-/** Shows what a restore would change, and then writes exactly that. */
-export function RestoreDialog({ keys, revision, close }: Props) {
-  const { value: plan, problem, reload } = useData((etcd) => planRestore(etcd, keys, revision));
+/** Shows what a restore or an undo would change, and then writes exactly that. */
+export function RestoreDialog({ keys, past, close }: Props) {
+  const [status, setStatus] = useState('');
+  const { value: plan, problem, reload } = usePlan(keys, past, setStatus);
   const [failure, setFailure] = useState<string | null>(null);
-  const [isBusy, setBusy] = useState(false);
-  const changes = plan?.changes ?? [];
-  const write = async (): Promise<void> => {
-    setBusy(true);
-    const done = `${counted(changes.length, 'key')} restored to revision ${number(revision)}`;
-    const failed = await writeWithUndo(changes, done);
+  const [result, setResult] = useState<Plan | null>(null);
+  const { title, verb, done } = wordsOf(past);
+  const total = plan?.summary.total ?? 0;
+  const write = async (shown: Plan): Promise<void> => {
+    const known = shown.skipped.length;
+    const failed = await shown.write(
+      (count) => `${counted(count, 'key')} ${done}`,
+      (count) => setStatus(`${number(count)} of ${counted(total, 'key')} written`),
+    );
     setFailure(failed);
-    setBusy(false);
-    if (failed === null) close();
+    setStatus('');
+    if (failed === null && shown.skipped.length === known) close();
+    else if (failed === null) setResult(shown);
   };
   const lookAgain = (): void => {
     setFailure(null);
@@ -38,54 +43,70 @@ export function RestoreDialog({ keys, revision, close }: Props) {
   };
   const reason = failure ?? problem;
   return (
-    <Dialog title={`Restore to revision ${number(revision)}`} close={close}>
+    <Dialog title={title} close={close}>
       {reason !== null && <Problem text={reason} retry={lookAgain} />}
-      {plan === null && problem === null && <p class="muted">Comparing with the current keys…</p>}
-      {plan !== null && <Plan {...plan} />}
+      {result ? (
+        <SkippedKeys keys={result.skipped} verb="Skipped" />
+      ) : (
+        plan && <Preview plan={plan} />
+      )}
+      <p class="muted" role="status">
+        {status}
+      </p>
       <div class="buttons">
         <button type="button" onClick={close}>
-          Cancel
+          {result ? 'Close' : 'Cancel'}
         </button>
-        <button
-          type="button"
-          class="primary"
-          disabled={isBusy || reason !== null || changes.length === 0}
-          onClick={() => void write()}
-        >
-          {changes.length === 0 ? 'Restore' : `Restore ${counted(changes.length, 'key')}`}
-        </button>
+        {result === null && (
+          <button
+            type="button"
+            class={plan?.summary.counts.delete ? 'danger' : 'primary'}
+            disabled={status !== '' || reason !== null || total === 0}
+            onClick={() => plan && void write(plan)}
+          >
+            {total === 0 ? verb : `${verb} ${counted(total, 'key')}`}
+          </button>
+        )}
       </div>
     </Dialog>
   );
 }
 
-function Plan({ changes, withoutLease }: RestorePlan) {
-  if (changes.length === 0) return <p>Nothing has changed since then.</p>;
+function usePlan(keys: Keys, past: Past, show: (status: string) => void) {
+  return useData((etcd, signal) => {
+    show('Comparing with the current keys…');
+    return planOf(
+      (options) =>
+        typeof past === 'number'
+          ? restoreOf(etcd, keys, past, options)
+          : new Undo(etcd, keys, past, options),
+      (count) => {
+        signal.throwIfAborted();
+        show(`${counted(count, 'version')} read…`);
+      },
+    ).finally(() => show(''));
+  });
+}
+
+function wordsOf(past: Past) {
+  if (typeof past === 'number') {
+    const to = `to revision ${number(past)}`;
+    return { title: `Restore ${to}`, verb: 'Restore', done: `restored ${to}` };
+  }
+  const [first, last] = [past.first, past.last].map(number);
+  const which = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
+  return { title: `Undo ${which}`, verb: 'Revert', done: 'reverted' };
+}
+
+function Preview({ plan: { summary, skipped, notes } }: { readonly plan: Plan }) {
   return (
     <>
-      <ul class="plan">
-        {changes.slice(0, SHOWN_CHANGES).map(({ key, before, after }) => {
-          const difference = differenceOf(key, before?.value ?? null, after);
-          return (
-            <li>
-              <Kind of={difference} />
-              <span class="name">
-                <Bytes bytes={key} />
-              </span>
-              <Brief of={difference} />
-            </li>
-          );
-        })}
-      </ul>
-      {changes.length > SHOWN_CHANGES && (
-        <p class="muted">and {counted(changes.length - SHOWN_CHANGES, 'more key')}</p>
-      )}
-      {withoutLease > 0 && (
-        <p>
-          {counted(withoutLease, 'key')} had a lease. Restored keys have none, so they stay until
-          somebody deletes them.
-        </p>
-      )}
+      {summary.total === 0 && <p>There is nothing to write.</p>}
+      <PlannedChanges summary={summary} />
+      <SkippedKeys keys={skipped} verb="Skips" />
+      {notes.map((note) => (
+        <p>{note}.</p>
+      ))}
     </>
   );
 }

@@ -1,4 +1,4 @@
-import { RotateCcw } from 'lucide-preact';
+import { RotateCcw, Undo2 } from 'lucide-preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Keys } from '../../shared/browse/keys.ts';
 import { isEditing } from '../connection.ts';
@@ -7,6 +7,7 @@ import { Time } from '../ui/time.tsx';
 import { type ChangeLog, NOW } from './change_log.ts';
 import { ComparedKeys } from './compared_keys.tsx';
 import type { ListedChange } from './listed_change.ts';
+import type { Past } from './restore_dialog.tsx';
 import type { Place } from './use_place.ts';
 import { WhatChanged } from './what_changed.tsx';
 
@@ -17,7 +18,7 @@ interface Props {
   readonly move: (to: Partial<Place>) => void;
   readonly chosen: Uint8Array | null;
   readonly choose: (key: Uint8Array) => void;
-  readonly restore: (keys: Keys, revision: number) => void;
+  readonly restore: (keys: Keys, past: Past) => void;
 }
 
 /** The selected revision: what changed, all keys as they were, or a comparison with another one. */
@@ -51,11 +52,7 @@ export function RevisionPane({ log, keys, place, move, chosen, choose, restore }
           />
         )}
         <Tab isOpen={view === 'differences'} open={compare} label="Compare" />
-        {isEditing.value && isFolder && at !== NOW && (
-          <button type="button" class="restore" onClick={() => restore(keys, at)}>
-            <RotateCcw size={14} aria-hidden /> Restore all to this revision
-          </button>
-        )}
+        {isEditing.value && <Actions {...{ log, keys, place, restore }} />}
       </div>
       {view === 'differences' && <Ends place={place} now={log.now} move={move} />}
       {view === 'change' && <Origin change={change} at={at} isKnown={log.isKnownAt(at)} />}
@@ -79,6 +76,32 @@ export function RevisionPane({ log, keys, place, move, chosen, choose, restore }
         />
       )}
     </section>
+  );
+}
+
+/** Undo takes back what the pane shows: one revision, or all between the two of a comparison. */
+function Actions({
+  log,
+  keys,
+  place: { at, from },
+  restore,
+}: Pick<Props, 'log' | 'keys' | 'place' | 'restore'>) {
+  const shown = log.changes[log.indexAt(at)]?.revision ?? 0;
+  const ends = from > 0 ? [from, at === NOW ? log.now : at] : [shown - 1, shown];
+  const span = { first: Math.min(...ends) + 1, last: Math.max(...ends) };
+  return (
+    <span class="restore">
+      {span.first > 1 && span.first <= span.last && (
+        <button type="button" onClick={() => restore(keys, span)}>
+          <Undo2 size={14} aria-hidden /> Undo {from > 0 ? 'these revisions' : 'this revision'}
+        </button>
+      )}
+      {keys.rangeEnd !== undefined && at !== NOW && (
+        <button type="button" onClick={() => restore(keys, at)}>
+          <RotateCcw size={14} aria-hidden /> Restore all to this revision
+        </button>
+      )}
+    </span>
   );
 }
 

@@ -1,11 +1,11 @@
-import type { Change } from '../../shared/browse/changes.ts';
-import { type Keys, keysAt, keysWith } from '../../shared/browse/keys.ts';
-import { withoutPause } from '../activity.ts';
+import { type Keys, keysWith } from '../../shared/browse/keys.ts';
+import { Undo } from '../../shared/browse/undo.ts';
+import { planOf } from '../changes/plan.ts';
 import { client, problemOf } from '../connection.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';
 import { notify } from '../ui/notices.tsx';
 import { Bytes, counted } from '../ui/text.tsx';
-import { writeOrNotify } from '../write_with_undo.ts';
+import { notifySkipped } from '../write_with_undo.ts';
 import type { Folder } from './folder.ts';
 
 interface Props {
@@ -25,11 +25,16 @@ export function DeleteFolder({ folder: { prefix, keyCount, attributeKeys }, clos
       run={async (etcd) => {
         const attributes = attributeKeys.size;
         const { deleted, header } = await etcd.call('/v3/kv/deleterange', keys);
-        const before = (header?.revision ?? 0) - 1;
-        notify(`${counted(Math.max(0, deleted - attributes), 'key')} deleted`, {
-          label: 'Undo',
-          run: () => void bringBack(keys, before),
-        });
+        notify(
+          `${counted(Math.max(0, deleted - attributes), 'key')} deleted`,
+          // Without a deletion, the revision is that of another write.
+          deleted === 0
+            ? null
+            : {
+                label: 'Undo',
+                run: () => void bringBack(keys, header?.revision ?? 0),
+              },
+        );
         close();
         return null;
       }}
@@ -49,23 +54,18 @@ export function DeleteFolder({ folder: { prefix, keyCount, attributeKeys }, clos
   );
 }
 
-/** Creates the keys of a revision again. If somebody has created one meanwhile, it stays. */
+/** Undoes the deletion. If somebody has created one of its keys meanwhile, that one stays. */
 async function bringBack(keys: Keys, revision: number): Promise<void> {
   const etcd = client.value;
   if (etcd === null) return;
-  const changes: Change[] = [];
   try {
-    await withoutPause(async () => {
-      for await (const { key, value, lease } of keysAt(etcd, keys, revision)) {
-        changes.push({ key, before: null, after: value, lease });
-      }
-    });
+    const span = { first: revision, last: revision };
+    const plan = await planOf((options) => new Undo(etcd, keys, span, options));
+    const problem = await plan.write((count) => `${counted(count, 'key')} restored`);
+    if (problem !== null) notify(problem, null, true);
+    for (const note of plan.notes) notify(note);
+    notifySkipped(plan.skipped);
   } catch (error) {
-    return notify(problemOf(error) ?? 'Nothing was restored.', null, true);
+    notify(problemOf(error) ?? 'Nothing was restored.', null, true);
   }
-  // A deadline has ended with its key, like a lease that has expired since.
-  await writeOrNotify(changes, (count) => {
-    const lost = count < changes.length ? `; the time of ${changes.length - count} has ended` : '';
-    return `${counted(count, 'key')} restored${lost}`;
-  });
 }

@@ -1,9 +1,9 @@
 import { signal } from '@preact/signals';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
-import { ownerOf } from '../../shared/api/attributes.ts';
 import { type Entry, entries, keyBehind, SLASH } from '../../shared/browse/folders.ts';
 import { keysAt, keysWith, keyValueOf } from '../../shared/browse/keys.ts';
 import { compareBytes, EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
+import { isPartOfRecord } from '../../shared/records/record.ts';
 import { noteHeader, problemOf } from '../connection.ts';
 import { keepPreview } from './preview.tsx';
 
@@ -19,7 +19,7 @@ export class Folder {
   readonly prefix: Uint8Array;
   /** In the order of their names. */
   readonly entries: Entry[] = [];
-  /** The second keys of the adapters in the folder and below it, as far as they are known. */
+  /** The keys in the folder and below it that are parts of records, as far as they are known. */
   readonly attributeKeys = new Set<string>();
   isComplete = false;
   /** There are more entries, which the user can request. */
@@ -104,9 +104,9 @@ export class Folder {
       if (signal.aborted) return;
       this.isCut = this.entries.length >= this.#entriesMax;
       if (this.isCut) return this.#show();
-      const owner = ownerOf(entry.name);
-      mayHaveAttributes ||= entry.isFolder || owner !== null;
-      if (owner === null || this.find(owner) < 0) this.entries.push(entry);
+      const isPart = isPartOfRecord(entry.name, (key) => this.find(key) >= 0);
+      mayHaveAttributes ||= entry.isFolder || isPart;
+      if (!isPart) this.entries.push(entry);
       if (performance.now() - shownMs < SHOWN_EVERY_MS) continue;
       this.#show();
       shownMs = performance.now();
@@ -126,8 +126,8 @@ export class Folder {
     const all = { ...keysWith(this.prefix), keysOnly: true };
     for await (const { key } of keysAt(etcd, all, this.#countedAt)) {
       if (signal.aborted) return;
-      const owner = ownerOf(key);
-      (owner !== null && names.has(mapKey(owner)) ? this.attributeKeys : names).add(mapKey(key));
+      const isPart = isPartOfRecord(key, (other) => names.has(mapKey(other)));
+      (isPart ? this.attributeKeys : names).add(mapKey(key));
     }
   }
 
@@ -161,8 +161,7 @@ export class Folder {
   #apply({ type, kv, revision }: WatchEvent, changed: ReadonlySet<string>): Uint8Array | null {
     const isPut = type === 'put';
     const { keyBytes: key } = kv;
-    const owner = ownerOf(key);
-    const isAttributes = isPut && owner !== null && changed.has(mapKey(owner));
+    const isAttributes = isPut && isPartOfRecord(key, (other) => changed.has(mapKey(other)));
     if (this.#storedCount !== null && revision > this.#countedAt) {
       if (!isPut) this.#storedCount--;
       else if (kv.version === 1) this.#storedCount++;

@@ -1,13 +1,18 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { Etcd } from '../../client/index.ts';
-import { Writer } from '../../shared/browse/changes.ts';
-import { type Planned, plan, planParts } from '../../shared/browse/import/plan.ts';
+import { type Planned, plan, planParts, previewParts } from '../../shared/browse/import/plan.ts';
 import { type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
 import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
+import { Summary } from '../../shared/browse/summary.ts';
+import { Writer } from '../../shared/browse/writer.ts';
+import { notesOf } from '../../shared/records/ended_leases.ts';
 import { withoutPause } from '../activity.ts';
+import { SHOWN_MAX } from '../changes/plan.ts';
+import { PlannedChanges } from '../changes/planned_changes.tsx';
 import { ActionDialog } from '../ui/action_dialog.tsx';
 import { notify } from '../ui/notices.tsx';
 import { Bytes, counted, number } from '../ui/text.tsx';
+import { useData } from '../ui/use_data.ts';
 import { writeProblemOf, writeWithUndo } from '../write_with_undo.ts';
 
 interface Props {
@@ -37,7 +42,8 @@ export function ImportFile({ file, prefix, close }: Props) {
       {...{ run, close }}
     >
       {read === null && <p>Reading…</p>}
-      {keys !== null && <Summary keys={keys} />}
+      {keys !== null && <Facts keys={keys} />}
+      {keys !== null && <Preview keys={keys} />}
       {read instanceof Error && (
         <p class="error" role="alert">
           {read.message}
@@ -65,7 +71,22 @@ export function ImportFile({ file, prefix, close }: Props) {
   );
 }
 
-function Summary({ keys: { format, count, first, notes, whole } }: { readonly keys: KeyFile }) {
+/** The import compares again, and then writes what differs at that time. */
+function Preview({ keys }: { readonly keys: KeyFile }) {
+  const { value, problem } = useData(
+    async (etcd, signal) => {
+      const summary = new Summary(SHOWN_MAX);
+      for await (const changes of previewParts(etcd, keys, () => signal.throwIfAborted()))
+        summary.add(changes);
+      return summary;
+    },
+    [keys],
+  );
+  if (value === null) return <p class="muted">{problem ?? 'Comparing with the current keys…'}</p>;
+  return value.total === 0 ? <p>No key differs.</p> : <PlannedChanges summary={value} />;
+}
+
+function Facts({ keys: { format, count, first, notes, whole } }: { readonly keys: KeyFile }) {
   return (
     <>
       <p>
@@ -121,17 +142,20 @@ async function importKeys(etcd: Etcd, file: KeyFile, show: (text: string) => voi
     const written = withoutPause(() => writer.write(planParts(etcd, file), () => show(state())));
     problem = await written.then(() => null, writeProblemOf);
     if (problem === null) notify(result());
+    for (const note of notesOf(writer.losses)) notify(note);
   } else {
-    const planned = await plan(etcd, file.whole, (count) => {
+    const planned = await plan(etcd, file.format, file.whole, (count) => {
       show(`${number(count)} of ${counted(file.count, 'key')} compared`);
     });
     all = planned.length;
-    problem = await writeWithUndo(planned, result, (current) => {
-      writer = current;
-      show(state());
+    problem = await writeWithUndo(planned, result, {
+      progress: (current) => {
+        writer = current;
+        show(state());
+      },
     });
   }
   if (problem === null) return;
-  const place = writer.next === undefined ? '' : ` at line ${writer.next.wanted.line}`;
+  const place = writer.next === undefined ? '' : ` at line ${writer.next.line}`;
   throw new Error(`The import stopped${place}, with ${state()}. Import continues it. ${problem}`);
 }

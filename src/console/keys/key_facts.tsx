@@ -1,5 +1,5 @@
 import type { messages } from '../../client/index.ts';
-import type { Described } from '../../shared/browse/attributes.ts';
+import { deadlineOf, type KeyRecord } from '../../shared/records/record.ts';
 import { linkTo } from '../route.ts';
 import { ChangeTime } from '../ui/change_time.tsx';
 import { Fact } from '../ui/fact.tsx';
@@ -11,13 +11,14 @@ import { useNow } from '../ui/use_now.ts';
 interface Props {
   readonly kv: messages.KeyValue;
   /** null: not read yet. */
-  readonly described: Described | null;
+  readonly described: KeyRecord | null;
 }
 
 /** What the cluster knows about a key besides its value. */
 export function KeyFacts({ kv, described }: Props) {
   const { value, createRevision, modRevision, version, lease } = kv;
-  const { expiresMs, metadata } = described ?? {};
+  const expiresMs = described ? deadlineOf(described) : undefined;
+  const metadata = described?.metadata?.json;
   return (
     <dl class="facts">
       <Fact name="Size">{size(value.length)}</Fact>
@@ -35,7 +36,7 @@ export function KeyFacts({ kv, described }: Props) {
       )}
       {metadata !== undefined && (
         <Fact name="Metadata">
-          <code class="metadata">{JSON.stringify(metadata)}</code>
+          <code class="metadata">{metadata}</code>
         </Fact>
       )}
     </dl>

@@ -2,8 +2,9 @@ import { ArrowLeft, Download, FolderOpen, History, Pencil, Trash2 } from 'lucide
 import type { RefObject } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { messages } from '../../client/index.ts';
-import { type Described, describeKey } from '../../shared/browse/attributes.ts';
+import { readRecord } from '../../shared/browse/records.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
+import type { KeyRecord } from '../../shared/records/record.ts';
 import { isEditing } from '../connection.ts';
 import { linkTo, route } from '../route.ts';
 import { download, fileNameOf } from '../ui/download.ts';
@@ -61,17 +62,19 @@ export function KeyPane({ name }: { readonly name: Uint8Array }) {
       </header>
       {problem !== null && <Problem text={problem} />}
       {kv && <KeyFacts kv={kv} described={described} />}
-      {isEditor && <ValueEditor name={name} current={kv} close={() => setOpen(false)} />}
+      {isEditor && (
+        <ValueEditor name={name} current={described ?? kv} close={() => setOpen(false)} />
+      )}
       {!isEditor && kv && <ValueView bytes={kv.value} />}
       {!isEditor && kv === null && <p class="muted">There is no such key.</p>}
     </section>
   );
 }
 
-/** Events have neither deadlines nor metadata, so each version is read again. null until then. */
-function useDescribed(kv: messages.KeyValue | null | undefined): Described | null {
-  const { value } = useData(async (etcd) => kv && describeKey(etcd, kv.key), [kv?.modRevision]);
-  return value && value.kv.modRevision === kv?.modRevision ? value : null;
+/** Events have no metadata, so each version is read again. null until then. */
+function useDescribed(kv: messages.KeyValue | null | undefined): KeyRecord | null {
+  const { value } = useData(async (etcd) => kv && readRecord(etcd, kv.key), [kv?.modRevision]);
+  return value && value.modRevision === kv?.modRevision ? value : null;
 }
 
 /** The focus moves to this button when the editor, which had it, is gone. */
@@ -104,17 +107,12 @@ function DownloadButton({ kv }: { readonly kv: messages.KeyValue }) {
 
 interface DeleteProps {
   readonly kv: messages.KeyValue;
-  readonly described: Described | null;
+  readonly described: KeyRecord | null;
   readonly done: () => void;
 }
 
 function DeleteButton({ kv, described, done }: DeleteProps) {
-  const deletion = (before: messages.KeyValue) => ({ key: before.key, before, after: null });
-  const stored = described?.stored;
-  const change = {
-    ...deletion(described?.kv ?? kv),
-    ...(stored && { attributes: deletion(stored.kv) }),
-  };
+  const change = { key: kv.key, before: described ?? kv, after: null };
   const remove = (): void => void writeOrNotify([change], 'Key deleted').then(done);
   return (
     <button type="button" title="Delete the key" onClick={remove}>

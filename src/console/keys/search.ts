@@ -1,8 +1,8 @@
 import { signal } from '@preact/signals';
 import type { Etcd } from '../../client/index.ts';
-import { attributesIn } from '../../shared/api/attributes.ts';
 import { keysAt, keysWith } from '../../shared/browse/keys.ts';
 import { ownBytes, textOf } from '../../shared/lib/bytes.ts';
+import { looksLikePartOfRecord } from '../../shared/records/record.ts';
 import { withoutPause } from '../activity.ts';
 import { problemOf } from '../connection.ts';
 
@@ -52,7 +52,7 @@ export class Search {
   async #read(etcd: Etcd, prefix: Uint8Array): Promise<void> {
     for await (const kv of keysAt(etcd, keysWith(prefix))) {
       if (this.#isStopped) return;
-      if (attributesIn(kv) !== null) continue;
+      if (looksLikePartOfRecord(kv)) continue;
       const { key, value } = kv;
       // A view would keep the whole response in memory.
       if (this.#matches(key) || this.#matches(value)) this.found.push(ownBytes(key));

@@ -163,7 +163,12 @@ describe('the state machine', () => {
 
   it('evaluates a read-only transaction in place', () => {
     member.put('a', '1');
-    const value = { $typeName: 'etcdserverpb.TxnRequest' as const, compare: [], failure: [] };
+    const value = {
+      $typeName: 'etcdserverpb.TxnRequest' as const,
+      isCopy: false,
+      compare: [],
+      failure: [],
+    };
     const response = member.machine.readTxn({ ...value, success: [ops.range('a')] });
     expect(response.responses[0]?.response.value).toMatchObject({ count: 1n });
     expect(() => member.machine.readTxn({ ...value, success: [ops.put('b')] })).toThrow(

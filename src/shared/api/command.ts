@@ -87,7 +87,14 @@ export function requestBytes({ encoded, value }: CommandRequest): number {
 /** Whether the request takes more than that many bytes, without encoded zeros. */
 export function isLarger(request: CommandRequest, bytes: number): boolean {
   if (requestBytes(request) <= bytes) return false;
-  return request.value !== undefined && marshalledSize(request.value) > bytes;
+  if (request.value === undefined) return false;
+  const size = marshalledSize(request.value);
+  if (request.case !== 'txn' || !request.value.isCopy) return size > bytes;
+  const written = writesOf(request).reduce(
+    (sum, write) => sum + write.key.length + ('value' in write ? write.value.length : 0),
+    0,
+  );
+  return written > bytes || size > bytes + limits.copyOverheadBytes;
 }
 
 /**

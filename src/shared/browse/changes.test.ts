@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Etcd, messages } from '../../client/index.ts';
 import { textOf, utf8 } from '../lib/bytes.ts';
-import { type Change, changesTo, KeysChangedError, sideBySide, Writer, write } from './changes.ts';
+import type { Change } from '../records/record.ts';
+import { changesTo, sideBySide } from './changes.ts';
+import { sourceOf } from './records.ts';
+import { KeysChangedError, Writer, write } from './writer.ts';
 
 function kv(key: string, value: string, modRevision = 1, lease = 0n): messages.KeyValue {
   const fields = { createRevision: 1, version: 1, lease, modRevision };
@@ -79,8 +82,8 @@ it('gives a key that is there twice its last value', async () => {
     responses: success.map(() => ({ responseRange: { kvs: [] } })),
   });
   const etcd = { call } as unknown as Etcd;
-  const wanted = ['1', '2'].map((value) => ({ key: utf8('a'), value: utf8(value) }));
-  const changes = await changesTo(etcd, wanted);
+  const wanted = ['1', '2'].map((value) => ({ key: utf8('a'), after: utf8(value) }));
+  const changes = await changesTo(sourceOf(etcd), wanted, { isWhole: false });
   expect(changes.map(({ after }) => after && textOf(after))).toEqual(['2']);
 });
 

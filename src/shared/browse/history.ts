@@ -1,6 +1,7 @@
-import { Code, type Etcd, EtcdError } from '../../client/index.ts';
+import { Code, type Etcd, type messages } from '../../client/index.ts';
 import type { HistoryPage, HistoryRequest, ReadHistory } from './history_page.ts';
-import type { Keys } from './keys.ts';
+import { currentRevision, type Keys } from './keys.ts';
+import { hasCode } from './records.ts';
 import { replayOf } from './replay.ts';
 
 /**
@@ -19,7 +20,7 @@ export function historyOf(
     try {
       return await readPage(etcd, { ...keys, ...request }, largeRevision, signal);
     } catch (error) {
-      if (!(error instanceof EtcdError && error.code === Code.unimplemented)) throw error;
+      if (!hasCode(error, Code.unimplemented)) throw error;
       isReplayed = true;
       return replay(request, signal);
     }
@@ -33,17 +34,47 @@ async function readPage(
   signal: AbortSignal,
 ): Promise<HistoryPage> {
   const page = await etcd.call('/v3/kv/history', request, { signal });
-  const changes = [...page.changes];
-  // A revision that is too large for one response comes in parts.
-  for (let { more } = page; more && changes.length < largeRevision; ) {
-    const { modRevision: revision = 0, key: afterKey } = changes.at(-1)?.kv ?? {};
-    const one = { ...request, minRevision: revision, maxRevision: revision, afterKey };
-    const part = await etcd.call('/v3/kv/history', one, { signal });
-    changes.push(...part.changes);
-    more = part.more;
+  const changes: messages.KeyChange[] = [];
+  for await (const part of partsOf(etcd, request, page, signal)) {
+    if (changes.push(...part) >= largeRevision) break;
   }
   const { nextRevision, compactRevision } = page;
   return { changes, nextRevision, compactRevision };
+}
+
+/** A revision that is too large for one response comes in parts. */
+async function* partsOf(
+  etcd: Etcd,
+  request: Keys & HistoryRequest,
+  first: HistoryPage & { readonly more?: boolean },
+  signal: AbortSignal,
+): AsyncGenerator<readonly messages.KeyChange[], void, void> {
+  for (let part = first; ; ) {
+    yield part.changes;
+    if (!part.more) return;
+    const { modRevision: revision = 0, key: afterKey } = part.changes.at(-1)?.kv ?? {};
+    const one = { ...request, minRevision: revision, maxRevision: revision, afterKey };
+    part = await etcd.call('/v3/kv/history', one, { signal });
+  }
+}
+
+/** The changes of some revisions, newest first, in small parts and perhaps without values. */
+export async function* changedKeys(
+  etcd: Etcd,
+  keys: Keys,
+  minRevision: number,
+  last: number,
+): AsyncGenerator<readonly messages.KeyChange[], void, void> {
+  const { signal } = new AbortController();
+  for (let maxRevision = last; maxRevision >= minRevision; ) {
+    const request = { ...keys, minRevision, maxRevision, keysOnly: true };
+    const page = await etcd.call('/v3/kv/history', request).catch((error: unknown) => {
+      if (!hasCode(error, Code.unimplemented)) throw error;
+      return replayOf(etcd, keys)(request, signal);
+    });
+    yield* partsOf(etcd, request, page, signal);
+    maxRevision = page.nextRevision;
+  }
 }
 
 /** The pages from the newest change to the one at `minRevision`. A page may be empty. */
@@ -53,14 +84,9 @@ export async function* pagesOf(
   minRevision: number,
 ): AsyncGenerator<HistoryPage, void, void> {
   const { signal } = new AbortController();
-  const { header } = await etcd.call('/v3/kv/range', {
-    ...keys,
-    limit: 1,
-    keysOnly: true,
-    withoutCount: true,
-  });
+  const now = await currentRevision(etcd, keys);
   const read = historyOf(etcd, keys);
-  for (let maxRevision = header?.revision ?? 0; maxRevision >= Math.max(minRevision, 1); ) {
+  for (let maxRevision = now; maxRevision >= Math.max(minRevision, 1); ) {
     const page = await read({ minRevision, maxRevision }, signal);
     yield page;
     maxRevision = page.nextRevision;

@@ -1,11 +1,14 @@
 import { mapKey, textOf, textOrNull } from '../lib/bytes.ts';
-import type { Described } from './attributes.ts';
+import { deadlineOf, type KeyRecord } from '../records/record.ts';
 
 /** Keys and values as lines of JSON: text as text, other bytes in base64. */
 
 /** The fields have the names and the units of Workers KV, but a time keeps its milliseconds. */
-export function keyLine({ kv: { key, value }, expiresMs, metadata, stored }: Described): string {
-  const namespace = metadata === undefined ? '' : textOf(key.subarray(0, stored?.namespaceBytes));
+export function keyLine(record: KeyRecord): string {
+  const { key, value, metadata: { json, namespaceBytes } = {} } = record;
+  const expiresMs = deadlineOf(record);
+  const metadata: unknown = json && JSON.parse(json);
+  const namespace = json && textOf(key.subarray(0, namespaceBytes));
   return JSON.stringify({
     ...jsonField('key', key),
     ...jsonField('value', value),

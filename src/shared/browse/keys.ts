@@ -23,7 +23,8 @@ export function keysWith(prefix: Uint8Array): KeyRange {
 /** The key of an event in the form that responses have. */
 export function keyValueOf(kv: KeyValue): messages.KeyValue {
   const { keyBytes: key, valueBytes: value, createRevision, modRevision, version, lease } = kv;
-  return { key, value, createRevision, modRevision, version, lease };
+  const deadline = kv.expiresAt !== undefined && { deadlineMs: kv.expiresAt };
+  return { key, value, createRevision, modRevision, version, lease, ...deadline };
 }
 
 /** The smallest key above this one. */
@@ -31,7 +32,13 @@ export function keyAfter(key: Uint8Array): Uint8Array {
   return concatBytes([key, Uint8Array.of(0)]);
 }
 
-const PAGE_KEYS = 500;
+/** A user may have the right to these keys only. */
+export async function currentRevision(etcd: Etcd, keys: Keys): Promise<number> {
+  const request = { ...keys, limit: 1, keysOnly: true, withoutCount: true };
+  return (await etcd.call('/v3/kv/range', request)).header?.revision ?? 0;
+}
+
+export const PAGE_KEYS = 500;
 /** Keys without values are small. */
 export const PAGE_NAMES_MAX = 4_000;
 

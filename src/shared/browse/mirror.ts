@@ -1,21 +1,21 @@
 import { isPassing } from '../../client/error.ts';
-import { Code, type Etcd, EtcdError, type messages, type WatchBatch } from '../../client/index.ts';
-import { endOfPrefix } from '../../client/key_space.ts';
-import { sleep } from '../../client/limits.ts';
-import { ownerOf } from '../api/attributes.ts';
-import { limits } from '../config.ts';
-import { concatBytes, equalBytes, mapKey } from '../lib/bytes.ts';
-import { describeFew, staleSecondKeys } from './attributes.ts';
 import {
-  BYTES_MAX,
-  type Change,
-  changesTo,
-  KeysChangedError,
-  sizeOf,
-  type Wanted,
-  Writer,
-} from './changes.ts';
-import { type Keys, keyAfter, keysAt } from './keys.ts';
+  Code,
+  type Etcd,
+  EtcdError,
+  type WatchBatch,
+  type WatchEvent,
+} from '../../client/index.ts';
+import { sleep } from '../../client/limits.ts';
+import { limits } from '../config.ts';
+import { concatBytes, mapKey } from '../lib/bytes.ts';
+import { noLosses, withKnownEnds } from '../records/ended_leases.ts';
+import { copyOf, hasLease, type KeyRecord, sizeOf, type Wanted } from '../records/record.ts';
+import { RecordReader, type Source } from '../records/record_reader.ts';
+import { changesTo } from './changes.ts';
+import { currentRevision, keyAfter, keysWith, keyValueOf } from './keys.ts';
+import { hasCode, recordPages, sourceOf } from './records.ts';
+import { BYTES_MAX, KeysChangedError, OPERATIONS_MAX, Writer } from './writer.ts';
 
 /** What is copied, and to where. */
 export interface MirrorPlan {
@@ -35,12 +35,11 @@ export interface MirrorPlan {
 /** All changes of a revision of the source. */
 interface RevisionChanges {
   readonly revision: number;
-  readonly changes: readonly Wanted[];
+  readonly changes: readonly WatchEvent[];
 }
 
-const KEYS_PER_WRITE = 100;
 /** Those of a transaction in etcd. Revisions with fewer changes stay whole. */
-const CHANGES_PER_WRITE = 128;
+const CHANGES_PER_WRITE = OPERATIONS_MAX;
 /** A revision stays whole up to the usual limit of a request, less the encoding of its changes. */
 const REVISION_BYTES_MAX = limits.requestBytesMax - CHANGES_PER_WRITE * 64;
 /** How many revisions wait for the target before the watch does. */
@@ -52,16 +51,23 @@ const PAUSE_MS_MAX = 5_000;
  * versions that it replaces, so a late one cannot undo a newer one.
  */
 export class Mirror {
+  readonly losses = noLosses();
   readonly #plan: MirrorPlan;
+  readonly #source: Source;
+  readonly #target: Source;
   readonly #signal: AbortSignal;
   readonly #waiting: RevisionChanges[] = [];
   #writing: Promise<void> | null = null;
   #revision: number;
   #total = 0;
+  /** The prefix is inside a namespace, so no event tells that metadata is deleted. */
+  #isInNamespace = false;
 
   /** @param signal ends the mirror with its reason */
   constructor(plan: MirrorPlan, signal: AbortSignal) {
     this.#plan = plan;
+    this.#source = sourceOf(plan.source);
+    this.#target = sourceOf(plan.target);
     this.#signal = signal;
     this.#revision = Math.max(0, plan.revision - 1);
   }
@@ -86,12 +92,13 @@ export class Mirror {
       source
         .watch()
         .prefix(prefix)
+        .withDeadlines()
         .startRevision(this.#revision + 1)
         .signal(signal)
         .create(),
     );
     for await (const batch of watcher.batches()) {
-      this.#waiting.push(...this.#revisionsOf(batch));
+      this.#waiting.push(...revisionsOf(batch));
       this.#writing ??= this.#writeWaiting()
         .catch((error: unknown) => failed.abort(error))
         .finally(() => {
@@ -106,81 +113,75 @@ export class Mirror {
   async #copyAll(): Promise<number> {
     const { source, prefix } = this.#plan;
     const all = keysWith(prefix);
-    const request = { ...all, limit: 1, keysOnly: true, withoutCount: true };
-    const { header } = await this.#repeated(() => source.call('/v3/kv/range', request));
-    const revision = header?.revision ?? 0;
-    let next = all.key;
+    const revision = await this.#repeated(() => currentRevision(source, all));
+    let { key } = all;
     await this.#repeated(async () => {
-      let part: messages.KeyValue[] = [];
-      for await (const kv of keysAt(source, { ...all, key: next }, revision)) {
-        part.push(kv);
-        if (part.length < KEYS_PER_WRITE) continue;
-        await this.#copy(part, revision);
-        next = keyAfter(kv.key);
-        part = [];
+      for await (const page of recordPages(
+        source,
+        { ...all, key },
+        { revision, isPast: false },
+        this.losses,
+      )) {
+        await this.#write(page.map((record) => this.#copyOf(record.key, record)));
+        const last = page.at(-1);
+        if (last) key = keyAfter(last.key);
       }
-      await this.#copy(part, revision);
     });
     return revision;
-  }
-
-  async #copy(kvs: readonly messages.KeyValue[], revision: number): Promise<void> {
-    const stale = await staleSecondKeys(this.#plan.source, kvs, revision);
-    await this.#write(
-      kvs.map((kv) => ({ key: this.#targetKey(kv.key), value: stale.has(kv) ? null : kv.value })),
-      mayBeMetadata,
-    );
-  }
-
-  #revisionsOf({ events, revision }: WatchBatch): RevisionChanges[] {
-    const found = new Map<number, Wanted[]>([[revision, []]]);
-    for (const { type, kv, revision: of } of events) {
-      const value = type === 'put' ? kv.valueBytes : null;
-      if (!found.has(of)) found.set(of, []);
-      found.get(of)?.push({ key: this.#targetKey(kv.keyBytes), value });
-    }
-    return [...found]
-      .map(([of, changes]) => ({ revision: of, changes }))
-      .sort((a, b) => a.revision - b.revision);
   }
 
   /** Writes several revisions at once if they wait. Then only the last value of a key counts. */
   async #writeWaiting(): Promise<void> {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      const changes = new Map<string, Wanted>();
+      const changes = new Map<string, WatchEvent>();
       let { revision } = next;
       let bytes = bytesOf(next);
-      for (const each of next.changes) changes.set(mapKey(each.key), each);
+      for (const each of next.changes) changes.set(mapKey(each.kv.keyBytes), each);
       for (let [more] = this.#waiting; more !== undefined; [more] = this.#waiting) {
         bytes += bytesOf(more);
         if (changes.size + more.changes.length > CHANGES_PER_WRITE || bytes > BYTES_MAX) break;
-        if (endsMetadata(more.changes, changes.values())) break;
-        for (const each of more.changes) changes.set(mapKey(each.key), each);
+        for (const each of more.changes) changes.set(mapKey(each.kv.keyBytes), each);
         revision = more.revision;
         this.#waiting.shift();
       }
-      await this.#write([...changes.values()], ({ value }) => value !== null, REVISION_BYTES_MAX);
+      const wanted = await this.#repeated(() => this.#copiesOf([...changes.values()], revision));
+      await this.#write(wanted, REVISION_BYTES_MAX);
       this.#revision = revision;
     }
   }
 
-  /** @param isForced whether a put may matter although the key has its value */
-  async #write(
-    all: readonly Wanted[],
-    isForced: (wanted: Wanted) => boolean,
-    bytesMax = BYTES_MAX,
-  ): Promise<void> {
+  async #copiesOf(events: readonly WatchEvent[], revision: number): Promise<Wanted[]> {
+    const puts = events.flatMap(({ type, kv }) => (type === 'put' ? keyValueOf(kv) : []));
+    const read = (at: number) =>
+      new RecordReader(this.#source, at).recordsOfEvents(puts, this.#plan.prefix);
+    const records = await read(revision).catch((error: unknown) => {
+      // The revision is compacted. Whatever has changed since has a later event.
+      if (hasCode(error, Code.outOfRange)) return read(0);
+      throw error;
+    });
+    // For the same reason, a lease that has ended is no loss.
+    const known = await withKnownEnds(this.#source, records, noLosses(), false);
+    this.losses.withoutLease += known.filter((record) => record && hasLease(record)).length;
+    return [
+      ...events.flatMap(({ type, kv }) => (type === 'put' ? [] : this.#copyOf(kv.keyBytes, null))),
+      ...records.map(({ key }, at) => this.#copyOf(key, known[at] ?? null)),
+    ];
+  }
+
+  /** It skips what the target has, so that two mirrors in opposite directions come to rest. */
+  async #write(wanted: readonly Wanted[], bytesMax = BYTES_MAX): Promise<void> {
     const { target, txnOpsMax } = this.#plan;
-    // Metadata must not be older than its value, also if they take several transactions.
-    const wanted = [...all.filter((each) => !mayBeMetadata(each)), ...all.filter(mayBeMetadata)];
-    for (let at = 0; at < wanted.length; at += txnOpsMax) {
-      const part = wanted.slice(at, at + txnOpsMax);
-      await this.#repeated(async () => {
-        const changes = await withoutRepeats(target, await changesTo(target, part, { isForced }));
-        await new Writer(target, changes.length, undefined, bytesMax).write([changes]);
-      });
-      this.#total += part.length;
-    }
+    const options = {
+      bytesMax,
+      operationsMax: Math.min(txnOpsMax, OPERATIONS_MAX),
+      losses: this.losses,
+    };
+    const comparing = { isWhole: true, needsMetadata: () => this.#isInNamespace };
+    await this.#repeated(async () => {
+      const changes = await changesTo(this.#target, wanted, comparing);
+      await new Writer(target, changes.length, options).write([changes]);
+    });
+    this.#total += wanted.length;
   }
 
   /** Repeats work until no error that passes interrupts it. */
@@ -199,61 +200,48 @@ export class Mirror {
     }
   }
 
-  #targetKey(key: Uint8Array): Uint8Array {
+  #copyOf(key: Uint8Array, record: KeyRecord | null): Wanted {
     const { prefix, targetPrefix } = this.#plan;
-    return concatBytes([targetPrefix, key.subarray(prefix.length)]);
+    const copy = copyOf(
+      concatBytes([targetPrefix, key.subarray(prefix.length)]),
+      record,
+      Date.now(),
+    );
+    const metadata = copy.metadata && {
+      ...copy.metadata,
+      namespaceBytes: this.#targetNamespace(copy.metadata.namespaceBytes),
+    };
+    // A key of the target keeps its lease, unless that may stand for an earlier deadline.
+    return { ...copy, metadata, lease: this.losses.withoutDeadline > 0 ? 0n : undefined };
   }
+
+  /** The length of a namespace at the target. The name in it stays the same where it can. */
+  #targetNamespace(bytes: number): number {
+    const [from, to] = [mapKey(this.#plan.prefix), mapKey(this.#plan.targetPrefix)];
+    this.#isInNamespace ||= bytes < from.length;
+    if (to.endsWith(from.slice(bytes))) return bytes + to.length - from.length;
+    return to.startsWith(from.slice(0, bytes)) ? bytes : to.length;
+  }
+}
+
+function revisionsOf({ events, revision }: WatchBatch): RevisionChanges[] {
+  const found = new Map<number, WatchEvent[]>([[revision, []]]);
+  for (const event of events) {
+    if (!found.has(event.revision)) found.set(event.revision, []);
+    found.get(event.revision)?.push(event);
+  }
+  return [...found]
+    .map(([of, changes]) => ({ revision: of, changes }))
+    .sort((a, b) => a.revision - b.revision);
 }
 
 function bytesOf({ changes }: RevisionChanges): number {
   return changes.reduce(
-    (sum, { key, value }) => sum + sizeOf({ key, before: null, after: value }),
+    (sum, { kv }) => sum + sizeOf({ key: kv.keyBytes, after: kv.valueBytes }),
     0,
   );
 }
 
-/** Metadata that is older than its value does not count, so equal metadata is written too. */
-function mayBeMetadata({ key, value }: Wanted): boolean {
-  return value !== null && ownerOf(key) !== null;
-}
-
-/**
- * A put of the same value matters only if it ends or revives metadata. Two mirrors in opposite
- * directions would send any other one back and forth for ever.
- */
-async function withoutRepeats(target: Etcd, changes: readonly Change[]): Promise<Change[]> {
-  const same = changes.flatMap(({ before, after }) =>
-    before && after && equalBytes(before.value, after) ? [before] : [],
-  );
-  const repeats = new Set(same);
-  const isKept = ({ before }: Change) => before === null || !repeats.has(before);
-  const names = (some: readonly Change[]) => new Set(some.map(({ key }) => mapKey(key)));
-  const [all, changed] = [names(changes), names(changes.filter(isKept))];
-  const values = same.filter(({ key }) => ownerOf(key) === null);
-  for (const { kv, stored } of await describeFew(target, values, 0)) {
-    if (stored !== null && !all.has(mapKey(stored.kv.key))) repeats.delete(kv);
-  }
-  const stale = await staleSecondKeys(target, same, 0);
-  for (const kv of same) {
-    const owner = ownerOf(kv.key);
-    if (stale.has(kv) || (owner !== null && changed.has(mapKey(owner)))) repeats.delete(kv);
-  }
-  return changes.filter(isKept);
-}
-
-/** Whether later changes replace a value whose metadata the earlier ones write. */
-function endsMetadata(later: readonly Wanted[], earlier: Iterable<Wanted>): boolean {
-  const keys = new Set(later.map(({ key }) => mapKey(key)));
-  return [...earlier].some(({ key, value }) => {
-    const owner = value && ownerOf(key);
-    return owner !== null && keys.has(mapKey(owner));
-  });
-}
-
 function isLate({ code }: EtcdError): boolean {
   return code === Code.deadlineExceeded;
-}
-
-function keysWith(prefix: Uint8Array): Keys {
-  return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: endOfPrefix(prefix) };
 }

@@ -1,42 +1,89 @@
-import type { Etcd, messages } from '../../client/index.ts';
-import { equalBytes, mapKey } from '../lib/bytes.ts';
-import { describerOf, staleSecondKeys } from './attributes.ts';
-import { type Change, changesTo, sideBySide } from './changes.ts';
-import { type Keys, keysAt } from './keys.ts';
+import type { Etcd } from '../../client/index.ts';
+import { importLimits } from '../config/import.ts';
+import { type Losses, noLosses, withKnownEnds } from '../records/ended_leases.ts';
+import { type Change, copyOf, differs } from '../records/record.ts';
+import { type KeyInBoth, RecordReader, type Source } from '../records/record_reader.ts';
+import { type Progress, sideBySide } from './changes.ts';
+import { currentRevision, type Keys, keysAt, PAGE_KEYS } from './keys.ts';
+import { sourceOf } from './records.ts';
+import type { OnConflict, Parts } from './writer.ts';
 
-/** What gives keys the values and the metadata that they had at a revision. */
-export interface RestorePlan {
-  readonly changes: readonly Change[];
-  /** Deleted keys that had a lease, which has ended meanwhile or belongs to somebody. */
-  readonly withoutLease: number;
+/**
+ * A way to give keys what they had. The caller keeps all changes before it writes one, because a
+ * cluster compacts its history when writes need the room.
+ */
+export interface Reversion {
+  changes(): AsyncIterable<readonly Change[]>;
+  /** Passes the kept changes on to the writer, less the conflicts that it could not notice. */
+  checked(parts: Parts<Change>): Parts<Change>;
 }
 
-export async function planRestore(etcd: Etcd, keys: Keys, revision: number): Promise<RestorePlan> {
-  const changes = new Map<string, Change>();
-  const restored: messages.KeyValue[] = [];
-  let withoutLease = 0;
-  for await (const pair of sideBySide(keysAt(etcd, keys), keysAt(etcd, keys, revision))) {
-    const { before, after } = pair;
-    if (before !== null && after !== null && equalBytes(before.value, after.value)) continue;
-    const key = (before ?? after)?.key;
-    if (key !== undefined) changes.set(mapKey(key), { key, before, after: after?.value ?? null });
-    if (after !== null) restored.push(after);
-    if (before === null && after !== null && after.lease !== 0n) withoutLease++;
+export interface ReversionOptions {
+  readonly losses: Losses;
+  readonly onConflict: OnConflict;
+  /** Gets the number of versions that were read. */
+  readonly progress: Progress;
+  /** For keys that would be left out because their end is unknown. 0: they never end. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** Gives all keys of a range what they had at a revision. */
+export function restoreOf(
+  etcd: Etcd,
+  keys: Keys,
+  revision: number,
+  options: ReversionOptions,
+): Reversion {
+  async function* changes(): AsyncGenerator<Change[], void> {
+    const source = sourceOf(etcd);
+    const now = await currentRevision(etcd, keys);
+    const at = (of: number) => keysAt(etcd, { ...keys, withDeadlines: true }, of);
+    const page: KeyInBoth[] = [];
+    let [read, bytes] = [0, 0];
+    for await (const pair of sideBySide(at(revision), at(now))) {
+      if (++read % PAGE_KEYS === 0) options.progress(read);
+      if (pair.before?.modRevision === pair.after?.modRevision) continue;
+      bytes += bytesOf(pair);
+      if (page.push(pair) < PAGE_KEYS && bytes < importLimits.pageBytes) continue;
+      yield await revert(source, page.splice(0), [revision, now], options);
+      bytes = 0;
+    }
+    yield await revert(source, page, [revision, now], options);
   }
-  for (const { key } of await staleSecondKeys(etcd, restored, revision)) {
-    const before = changes.get(mapKey(key))?.before ?? null;
-    if (before === null) changes.delete(mapKey(key));
-    else changes.set(mapKey(key), { key, before, after: null });
-  }
-  // Metadata that is older than its value does not count, so equal metadata is written too.
-  const describe = await describerOf(etcd, keys, revision);
-  const seconds = (await describe(restored)).flatMap(({ kv, stored }) => {
-    if (stored === null || changes.has(mapKey(stored.kv.key))) return [];
-    return [{ key: stored.kv.key, value: stored.kv.value, owner: mapKey(kv.key) }];
+  return { changes, checked: (parts) => parts };
+}
+
+export function bytesOf({ before, after }: KeyInBoth): number {
+  return [before, after].reduce((sum, kv) => sum + (kv ? kv.key.length + kv.value.length : 0), 0);
+}
+
+/** What takes back the changes of keys between two revisions. */
+export async function revert(
+  source: Source,
+  changed: readonly KeyInBoth[],
+  [earlier, later]: readonly [number, number],
+  { losses, ttlMs }: ReversionOptions,
+): Promise<Change[]> {
+  const pairs = await new RecordReader(source, earlier).compare(
+    new RecordReader(source, later),
+    changed,
+  );
+  const unknown = noLosses();
+  const known = await withKnownEnds(
+    source,
+    pairs.map(({ before }) => before),
+    unknown,
+    true,
+  );
+  losses.guessed += unknown.guessed;
+  if (ttlMs === undefined) losses.ended += unknown.ended;
+  const nowMs = Date.now();
+  const changes = pairs.flatMap(({ before: past, after: before }, at): Change | [] => {
+    if (past === null) return before ? { key: before.key, before, after: null } : [];
+    const { key, value: after, metadata } = past;
+    if (known[at]) return { ...copyOf(key, known[at], nowMs), before };
+    if (ttlMs === undefined) return [];
+    return { key, before, after, metadata, ...(ttlMs > 0 ? { expiry: { ttlMs } } : { lease: 0n }) };
   });
-  for (const attributes of await changesTo(etcd, seconds, { isForced: () => true })) {
-    const { owner } = attributes.wanted;
-    changes.set(owner, { ...(changes.get(owner) as Change), attributes });
-  }
-  return { changes: [...changes.values()], withoutLease };
+  return changes.filter(differs);
 }

@@ -1,5 +1,9 @@
 import type { MemberRpc } from '../../../shared/api/call.ts';
-import type { ClusterDefinition, ClusterLimits } from '../../../shared/api/clusters/definition.ts';
+import type {
+  ClusterDefinition,
+  ClusterLimits,
+  InexactKeys,
+} from '../../../shared/api/clusters/definition.ts';
 import {
   type DirectoryRecord,
   listRequest,
@@ -40,6 +44,8 @@ export interface ClusterView {
   readonly unreachable?: readonly string[];
   /** The cluster is a copy that does not have all keys yet. */
   readonly incomplete?: true;
+  /** Only in the response to a copy. */
+  readonly inexact?: InexactKeys;
 }
 
 export interface ClusterPage {
@@ -106,12 +112,16 @@ export class ClusterAdministration {
       if (reply.outcome === 'failed') {
         // The step may have been the last one, with only its reply lost.
         const kept = await this.#delete(to, definition, true).catch(() => null);
-        if (kept !== null && kept.source === undefined) break;
+        if (kept !== null && kept.source === undefined) {
+          definition = kept;
+          break;
+        }
       }
       if (reply.outcome !== 'exists') throw failed(to, reply);
       definition = reply.definition;
     } while (definition.source !== undefined);
-    return this.#existing(to, definition);
+    const { inexact } = definition;
+    return { ...(await this.#existing(to, definition)), ...(inexact && { inexact }) };
   }
 
   /** @param copying `isSame` recognizes an incomplete copy, which counts as just created */

@@ -47,6 +47,9 @@ export async function planCopy(
     throw new EtcdError(Code.failedPrecondition, `edgetcd: ${reason}`);
   }
   const at = { clusterId: header.cluster_id, revision: revision ?? header.revision };
-  const copy = { source: { name, ...at, members: cluster.names }, auth: users.auth };
+  const copy = {
+    source: { name, ...at, isPast: revision !== null, members: cluster.names },
+    auth: users.auth,
+  };
   return { copy, limits: described.description.limits };
 }

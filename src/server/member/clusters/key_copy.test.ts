@@ -18,18 +18,21 @@ const reply = (body: object) => ({
 function clusters(count: number, cluster_id = SOURCE.clusterId) {
   const kvs = Array.from({ length: count }, (_, i) => ({
     key: btoa(String(i).padStart(4, '0')),
+    value: '',
     lease: String(i + 1),
   }));
   const seen = { calls: 0, puts: [] as object[] };
   const from: Call = async (path, body) => {
     seen.calls++;
     if (path === '/v3/lease/timetolive') return reply({ TTL: '5' });
+    if (path === '/v3/kv/txn') {
+      return reply({ responses: JSON.parse(body).success.map(() => ({ response_range: {} })) });
+    }
     const { key, limit } = JSON.parse(body) as { key: string; limit: number };
     const left = kvs.filter((kv) => atob(kv.key) >= atob(key));
     return reply({ header: { cluster_id }, kvs: left.slice(0, limit), more: left.length > limit });
   };
-  const to: Call = async (path, body) => {
-    if (path === '/v3/kv/put') seen.puts.push(JSON.parse(body));
+  const to: Call = async (_path, body) => {
     const { success = [] } = JSON.parse(body) as { success?: { request_put: object }[] };
     expect(success.length).toBeLessThanOrEqual(LIMITS.txnOpsMax);
     seen.puts.push(...success.map(({ request_put }) => request_put));

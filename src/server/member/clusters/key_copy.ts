@@ -1,10 +1,18 @@
-import { areCurrent, attributesIn, ownerOf } from '../../../shared/api/attributes.ts';
 import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
 import { decodeCanonical, encodeBase64 } from '../../../shared/api/base64.ts';
 import type { CopySource } from '../../../shared/api/clusters/definition.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import type { KeyValue } from '../../../shared/api/gen/messages.ts';
 import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { noLosses, withKnownEnds } from '../../../shared/records/ended_leases.ts';
+import { looksLikePartOfRecord } from '../../../shared/records/record.ts';
+import {
+  type Found,
+  type Range,
+  RecordReader,
+  type Source,
+} from '../../../shared/records/record_reader.ts';
 
 /** The first of all keys, and the end of a range without one. */
 export const LEAST_KEY = 'AA==';
@@ -33,7 +41,7 @@ interface Page {
 }
 
 interface Reads {
-  readonly responses: readonly { readonly response_range: Pick<Page, 'kvs'> }[];
+  readonly responses: readonly { readonly response_range: Omit<Page, 'header'> }[];
 }
 
 interface TxnLimits {
@@ -46,7 +54,14 @@ interface TxnLimits {
  * the CPU time of an invocation, so a large copy takes many steps.
  */
 export class KeyCopy {
+  readonly losses = noLosses();
   readonly #source: CopySource;
+  readonly #records: Source = {
+    read: (ranges) => this.#readAll(ranges),
+    hasLease: (id) => this.#copyLease(id),
+  };
+  /** Whether each lease of the page is alive, so that the source is asked once. */
+  readonly #leases = new Map<bigint, Promise<boolean>>();
   readonly #from: Call;
   readonly #to: Call;
   readonly #txnLimits: TxnLimits;
@@ -72,7 +87,8 @@ export class KeyCopy {
       if (header.cluster_id !== this.#source.clusterId) {
         throw new EtcdError(Code.aborted, `edgetcd: ${this.#source.name} is another cluster now`);
       }
-      await this.#write(await this.#withoutStaleAttributes(kvs));
+      const reader = new RecordReader(this.#records, Number(this.#source.revision));
+      await this.#write(await reader.withoutEndedMetadata(kvs.map(keyValueOf)));
       const last = kvs.at(-1);
       if (!more || last === undefined) return null;
       const chars = kvs.reduce((sum, put) => sum + sizeOf(put), 0);
@@ -99,61 +115,68 @@ export class KeyCopy {
     }
   }
 
-  /** An adapter's attributes that their value has outdated would count again in the copy. */
-  async #withoutStaleAttributes(kvs: readonly Put[]): Promise<Put[]> {
-    const { revision } = this.#source;
-    const seconds = kvs.flatMap((put) => {
-      const key = bytesOf(put.key);
-      const owner = ownerOf(key);
-      return owner && attributesIn({ key, value: bytesOf(put.value) }) ? [{ put, owner }] : [];
-    });
-    const stale = new Set<Put>();
-    while (seconds.length > 0) {
-      const part = seconds.splice(0, this.#txnLimits.txnOpsMax);
-      const success = part.map(({ owner }) => ({
-        request_range: { key: encodeBase64(owner), revision, keys_only: true },
-      }));
+  async #readAll(ranges: readonly Range[]): Promise<Found[]> {
+    const found: Found[] = [];
+    for (let at = 0; at < ranges.length; at += this.#txnLimits.txnOpsMax) {
+      const success = ranges
+        .slice(at, at + this.#txnLimits.txnOpsMax)
+        .map(({ key, rangeEnd, ...rest }) => ({
+          request_range: {
+            ...rest,
+            key: encodeBase64(key),
+            range_end: rangeEnd && encodeBase64(rangeEnd),
+          },
+        }));
       const { responses } = await ask<Reads>(this.#from, '/v3/kv/txn', { success });
-      for (const [i, { put }] of part.entries()) {
-        const value = responses[i]?.response_range.kvs?.[0];
-        if (value && !areCurrent(written(put), written(value))) stale.add(put);
-      }
+      for (const {
+        response_range: { kvs = [], more = false },
+      } of responses)
+        found.push({ kvs: kvs.map(keyValueOf), more });
     }
-    return kvs.filter((put) => !stale.has(put));
+    return found;
   }
 
-  async #write(kvs: readonly Put[], attempt = 1): Promise<void> {
-    const leased = kvs.filter(({ deadline_ms }) => deadline_ms === undefined);
-    const leases = [...new Set(leased.flatMap(({ lease }) => lease ?? []))];
-    const areAlive = await Promise.all(leases.map((lease) => this.#copyLease(lease)));
-    const ended = new Set(leases.filter((_, i) => !areAlive[i]));
-    const alive: Put[] = [];
-    for (const put of kvs) {
-      const hasEnded = put.deadline_ms === undefined && ended.has(put.lease ?? '');
-      if (!hasEnded) alive.push(put);
-      else if (await this.#isPermanent(put.key)) alive.push({ ...put, lease: undefined });
-    }
+  async #write(kvs: readonly KeyValue[], attempt = 1): Promise<void> {
+    this.#leases.clear();
+    const { isPast = false } = this.#source;
+    const losses = noLosses();
+    // A record counts once. Its parts come last, so that they are not older than their value.
+    const values = kvs.filter((kv) => !looksLikePartOfRecord(kv));
+    const known = [
+      ...(await withKnownEnds(this.#records, values, losses, isPast)),
+      ...(await withKnownEnds(
+        this.#records,
+        kvs.filter(looksLikePartOfRecord),
+        noLosses(),
+        isPast,
+      )),
+    ].filter((kv) => kv !== null);
+    const areAlive = await Promise.all(
+      known.map(({ lease, deadlineMs }) => deadlineMs || lease === 0n || this.#copyLease(lease)),
+    );
+    const alive = known.filter((_, at) => areAlive[at]);
     try {
       for (const puts of this.#batches(alive)) {
-        // The largest value fits into a put, but not into a transaction.
-        if (puts.length === 1) await ask(this.#to, '/v3/kv/put', puts[0]);
-        else
-          await ask(this.#to, '/v3/kv/txn', { success: puts.map((put) => ({ request_put: put })) });
+        const success = puts.map((put) => ({ request_put: put }));
+        await ask(this.#to, '/v3/kv/txn', { success, is_copy: puts.length === 1 });
       }
+      this.losses.ended += losses.ended + known.length - alive.length;
+      this.losses.guessed += losses.guessed;
     } catch (error) {
       if (!hasCode(error, Code.notFound) || attempt === ATTEMPTS) throw error;
       await this.#write(kvs, attempt + 1);
     }
   }
 
-  /** A deadline also ends when a put without one replaces the key, which must not get lost. */
-  async #isPermanent(key: string): Promise<boolean> {
-    const { kvs } = await ask<Page>(this.#from, '/v3/kv/range', { key, keys_only: true });
-    return kvs?.[0] !== undefined && kvs[0].lease === undefined;
+  /** @returns false if the lease has ended */
+  #copyLease(id: bigint): Promise<boolean> {
+    const isAlive = this.#leases.get(id) ?? this.#grant(`${id}`);
+    this.#leases.set(id, isAlive);
+    return isAlive;
   }
 
-  /** Grants the lease for the time that it has left. @returns false if it has ended */
-  async #copyLease(ID: string): Promise<boolean> {
+  /** Grants the lease for the time that it has left, if any. */
+  async #grant(ID: string): Promise<boolean> {
     const { TTL = '0' } = await ask<{ TTL?: string }>(this.#from, '/v3/lease/timetolive', { ID });
     if (Number(TTL) < 0) return false;
     await ask(this.#to, '/v3/lease/grant', { ID, TTL }).catch((error: unknown) => {
@@ -164,17 +187,17 @@ export class KeyCopy {
   }
 
   /** Divides puts into transactions that fit into a request. */
-  #batches(kvs: readonly Put[]): Put[][] {
+  #batches(kvs: readonly KeyValue[]): Put[][] {
     const { txnOpsMax, requestBytesMax } = this.#txnLimits;
     const all: Put[][] = [];
     let chars = Number.POSITIVE_INFINITY;
-    for (const { key, value, lease, deadline_ms } of kvs) {
-      const size = sizeOf({ key, value });
+    for (const put of kvs.map(putOf)) {
+      const size = sizeOf(put);
       if (chars + size > requestBytesMax || all.at(-1)?.length === txnOpsMax) {
         all.push([]);
         chars = 0;
       }
-      all.at(-1)?.push(deadline_ms ? { key, value, deadline_ms } : { key, value, lease });
+      all.at(-1)?.push(put);
       chars += size;
     }
     return all;
@@ -185,8 +208,22 @@ function bytesOf(base64 = ''): Uint8Array {
   return decodeCanonical(base64) ?? EMPTY_BYTES;
 }
 
-function written({ mod_revision }: Put) {
-  return { modRevision: Number(mod_revision) };
+/** With the fields that a copy needs. */
+function keyValueOf({
+  key,
+  value,
+  lease = '0',
+  deadline_ms = '0',
+  mod_revision = '0',
+}: Put): KeyValue {
+  const counted = { createRevision: 0, version: 0, modRevision: Number(mod_revision) };
+  const end = { lease: BigInt(lease), deadlineMs: Number(deadline_ms) };
+  return { key: bytesOf(key), value: bytesOf(value), ...counted, ...end };
+}
+
+function putOf({ key, value, lease, deadlineMs }: KeyValue): Put {
+  const end = deadlineMs ? { deadline_ms: `${deadlineMs}` } : { lease: `${lease}` };
+  return { key: encodeBase64(key), value: encodeBase64(value), ...end };
 }
 
 function sizeOf({ key, value = '' }: Put): number {

@@ -1,7 +1,11 @@
 import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
 import { ownBackupsAfterMs } from '../../../shared/api/backup/backup.ts';
 import type { CallReply, MemberRpc } from '../../../shared/api/call.ts';
-import type { ClusterDefinition, FoundingMember } from '../../../shared/api/clusters/definition.ts';
+import type {
+  ClusterDefinition,
+  FoundingMember,
+  InexactKeys,
+} from '../../../shared/api/clusters/definition.ts';
 import {
   type DirectoryRequest,
   findRequest,
@@ -58,6 +62,8 @@ const FOUNDING_ROW = 'founding';
 const COPY_ROW = 'copyFrom';
 /** That row after the last key. Other members may serve clients from then on. */
 const COPIED = 'all keys';
+/** The row that counts, from step to step, the keys that the copy could not have exactly. */
+const INEXACT_ROW = 'copyInexact';
 
 /** A member that is deleted first ends the instance that runs it. */
 const STOP_ATTEMPTS = 20;
@@ -227,7 +233,7 @@ export class NamedCluster implements NamedEnvironment {
 
   /** Copies some keys. After the last ones it opens the cluster to clients. @throws Error */
   async #copy(definition: ClusterDefinition, members: readonly string[]): Promise<ClusterReply> {
-    const { source, ...complete } = definition;
+    const { source, ...rest } = definition;
     if (source === undefined) return this.#started(definition);
     const { bindings, call } = this.#object;
     const path = clusterPath(this.#role.deployment, source.name);
@@ -236,7 +242,13 @@ export class NamedCluster implements NamedEnvironment {
     const copy = new KeyCopy(source, from, call, this.#server.environment.config);
     const next = this.#isCopied ? null : await copy.run(this.#meta.text(COPY_ROW) ?? LEAST_KEY);
     this.#meta.set(COPY_ROW, next ?? COPIED);
+    const earlier = JSON.parse(this.#meta.text(INEXACT_ROW) ?? '{}') as Partial<InexactKeys>;
+    const ended = copy.losses.ended + (earlier.ended ?? 0);
+    const guessed = copy.losses.guessed + (earlier.guessed ?? 0);
+    const inexact = ended + guessed > 0 && { ended, guessed };
+    if (inexact) this.#meta.set(INEXACT_ROW, JSON.stringify(inexact));
     if (next !== null) return this.#started(definition);
+    const complete = { ...rest, ...(inexact && { inexact }) };
     await this.#share(complete, members);
     const reply = await this.#join(complete);
     // The first backup is due now, and a leader that has fallen asleep has no alarm for it.

@@ -23,8 +23,15 @@ export interface ClusterDefinition {
   readonly compacts?: true;
   /** The level of the directory at that time: the deployment cannot return to an earlier one. */
   readonly featureLevel?: number;
+  readonly inexact?: InexactKeys;
   /** Present until a copy has all keys of its source. It serves no client until then. */
   readonly source?: CopySource;
+}
+
+/** How many keys of a copy had a lease that has ended: see records/ended_leases.ts. */
+export interface InexactKeys {
+  readonly ended: number;
+  readonly guessed: number;
 }
 
 /** The cluster that another one copies, in the same jurisdiction. */
@@ -33,6 +40,8 @@ export interface CopySource {
   /** In decimal, like the revision. A new cluster of the same name has another id. */
   readonly clusterId: string;
   readonly revision: string;
+  /** The request has named that revision. */
+  readonly isPast?: boolean;
   readonly members: readonly string[];
 }
 

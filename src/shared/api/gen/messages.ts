@@ -75,6 +75,7 @@ export interface TxnRequest {
   readonly compare: readonly Compare[];
   readonly success: readonly RequestOp[];
   readonly failure: readonly RequestOp[];
+  readonly isCopy?: boolean;
 }
 /** etcdserverpb.Compare */
 export interface Compare {
@@ -797,7 +798,7 @@ PutRequest key=1b value=2b lease=3i prev_kv=4t ignore_value=5t ignore_lease=6t t
 PutResponse header=1?@ResponseHeader prev_kv=2?@KeyValue
 DeleteRangeRequest key=1b range_end=2b prev_kv=3t
 DeleteRangeResponse header=1?@ResponseHeader deleted=2n prev_kvs=3*@KeyValue
-TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp
+TxnRequest compare=1*@Compare success=2*@RequestOp failure=3*@RequestOp is_copy=1000?t
 Compare result=1#CompareCompareResult target=2#CompareCompareTarget key=3b version=4?n create_revision=5?n mod_revision=6?n value=7?b lease=8?i range_end=64b
 RequestOp request_range=1?@RangeRequest request_put=2?@PutRequest request_delete_range=3?@DeleteRangeRequest request_txn=4?@TxnRequest request_increment=15?@IncrementRequest
 IncrementRequest key=1b by=2?i min=3?i max=4?i ttl=5n deadline_ms=6?n

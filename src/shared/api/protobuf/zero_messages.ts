@@ -63,7 +63,13 @@ export function blankDelete(): DeleteRangeRequest {
 }
 
 export function blankTxn(): TxnRequest {
-  return { $typeName: 'etcdserverpb.TxnRequest', compare: [], success: [], failure: [] };
+  return {
+    $typeName: 'etcdserverpb.TxnRequest',
+    compare: [],
+    success: [],
+    failure: [],
+    isCopy: false,
+  };
 }
 
 export function blankCompare(): Compare {

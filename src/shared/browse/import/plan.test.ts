@@ -19,7 +19,9 @@ it.each([
       responseRange: { kvs: kvs.filter(({ key }) => key === requestRange?.key) },
     })),
   }));
-  const changes = await plan({ call } as unknown as Etcd, entries);
-  expect(changes.map(({ wanted }) => wanted)).toEqual(entries.filter((one) => !kvs.includes(one)));
+  const changes = await plan({ call } as unknown as Etcd, 'env', entries);
+  expect(changes.map(({ line }) => entries[line])).toEqual(
+    entries.filter((one) => !kvs.includes(one)),
+  );
   expect(call).toHaveBeenCalledTimes(requests);
 });

@@ -1,20 +1,16 @@
 import type { Etcd } from '../../../client/index.ts';
-import { areCurrent } from '../../api/attributes.ts';
-import { compareBytes, equalBytes } from '../../lib/bytes.ts';
-import {
-  BYTES_MAX,
-  type Change,
-  type ChangeTo,
-  changesTo,
-  type Progress,
-  sizeOf,
-} from '../changes.ts';
+import { compareBytes } from '../../lib/bytes.ts';
+import { type Change, sizeOf } from '../../records/record.ts';
+import { changesTo, type Progress } from '../changes.ts';
 import { keyAfter } from '../keys.ts';
+import { sourceOf } from '../records.ts';
+import { BYTES_MAX } from '../writer.ts';
 import type { FileKey, KeyFile } from './read_file.ts';
+import type { Format } from './source.ts';
 
 /** From the keys of a file to the changes that a cluster needs. */
 
-export type Planned = ChangeTo<FileKey>;
+export type Planned = Change & Pick<FileKey, 'line'>;
 
 /** Reads at the same time, so that the client and a distant member do not wait for each other. */
 const LANES = 4;
@@ -28,68 +24,53 @@ export async function* planParts(etcd: Etcd, file: KeyFile): AsyncGenerator<Plan
   const { largest } = file;
   // See largestFirst.
   if (largest !== undefined && largest.value.length > BYTES_MAX) {
-    yield plan(etcd, [largest]);
+    yield plan(etcd, file.format, [largest]);
   }
-  for await (const keys of file.parts()) yield plan(etcd, keys);
+  for await (const keys of file.parts()) yield plan(etcd, file.format, keys);
+}
+
+/** The same for a caller that writes nothing. */
+export async function* previewParts(
+  etcd: Etcd,
+  file: KeyFile,
+  progress: Progress,
+): AsyncGenerator<Planned[], void> {
+  let done = 0;
+  for await (const keys of file.parts()) {
+    yield await plan(etcd, file.format, keys, (count) => progress(done + count));
+    done += keys.length;
+    progress(done);
+  }
 }
 
 /** The keys that differ in value, deadline or metadata, in the order in which to write them. */
 export async function plan(
   etcd: Etcd,
+  format: Format,
   entries: readonly FileKey[],
   progress?: Progress,
 ): Promise<Planned[]> {
-  const changes = await compared(etcd, entries, progress);
-  const seconds = changes.flatMap(({ wanted }) => wanted.attributes ?? []);
-  const stored = new Map<FileKey['attributes'], Change>();
-  for (const change of await changesTo(etcd, seconds, { isForced: () => true })) {
-    stored.set(change.wanted, change);
-  }
-  const planned = changes.map((change): Planned => {
-    const { expiry, attributes } = change.wanted;
-    const second = stored.get(attributes);
-    if (second === undefined) return expiry === undefined ? change : { ...change, expiry };
-    // Both keys must end together, so neither keeps its lease.
-    const end = expiry === undefined ? { lease: 0n } : { expiry };
-    return { ...change, ...end, attributes: { ...second, ...end } };
+  const wanted = entries.map(({ key, value: after, line, expiry, metadata }): Planned => {
+    // An adapter's entry has no lease but that for its own expiry.
+    return { key, before: null, after, line, expiry, metadata, lease: metadata && 0n };
   });
-  return largestFirst(planned.filter(differs));
-}
-
-/** A time to live begins anew at each import. */
-function differs({ before, after, expiry, attributes }: Change): boolean {
-  if (before === null || after === null || !equalBytes(before.value, after)) return true;
-  if (expiry && !('deadlineMs' in expiry && expiry.deadlineMs === before.deadlineMs)) return true;
-  if (attributes === undefined) return false;
-  return differs(attributes) || !areCurrent(attributes.before ?? before, before);
-}
-
-/** The keys whose value differs, and all that have more than a value. */
-async function compared(
-  etcd: Etcd,
-  entries: readonly FileKey[],
-  progress?: Progress,
-): Promise<Planned[]> {
-  if (await isVacant(etcd, entries)) {
-    return entries.map((wanted) => ({
-      key: wanted.key,
-      before: null,
-      after: wanted.value,
-      wanted,
-    }));
-  }
+  if (await isVacant(etcd, entries)) return largestFirst(wanted);
+  // These formats would have a deadline or metadata if the key had any.
+  const isWhole = format === 'export' || format === 'kv';
+  const source = sourceOf(etcd);
   const size = Math.max(LANE_KEYS_MIN, Math.ceil(entries.length / LANES));
   const done: number[] = [];
   const lanes = Array.from({ length: Math.ceil(entries.length / size) }, (_, lane) =>
-    changesTo(etcd, entries.slice(lane * size, (lane + 1) * size), {
-      isForced: ({ expiry, attributes }) => expiry !== undefined || attributes !== undefined,
+    changesTo(source, wanted.slice(lane * size, (lane + 1) * size), {
+      isWhole,
+      needsMetadata: ({ metadata }) => isWhole || metadata !== undefined,
       progress: (count) => {
         done[lane] = count;
         progress?.(done.reduce((sum, each) => sum + each));
       },
     }),
   );
-  return (await Promise.all(lanes)).flat();
+  return largestFirst((await Promise.all(lanes)).flat());
 }
 
 /** Whether the cluster has nothing from the least key to the greatest, as before a first import. */

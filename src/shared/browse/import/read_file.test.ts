@@ -82,10 +82,7 @@ it('reads back any key that an export has', async () => {
   const property = fc.asyncProperty(bytes, bytes, async (key, value) => {
     fc.pre(key.length > 0);
     const kv = { key, value } as messages.KeyValue;
-    expect(
-      (await read(keyLine({ kv, expiresMs: undefined, metadata: undefined, stored: null })))
-        .entries,
-    ).toMatchObject([{ key, value }]);
+    expect((await read(keyLine(kv))).entries).toMatchObject([{ key, value }]);
   });
   await fc.assert(property);
 });
@@ -215,11 +212,7 @@ it('keeps expiries and metadata, and names what it does not keep', async () => {
     { deadlineMs: (NOW + 90) * 1_000 },
     undefined,
   ]);
-  expect(entries.map(({ attributes }) => attributes && textOrNull(attributes.value))).toEqual([
-    '{"metadata":{"by":"ann"}}',
-    '{"metadata":1}',
-    undefined,
-  ]);
+  expect(entries.map(({ metadata }) => metadata?.json)).toEqual(['{"by":"ann"}', '1', undefined]);
   expect(entries[2]?.value).toEqual(utf8('2'));
   expect(notes).toEqual([
     'line 3: the key has expired, and is left out',

@@ -1,7 +1,7 @@
-import { attributeKeyIn } from '../../api/attributes.ts';
 import { importLimits } from '../../config/import.ts';
 import { concatBytes, equalBytes, mapKey } from '../../lib/bytes.ts';
-import { hasPassed, type Parts } from '../changes.ts';
+import { hasPassed } from '../../records/record.ts';
+import type { Parts } from '../writer.ts';
 import type { ReadAt } from './decode.ts';
 import { envEntries, looksLikeEnv } from './env.ts';
 import { jsonValues } from './json.ts';
@@ -27,10 +27,8 @@ import {
 import type { Mapping, Tree } from './tree.ts';
 
 /** A key that an import writes. */
-export interface FileKey extends Pick<Entry, 'key' | 'value' | 'expiry'> {
+export interface FileKey extends Pick<Entry, 'key' | 'value' | 'expiry' | 'metadata'> {
   readonly line: number;
-  /** The second key, with the metadata. */
-  readonly attributes?: Pick<Entry, 'key' | 'value'> | undefined;
 }
 
 /** A file to import, all of which is checked. */
@@ -134,7 +132,7 @@ function keysOf(part: Part, format: Format, nowMs: number): FileKey[] {
   const { source } = part;
   const { prefix } = source.options;
   const byKey = new Map<string, FileKey>();
-  for (const { at, key, value, expiry, attributes } of entriesOf(part, format)) {
+  for (const { at, key, value, expiry, metadata } of entriesOf(part, format)) {
     if (key.length === 0) throw source.error(at, 'the key is empty');
     const id = mapKey(key);
     const earlier = byKey.get(id);
@@ -143,11 +141,11 @@ function keysOf(part: Part, format: Format, nowMs: number): FileKey[] {
     }
     const line = source.lineAt(at);
     const full = prefix === undefined ? key : concatBytes([prefix, key]);
-    const second = attributes && {
-      key: attributeKeyIn(full, (prefix?.length ?? 0) + attributes.namespaceBytes),
-      value: attributes.value,
+    const moved = metadata && {
+      ...metadata,
+      namespaceBytes: (prefix?.length ?? 0) + metadata.namespaceBytes,
     };
-    byKey.set(id, { key: full, value, line, expiry, attributes: second });
+    byKey.set(id, { key: full, value, line, expiry, metadata: moved });
     if (hasPassed(expiry, nowMs)) {
       source.note(at, 'the key has expired, and is left out');
       byKey.delete(id);

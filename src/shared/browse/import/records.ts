@@ -1,6 +1,6 @@
 import { decodeCanonical } from '../../api/base64.ts';
-import { EMPTY_BYTES, equalBytes, textOrNull } from '../../lib/bytes.ts';
-import type { Expiry } from '../changes.ts';
+import { EMPTY_BYTES, equalBytes, textOf, textOrNull } from '../../lib/bytes.ts';
+import type { Expiry } from '../../records/record.ts';
 import { choices, cited, type Entry, ImportError, OPTIONS, type Source } from './source.ts';
 import { bytesOf, jsonOf, type Tree } from './tree.ts';
 
@@ -195,14 +195,14 @@ export function recordEntry(source: Source, fields: Fields, format: RecordFormat
     throw source.error(at, reason);
   }
   const expiry = expiryOf(source, fields);
-  const attributes = attributesOf(source, fields, key);
+  const metadata = metadataOf(source, fields, key);
   if (isEncoded(format)) for (const name of COUNTERS[format]) fields.take(name);
   fields.noteRest();
-  return { key, value, at, expiry, attributes };
+  return { key, value, at, expiry, metadata };
 }
 
 /** An export names the namespace. In a bulk file of Workers KV, each key is a whole name. */
-function attributesOf(source: Source, fields: Fields, key: Uint8Array): Entry['attributes'] {
+function metadataOf(source: Source, fields: Fields, key: Uint8Array): Entry['metadata'] {
   const metadata = fields.take('metadata');
   if (metadata === undefined) return undefined;
   const field = fields.take('namespace');
@@ -212,8 +212,8 @@ function attributesOf(source: Source, fields: Fields, key: Uint8Array): Entry['a
     const reason = 'a key with "metadata" must be text, and a name must follow its "namespace"';
     throw source.error(fields.at, reason);
   }
-  const value = source.utf8(metadata.at, `{"metadata":${jsonOf(source, metadata)}}`);
-  return { value, namespaceBytes: namespace.length };
+  const json = textOf(source.utf8(metadata.at, jsonOf(source, metadata)));
+  return { json, namespaceBytes: namespace.length };
 }
 
 function isTrue(source: Source, field: Tree | undefined): boolean {

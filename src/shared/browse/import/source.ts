@@ -1,6 +1,6 @@
 import { Base64Error, decodeBase64 } from '../../api/base64.ts';
 import { utf8 } from '../../lib/bytes.ts';
-import type { Expiry } from '../changes.ts';
+import type { Expiry, Metadata } from '../../records/record.ts';
 
 /** The ways to read a file. Without an option the file decides, or is refused. */
 export const OPTIONS = {
@@ -62,8 +62,7 @@ export interface Entry {
   /** Its offset in the text. */
   readonly at: number;
   readonly expiry?: Expiry | undefined;
-  /** For `edgetcd/kv`: the value of its second key, and how much of the key is the namespace. */
-  readonly attributes?: { readonly value: Uint8Array; readonly namespaceBytes: number } | undefined;
+  readonly metadata?: Metadata | undefined;
 }
 
 const BLOCK_BYTES = 64 * 1024;

@@ -2,7 +2,7 @@ import { concatBytes, textOrNull } from '../lib/bytes.ts';
 
 /**
  * How `edgetcd/kv` and `edgetcd/keyv` store what does not fit in a value: as JSON in a second key.
- * Export, import and the console treat the two keys as one.
+ * The adapters and this folder use that layout. All other code sees one record.
  */
 
 /** The attributes that a cache keeps beside a value. */

@@ -1,0 +1,285 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import type { Etcd } from '../../src/client/index.ts';
+import { keysWith } from '../../src/shared/browse/keys.ts';
+import { Mirror } from '../../src/shared/browse/mirror.ts';
+import { levelOf } from '../../src/shared/config/features.ts';
+import { limits } from '../../src/shared/config.ts';
+import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { type RunOptions, runHere } from '../support/cli/run.ts';
+import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
+
+/** What an undo, a restore and a copy give back. test/app_model combines them at random. */
+
+const HOUR_MS = 3_600_000;
+
+async function start(level?: number, variables = {}) {
+  const site = new Site(await releaseOf(THIS_CHECKOUT, level), 1, variables);
+  onTestFinished(() => site[Symbol.asyncDispose]());
+  const url = await site.url();
+  const etcd = site.client();
+  const run = (line: string, options?: RunOptions) =>
+    runHere([...line.split(' '), '--endpoints', url], options);
+  /** Runs the hook before each transaction of the command line that writes. */
+  const beforeWrites = (hook: () => Promise<Response | void>) => {
+    const { fetch } = site.binding;
+    site.binding.fetch = async (input, init) =>
+      (`${init?.body}`.includes('"compare":[{') && (await hook())) || fetch(input, init);
+  };
+  return { site, etcd, run, beforeWrites, kv: new EtcdKV(etcd.namespace('a/')) };
+}
+
+async function fill(etcd: Etcd, prefix: string, count: number): Promise<void> {
+  await Promise.all(
+    Array.from({ length: count }, (_, i) => etcd.put(`${prefix}${1_000 + i}`, 'v')),
+  );
+}
+
+async function deadlineOf(etcd: Etcd, key: string) {
+  return (await etcd.get(key).withDeadlines().kv())?.expiresAt;
+}
+
+/** @returns a function that waits until the mirror has all changes so far */
+function mirror(source: Etcd, target: Etcd, text: string) {
+  const [prefix, ended] = [utf8(text), new AbortController()];
+  const plan = { source, target, prefix, targetPrefix: prefix, revision: 0, txnOpsMax: Infinity };
+  const running = new Mirror({ ...plan, onPause: () => {} }, ended.signal);
+  running.run().catch(() => {});
+  onTestFinished(() => ended.abort());
+  return async () => {
+    const { revision } = await source.put(`${text}mark`, '');
+    await expect.poll(() => running.revision, { timeout: 30_000 }).toBe(revision);
+    return running.losses;
+  };
+}
+
+describe.each([
+  ['undo', (revision: number) => `undo ${revision}`],
+  ['restore', (revision: number) => `restore --prefix a/ --rev ${revision - 1}`],
+])('%s', (_, command) => {
+  it('gives back deadlines, leases and metadata, and no key that has ended', async () => {
+    const { site, etcd, run, kv } = await start();
+    await kv.put('login', 'ann', { expirationTtl: 7_200, metadata: 'm' });
+    await kv.put('expired', 'bob', { expirationTtl: 60, metadata: 'm' });
+    await etcd.increment('a/rate', 1, { ttl: 7_200 });
+    await etcd.increment('a/rate');
+    for (const ttl of [60, 7_200]) await etcd.lease(ttl, { keepalive: false }).put(`a/${ttl}`, '');
+    const read = async () => [
+      (await etcd.get('a/7200').kv())?.lease,
+      await deadlineOf(etcd, 'a/rate'),
+      await kv.list({ prefix: 'login' }),
+    ];
+    const before = await read();
+    const { revision } = await etcd.delete().prefix('a/');
+    await site.clock.advance(HOUR_MS);
+    expect((await run(command(revision))).errors).toMatch(
+      /1 key had a lease.*left out.*3 keys written/s,
+    );
+    expect(await read()).toEqual(before);
+    await site.clock.advance(2 * HOUR_MS);
+    expect(await etcd.getAll().count()).toBe(0);
+  });
+
+  it('counts the deadlines that the previous release has not recorded', async () => {
+    const { etcd, run } = await start(levelOf('versionDeadlines') - 1);
+    await etcd.put('a/cart', '1', { ttl: 60 });
+    const { revision } = await etcd.delete().prefix('a/');
+    expect((await run(command(revision))).errors).toMatch(
+      /1 key .* did not record.*--ttl.*0 keys/s,
+    );
+    for (const _ of [1, 2]) expect((await run(`${command(revision)} --ttl 600`)).code).toBe(0);
+    expect(await deadlineOf(etcd, 'a/cart')).toBeGreaterThan(Date.now());
+  });
+
+  it('writes all keys but a busy one, and lists that', async () => {
+    const { etcd, run, beforeWrites } = await start();
+    await etcd.increment('a/hits', 100);
+    await fill(etcd, 'a/orders/', 300);
+    const { revision } = await etcd.delete().prefix('a/');
+    beforeWrites(async () => void (await etcd.increment('a/hits')));
+    const { code, errors } = await run(command(revision));
+    expect([code, errors]).toEqual([
+      11,
+      expect.stringMatching(/skipped.*"a\/hits"\n300 keys written/),
+    ]);
+  });
+
+  it('continues after an interruption, and outlasts a compaction', async () => {
+    const { etcd, run, beforeWrites } = await start();
+    await fill(etcd, 'a/', 700);
+    const { revision } = await etcd.delete().prefix('a/');
+    let writes = 0;
+    beforeWrites(async () => {
+      if (++writes === 3) await etcd.maintenance.compact(revision + 1);
+      return writes === 2 ? Response.json({ code: 7, message: 'no' }, { status: 403 }) : undefined;
+    });
+    expect((await run(command(revision))).errors).toMatch(/\d+ of 700 keys are written/);
+    expect((await run(command(revision))).code).toBe(0);
+    expect(await etcd.getAll().count()).toBe(700);
+  });
+
+  it('shows deletions first, counts each kind, and writes nothing unless agreed', async () => {
+    const { etcd, run } = await start();
+    await fill(etcd, 'a/', 2);
+    const { revision } = await etcd
+      .txn()
+      .then(etcd.delete().key('a/1000'), etcd.put('a/1001').value('w'), etcd.put('a/z').value('z'))
+      .commit();
+    const list = '- a/z  z\n~ a/1001  w -> v\n+ a/1000  v\n';
+    expect((await run(`${command(revision)} --dry-run`)).output).toBe(list);
+    const { errors } = await run(command(revision), { isTTY: true, input: 'n\n' });
+    expect(errors).toContain(list);
+    expect(errors).toContain('3 keys (delete 1, change 1, create 1)?');
+    expect(await etcd.get('a/z')).toBe('z');
+  });
+
+  it('fits into a cluster with small limits', async () => {
+    const { etcd, run } = await start(undefined, {
+      ETCD_MAX_TXN_OPS: '8',
+      ETCD_MAX_REQUEST_BYTES: '1000',
+    });
+    for (let i = 0; i < 20; i++) await etcd.put(`a/${i}`, 'v'.repeat(990));
+    const { revision } = await etcd.delete().prefix('a/');
+    expect((await run(command(revision))).errors).toContain('20 keys written');
+  });
+});
+
+it('undo reverts only its span, and no key that was created and deleted since', async () => {
+  const { etcd, run } = await start();
+  for (const key of ['a', 'b', 'c']) await etcd.put(key, '1');
+  const first = (await etcd.put('a', '2')).revision;
+  const last = (await etcd.delete().all()).revision;
+  for (const key of ['b', 'c', 'd']) await etcd.put(key, '3');
+  await etcd.delete().key('c');
+  for (const _ of [1, 2])
+    expect((await run(`undo ${first}..${last}`)).errors).toContain('skipped 2 keys');
+  expect(await etcd.getAll().strings()).toEqual({ a: '1', b: '3', d: '3' });
+  await etcd.maintenance.compact(last);
+  expect((await run(`undo ${last}`)).errors).toContain('compacted');
+  expect((await run('undo 99')).errors).toContain('future');
+  for (const bad of ['0', '5..4', 'a', '5 --prefix', '5 --ttl=-1'])
+    expect((await run(`undo ${bad}`)).code, bad).toBe(128);
+});
+
+it('past reads, the history and events tell a deadline, but only on request', async () => {
+  const { etcd } = await start();
+  const deadlineMs = Date.now() + HOUR_MS;
+  const { revision } = await etcd.put('a', '1', { expiresAt: deadlineMs });
+  await etcd.put('a', '2', { ttl: 60 });
+  for (const withDeadlines of [true, false]) {
+    const keys = { ...keysWith(utf8('a')), withDeadlines };
+    const watch = etcd
+      .watch()
+      .key('a')
+      .startRevision(revision + 1)
+      .withPreviousKV();
+    const event = await (withDeadlines ? watch.withDeadlines() : watch)
+      [Symbol.asyncIterator]()
+      .next();
+    expect([
+      (await etcd.call('/v3/kv/range', { ...keys, revision, sortTarget: 'MOD' })).kvs[0]
+        ?.deadlineMs,
+      (await etcd.call('/v3/kv/history', keys)).changes[0]?.prevKv?.deadlineMs,
+      event.value?.previous?.expiresAt,
+    ]).toEqual(Array(3).fill(withDeadlines ? deadlineMs : undefined));
+  }
+  await etcd.leaseById((await etcd.get('a').kv())?.lease ?? 0n).keepaliveOnce();
+  expect(await deadlineOf(etcd, 'a')).toBeUndefined();
+});
+
+it('a copy at a revision has the expiring keys, and counts those of an ended lease', async () => {
+  const { etcd } = await start();
+  const shop = etcd.cluster('shop');
+  const [lease, expiresAt] = [shop.lease(60, { keepalive: false }), Date.now() + HOUR_MS];
+  await lease.put('held', '');
+  const { revision } = await shop.put('cart', '', { expiresAt });
+  await shop.delete().all();
+  await lease.revoke();
+  expect((await etcd.clusters.copy('shop', 'copy', { revision })).inexact).toEqual({
+    ended: 1,
+    guessed: 0,
+  });
+  expect(await deadlineOf(etcd.cluster('copy'), 'cart')).toBe(expiresAt);
+});
+
+it.each(['a/', 'a/user'])(
+  'a mirror of %s has deadlines and metadata, and counts leases',
+  async (prefix) => {
+    const { site, etcd, kv } = await start();
+    const standby = etcd.cluster('standby');
+    await kv.put('user1', '', { expirationTtl: 600, metadata: 1 });
+    const copied = mirror(etcd, standby, prefix);
+    await copied();
+    for (const expirationTtl of [60, 600])
+      await kv.put('user2', '', { expirationTtl, metadata: 2 });
+    await etcd.lease(7_200, { keepalive: false }).put('a/user3', '');
+    expect(await copied()).toMatchObject({ withoutLease: 1 });
+    expect(await new EtcdKV(standby.namespace('a/')).list()).toEqual(await kv.list());
+    site.object('m1').stop();
+    await site.clock.advance(601_000);
+    expect(await standby.getAll().count()).toBe(2);
+  },
+);
+
+it('every kind of copy takes the largest value of a put, with a long key and a TTL', async () => {
+  const { site, etcd, run } = await start();
+  const key = 'k'.repeat(10_000);
+  const body = JSON.stringify({
+    key: btoa(key),
+    value: btoa('v'.repeat(limits.requestBytesMax - key.length - 11)),
+    ttl: 600,
+  });
+  await site.binding.fetch('http://etcd/clusters/source/v3/kv/put', { method: 'POST', body });
+  const source = etcd.cluster('source');
+  const expected = (await deadlineOf(source, key)) ?? 0;
+  await run(`undo ${(await source.delete().all()).revision} --cluster source`);
+  await run('import --cluster imported', { input: (await run('export --cluster source')).output });
+  await etcd.clusters.copy('source', 'copied');
+  await mirror(source, etcd.cluster('mirrored'), 'k')();
+  for (const name of ['source', 'imported', 'copied', 'mirrored'])
+    expect(await deadlineOf(etcd.cluster(name), key), name).toBe(expected);
+});
+
+it('an import without deadlines gives each entry a lease that an adapter may revoke', async () => {
+  const { etcd, run, kv } = await start(levelOf('deadlines') - 1);
+  const input = JSON.stringify(
+    ['x', 'y'].map((key) => ({ key, value: 'v', expiration_ttl: 600, metadata: 1 })),
+  );
+  expect((await run('import --prefix a/', { input })).errors).toContain('2 keys got a lease');
+  await etcd.leaseById((await etcd.get('a/x').kv())?.lease ?? 0n).revoke();
+  expect((await kv.list()).keys).toEqual([
+    { name: 'y', metadata: 1, expiration: expect.any(Number) },
+  ]);
+});
+
+describe('a key with a deadline', () => {
+  it('is not missed by a cached read after its renewal', async () => {
+    const { site, kv } = await start();
+    const read = () => new EtcdKV(site.client().namespace('a/')).get('token', { cacheTtl: 60 });
+    await kv.put('token', '1', { expirationTtl: 300 });
+    await site.clock.advance(280_000);
+    await read();
+    await kv.put('token', '2', { expirationTtl: 300 });
+    await site.clock.advance(21_000);
+    expect(await read()).toBe('2');
+  });
+
+  it.each([
+    [levelOf('expiryWhenCorrupt'), 0],
+    [levelOf('deadlines'), 1],
+  ])('stops no read under CORRUPT at level %i', async (level, count) => {
+    const { site, etcd } = await start(level);
+    await etcd.put('a', '', { ttl: 60 });
+    await etcd.call('/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'CORRUPT' });
+    await site.clock.advance(61_000);
+    expect(await etcd.getAll().options({ maxStalenessMs: 1_000 }).count()).toBe(count);
+    expect(await etcd.getAll().count()).toBe(count);
+  });
+
+  it('is named if it blocks a lock', async () => {
+    const { etcd } = await start();
+    await etcd.put('job/result', '', { ttl: 600 });
+    await expect(etcd.lock('job').tryAcquire()).rejects.toThrow('job/result');
+    await expect(etcd.lock('job').acquire()).rejects.toThrow('job/result');
+  });
+});
