@@ -125,7 +125,7 @@ export class SingleRangeBuilder extends RangeBuilder<string | null> {
 
   /** Whether the key exists. */
   async exists(): Promise<boolean> {
-    return (await this.ask({ ...this.request, keysOnly: true })).kvs.length > 0;
+    return (await this.ask({ ...this.request, countOnly: true })).count > 0;
   }
 }
 
