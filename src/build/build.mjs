@@ -68,7 +68,7 @@ for (const name of ['index', 'api', 'clock', 'cluster']) {
   copyFileSync(join(declarations, 'testing', file), join(dist, 'testing', file));
 }
 // The adapters' declarations import the second one.
-for (const path of ['client/adapters', 'shared/api/attributes.d.ts']) {
+for (const path of ['client/adapters', 'shared/records/second_key.d.ts']) {
   cpSync(join(declarations, path), join(dist, path), { recursive: true });
 }
 rmSync(declarations, { recursive: true });
