@@ -23,6 +23,7 @@ describe('query of a watch', () => {
       prev_kv: true,
       progress_notify: true,
       fragment: false,
+      with_deadlines: false,
       filters: ['NOPUT', 'NODELETE'],
     });
   });

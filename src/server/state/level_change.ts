@@ -55,7 +55,9 @@ export function setDowngrade(
   if (enabled && downgradeTarget !== null) throw EtcdError.of('downgradeInProgress');
   if (!enabled && downgradeTarget === null) throw EtcdError.of('noInflightDowngrade');
   parts.version.change({ downgradeTarget: enabled ? targetVersion : null });
-  if (enabled) changeLevel(parts, downgradedLevel(parts.version.info), command);
+  const { info } = parts.version;
+  // Earlier releases clear the tables of missing features at a cancellation too.
+  changeLevel(parts, enabled ? downgradedLevel(info) : info.featureLevel, command);
 }
 
 /** From now on, the repeat of a write that may have been applied so far is not applied. */
