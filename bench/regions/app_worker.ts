@@ -61,7 +61,7 @@ async function withPresentUsage(scrape: () => Promise<Response>): Promise<Respon
 }
 
 async function serve(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
-  const pass = () => isolateOf('', env).gateway.fetch(request, env, context);
+  const pass = () => isolateOf('', env).gateway.fetch(request, env, { role: 'root', context });
   if (request.url.endsWith('/metrics')) return withPresentUsage(pass);
   if (!request.url.endsWith('/app')) return pass();
   const { isolates, key, isUnique, isConcurrent, keepsView, options } =
