@@ -149,7 +149,7 @@ export class Deployment extends Shape {
       import { withBindings } from ${JSON.stringify(beside('bound_worker.ts'))};
       const worker = withReleases(own, next);
       const { default: gateway, EtcdMember } = withFaults(withConditions(worker));
-      export const { EtcdService } = own;
+      export * from ${JSON.stringify(own)};
       export default withBindings(gateway);
       export { EtcdMember };`;
     writeFileSync(entry, source);
