@@ -22,15 +22,25 @@ const WORKER = "export * from './src/worker.ts'; export { default } from './src/
  * Bundles the Worker of the previous release, from the history of this repository.
  * @param entry another module, which imports from `./src`
  */
-export async function bundlePrevious(entry = WORKER): Promise<string> {
+export function bundlePrevious(entry = WORKER): Promise<string> {
+  return withPrevious((directory) => {
+    writeFileSync(join(directory, 'entry.ts'), entry);
+    return bundleWorker(join(directory, 'entry.ts'));
+  });
+}
+
+/** Gives the work a checkout of the previous release. */
+export async function withPrevious<T>(work: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-release-'));
   try {
     const maxBuffer = 64 * 1024 * 1024;
-    const source = execFileSync('git', ['archive', PREVIOUS, 'src'], { cwd: root, maxBuffer });
+    const source = execFileSync('git', ['archive', PREVIOUS, 'src', 'package.json'], {
+      cwd: root,
+      maxBuffer,
+    });
     execFileSync('tar', ['-x', '-C', directory], { input: source });
     symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
-    writeFileSync(join(directory, 'entry.ts'), entry);
-    return await bundleWorker(join(directory, 'entry.ts'));
+    return await work(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
