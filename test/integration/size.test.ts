@@ -19,7 +19,10 @@ type Json = any;
 async function filled(variables = {}, fields = {}) {
   useSmallSlices();
   const secrets = { ETCD_ROOT_PASSWORD: 'secret', EDGETCD_OPERATOR_TOKEN: OPERATOR };
-  const site = new NamedClusterSite({ ...secrets, ...variables }, reliable);
+  const site = new NamedClusterSite(
+    { ...secrets, ETCD_AUTH_TOKEN_TTL: '86400', ...variables },
+    reliable,
+  );
   onTestFinished(() => site.close());
   const hurry = <T>(work: PromiseLike<T>) => site.clock.hurry(Promise.resolve(work), 120_000);
   const headers = { authorization: '' };
