@@ -19,6 +19,7 @@ const commands = {
   edgetcd: { typescript: 'src/cli/edgetcd.ts' },
   bench: { typescript: 'bench/main.ts' },
   sim: { typescript: 'test/sim/main.ts' },
+  model: { typescript: 'test/app_model/main.ts' },
   year: { typescript: 'test/year/main.ts' },
   hunt: { typescript: 'test/hunt.ts' },
   'test:system': { typescript: 'test/system/main.ts' },

@@ -1,0 +1,54 @@
+import { resolve } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { pathToFileURL } from 'node:url';
+import { releaseOf } from '../support/testing/site.ts';
+
+const MODULES = [
+  ...['client/index', 'client/adapters/kv', 'client/adapters/keyv', 'cli/run', 'cli/terminal'],
+  ...['shared/browse/mirror', 'shared/config/features'],
+  ...['node/backend/backend_export', 'node/backend/backend_import'],
+];
+
+type Modules = typeof import('../../src/client/index.ts') &
+  typeof import('../../src/client/adapters/kv.ts') &
+  typeof import('../../src/client/adapters/keyv.ts') &
+  typeof import('../../src/cli/run.ts') &
+  typeof import('../../src/cli/terminal.ts') &
+  typeof import('../../src/shared/browse/mirror.ts') &
+  typeof import('../../src/shared/config/features.ts') &
+  typeof import('../../src/node/backend/backend_export.ts') &
+  typeof import('../../src/node/backend/backend_import.ts');
+
+export type Product = Awaited<ReturnType<typeof loadProduct>>;
+
+/** The Worker, the client, the adapters and the tools of a checkout. */
+export async function loadProduct(checkout: string) {
+  const urls = MODULES.map((name) => pathToFileURL(resolve(checkout, `src/${name}.ts`)).href);
+  const loaded = await Promise.all(urls.map((url) => import(/* @vite-ignore */ url)));
+  const modules: Modules = Object.assign({}, ...loaded);
+  async function command(line: string, input = '') {
+    const texts = { output: '', errors: '' };
+    const sink = (name: keyof typeof texts) => ({
+      write(chunk: Uint8Array) {
+        texts[name] += Buffer.from(chunk);
+        return true;
+      },
+    });
+    const stdin = new PassThrough().end(input) as unknown as NodeJS.Process['stdin'];
+    const env = { XDG_CONFIG_HOME: '/nonexistent' };
+    const streams = modules.streamsOf({
+      stdout: sink('output'),
+      stderr: sink('errors'),
+      stdin,
+      env,
+    });
+    return { code: await modules.run(line.split(' '), streams), ...texts };
+  }
+  return {
+    ...modules,
+    command,
+    hasUndo: (await command('--help')).output.includes(' undo '),
+    release: await releaseOf(resolve(checkout)),
+    earlier: await releaseOf(resolve(checkout), modules.levelBefore(modules.FEATURE_LEVEL)),
+  };
+}

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { loadProduct } from '../app_model/product.ts';
+import { runProgram } from '../app_model/steps.ts';
+import { THIS_CHECKOUT } from '../support/testing/site.ts';
+
+const product = await loadProduct(THIS_CHECKOUT);
+
+it.each([1, 2, 3, 4, 5, 6])(
+  'an app reads from each copy what the model says: seed %i',
+  async (seed) => {
+    expect(product.hasUndo).toBe(true);
+    expect(await runProgram(product, seed)).toBeNull();
+  },
+);
