@@ -62,8 +62,8 @@ async function importKeys(task: Task): Promise<void> {
 
 async function writeFile(task: Task, file: KeyFile): Promise<void> {
   const etcd = await task.etcd();
-  const { format, whole, count } = file;
-  const planned = whole && (await plan(etcd, format, whole, progressOf(task, count, 'compared')));
+  const { whole, count } = file;
+  const planned = whole && (await plan(etcd, file, whole, progressOf(task, count, 'compared')));
   const isDry = task.line.isOn('dry-run');
   if (isDry || asks(task)) {
     const summary = newSummary();

@@ -144,7 +144,7 @@ async function importKeys(etcd: Etcd, file: KeyFile, show: (text: string) => voi
     if (problem === null) notify(result());
     for (const note of notesOf(writer.losses)) notify(note);
   } else {
-    const planned = await plan(etcd, file.format, file.whole, (count) => {
+    const planned = await plan(etcd, file, file.whole, (count) => {
       show(`${number(count)} of ${counted(file.count, 'key')} compared`);
     });
     all = planned.length;

@@ -26,6 +26,8 @@ export interface KeyInBoth<T = KeyValue> {
   readonly after: T | null;
 }
 
+type Stored = Pick<KeyValue, 'key' | 'value'>;
+
 /** Names are small, so one response takes this many. */
 const NAMES_MAX = 4_000;
 const NAMES = { keysOnly: true, withoutCount: true } as const;
@@ -76,6 +78,14 @@ export class RecordReader {
   async withoutEndedMetadata(page: readonly KeyValue[]): Promise<KeyValue[]> {
     const owners = await this.#ownersOf(page);
     return page.filter((kv) => areCurrent(kv, owners.get(kv) ?? kv));
+  }
+
+  /** Metadata whose value is not among the copied keys must not join a value of this cluster. */
+  async withoutStrayMetadata<T extends Stored>(copied: readonly T[]): Promise<readonly T[]> {
+    const owners = await this.#ownersOf(copied);
+    if (owners.size === 0) return copied;
+    const names = new Set(copied.map(({ key }) => mapKey(key)));
+    return copied.filter((each) => names.has(mapKey((owners.get(each) ?? each).key)));
   }
 
   /** The records that differ between this revision and a later one, from the keys that do. */
@@ -141,7 +151,7 @@ export class RecordReader {
   }
 
   /** A binary key of an app may look like a second key, so only one with a first key counts. */
-  async #ownersOf(kvs: readonly KeyValue[]): Promise<Map<KeyValue, KeyValue>> {
+  async #ownersOf(kvs: readonly Stored[]): Promise<Map<Stored, KeyValue>> {
     const alike = kvs.filter(attributesIn);
     const keys = alike.map(({ key }) => ownerOf(key) ?? key);
     const owners = await this.versions(keys, { keysOnly: true, mayBeDenied: true });

@@ -19,7 +19,11 @@ it.each([
       responseRange: { kvs: kvs.filter(({ key }) => key === requestRange?.key) },
     })),
   }));
-  const changes = await plan({ call } as unknown as Etcd, 'env', entries);
+  const changes = await plan(
+    { call } as unknown as Etcd,
+    { format: 'env', whole: entries },
+    entries,
+  );
   expect(changes.map(({ line }) => entries[line])).toEqual(
     entries.filter((one) => !kvs.includes(one)),
   );

@@ -1,12 +1,12 @@
 import type { Etcd } from '../../../client/index.ts';
 import { compareBytes } from '../../lib/bytes.ts';
 import { type Change, sizeOf } from '../../records/record.ts';
+import { RecordReader } from '../../records/record_reader.ts';
 import { changesTo, type Progress } from '../changes.ts';
 import { keyAfter } from '../keys.ts';
 import { sourceOf } from '../records.ts';
 import { BYTES_MAX } from '../writer.ts';
 import type { FileKey, KeyFile } from './read_file.ts';
-import type { Format } from './source.ts';
 
 /** From the keys of a file to the changes that a cluster needs. */
 
@@ -24,9 +24,9 @@ export async function* planParts(etcd: Etcd, file: KeyFile): AsyncGenerator<Plan
   const { largest } = file;
   // See largestFirst.
   if (largest !== undefined && largest.value.length > BYTES_MAX) {
-    yield plan(etcd, file.format, [largest]);
+    yield plan(etcd, file, [largest]);
   }
-  for await (const keys of file.parts()) yield plan(etcd, file.format, keys);
+  for await (const keys of file.parts()) yield plan(etcd, file, keys);
 }
 
 /** The same for a caller that writes nothing. */
@@ -37,7 +37,7 @@ export async function* previewParts(
 ): AsyncGenerator<Planned[], void> {
   let done = 0;
   for await (const keys of file.parts()) {
-    yield await plan(etcd, file.format, keys, (count) => progress(done + count));
+    yield await plan(etcd, file, keys, (count) => progress(done + count));
     done += keys.length;
     progress(done);
   }
@@ -46,18 +46,23 @@ export async function* previewParts(
 /** The keys that differ in value, deadline or metadata, in the order in which to write them. */
 export async function plan(
   etcd: Etcd,
-  format: Format,
+  { format, whole }: Pick<KeyFile, 'format' | 'whole'>,
   entries: readonly FileKey[],
   progress?: Progress,
 ): Promise<Planned[]> {
-  const wanted = entries.map(({ key, value: after, line, expiry, metadata }): Planned => {
+  const source = sourceOf(etcd);
+  // Only a whole file shows that a value is missing: early releases exported both keys as lines.
+  const kept =
+    format === 'export' && whole
+      ? await new RecordReader(source, 0).withoutStrayMetadata(entries)
+      : entries;
+  const wanted = kept.map(({ key, value: after, line, expiry, metadata }): Planned => {
     // An adapter's entry has no lease but that for its own expiry.
     return { key, before: null, after, line, expiry, metadata, lease: metadata && 0n };
   });
   if (await isVacant(etcd, entries)) return largestFirst(wanted);
   // These formats would have a deadline or metadata if the key had any.
   const isWhole = format === 'export' || format === 'kv';
-  const source = sourceOf(etcd);
   const size = Math.max(LANE_KEYS_MIN, Math.ceil(entries.length / LANES));
   const done: number[] = [];
   const lanes = Array.from({ length: Math.ceil(entries.length / size) }, (_, lane) =>
