@@ -83,6 +83,9 @@ const EVENTS: Record<string, Step> = {
   restart: (app) => app.restart(),
   async changeLevel(app) {
     app.isDowngraded = !app.isDowngraded;
+    // An upgraded cluster may begin its delay again at the announcement.
+    const waitsAgain = app.isDowngraded && app.delayedUntilMs > 0;
+    if (waitsAgain) app.delayedUntilMs = Date.now() + app.msUntil(72.5);
     await app.site.hurry(
       app.root.maintenance.downgrade(app.isDowngraded ? 'ENABLE' : 'CANCEL', '3.4'),
     );
