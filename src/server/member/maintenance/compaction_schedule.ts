@@ -96,12 +96,12 @@ class PeriodicSchedule implements CompactionSchedule {
 
   sleep(_nowMs: number, revision: number): number | null {
     this.#asleepAt = revision;
-    let samples = this.#samples;
+    const unused = this.#samplesMax - this.#samples.length;
     for (let count = 1; count <= this.#samplesMax + 1; count++) {
       const atMs = this.#lastSampleMs + count * this.#intervalMs;
-      const [oldest = 0] = samples;
+      // Each sample of the sleep displaces an earlier one, once the list is full.
+      const oldest = this.#samples[Math.max(0, count - 1 - unused)] ?? revision;
       if (this.#isDue(atMs, oldest)) return atMs;
-      samples = [...samples, revision].slice(-this.#samplesMax);
     }
     return null;
   }
