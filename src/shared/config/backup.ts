@@ -9,7 +9,7 @@ export const backupLimits = {
    * Bytes of a backup that a member takes in one step of a restore, because its CPU time for an
    * event is limited.
    */
-  restoreStepBytes: 4 * 1024 * 1024,
+  restoreStepBytes: 1024 * 1024,
   /**
    * How long a member that is stopped for a restore waits for the next part of the backup, before
    * it continues with its data. A part for each of seven members takes two minutes at 2 Mbit/s.
@@ -25,11 +25,6 @@ export const backupLimits = {
    * and applies its log, and a backup job must not hang.
    */
   snapshotSilenceMs: 45_000,
-  /**
-   * The bytes that a backup reads between two alarms. Only an event renews the 30 seconds of CPU
-   * time of an object, and these bytes take about half a second.
-   */
-  backupAlarmBytes: 16 * 1024 * 1024,
   /**
    * Named clusters that are created together spread their first backups over this time, because
    * many share an isolate. A cluster that falls asleep before saves it at its next shared wake.

@@ -1,4 +1,4 @@
-import type { BackupHealth } from '../api/backup/backup.ts';
+import type { BackupHealth } from '../api/backup/backup_health.ts';
 import { Registry } from './registry.ts';
 
 /** Only the leader reports problems, and any member may have led at the last backup. */

@@ -1,4 +1,4 @@
-import type { BackupHealth } from '../api/backup/backup.ts';
+import type { BackupHealth } from '../api/backup/backup_health.ts';
 import type { HostLocation } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
 import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';

@@ -58,6 +58,9 @@ export class FakeNode {
     return this.single.machine;
   }
 
+  /** `single` applies each entry at once. */
+  async whenWhole(): Promise<void> {}
+
   set leader(leader: MemberId | null) {
     const role = leader === this.#environment.identity.memberId ? 'leader' : 'follower';
     this.soft = { ...this.soft, role, leader };

@@ -1,4 +1,5 @@
-import type { Backup, BackupHealth } from '../../../shared/api/backup/backup.ts';
+import type { Backup } from '../../../shared/api/backup/backup.ts';
+import type { BackupHealth } from '../../../shared/api/backup/backup_health.ts';
 import { limits } from '../../../shared/config.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 

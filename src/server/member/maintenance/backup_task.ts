@@ -17,9 +17,6 @@ import { type BackupRecord, decodeBackupRecord, NO_BACKUP } from './backup_recor
 import { BackupUpload } from './backup_upload.ts';
 import { openSnapshotFile } from './snapshot_rpc.ts';
 
-/** The state is read in pieces, between which the member handles other events. */
-const SLICE_BYTES = limits.snapshotChunkBytes;
-const SLICES_PER_ALARM = Math.ceil(limits.backupAlarmBytes / SLICE_BYTES);
 /** The names of backups have whole seconds. */
 const SECOND_MS = 1_000;
 
@@ -126,6 +123,7 @@ export class BackupTask implements TimedTask {
   }
 
   async #save(atMs: number): Promise<Backup> {
+    await this.#node.whenWhole();
     const state = this.#state;
     const owner = this.#owner;
     const name = backupName(this.#environment.config.cluster, atMs, state, owner);
@@ -137,19 +135,13 @@ export class BackupTask implements TimedTask {
     const { machine, snapshot, file } = opened;
     const upload = new BackupUpload(this.#bucket, name, this.#retry);
     try {
-      for (let bytes = 0, slices = 0; ; ) {
+      for (;;) {
         if (this.#node.machine !== machine) throw new Error('a snapshot has replaced the state');
         const piece = this.#node.guard(() => file.next());
         if (piece === null) throw new Error('the member has stopped');
         await upload.write(piece.blob);
         if (piece.isLast) break;
-        bytes += piece.blob.length;
-        if (bytes < SLICE_BYTES) continue;
-        bytes = 0;
-        // The alarm wakes the cluster, whose tasks set the next one when it falls asleep again.
-        if (++slices % SLICES_PER_ALARM === 0) {
-          this.#environment.setWakeup(this.#environment.wallClockMs());
-        }
+        if (!piece.needsPause) continue;
         await new Promise<void>((resolve) => this.#environment.nextSlice(resolve));
       }
       await hash.close();

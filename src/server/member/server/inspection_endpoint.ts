@@ -1,4 +1,4 @@
-import type { BackupHealth } from '../../../shared/api/backup/backup.ts';
+import type { BackupHealth } from '../../../shared/api/backup/backup_health.ts';
 import type { CallContext, PlainReply } from '../../../shared/api/call.ts';
 import { PROBE_PATH } from '../../../shared/api/limit_probes.ts';
 import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';

@@ -1,5 +1,6 @@
 import { backupOwner } from '../../../shared/api/backup/backup.ts';
 import { type Jurisdiction, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
+import { limits } from '../../../shared/config.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
@@ -62,6 +63,8 @@ export class ObjectPlatform {
   readonly nextSlice = (callback: () => void, restMs?: number) => {
     // A reading of its own, because an earlier one in this event is from before the slice.
     const lagMs = databaseClock(this.sql)() - Date.now();
+    // The alarm wakes the cluster, whose tasks set the next one.
+    if (++this.#slices % limits.slicesPerAlarm === 0) void this.#alarm.set(Date.now());
     this.after(callback, slicePauseMs(lagMs, restMs));
   };
   readonly trustedNowMs = () => this.#timers.trustedNowMs();
@@ -71,6 +74,7 @@ export class ObjectPlatform {
   readonly depth = new CallDepth(() => void this.#alarm.set(Date.now()));
   readonly #timers: Timers;
   readonly #alarm: MemberAlarm;
+  #slices = 0;
 
   constructor(ctx: DurableObjectState) {
     this.ctx = ctx;

@@ -18,14 +18,6 @@ export interface Backup {
   readonly owner?: string;
 }
 
-/** Whether the scheduled backups work. */
-export interface BackupHealth {
-  /** In milliseconds since 1970; 0 before the first backup. */
-  readonly lastMs: number;
-  readonly failures: number;
-  readonly overdueMs: number;
-}
-
 /** The response to GET /backups. All lists begin with the oldest. */
 export interface BackupList {
   /** Those of this Worker, and those without an owner. */

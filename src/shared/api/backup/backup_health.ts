@@ -1,0 +1,7 @@
+/** Whether the scheduled backups work. */
+export interface BackupHealth {
+  /** In milliseconds since 1970; 0 before the first backup. */
+  readonly lastMs: number;
+  readonly failures: number;
+  readonly overdueMs: number;
+}
