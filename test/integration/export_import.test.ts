@@ -31,10 +31,15 @@ async function exported(etcd: Etcd, prefix = ''): Promise<object[]> {
 }
 
 /** @returns how many keys it has written */
-async function imported(etcd: Etcd, lines: readonly object[], prefix = ''): Promise<number> {
+async function imported(
+  etcd: Etcd,
+  lines: readonly object[],
+  prefix = '',
+  partBytes?: number,
+): Promise<number> {
   const bytes = utf8(lines.map((line) => JSON.stringify(line)).join('\n'));
   const read = (at: number, length: number) => bytes.subarray(at, at + length);
-  const file = await readKeyFile(read, '-', { prefix: utf8(prefix) });
+  const file = await readKeyFile(read, '-', { prefix: utf8(prefix) }, Date.now(), partBytes);
   const writer = new Writer(etcd, file.count);
   await writer.write(planParts(etcd, file));
   return writer.written;
@@ -56,6 +61,24 @@ it('an import gives the adapter the metadata and the expiration of Workers KV', 
   expect(await imported(etcd, lines, 'cache/')).toBe(3);
   expect((await kv.list()).keys).toEqual(keys);
 });
+
+it.each([undefined, 256])(
+  'a line with only metadata joins no value but that of its file (parts of %s bytes)',
+  async (partBytes) => {
+    const { etcd } = await start();
+    const kv = new EtcdKV(etcd.namespace('c/'));
+    await kv.put('other', 'v');
+    const values = Array.from({ length: 50 }, (_, i) => ({ key: `c/${i}`, value: 'v' }));
+    const seconds = ['0', 'lone', 'other'].map((name) => ({
+      key_base64: btoa(`c/\xff${name}`),
+      value: '{"metadata":1}',
+    }));
+    const written = await imported(etcd, [...values, ...seconds], '', partBytes);
+    expect((await kv.getWithMetadata('0')).metadata).toBe(1);
+    expect((await kv.getWithMetadata('other')).metadata).toBeNull();
+    expect(written).toBe(52);
+  },
+);
 
 it('the adapter lists an expiration that is too late for a deadline', async () => {
   const { etcd } = await start();

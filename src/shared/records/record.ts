@@ -10,6 +10,8 @@ export interface KeyRecord extends KeyValue {
   readonly metadata?: Metadata | undefined;
 }
 
+export type Stored = Pick<KeyValue, 'key' | 'value'>;
+
 /** What an adapter keeps beside a value. */
 export interface Metadata {
   /** Undefined: there is none, or it has ended when another client replaced the value. */
@@ -164,4 +166,31 @@ export function isPartOfRecord(key: Uint8Array, isListed: (key: Uint8Array) => b
 /** The same for a search, which has the value but no list. */
 export function looksLikePartOfRecord(kv: KeyValue): boolean {
   return attributesIn(kv) !== null;
+}
+
+/**
+ * The names of which a file has only the metadata. etcdctl and early releases give metadata a line
+ * of its own, far from that of its value.
+ */
+export class MissingValues {
+  readonly #names = new Set<string>();
+
+  get isEmpty(): boolean {
+    return this.#names.size === 0;
+  }
+
+  /** The first pass over the file. */
+  expectFor(kvs: readonly Stored[]): void {
+    for (const kv of kvs.filter(attributesIn)) this.#names.add(mapKey(ownerOf(kv.key) ?? kv.key));
+  }
+
+  /** The second pass. */
+  findIn(kvs: readonly Stored[]): void {
+    for (const { key } of kvs) this.#names.delete(mapKey(key));
+  }
+
+  includeThatOf({ key }: Stored): boolean {
+    const owner = ownerOf(key);
+    return owner !== null && this.#names.has(mapKey(owner));
+  }
 }

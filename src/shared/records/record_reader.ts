@@ -1,6 +1,6 @@
 import type { KeyValue, RangeRequest, RangeResponse } from '../api/gen/messages.ts';
 import { bytesOfMapKey, concatBytes, mapKey } from '../lib/bytes.ts';
-import type { KeyRecord } from './record.ts';
+import type { KeyRecord, MissingValues, Stored } from './record.ts';
 import {
   areCurrent,
   attributeKeyIn,
@@ -25,8 +25,6 @@ export interface KeyInBoth<T = KeyValue> {
   readonly before: T | null;
   readonly after: T | null;
 }
-
-type Stored = Pick<KeyValue, 'key' | 'value'>;
 
 /** Names are small, so one response takes this many. */
 const NAMES_MAX = 4_000;
@@ -81,11 +79,13 @@ export class RecordReader {
   }
 
   /** Metadata whose value is not among the copied keys must not join a value of this cluster. */
-  async withoutStrayMetadata<T extends Stored>(copied: readonly T[]): Promise<readonly T[]> {
-    const owners = await this.#ownersOf(copied);
-    if (owners.size === 0) return copied;
-    const names = new Set(copied.map(({ key }) => mapKey(key)));
-    return copied.filter((each) => names.has(mapKey((owners.get(each) ?? each).key)));
+  async withoutStrayMetadata<T extends Stored>(
+    copied: readonly T[],
+    missing: MissingValues,
+  ): Promise<readonly T[]> {
+    if (missing.isEmpty) return copied;
+    const owners = await this.#ownersOf(copied.filter((each) => missing.includeThatOf(each)));
+    return copied.filter((each) => !owners.has(each));
   }
 
   /** The records that differ between this revision and a later one, from the keys that do. */

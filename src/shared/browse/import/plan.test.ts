@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import type { Etcd, messages } from '../../../client/index.ts';
 import { utf8 } from '../../lib/bytes.ts';
+import { MissingValues } from '../../records/record.ts';
 import { plan } from './plan.ts';
 
 it.each([
@@ -21,7 +22,7 @@ it.each([
   }));
   const changes = await plan(
     { call } as unknown as Etcd,
-    { format: 'env', whole: entries },
+    { format: 'env', missing: new MissingValues() },
     entries,
   );
   expect(changes.map(({ line }) => entries[line])).toEqual(

@@ -46,16 +46,12 @@ export async function* previewParts(
 /** The keys that differ in value, deadline or metadata, in the order in which to write them. */
 export async function plan(
   etcd: Etcd,
-  { format, whole }: Pick<KeyFile, 'format' | 'whole'>,
+  { format, missing }: Pick<KeyFile, 'format' | 'missing'>,
   entries: readonly FileKey[],
   progress?: Progress,
 ): Promise<Planned[]> {
   const source = sourceOf(etcd);
-  // Only a whole file shows that a value is missing: early releases exported both keys as lines.
-  const kept =
-    format === 'export' && whole
-      ? await new RecordReader(source, 0).withoutStrayMetadata(entries)
-      : entries;
+  const kept = await new RecordReader(source, 0).withoutStrayMetadata(entries, missing);
   const wanted = kept.map(({ key, value: after, line, expiry, metadata }): Planned => {
     // An adapter's entry has no lease but that for its own expiry.
     return { key, before: null, after, line, expiry, metadata, lease: metadata && 0n };

@@ -1,6 +1,6 @@
 import { importLimits } from '../../config/import.ts';
 import { concatBytes, equalBytes, mapKey } from '../../lib/bytes.ts';
-import { hasPassed } from '../../records/record.ts';
+import { hasPassed, MissingValues } from '../../records/record.ts';
 import type { Parts } from '../writer.ts';
 import type { ReadAt } from './decode.ts';
 import { envEntries, looksLikeEnv } from './env.ts';
@@ -39,6 +39,7 @@ export interface KeyFile {
   readonly count: number;
   readonly first: FileKey | undefined;
   readonly largest: FileKey | undefined;
+  readonly missing: MissingValues;
   /** All keys, if the file has only one part. */
   readonly whole: readonly FileKey[] | null;
   /** Reads the keys in the order of the file. A part has each key once. @throws ImportError */
@@ -81,13 +82,16 @@ export async function readKeyFile(
   let count = 0;
   let first: FileKey | undefined;
   let largest: FileKey | undefined;
+  const missing = new MissingValues();
   for await (const keys of parts(notes)) {
+    missing.expectFor(keys);
     count += keys.length;
     first ??= keys[0];
     for (const key of keys) if (!largest || bytesIn(key) > bytesIn(largest)) largest = key;
   }
+  if (!missing.isEmpty) for await (const keys of parts()) missing.findIn(keys);
   if (count === 0) notes.add(1, 0, 'the file has no key to write');
-  return { format, notes: notes.texts, count, first, largest, whole, parts };
+  return { format, notes: notes.texts, count, first, largest, missing, whole, parts };
 }
 
 export function bytesIn({ key, value }: FileKey): number {
