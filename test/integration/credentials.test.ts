@@ -52,6 +52,21 @@ describe('a service binding', () => {
     await bound().clusters.delete('room');
   });
 
+  it.each([{}, { cluster: 'cached' }])(
+    'answers 99 of 100 bounded reads in the isolate, and only to its role (%j)',
+    async (place) => {
+      await bound(place).put('flag', 'on');
+      const read = (binding: EtcdOptions['binding'] & {}) =>
+        new Etcd({ binding, maxStalenessMs: 60_000, ...place }).get('flag').response();
+      let hits = 0;
+      for (let i = 0; i < 100; i++)
+        if ((await read(cluster.service())).source === 'isolate') hits++;
+      expect(hits).toBe(99);
+      expect(await codeOf(read(cluster.service({ role: 'app' })))).toBe(Code.permissionDenied);
+      await expect(read(cluster.binding)).rejects.toThrow(/user name is empty|credential/);
+    },
+  );
+
   it.each([
     [{ role: 'other' }, Code.permissionDenied],
     [{ role: '' }, Code.permissionDenied],
