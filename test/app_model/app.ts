@@ -167,6 +167,10 @@ export class App {
     );
   }
 
+  get isInFirstDelay(): boolean {
+    return Date.now() < this.#startMs + 72 * HOUR_MS;
+  }
+
   get #isHeld(): boolean {
     return this.isDowngraded || Date.now() < this.delayedUntilMs;
   }

@@ -83,8 +83,8 @@ const EVENTS: Record<string, Step> = {
   restart: (app) => app.restart(),
   async changeLevel(app) {
     app.isDowngraded = !app.isDowngraded;
-    // An upgraded cluster may begin its delay again at the announcement.
-    const waitsAgain = app.isDowngraded && app.delayedUntilMs > 0;
+    // A member that has started at the new level begins its delay again at the announcement.
+    const waitsAgain = app.isDowngraded && app.delayedUntilMs > 0 && !app.isInFirstDelay;
     if (waitsAgain) app.delayedUntilMs = Date.now() + app.msUntil(72.5);
     await app.site.hurry(
       app.root.maintenance.downgrade(app.isDowngraded ? 'ENABLE' : 'CANCEL', '3.4'),

@@ -106,6 +106,32 @@ describe.each([1, 3])('with %i members, a cluster that is', (members) => {
   });
 });
 
+it.each([
+  { hours: 48, restarts: 2, waitsAgain: false },
+  { hours: 73, restarts: 0, waitsAgain: false },
+  { hours: 73, restarts: 2, waitsAgain: true },
+])('a downgrade renews the delay only after restarts at the new level: %j', async (way) => {
+  await using site = new Site(previous);
+  const etcd = site.client();
+  const levelAfter = async (hours: number) => {
+    await site.hurry(etcd.increment('a'));
+    await site.clock.advance(hours * HOUR_MS);
+    return site.level();
+  };
+  await levelAfter(1);
+  site.deploy(current);
+  await levelAfter(way.hours);
+  // An instance at the new level records no delay, and the next one takes that gap for a rollback.
+  for (let i = 0; i < way.restarts; i++) {
+    site.deploy(current);
+    await levelAfter(0);
+  }
+  await site.hurry(etcd.maintenance.downgrade('ENABLE', '3.4'));
+  await site.hurry(etcd.maintenance.downgrade('CANCEL', '3.4'));
+  expect(await levelAfter(25)).toBe(way.waitsAgain ? PREVIOUS_FEATURE_LEVEL : FEATURE_LEVEL);
+  expect(await levelAfter(48)).toBe(FEATURE_LEVEL);
+});
+
 it('a downgrade inside the delay needs all members, and says that a rollback does not', async () => {
   await using site = new Site(current, 3, { EDGETCD_FEATURE_DELAY: '72h' });
   const etcd = site.client();
