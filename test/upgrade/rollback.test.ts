@@ -57,6 +57,9 @@ it('every cluster serves after a rollback, also one that the new release has cre
   expect(await count(previous, all)).toEqual([3, 3, 2]);
 });
 
+/** Both releases may report the same version of etcd, so the previous one gets a mark. */
+const MARKED_VERSION = `${PREVIOUS_ETCD_VERSION}00`;
+
 /** A Worker that runs the previous release, until a deploy gives it the current one. */
 async function bundleBoth(): Promise<string> {
   const directory = workshop.dataDir();
@@ -68,7 +71,8 @@ async function bundleBoth(): Promise<string> {
     import { withConditions } from ${JSON.stringify(conditionsModule)};
     const { default: gateway, EtcdMember } = withConditions(withReleases(previous, current));
     export { gateway as default, EtcdMember };`;
-  writeFileSync(join(directory, 'previous.mjs'), await bundlePrevious());
+  const previous = (await bundlePrevious()).replaceAll(PREVIOUS_ETCD_VERSION, MARKED_VERSION);
+  writeFileSync(join(directory, 'previous.mjs'), previous);
   writeFileSync(join(directory, 'entry.mjs'), entry);
   return bundleWorker(join(directory, 'entry.mjs'));
 }
@@ -116,5 +120,5 @@ it('a watch keeps its hibernating socket across an upgrade and a rollback', asyn
     await expect.poll(() => received, { timeout: 30_000 }).toContain(btoa(`at ${percent} %`));
     versions.push((await etcd.maintenance.status()).version);
   }
-  expect(versions).toEqual([ETCD_VERSION, PREVIOUS_ETCD_VERSION]);
+  expect(versions).toEqual([ETCD_VERSION, MARKED_VERSION]);
 });
