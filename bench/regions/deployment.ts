@@ -70,7 +70,7 @@ export async function startDeployment(
       ETCD_LOCATION_HINTS: names.map((name, i) => `${name}=${layout.locations[i]}`).join(','),
       ETCD_LOG_LEVEL: 'error',
       EDGETCD_ACCESS_LOG: 'off',
-      ...(layout.worker === 'app_worker.ts'
+      ...(layout.worker === 'app_worker.ts' || layout.worker === 'watchers_worker.ts'
         ? { ETCD_ROOT_PASSWORD: crypto.randomUUID() }
         : { ALLOW_NONE_AUTHENTICATION: 'yes' }),
       EDGETCD_FEATURE_DELAY: '0',

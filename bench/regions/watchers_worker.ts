@@ -9,7 +9,7 @@ import { type Audience, BENCH_PATH, KEY, noTally } from './watchers_tally.ts';
  */
 
 type Member = InstanceType<typeof worker.EtcdMember>;
-type Serve = typeof worker.default.fetch;
+type Env = Parameters<typeof worker.default.fetch>[1];
 
 const tally = noTally();
 
@@ -74,11 +74,13 @@ function gather(
   return new Response(new ReadableStream({ start }));
 }
 
-const fetch: Serve = async (request, env, context) => {
+const fetch = async (request: Request, env: Env, context: ExecutionContext) => {
   if (new URL(request.url).pathname !== BENCH_PATH)
-    return worker.default.fetch(request, env, context);
+    return worker.default.fetch(request, env, { role: 'root', context });
   if (request.method === 'GET') return Response.json(tally);
-  return gather((await request.json()) as Audience, (each) => worker.default.fetch(each, env));
+  return gather((await request.json()) as Audience, (each) =>
+    worker.default.fetch(each, env, { role: 'root' }),
+  );
 };
 
 export default { ...worker.default, fetch };
