@@ -32,9 +32,16 @@ export function* rowsAt(
   yield ['meta', meta];
   yield* overlay.rows();
   yield* keyRows(mvcc, at);
-  yield* historyRows(mvcc.history, store, at.revision);
+  yield* pausing(mvcc, historyRows(mvcc.history, store, at.revision));
   if (!at.knowsInfos()) return;
-  for (const row of mvcc.infos.rowsTo(at.revision)) yield ['revision', row];
+  for (const row of mvcc.infos.rowsTo(at.revision)) yield* pausing(mvcc, [['revision', row]]);
+}
+
+function* pausing({ budget }: Mvcc, rows: Iterable<SnapshotRow>): Generator<SnapshotRow> {
+  for (const row of rows) {
+    yield row;
+    if (budget.isSpent) yield null;
+  }
 }
 
 /** The tables kv and dead. */
