@@ -1,5 +1,6 @@
 import type { Caller } from '../../shared/api/auth/caller.ts';
 import { ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
+import type { HistoryRequest, HistoryResponse } from '../../shared/api/gen/history_pb.ts';
 import type {
   RangeRequest,
   RangeResponse,
@@ -9,6 +10,7 @@ import type {
 import { assert } from '../../shared/lib/assert.ts';
 import type { Sliced } from '../../shared/lib/sliced.ts';
 import { attachedKey, attachmentRange } from './lease.ts';
+import { listChanges } from './mvcc/changes.ts';
 import { hashKeys, type KvHash } from './mvcc/kv_hash.ts';
 import { Packer } from './mvcc/packed_key_values.ts';
 import { evaluateRange } from './mvcc/range.ts';
@@ -49,6 +51,13 @@ export class Reads {
     assert(isReadOnlyTxn(request), 'a transaction writes outside the log');
     this.#parts.authorizer.checkTxn(caller, request);
     return this.#read((run) => evaluateTxn(run, request));
+  }
+
+  /** The changes of keys, newest first. */
+  history(request: HistoryRequest, caller: Caller): Read<HistoryResponse> {
+    this.#parts.authorizer.checkRead(caller, request.key, request.rangeEnd);
+    const { revision } = this.#parts.mvcc;
+    return () => listChanges(this.#parts, request, revision);
   }
 
   /** @param wanted a revision, or 0 for the latest */

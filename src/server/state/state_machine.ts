@@ -2,7 +2,6 @@ import { create } from '@bufbuild/protobuf';
 import { type Caller, NOBODY } from '../../shared/api/auth/caller.ts';
 import type { EtcdError } from '../../shared/api/errors/error.ts';
 import { type Command, CommandSchema, type Idempotency } from '../../shared/api/gen/command_pb.ts';
-import type { HistoryRequest, HistoryResponse } from '../../shared/api/gen/history_pb.ts';
 import type {
   AlarmMember,
   RangeRequest,
@@ -43,7 +42,6 @@ import {
   type UnfinishedEntry,
 } from './meta.ts';
 import type { Change } from './mvcc/change.ts';
-import { listChanges } from './mvcc/changes.ts';
 import { Compactor } from './mvcc/compaction.ts';
 import { EventReader } from './mvcc/event.ts';
 import type { KvHash } from './mvcc/kv_hash.ts';
@@ -327,12 +325,6 @@ export class StateMachine {
   /** The same for a transaction without writes. @throws EtcdError */
   readTxn(request: TxnRequest, caller: Caller = NOBODY): TxnResponse {
     return this.budget.runWhole(this.reads.txn(request, caller)());
-  }
-
-  /** The changes of keys, newest first. @throws EtcdError */
-  history(request: HistoryRequest, caller: Caller = NOBODY): HistoryResponse {
-    this.#parts.authorizer.checkRead(caller, request.key, request.rangeEnd);
-    return listChanges(this.#parts, request, (revision) => this.revisionInfo(revision));
   }
 
   /** What the idempotency record says about a write that is not proposed; null: nothing. */

@@ -44,7 +44,7 @@ export function kvReads(
     frequent(History.method.list, (request, call) => {
       if (request.key.length === 0) throw EtcdError.of('keyNotProvided');
       const state = () =>
-        withHeader(member, member.machine.history(request, member.caller(call.context)));
+        runRead(member, member.machine.reads.history(request, member.caller(call.context)));
       read(member, request.serializable, call, state, { case: undefined });
     }),
     frequent(KV.method.txn, (value, call) => {

@@ -2,6 +2,7 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { describe, expect, it, vi } from 'vitest';
 import { Guarded, READWRITE, refusalOf } from '../../../../test/support/state/auth.ts';
 import { ops, put, Single } from '../../../../test/support/state/single.ts';
+import { NOBODY } from '../../../shared/api/auth/caller.ts';
 import {
   HistoryRequestSchema,
   type HistoryResponse,
@@ -10,6 +11,7 @@ import {
 import { must } from '../../../shared/lib/assert.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import { intBetween, type Prng, seededPrng } from '../../../shared/lib/prng.ts';
+import { runWhole } from '../../../shared/lib/sliced.ts';
 
 // Limits so small that pages, rows and walks end everywhere.
 vi.mock('../../../shared/config.ts', async (original) => {
@@ -44,7 +46,7 @@ type Fields = Omit<MessageInitShape<typeof HistoryRequestSchema>, 'key' | 'range
 
 function list(member: Single, key: string, rangeEnd: string, fields: Fields): HistoryResponse {
   const request = { ...fields, key: utf8(key), rangeEnd: utf8(rangeEnd) };
-  return member.machine.history(create(HistoryRequestSchema, request));
+  return runWhole(member.machine.reads.history(create(HistoryRequestSchema, request), NOBODY)());
 }
 
 /** `7 a old -> new`, with `-` for no key. */
@@ -274,7 +276,7 @@ describe('the history of keys', () => {
     member.give({ case: 'put', value: put('a', '1') }, ann, 5_000);
     const from = (key: string, rangeEnd = '') => {
       const request = create(HistoryRequestSchema, { key: utf8(key), rangeEnd: utf8(rangeEnd) });
-      return member.machine.history(request, ann).changes;
+      return runWhole(member.machine.reads.history(request, ann)()).changes;
     };
     for (const changes of [from('a'), from('a', 'b')]) {
       expect(changes).toMatchObject([
@@ -302,4 +304,18 @@ describe('the history of keys', () => {
     expect(page(member, { maxRevision: 1n, minRevision: 9n }).changes).toEqual([]);
     expect(page(member, { maxRevision: -1n, limit: -1n }).changes).toEqual([]);
   });
+});
+
+it.each([
+  ['a flush', (member: Single) => member.machine.flush()],
+  ['a compaction', (member: Single) => member.compact(4)],
+])('lists each change once, although %s runs in a pause', (_, interrupt) => {
+  const member = new Single();
+  for (const value of '123') member.put('a', value);
+  vi.spyOn(member.machine.budget, 'isSpent', 'get').mockReturnValue(true);
+  const request = create(HistoryRequestSchema, { key: utf8('a'), rangeEnd: utf8('b') });
+  const listing = member.machine.reads.history(request, NOBODY)();
+  expect(listing.next().done).toBe(false);
+  interrupt(member);
+  expect(runWhole(listing)).toEqual(list(member, 'a', 'b', {}));
 });

@@ -9,6 +9,7 @@ import { historyLimits as limits } from '../../../shared/config/history.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { BinaryReader } from '../../../shared/lib/binary.ts';
 import { equalBytes } from '../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { Leases } from '../lease.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { previousOf } from './event.ts';
@@ -22,29 +23,28 @@ import {
   toKeyValue,
 } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
-import type { RevisionInfo } from './revision_info.ts';
-
-/** Null: unknown. */
-export type RevisionInfoOf = (revision: number) => RevisionInfo | null;
 
 /** Above the number of changes in any revision. */
 const LAST_SUB = 0xffff_ffff;
 
 /**
- * The changes of a range of keys, newest first, in pages of bounded size and work. History before
- * the compact revision has gaps, so the list ends there. @throws EtcdError
+ * The changes of a range of keys, newest first, in pages of bounded size. History before the
+ * compact revision has gaps, so the list ends there. A page may pass a whole revision of any size.
+ * @throws EtcdError
  */
-export function listChanges(
+export function* listChanges(
   { mvcc, leases }: { readonly mvcc: Mvcc; readonly leases: Leases },
   request: HistoryRequest,
-  infoOf: RevisionInfoOf,
-): HistoryResponse {
-  const { currentRevision, compactRevision } = mvcc.view;
+  currentRevision: number,
+): Sliced<HistoryResponse> {
+  const { compactRevision } = mvcc;
   const revision = request.maxRevision > 0n ? Number(request.maxRevision) : currentRevision;
   if (revision > currentRevision) throw EtcdError.of('futureRevision');
   const oldest = Math.max(Number(request.minRevision), compactRevision, 1);
-  const page = new Page(mvcc, leases, request, infoOf);
-  const end = revision < oldest ? COMPLETE : fill(page, visits(mvcc, request, revision), oldest);
+  const page = new Page(mvcc, leases, request);
+  const visited = revision < oldest ? [] : visits(mvcc, request, revision);
+  const end = yield* fill(mvcc, page, visited, oldest);
+  if (end === null) return yield* listChanges({ mvcc, leases }, request, currentRevision);
   return {
     $typeName: 'edgetcd.HistoryResponse',
     changes: page.changes,
@@ -62,8 +62,17 @@ interface PageEnd {
 
 const COMPLETE: PageEnd = { next: 0, more: false };
 
-/** Ends a page between two revisions, unless a single one is too large. */
-function fill(page: Page, visited: Iterable<Visit>, oldest: number): PageEnd {
+/**
+ * Ends a page between two revisions, unless a single one is too large.
+ * @returns null after a compaction in a pause, because later changes would lack previous versions
+ */
+function* fill(
+  mvcc: Mvcc,
+  page: Page,
+  visited: Iterable<Visit>,
+  oldest: number,
+): Sliced<PageEnd | null> {
+  const { budget, compactRevision } = mvcc;
   let open = Number.POSITIVE_INFINITY;
   let bytes = 0;
   for (const { revision, version, size } of visited) {
@@ -74,9 +83,13 @@ function fill(page: Page, visited: Iterable<Visit>, oldest: number): PageEnd {
       open = revision;
     }
     bytes += size;
-    if (version === null || page.add(version)) continue;
-    if (page.dropRevision()) return { next: revision, more: false };
-    return { next: revision > oldest ? revision - 1 : 0, more: true };
+    if (version !== null && !page.add(version)) {
+      if (page.dropRevision()) return { next: revision, more: false };
+      return { next: revision > oldest ? revision - 1 : 0, more: true };
+    }
+    budget.chargeObjects(1);
+    if (budget.isSpent) yield;
+    if (mvcc.compactRevision !== compactRevision) return null;
   }
   return COMPLETE;
 }
@@ -85,7 +98,6 @@ function fill(page: Page, visited: Iterable<Visit>, oldest: number): PageEnd {
 class Page {
   readonly changes: KeyChange[] = [];
   readonly #mvcc: Mvcc;
-  readonly #infoOf: RevisionInfoOf;
   readonly #leases: Leases;
   readonly #request: HistoryRequest;
   readonly #limit: number;
@@ -93,9 +105,8 @@ class Page {
   /** The number of changes before those of the current revision. */
   #closed = 0;
 
-  constructor(mvcc: Mvcc, leases: Leases, request: HistoryRequest, infoOf: RevisionInfoOf) {
+  constructor(mvcc: Mvcc, leases: Leases, request: HistoryRequest) {
     this.#mvcc = mvcc;
-    this.#infoOf = infoOf;
     this.#leases = leases;
     this.#request = request;
     const { limit } = request;
@@ -127,7 +138,7 @@ class Page {
     const bytes = this.#bytes + limits.changeBytes + payload;
     if (this.changes.length > 0 && bytes > limits.pageBytesMax) return false;
     this.#bytes = bytes;
-    const { timeMs, user } = this.#infoOf(version.modRevision) ?? { timeMs: 0, user: '' };
+    const { timeMs, user } = this.#mvcc.infos.at(version.modRevision) ?? { timeMs: 0, user: '' };
     const type = version.deleted ? Event_EventType.DELETE : Event_EventType.PUT;
     const change = { type, kv, ...(prevKv && { prevKv }), timeMs: BigInt(timeMs), user };
     this.changes.push({ $typeName: 'edgetcd.KeyChange', ...change });
@@ -144,7 +155,7 @@ class Page {
 
 /** A version that the walk has passed. */
 interface Visit extends Revision {
-  /** Null: of another key. */
+  /** Null: of another key, or of an earlier page. */
   readonly version: KeyVersion | null;
   readonly size: number;
 }
@@ -178,9 +189,9 @@ function* visitRest(
   // Compaction removes the link to a deletion at its revision: then the whole revision is searched.
   const from = isKnown ? revisionOf(version) : { revision, sub: LAST_SUB };
   for (const visit of visitRange(mvcc, range, from)) {
-    if (isBehind) yield visit;
-    else if (visit.revision < revision) return;
-    else isBehind = visit.version !== null && equalBytes(visit.version.key, key);
+    if (!isBehind && visit.revision < revision) return;
+    yield isBehind ? visit : { ...visit, version: null, size: 0 };
+    isBehind ||= visit.version !== null && equalBytes(visit.version.key, key);
   }
 }
 
@@ -188,6 +199,8 @@ function* visitRest(
 function* visitRange(mvcc: Mvcc, range: KeyRange, from: Revision): Generator<Visit> {
   for (const record of mvcc.history.backFrom(from)) {
     const { revision, sub, body } = record;
+    // A compaction may have removed its large value since the row was read.
+    if (revision < mvcc.compactRevision) return;
     const key = new BinaryReader(body).bytes();
     const version = isInRange(key, range) ? mvcc.history.versionOf(record) : null;
     yield { revision, sub, version, size: version?.payloadBytes ?? body.length };

@@ -218,15 +218,23 @@ export class History {
     }
   }
 
-  /** Versions back from the given one, newest first. Do not flush or compact while reading. */
+  /**
+   * Versions back from the given one, newest first. Each comes once, even if a flush or a
+   * compaction meanwhile moves it into a row that is still to be read.
+   */
   *backFrom(place: Revision): Generator<HistoryRecord> {
+    let end: Revision = { revision: place.revision, sub: place.sub + 1 };
     for (const version of this.#pending.toReversed()) {
-      if (compareRevisions(revisionOf(version), place) <= 0) yield version.record;
+      if (compareRevisions(revisionOf(version), end) >= 0) continue;
+      end = revisionOf(version);
+      yield version.record;
     }
-    let row = this.#scanBack(place);
+    let row = this.#scanBack(compareRevisions(end, place) < 0 ? end : place);
     while (row !== undefined) {
       for (const record of recordsOf(row.value).reverse()) {
-        if (compareRevisions(record, place) <= 0) yield record;
+        if (compareRevisions(record, end) >= 0) continue;
+        end = record;
+        yield record;
       }
       row = this.#store.scan('history', { start: EMPTY_BYTES, end: row.key }, 1, true)[0];
     }
