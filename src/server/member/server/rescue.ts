@@ -18,6 +18,8 @@ import { LogReplay } from './log_replay.ts';
 type Hash = ReturnType<typeof sha256.create>;
 
 const ENDED = 'the snapshot has ended: ask again';
+const TORN =
+  'the member cannot finish an entry that it has begun: deploy a release that can, or restore a backup';
 
 /** What a rescue needs of the object around the member. */
 export interface RescueEnvironment {
@@ -90,6 +92,7 @@ async function wholeLog(env: RescueEnvironment, hash: Hash): Promise<Source> {
       if (!isIntact() || disk.load().hardState.term !== hardState.term) throw new Error(ENDED);
     }
     const machine = step.value;
+    if (machine.isTorn) throw new Error(TORN);
     // A restored member has keys before it has a log.
     if (lastIndex === 0 && machine.revision <= 1) throw new Error('the member has no data');
     const snapshot = machine.openSnapshot();
