@@ -151,6 +151,32 @@ it('drops no history for a write that is larger than the quota', async () => {
   expect(await etcd.get('doc').revision(revision).string()).toBe('first');
 });
 
+it('reads few rows for each replaced key of a cache that fills its quota', async () => {
+  await using cluster = await small(1);
+  const etcd = cluster.client();
+  let [oldest, keys] = [0, 0];
+  const put = () => etcd.put(`cache/${keys++}`).value('x'.repeat(400)).ttl(86_400);
+  const add = (length: number) =>
+    etcd
+      .txn()
+      .then(...Array.from({ length }, put))
+      .commit()
+      .then(Boolean, () => false);
+  const rowsRead = async () =>
+    Number(/^edgetcd_storage_rows_read_total (\S+)$/m.exec(await etcd.maintenance.metrics())?.[1]);
+  while (await add(keys < 1_000 ? 100 : 10));
+  const replaceOldest = () =>
+    etcd
+      .delete()
+      .key(`cache/${oldest++}`)
+      .then(() => add(1));
+  // The last transactions may have exceeded the quota.
+  while (!(await replaceOldest()));
+  const [before, rounds] = [await rowsRead(), 30];
+  for (let round = 0; round < rounds; round++) await replaceOldest();
+  expect(((await rowsRead()) - before) / rounds).toBeLessThan(100);
+});
+
 it('leaves the alarm of an operator active', async () => {
   await using cluster = await small(1);
   const etcd = cluster.client();

@@ -4,6 +4,7 @@ import { INTERNAL } from '../../src/shared/api/auth/caller.ts';
 import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
 import { installed, range } from '../support/state/single.ts';
 import { useSmallSlices } from '../support/state/work.ts';
+import { useDefect } from '../support/testing/defect.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 
 /** With small slices, these keys stand for millions. An event above its budget fails the test. */
@@ -142,6 +143,16 @@ describe('no event exceeds its budget', () => {
     expect(streamed).toContain(`"count":"${KEYS}"`);
   });
 
+  it('in the history of a large deletion', async () => {
+    const { revision, post } = await filled();
+    await post('kv/deleterange', ALL);
+    const changes = async (request: object) => (await post('kv/history', request)).changes;
+    expect(await changes(ALL)).toHaveLength(KEYS);
+    expect(await changes({ key_utf8: 'k/999', prefix: true })).toHaveLength(2);
+    await post('kv/compaction', { revision: revision + 1, physical: true });
+    expect(await changes({ ...ALL, after_key: btoa('k/1') })).toHaveLength(1);
+  });
+
   it('in a compaction of keys that are overwritten in turn', async () => {
     const { post, fill, count } = await filled();
     const revision = await fill(50);
@@ -187,5 +198,35 @@ describe('a deletion in slices', () => {
     const before = range('k/', 'k0', { revision: BigInt(revision) });
     expect(machine.range(before, INTERNAL).kvs).toHaveLength(KEYS);
     expect(site.objects[0]?.database.tableNames().join()).not.toContain('scratch');
+  });
+});
+
+describe('a member that cannot apply an entry', () => {
+  const increment = { request_increment: { key_utf8: 'counter', delta: 1 } };
+  const breakIncrements = () => useDefect('mvcc/increment.ts', 'evaluateIncrement');
+
+  it('serves its operator, and continues with another release', async () => {
+    const { site, revision, post, count, asOperator, rescued } = await filled();
+    const mend = await breakIncrements();
+    site.deploy({});
+    await post('kv/put', { key_utf8: 'k/last' });
+    await post('kv/txn', { success: [increment] });
+    expect((await post('kv/range', ALL)).message).toContain('cannot apply entry');
+    expect((await asOperator('/restore')).status).toBe(200);
+    const machine = await rescued();
+    expect([machine.revision, machine.keyCount]).toEqual([revision + 1, KEYS + 1]);
+    mend();
+    site.deploy({});
+    expect(await count()).toBe(KEYS + 1);
+  });
+
+  it('saves no snapshot with a part of it, and names the way out', async () => {
+    const { site, send, isTorn, asOperator } = await filled();
+    send('kv/txn', { success: [{ request_delete_range: ALL }, increment] }).catch(() => {});
+    while (!isTorn()) await site.clock.advance(1);
+    site.deploy({ EDGETCD_RESTORE: 'true' });
+    await breakIncrements();
+    site.deploy({});
+    expect(await (await asOperator('/snapshot')).text()).toContain('restore a backup');
   });
 });

@@ -9,7 +9,10 @@ import { checkedBudget } from './budget_plugin.ts';
 const { workerLoader } = (await import('../../../src/build/build_testing.mjs' as string)) as {
   workerLoader(plugins: object[]): Promise<string>;
 };
-runInThisContext(await workerLoader([checkedBudget]));
+
+/** A script that defines `loadWorker`. */
+export const workerSource = (...plugins: object[]) => workerLoader([checkedBudget, ...plugins]);
+runInThisContext(await workerSource());
 
 /** A call from a gateway or a member to an object. */
 export interface ObjectCall {
