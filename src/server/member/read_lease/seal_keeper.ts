@@ -62,11 +62,11 @@ export class SealKeeper implements TimedTask {
     else this.tick();
   }
 
-  applied({ command, changes, error }: ApplyResult): void {
+  applied({ command, changes, hasEarlierChanges, error }: ApplyResult): void {
     const { seal } = this.#node.machine;
     if (seal.record === NO_SEAL && this.#kept.count === 0) return;
     const opens = command.request.case === 'sealOpen';
-    if (opens || changes.some(({ version }) => seal.covers(version.key))) {
+    if (opens || hasEarlierChanges || changes.some(({ version }) => seal.covers(version.key))) {
       this.#writtenMs = this.#environment.nowMs();
     }
     if (opens) this.tick();
