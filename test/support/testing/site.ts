@@ -11,6 +11,7 @@ import { assert } from '../../../src/shared/lib/assert.ts';
 import { ClusterClock } from '../../../src/testing/clock.ts';
 import { Deployment } from '../../../src/testing/platform/deployment.ts';
 import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
+import { checkedBudget } from './budget_plugin.ts';
 
 export const OPERATOR_TOKEN = 'the-token-of-the-operator-0123456789';
 export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -25,7 +26,8 @@ const built = new Map<string, Promise<string>>();
 export async function releaseOf(checkout = THIS_CHECKOUT, level?: number): Promise<Release> {
   const build = pathToFileURL(join(checkout, 'src/build/build_testing.mjs')).href;
   const building: Promise<string> =
-    built.get(checkout) ?? import(/* @vite-ignore */ build).then((it) => it.workerLoader());
+    built.get(checkout) ??
+    import(/* @vite-ignore */ build).then((it) => it.workerLoader([checkedBudget]));
   built.set(checkout, building);
   const code = await building;
   assert(code.includes(OWN_LEVEL), 'the Worker computes its level');
@@ -42,6 +44,8 @@ export class Site {
   readonly #deployment: Deployment;
   readonly #clients: Etcd[] = [];
   readonly #realNow = Date.now;
+  /** The next file of this process may need it. */
+  readonly #earlierRelease: unknown = Reflect.get(globalThis, 'loadWorker');
   #server: Server | null = null;
 
   constructor(release: Release, members = 1, variables: Readonly<Record<string, string>> = {}) {
@@ -110,6 +114,7 @@ export class Site {
 
   async [Symbol.asyncDispose](): Promise<void> {
     Date.now = this.#realNow;
+    Object.assign(globalThis, { loadWorker: this.#earlierRelease });
     for (const client of this.#clients) client.close();
     this.#server?.close().closeAllConnections();
     await this.#deployment.close();
