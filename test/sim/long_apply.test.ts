@@ -5,6 +5,7 @@ import { must } from '../../src/shared/lib/assert.ts';
 import { deleteRange, ops, txn } from '../support/state/single.ts';
 import { useSmallSlices } from '../support/state/work.ts';
 import { CalmCluster } from './calm_cluster.ts';
+import { runSeeds } from './run.ts';
 import { callMethod, contextOf } from './runtime.ts';
 
 const KEYS = 400;
@@ -36,4 +37,15 @@ it('a deletion that outlasts all timeouts succeeds, and ends no term and no leas
   expect(elapsedMs).toBeGreaterThan(10_000);
   expect([deleted, hasPut(), machine.leaseCount]).toEqual([BigInt(KEYS), true, 1]);
   expect(leader.node.soft).toEqual(soft);
+});
+
+it('an election that waits for unapplied entries does not hold up their slices', async () => {
+  const { failure } = await runSeeds({
+    first: 700_333,
+    count: 1,
+    step: 1,
+    size: 1,
+    profile: 'auth',
+  });
+  expect(failure?.violation).toBeUndefined();
 });

@@ -62,7 +62,10 @@ function commitDeadlineMs(state: RaftState): number {
 
 function followerDeadlineMs(state: RaftState): number {
   const watches = canCampaign(state) || state.leader !== null;
-  const election = watches && !state.quiescent ? electionDueMs(state) : Number.POSITIVE_INFINITY;
+  // An election may wait for unapplied entries. A timer that stayed due would hold up their slices,
+  // each of which brings a step anyway.
+  const isTimed = watches && !state.quiescent && !state.isApplyBusy;
+  const election = isTimed ? electionDueMs(state) : Number.POSITIVE_INFINITY;
   return Math.min(election, waitingReadsDeadlineMs(state));
 }
 
