@@ -114,6 +114,15 @@ export class Instance
     });
   }
 
+  /** For a checker that reads in one go what the member would read in slices. */
+  uncharged<T>(check: () => T): T {
+    const { budget } = this.node.machine;
+    const before = budget.total;
+    const result = check();
+    this.#slicesBefore += budget.total - before;
+    return result;
+  }
+
   override step(verb: string, detail: Detail, run: () => void): void {
     super.step(verb, detail, () => {
       this.#slicesBefore = this.#running?.node.machine.budget.total ?? 0;

@@ -94,7 +94,7 @@ export class OperationChecker implements OperationObserver {
     this.#shown.answers(instance);
     const { machine } = instance.node;
     const index = machine.appliedIndex;
-    const outcome = answerOf(() => machine.range(request, caller));
+    const outcome = instance.uncharged(() => answerOf(() => machine.range(request, caller)));
     this.#world.coverage.add(floor === null ? 'serializableReads' : 'linearizableReads');
     if (floor !== null) this.#floor = Math.max(this.#floor, index);
     this.#pending.push(() => {
