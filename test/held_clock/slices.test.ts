@@ -19,15 +19,22 @@ const source = (path: string) => JSON.stringify(join(dirname(workerEntry), path)
 const ENTRY = `
 import { limits } from ${source('shared/config.ts')};
 import { EventReader } from ${source('server/state/mvcc/event.ts')};
-import { KvHasher } from ${source('server/state/mvcc/kv_hash.ts')};
+import { StateMachine } from ${source('server/state/state_machine.ts')};
 export { default, EtcdMember } from ${source('worker.ts')};
-Object.assign(limits, { watchReplayRevisionsMax: 1, hashSliceKeysMax: 1 });
-for (const [{ prototype }, name] of [[EventReader, 'versionsFrom'], [KvHasher, 'next']]) {
-  const method = prototype[name];
-  prototype[name] = function (...args) {
-    for (let i = 0; i < 3_000_000; i++) this.spent = Math.imul(this.spent ?? 1, 31) ^ i;
-    return method.apply(this, args);
-  };
+Object.assign(limits, { watchReplayRevisionsMax: 1 });
+function spin(owner) {
+  for (let i = 0; i < 3_000_000; i++) owner.spent = Math.imul(owner.spent ?? 1, 31) ^ i;
+}
+const { versionsFrom } = EventReader.prototype;
+EventReader.prototype.versionsFrom = function (place) {
+  spin(this);
+  return versionsFrom.call(this, place);
+};
+const { openHash } = StateMachine.prototype;
+StateMachine.prototype.openHash = function (revision) {
+  const { next, close } = openHash.call(this, revision);
+  let slices = 0;
+  return { close, next: () => (spin(this), ++slices < ${KEYS} ? null : next()) };
 }`;
 
 const workshop = new Workshop();
