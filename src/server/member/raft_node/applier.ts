@@ -44,6 +44,8 @@ export class Applier {
   #reportedBusy = false;
   /** Committed entries that wait for the next slice. */
   #backlog: readonly Entry[] = [];
+  /** What earlier batches have used of this slice. */
+  #usedSlices = 0;
   #areMembersTouched = false;
   /** See {@link stalledMs}: the time of earlier entries, and when that of this one begins. */
   #stalledMs = 0;
@@ -77,23 +79,26 @@ export class Applier {
 
   /**
    * Applies one slice of the backlog and of these further entries.
+   * @param hasMore another batch follows without a pause, and gets the rest of this slice
    * @returns the results of those that had an effect
    */
-  apply(further: readonly Entry[], nowMs: number): ApplyResult[] {
+  apply(further: readonly Entry[], nowMs: number, hasMore = false): ApplyResult[] {
     const entries = this.isBusy ? [...this.#backlog, ...further] : further;
     const { budget, appliedIndex: before } = this.#machine;
-    const endAt = budget.total + 1;
+    const startAt = budget.total - this.#usedSlices;
     const results: ApplyResult[] = [];
     for (const entry of entries) {
+      if (budget.total >= startAt + 1) break;
       const result = this.#applyOne(entry);
       if (result !== null) {
         results.push(result);
         this.#areMembersTouched ||= touchesMembers(result.command.request);
       }
-      if (this.#machine.isMidEntry || budget.total >= endAt) break;
+      if (this.#machine.isMidEntry) break;
     }
     const count = this.#machine.appliedIndex - before;
     this.#backlog = entries.slice(count);
+    this.#usedSlices = hasMore && !this.isBusy ? budget.total - startAt : 0;
     if (count > 0 || !this.isBusy) this.#endStall(nowMs);
     else this.#stallsAtMs = Math.min(this.#stallsAtMs, nowMs + limits.stallGraceMs);
     // The core has the configuration of the last entry that it has handed out.

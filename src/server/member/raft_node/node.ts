@@ -383,7 +383,7 @@ export class Node {
   #apply({ ready, nowMs }: Turn): readonly ApplyResult[] {
     const wasBusy = this.#applier.isBusy;
     if (wasBusy && this.#isApplyPaused) return [];
-    const results = this.#applier.apply(ready.committedEntries, nowMs);
+    const results = this.#applier.apply(ready.committedEntries, nowMs, ready.hasMore);
     // After the last slice the core hands out further entries, which need a pause too.
     if ((wasBusy || this.#applier.isBusy) && !this.#isApplyPaused) {
       this.#isApplyPaused = true;
