@@ -41,7 +41,8 @@ export class IdempotencyChecker {
 
   /** Call it for every entry. @returns the response if the key decides it, else null */
   decide(entry: Entry): ModelAnswer | null {
-    const result = this.#reference.apply(entry);
+    let result = this.#reference.apply(entry);
+    while (this.#reference.appliedIndex < entry.index) result = this.#reference.apply(entry);
     const key = result?.command.idempotency;
     if (!result || !key) return null;
     const done = this.#done.get(mapKey(key.digest));
