@@ -352,7 +352,8 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     );
   }
 
-  fail(error: unknown): void {
+  fail(error: unknown, isApplied = false): void {
+    if (isApplied) this.#keyed = null;
     const known = this.#dispatcher.known(this.#path, this.#limited ?? error);
     const { member } = this.#dispatcher;
     const recalled = this.#keyed && member.requests.recall?.(this.#keyed, this.context, known);

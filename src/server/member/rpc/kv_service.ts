@@ -114,7 +114,7 @@ function runRead<T extends KvResponse>(
 function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {
   member.requests.write(command, command.value as Message, call.context, ({ result, error }) => {
     if (error) return call.fail(error);
-    if (result.refusal) return call.fail(result.refusal);
+    if (result.refusal) return call.fail(result.refusal, true);
     const revision = result.firstRevision ?? result.revision;
     call.respond(withHeader(member, result.response as KvResponse, revision));
   });

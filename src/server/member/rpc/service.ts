@@ -30,7 +30,8 @@ export interface Call<Response extends Message = Message> {
   respond(response: Response): void;
   /** Responds with a read of the state, which is repeated later if its result finds no room. */
   read(read: () => Response | Promise<Response>): void;
-  fail(error: unknown): void;
+  /** @param isApplied this attempt was applied, so the idempotency record knows no better */
+  fail(error: unknown, isApplied?: boolean): void;
 }
 
 /**
