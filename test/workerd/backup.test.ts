@@ -1,5 +1,5 @@
 import { env } from 'cloudflare:workers';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { BackupTask } from '../../src/server/member/maintenance/backup_task.ts';
 import { listBackups } from '../../src/shared/api/backup/backup.ts';
 import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
@@ -48,9 +48,9 @@ describe('scheduled backups', () => {
     const { single } = rig.member;
     for (let i = 0; i < 14; i++) single.put(`k${i}`, `${i % 10}`.repeat(1_000_000));
     const expected = single.machine.hashKv(0);
+    const nextSlice = vi.spyOn(rig.member.environment, 'nextSlice');
     await rig.pass(0);
-    // An alarm renews the CPU time of the object during a long backup.
-    expect(rig.member.environment.wakeupMs).toBe(START_MS);
+    expect(nextSlice.mock.calls.length).toBeGreaterThan(2);
     const [name = ''] = await names();
     expect(name).toMatch(/^backup-test\/20261223T180000Z-r15-[0-9a-f]+\.snapshot$/);
     const object = must(await bucket.get(name), 'the backup');
