@@ -5,7 +5,7 @@ import { THIS_CHECKOUT } from '../support/testing/site.ts';
 
 const product = await loadProduct(THIS_CHECKOUT);
 
-it.each([1, 2, 3, 4, 5, 1_001])(
+it.each([1, 2, 3, 4, 5, 1_001, 5_203])(
   'an app reads from each copy what the model says: seed %i',
   async (seed) => {
     expect(product.hasUndo).toBe(true);

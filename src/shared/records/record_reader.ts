@@ -26,6 +26,11 @@ export interface KeyInBoth<T = KeyValue> {
   readonly after: T | null;
 }
 
+export interface Owned {
+  readonly kv: KeyValue;
+  readonly owner: KeyValue;
+}
+
 /** Names are small, so one response takes this many. */
 const NAMES_MAX = 4_000;
 const NAMES = { keysOnly: true, withoutCount: true } as const;
@@ -72,10 +77,13 @@ export class RecordReader {
   /**
    * For a copy of all stored keys in their order. There, metadata that has ended would be as new as
    * its value, and count again.
+   * @returns each key with the one whose end it shares: its value, or itself
    */
-  async withoutEndedMetadata(page: readonly KeyValue[]): Promise<KeyValue[]> {
+  async withoutEndedMetadata(page: readonly KeyValue[]): Promise<Owned[]> {
     const owners = await this.#ownersOf(page);
-    return page.filter((kv) => areCurrent(kv, owners.get(kv) ?? kv));
+    return page
+      .map((kv) => ({ kv, owner: owners.get(kv) ?? kv }))
+      .filter(({ kv, owner }) => areCurrent(kv, owner));
   }
 
   /** Metadata whose value is not among the copied keys must not join a value of this cluster. */

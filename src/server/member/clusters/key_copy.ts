@@ -6,9 +6,9 @@ import type { KeyValue } from '../../../shared/api/gen/messages.ts';
 import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { noLosses, withKnownEnds } from '../../../shared/records/ended_leases.ts';
-import { looksLikePartOfRecord } from '../../../shared/records/record.ts';
 import {
   type Found,
+  type Owned,
   type Range,
   RecordReader,
   type Source,
@@ -136,20 +136,18 @@ export class KeyCopy {
     return found;
   }
 
-  async #write(kvs: readonly KeyValue[], attempt = 1): Promise<void> {
+  async #write(kvs: readonly Owned[], attempt = 1): Promise<void> {
     this.#leases.clear();
     const { isPast = false } = this.#source;
     const losses = noLosses();
     // A record counts once. Its parts come last, so that they are not older than their value.
-    const values = kvs.filter((kv) => !looksLikePartOfRecord(kv));
+    const values = kvs.filter(({ kv, owner }) => kv === owner).map(({ kv }) => kv);
+    const parts = kvs.filter(({ kv, owner }) => kv !== owner);
+    const owners = parts.map(({ owner }) => owner);
+    const ends = await withKnownEnds(this.#records, owners, noLosses(), isPast);
     const known = [
       ...(await withKnownEnds(this.#records, values, losses, isPast)),
-      ...(await withKnownEnds(
-        this.#records,
-        kvs.filter(looksLikePartOfRecord),
-        noLosses(),
-        isPast,
-      )),
+      ...parts.map(({ kv: { key, value } }, at) => (ends[at] ? { ...ends[at], key, value } : null)),
     ].filter((kv) => kv !== null);
     const areAlive = await Promise.all(
       known.map(({ lease, deadlineMs }) => deadlineMs || lease === 0n || this.#copyLease(lease)),
