@@ -227,6 +227,11 @@ export const LIMIT_RULES: Record<string, Record<string, Arrange>> = {
     refusal: /not supported for learner/,
   })),
   quota: inBoth(async (site, visitor) => {
+    // Each read would carry the megabytes of the memory budget's row.
+    await site.v3(visitor, 'kv/deleterange', {
+      key: btoa('app/large/'),
+      range_end: btoa('app/large0'),
+    });
     await site.v3(visitor, 'maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE' });
     const refusal = /space exceeded/;
     return { visitor, refuses: (call) => call.grows === true, refusal };

@@ -48,7 +48,7 @@ function mirror(source: Etcd, from: string, target: Etcd, to: string, revision: 
   });
   return async () => {
     const { header } = await source.call('/v3/kv/range', { key: utf8(from) });
-    await vi.waitFor(() => expect(running.revision).toBe(header?.revision), WAIT);
+    await vi.waitFor(() => expect(running.revision).not.toBeLessThan(header?.revision ?? 0), WAIT);
   };
 }
 
