@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { addNewcomer, commands } from '../../src/cli/admin/move_command.ts';
+import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import type { Task } from '../../src/cli/task.ts';
 import { Etcd, EtcdError } from '../../src/client/index.ts';
 import { ANONYMOUS } from '../../src/shared/api/call.ts';
@@ -11,7 +12,7 @@ import { readLeaseLimits } from '../../src/shared/config/reads/read_lease.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { ALL_CASES } from '../support/cases.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
-import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
+import { OPERATOR_TOKEN, releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
 const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
 const STEP_MS = 400;
@@ -372,4 +373,17 @@ it('looks up the result of a late write at a member that makes way', async () =>
   const get = () => hurry(member.call('/v3/kv/range', '{"key":"AA=="}', ANONYMOUS));
   while (!(await get()).retry) await cluster.wait(100);
   expect(await hurry(member.late('unknown'))).toMatchObject({ retry: false, results: [null] });
+});
+
+it.each([0, 60_000])('a restore finds the members at a deploy %i ms after a move', async (ms) => {
+  const cluster = await new Moving({ ...THREE, EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN }).started();
+  await cluster.begin('oc');
+  await cluster.finishUnderWrites();
+  await cluster.wait(ms);
+  cluster.site.deploy({});
+  const operator = new DeploymentClient([''], OPERATOR_TOKEN, (path, init) =>
+    cluster.fetch(path, init),
+  );
+  const lists = (await operator.members()).map(({ members }) => members.map(({ name }) => name));
+  expect(lists.map((names) => names.sort().join())).toEqual(Array(3).fill('oc-4,oc-5,oc-6'));
 });

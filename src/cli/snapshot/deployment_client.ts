@@ -3,6 +3,7 @@ import { responseError } from '../../node/common/response_error.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
 import type { BackupList } from '../../shared/api/backup/backup.ts';
 import type { RestoredMember, RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import { must } from '../../shared/lib/assert.ts';
 
 type Send = (url: string, init: RequestInit) => Promise<Response>;
 type Query = Readonly<Record<string, string>>;
@@ -35,7 +36,7 @@ export class DeploymentClient {
     this.#token = token;
   }
 
-  /** The status of each member of the cluster, in its newest list. @throws StartError */
+  /** The status of each member, with the newest list of members that any has. @throws StartError */
   async members(): Promise<RestoreStatus[]> {
     const found: RestoreStatus[] = [];
     for (const endpoint of this.#endpoints) {
@@ -44,17 +45,18 @@ export class DeploymentClient {
         found.push(status);
       }
     }
-    const [newest] = found.toSorted((a, b) => b.membersIndex - a.membersIndex);
-    const members: readonly RestoredMember[] = newest?.members ?? [];
-    if (members.length === 0) throw new StartError(found[0]?.problem ?? 'there are no members');
-    return Promise.all(
-      members.map(({ name, url }) => {
-        const status = found.find((each) => each.name === name);
-        // Only the gateway of a deployment also reaches the members that it does not list.
-        if (!status && !url.startsWith('do://')) throw noUrl(name);
-        return status ?? this.status(name);
-      }),
-    );
+    for (;;) {
+      const [newest] = found.toSorted((a, b) => b.membersIndex - a.membersIndex);
+      const members: readonly RestoredMember[] = newest?.members ?? [];
+      if (members.length === 0) throw new StartError(found[0]?.problem ?? 'there are no members');
+      const statusOf = ({ name }: RestoredMember) => found.find((each) => each.name === name);
+      const unasked = members.find((member) => !statusOf(member));
+      if (!unasked)
+        return members.map((member) => ({ ...must(statusOf(member), 'status'), members }));
+      // Only the gateway of a deployment also reaches the members that it does not list.
+      if (!unasked.url.startsWith('do://')) throw noUrl(unasked.name);
+      found.push({ ...(await this.status(unasked.name)), name: unasked.name });
+    }
   }
 
   /**

@@ -1,8 +1,10 @@
 import { namedMemory } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
+import type { Membership } from '../../state/member_table.ts';
+import { membersAfter } from '../../state/members_after.ts';
 import { SnapshotOverlays } from '../../state/snapshot_overlay.ts';
-import { StateMachine } from '../../state/state_machine.ts';
+import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
 import { GuardedStore, StorageError } from '../../state/store/guarded_store.ts';
 import { ScratchStore } from '../../state/store/scratch_store.ts';
 import { TABLES, type TableStore } from '../../state/store/table_store.ts';
@@ -48,17 +50,14 @@ export class LogReplay {
   /** @returns false if the changes do not fit in memory */
   *#apply(machine: StateMachine, store: TableStore, lastIndex: number): Sliced<boolean> {
     let pauseAt = 1;
-    while (machine.appliedIndex < lastIndex) {
-      const batch = this.#disk.entries(machine.appliedIndex + 1, lastIndex + 1, limits.rowBytesMax);
-      for (const entry of batch) {
-        while (machine.appliedIndex < entry.index) {
-          machine.apply(committedEntryOf(entry));
-          if (machine.needsFlush()) machine.flush();
-          if (store instanceof ScratchStore && store.bytes > limits.scratchBytesMax) return false;
-          if (machine.budget.total < pauseAt) continue;
-          pauseAt = machine.budget.total + 1;
-          yield;
-        }
+    for (const entry of entriesAfter(this.#disk, machine.appliedIndex, lastIndex)) {
+      while (machine.appliedIndex < entry.index) {
+        machine.apply(entry);
+        if (machine.needsFlush()) machine.flush();
+        if (store instanceof ScratchStore && store.bytes > limits.scratchBytesMax) return false;
+        if (machine.budget.total < pauseAt) continue;
+        pauseAt = machine.budget.total + 1;
+        yield;
       }
     }
     return true;
@@ -78,5 +77,22 @@ export class LogReplay {
       source.budget.renew();
     }
     return copy;
+  }
+}
+
+/** The members at the end of the log, which has every acknowledged change. Null if it is damaged. */
+export function loggedMembers(disk: SqlDisk): Membership | null {
+  try {
+    return membersAfter(disk.state, (index) => entriesAfter(disk, index, disk.load().lastIndex));
+  } catch {
+    return null;
+  }
+}
+
+function* entriesAfter(disk: SqlDisk, index: number, lastIndex: number): Iterable<CommittedEntry> {
+  for (let next = index + 1; next <= lastIndex; ) {
+    const batch = disk.entries(next, lastIndex + 1, limits.rowBytesMax);
+    yield* batch.map(committedEntryOf);
+    next += batch.length;
   }
 }

@@ -25,6 +25,7 @@ import { Dispatcher, type Host, type Unavailable } from '../rpc/dispatch.ts';
 import { socketIdOf } from '../streams/client_sockets.ts';
 import { StreamEndpoint } from '../streams/stream_endpoint.ts';
 import { EtcdServer } from './etcd_server.ts';
+import { loggedMembers } from './log_replay.ts';
 import { MemberData } from './member_data.ts';
 import type { MemberStatus, SettledStatus } from './member_status.ts';
 import type { MetricsRecorder } from './metrics_recorder.ts';
@@ -246,8 +247,11 @@ export class MemberLifecycle implements Host, Instance {
     // A client's first request to a cluster of one member creates it, and waits here.
     const joined = (await join.resume()) ?? (join.isAlone ? await join.join() : null);
     const start = () => this.#takePart(join, joined, data, env);
-    if (isHeld && joined && data.disk.load().lastIndex > 0) this.#heldStart = start;
-    else start();
+    if (!isHeld || !joined || data.disk.load().lastIndex === 0) return start();
+    this.#heldStart = start;
+    // A restore must stop all current members, and the directory has only those of the join.
+    const members = loggedMembers(data.disk);
+    if (members !== null) this.directory?.follow(members);
   }
 
   #takePart(
