@@ -4,8 +4,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ScalarType } from '@bufbuild/protobuf';
-import { METHODS } from '../shared/api/methods.ts';
-import { SESSION_METHODS } from '../shared/api/session/methods.ts';
+import { RPCS } from '../shared/api/methods.ts';
 
 /** Integers that identify something rather than count it: all their bits matter. */
 const idName = /(^|_)(id|lease|leader)$|ID$/i;
@@ -96,12 +95,10 @@ function tableLines({ messages, enums }) {
 }
 
 const vocabulary = new Vocabulary();
-const methods = SESSION_METHODS.filter((path) => path !== '').map((path) => {
-  const method = METHODS.find((each) => each.path === path);
-  if (!method) throw new Error(`${path} is no method`);
+const methods = RPCS.map((method) => {
   vocabulary.collect(method.input);
   vocabulary.collect(method.output);
-  return { path, kind: method.kind, request: nameOf(method.input), answer: nameOf(method.output) };
+  return { ...method, request: nameOf(method.input), answer: nameOf(method.output) };
 });
 
 /** The methods of one kind, with their types. */
@@ -113,6 +110,12 @@ function methodsText(name, what, isOfKind) {
         `  readonly '${path}': { readonly request: ${request}; readonly response: ${answer} };\n`,
     );
   return `/** ${what} */\nexport interface ${name} {\n${lines.join('')}}\n`;
+}
+
+/** The client cannot import the table of methods, whose descriptors are larger than itself. */
+function pathsText(name, what, has) {
+  const lines = methods.filter(has).map(({ path }) => `  '${path}',\n`);
+  return `/** ${what} */\nexport const ${name}: readonly string[] = [\n${lines.join('')}];\n`;
 }
 
 /** The common part of the names of a method's messages. RangeStream takes the request of Range. */
@@ -132,6 +135,13 @@ const text = [
   'export const METHOD_MESSAGES = {\n',
   ...methods.map(({ path, request, answer }) => `  '${path}': '${stemOf(request, answer)}',\n`),
   '} as const;\n',
+  pathsText('READ_PATHS', 'The methods without effects.', ({ effect }) => effect === 'read'),
+  pathsText('KEYED_PATHS', 'The methods that take an idempotency key.', ({ keyedAs }) => keyedAs),
+  pathsText(
+    'WAITING_PATHS',
+    'The methods whose response waits for an event.',
+    ({ waits }) => waits,
+  ),
   `/** Message by message: name=number and kind; see src/client/transport/schema.ts. */\n`,
   `export const MESSAGES = \`\n${tableLines(vocabulary).join('\n')}\n\`;\n`,
 ].join('');

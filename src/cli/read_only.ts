@@ -1,14 +1,6 @@
 import { Code, EtcdError } from '../client/index.ts';
-import { isRead } from '../shared/api/read_methods.ts';
+import { READ_PATHS } from '../shared/api/gen/messages.ts';
 import type { Fetch } from './http_fetch.ts';
-
-/** Streams that change nothing. */
-const STREAMS = [
-  '/v3/watch',
-  '/v3/kv/rangestream',
-  '/v3/election/observe',
-  '/v3/maintenance/snapshot',
-];
 
 /**
  * Whether the request at this URL changes nothing. Keys are base64, so none looks like a write.
@@ -20,7 +12,7 @@ function isReading(url: string, { method = 'GET', body }: RequestInit = {}): boo
     return !/"request_(put|increment|delete_range|txn)"/.test(String(body));
   // The request for the list of alarms is empty.
   if (path === '/v3/maintenance/alarm') return String(body) === '{}';
-  return isRead(path) || STREAMS.includes(path);
+  return READ_PATHS.includes(path);
 }
 
 /** A fetch that calls back before the first write. The callback may throw. */

@@ -9,18 +9,12 @@ import { methodPath, SESSION_METHODS } from '../shared/api/session/methods.ts';
 import { MalformedFrame } from '../shared/api/session/wire.ts';
 import { decodeBinary, encodeBinary } from './transport/binary.ts';
 import { encodeJson, fromJson } from './transport/json.ts';
-import { methodNumber, requestSchema, responseSchema } from './transport/schema.ts';
+import { requestSchema, responseSchema } from './transport/schema.ts';
 
 const methods = SESSION_METHODS.flatMap((_, number) => {
   const path = methodPath(number);
   const method = METHODS.find((each) => each.path === path);
   return path === null || method === undefined ? [] : [{ path, method }];
-});
-
-it('uses the method numbers of the protocol', () => {
-  expect(methods.map(({ path }) => methodNumber(path))).toEqual(
-    methods.map(({ path }) => SESSION_METHODS.indexOf(path)),
-  );
 });
 
 describe.each(methods)('messages of $path', ({ path, method }) => {

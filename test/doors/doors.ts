@@ -1,4 +1,5 @@
-import { type Freshness, takesFreshness } from '../../src/shared/api/freshness.ts';
+import type { Freshness } from '../../src/shared/api/freshness.ts';
+import { takesFreshness } from '../../src/shared/api/methods.ts';
 import type { Target } from '../system/doors/door.ts';
 import type { OpenDoor, Visitor } from './call.ts';
 import { byIpv6 } from './listeners.ts';

@@ -1,9 +1,13 @@
 import { Code } from '../../shared/api/errors/client_errors.ts';
 import { mayRepeat } from '../../shared/api/errors/outcome.ts';
 import type { Freshness } from '../../shared/api/freshness.ts';
-import type { ResponseHeader, StreamMethods, UnaryMethods } from '../../shared/api/gen/messages.ts';
-import { takesIdempotencyKey } from '../../shared/api/idempotency.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
+import {
+  KEYED_PATHS,
+  READ_PATHS,
+  type ResponseHeader,
+  type StreamMethods,
+  type UnaryMethods,
+} from '../../shared/api/gen/messages.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { Clock } from '../clock.ts';
 import { Dependents } from '../dependents.ts';
@@ -159,7 +163,7 @@ export class Calls {
     const { freshness } = options;
     const once: Try<Reply<P>> = ({ channel }, context) =>
       channel.unary(path, encoded, freshness ? { ...context, freshness } : context);
-    const isKeyed = !options.idempotent && takesIdempotencyKey(path);
+    const isKeyed = !options.idempotent && KEYED_PATHS.includes(path);
     const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
     const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
     const response = await (write
@@ -168,7 +172,7 @@ export class Calls {
           .finally(() => write.end())
       : options.idempotent
         ? this.#repeatWrite(limits, once)
-        : this.#repeat(limits, isRead(path), once));
+        : this.#repeat(limits, READ_PATHS.includes(path), once));
     this.#note(response.header);
     return response;
   }

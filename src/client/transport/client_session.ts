@@ -1,12 +1,15 @@
 import { Code } from '../../shared/api/errors/client_errors.ts';
 import type { Provenance } from '../../shared/api/freshness.ts';
-import { SESSION_FRAME_BYTES_MAX, type SessionPath } from '../../shared/api/session/methods.ts';
+import {
+  methodNumber,
+  SESSION_FRAME_BYTES_MAX,
+  type SessionPath,
+} from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
 import { microtask } from '../../shared/lib/microtask.ts';
 import { connectionLost, type EtcdError, errorOf, sessionRefused } from '../error.ts';
 import { nowMs } from '../limits.ts';
 import type { CallContext } from './channel.ts';
-import { methodNumber } from './schema.ts';
 import { type Operation, SessionConnection, type SessionSocket } from './session_connection.ts';
 import type { SocketLike } from './socket.ts';
 

@@ -1,8 +1,7 @@
 import { freshnessHeaders, provenanceOf } from '../../shared/api/freshness.ts';
-import type { StreamMethods } from '../../shared/api/gen/messages.ts';
+import { type StreamMethods, WAITING_PATHS } from '../../shared/api/gen/messages.ts';
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_SINCE } from '../../shared/api/idempotency.ts';
 import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
-import { waits } from '../../shared/api/waiting_methods.ts';
 import { clientClosed, connectionLost, EtcdError, errorOf, notEtcd, reasonOf } from '../error.ts';
 import { HangUp, nowMs } from '../limits.ts';
 import type {
@@ -96,7 +95,8 @@ export class HttpChannel implements Channel {
     try {
       const response = await this.#send(method, path, body, context, hangUp.signal);
       isSent = true;
-      const text = await textOf(response, context.deadlineMs === Infinity || waits(path));
+      const mayWait = context.deadlineMs === Infinity || WAITING_PATHS.includes(path);
+      const text = await textOf(response, mayWait);
       if (!response.ok || isFailure(text)) throw this.#refusal(response, text);
       if (response.status === 204) return [null, response.headers];
       return [path === '/metrics' ? text : this.#parsed(text), response.headers];

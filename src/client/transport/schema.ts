@@ -89,16 +89,6 @@ function enumOfLine([name = '', ...texts]: string[]): [string, EnumSchema] {
   return [name.slice(1), { numberByName: new Map(pairs), nameByNumber }];
 }
 
-/** The generated list is in the order of the method numbers, which start at 1. */
-const numbers: ReadonlyMap<string, number> = new Map(
-  Object.keys(METHOD_MESSAGES).map((path, i) => [path, i + 1]),
-);
-
-/** The number that identifies a method in a session. */
-export function methodNumber(path: keyof Methods): number {
-  return must(numbers.get(path), `${path} has no number`);
-}
-
 export function messageSchema(name: string): MessageSchema {
   return must(messages.get(name), `${name} is no message`);
 }

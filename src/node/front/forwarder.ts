@@ -1,8 +1,9 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { withoutBeta } from '../../server/gateway/http/path.ts';
 import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
+import { isRead } from '../../shared/api/methods.ts';
 import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
 import { closeSoon, credentials, reset } from './connection.ts';
 import type { Endpoint, Endpoints, RequestInFlight } from './endpoints.ts';
@@ -84,11 +85,15 @@ export function hasBody(request: IncomingMessage): boolean {
   return headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
 }
 
-export function changesNothing(request: IncomingMessage): boolean {
+function changesNothing(request: IncomingMessage): boolean {
   const { method } = request;
   if (method !== 'POST') return method === 'GET' || method === 'HEAD' || method === 'OPTIONS';
-  const path = pathOf(request);
-  return isRead(path) || path === '/v3/watch';
+  return namesRead(request);
+}
+
+/** Whether the path is that of a method without effects. */
+export function namesRead(request: IncomingMessage): boolean {
+  return isRead(withoutBeta(pathOf(request)));
 }
 
 interface Answered {

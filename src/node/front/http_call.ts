@@ -16,7 +16,6 @@ export interface HttpCall {
 }
 
 const TOKEN = /^[!-~]+$/;
-const SESSION_PATH = /^\/v3\/(kv\/(put|range|deleterange|txn|increment)|lease\/keepalive)$/;
 
 /** Headers that a session can carry, and those that do not affect a call. */
 const KNOWN: ReadonlySet<string> = new Set([
@@ -47,8 +46,8 @@ const KNOWN: ReadonlySet<string> = new Set([
  */
 export function callOf(request: IncomingMessage, isLoopback: boolean): HttpCall | null {
   const { url = '', httpVersion, headers, rawHeaders } = request;
-  const method = SESSION_PATH.test(url) && httpVersion === '1.1' ? methodOf(url) : undefined;
-  if (method === undefined) return null;
+  const method = httpVersion === '1.1' ? methodOf(url) : undefined;
+  if (method?.front !== 'fast') return null;
   const names = Object.keys(headers);
   // Of a repeated header, Node may keep only one value.
   if (2 * names.length !== rawHeaders.length || !names.every((name) => KNOWN.has(name)))

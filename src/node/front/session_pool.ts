@@ -2,10 +2,8 @@ import type { SessionIdentity } from '../../client/transport/session_connection.
 import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
-import { takesFreshness } from '../../shared/api/freshness.ts';
 import type { Method } from '../../shared/api/methods.ts';
 import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
 import { clearSerializable } from '../../shared/api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
@@ -38,7 +36,7 @@ export class SessionPool implements Upstream {
 
   open(method: Method, context: CallContext, listener: CallListener): UpstreamCall {
     const session = (): SessionClient =>
-      DEDICATED.has(method.path)
+      method.front === 'dedicated'
         ? this.#connect(context, null)
         : this.#sharedSession(context, 'grpc');
     return new SessionCall(method, context, listener, session, this.#endpoints.available.length);
@@ -108,13 +106,6 @@ function nameOf({ token, requireLeader }: SessionIdentity, lane: Lane): string {
   return `${lane} ${requireLeader}${token === null ? '' : `=${token}`}`;
 }
 
-/** The methods whose calls have their own session. */
-const DEDICATED: ReadonlySet<string> = new Set([
-  '/v3/watch',
-  '/v3/kv/rangestream',
-  '/v3/maintenance/snapshot',
-]);
-
 /** One call, which is repeated in another session where that is safe. */
 class SessionCall implements UpstreamCall, Operation {
   readonly #method: Method;
@@ -163,11 +154,11 @@ class SessionCall implements UpstreamCall, Operation {
   }
 
   pause(): void {
-    if (DEDICATED.has(this.#method.path)) this.#session?.pause(true);
+    if (this.#method.front === 'dedicated') this.#session?.pause(true);
   }
 
   resume(): void {
-    if (DEDICATED.has(this.#method.path)) this.#session?.pause(false);
+    if (this.#method.front === 'dedicated') this.#session?.pause(false);
   }
 
   answered({ response, more, failure, provenance }: Answer): void {
@@ -184,7 +175,7 @@ class SessionCall implements UpstreamCall, Operation {
   lost(sent: boolean): void {
     if (this.#over) return;
     const request = this.#request;
-    const isSafe = mayRepeat(outcomeOfLoss(sent), isRead(this.#method.path));
+    const isSafe = mayRepeat(outcomeOfLoss(sent), this.#method.effect === 'read');
     if (request !== null && isSafe && --this.#triesLeft > 0) return this.#begin(request);
     const unsent = this.#session?.refusal ?? unreachable();
     this.#end(sent ? EtcdError.of('timeoutDueToConnectionLost') : unsent);
@@ -196,7 +187,7 @@ class SessionCall implements UpstreamCall, Operation {
     const method = methodNumber(this.#method.path as SessionPath);
     const timeoutMs = Math.ceil(this.#context.timeoutMs ?? 0);
     const idempotency = this.#method.kind === 'unary' ? this.#context.idempotency : undefined;
-    const freshness = takesFreshness(this.#method.path) ? this.#context.freshness : undefined;
+    const freshness = this.#method.freshness ? this.#context.freshness : undefined;
     const own = freshness ? linearizable(this.#method, bytes) : bytes;
     this.#id = this.#session.begin(
       method,
@@ -217,7 +208,7 @@ class SessionCall implements UpstreamCall, Operation {
   }
 
   #closeDedicated(): void {
-    if (DEDICATED.has(this.#method.path)) this.#session?.close();
+    if (this.#method.front === 'dedicated') this.#session?.close();
   }
 }
 

@@ -1,7 +1,7 @@
 import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { provenanceHeaders } from '../../shared/api/freshness.ts';
-import { METHODS, type Method } from '../../shared/api/methods.ts';
+import { type Method, RPCS } from '../../shared/api/methods.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
 import { GrpcClientStream } from './client_stream.ts';
@@ -24,7 +24,7 @@ export interface ServiceHost extends ClusterHost {
  * @param named the clusters that a call may choose by its metadata
  */
 export function addServices(server: GrpcServer, host: ServiceHost, named: NamedClusters): void {
-  for (const method of METHODS.filter(isCanonical)) {
+  for (const method of RPCS) {
     const serve = serviceOf(host, method);
     server.register(`/${method.service}/${method.name}`, (call) => {
       const cluster = call.headers.get(CLUSTER_METADATA);
@@ -47,12 +47,6 @@ const ENDED: CallReceiver = {
   finished: () => undefined,
   cancelled: () => undefined,
 };
-
-/** Some methods have aliases in the JSON gateway, but not in gRPC. */
-function isCanonical(method: Method): boolean {
-  const same = ({ service, name }: Method) => service === method.service && name === method.name;
-  return METHODS.find(same) === method;
-}
 
 function serviceOf(host: ServiceHost, method: Method): Service {
   if (method.kind === 'unary') return (call) => new UnaryCall(host, method, call);

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
-import { changesNothing, forward, hasBody, type Route } from '../front/forwarder.ts';
+import { forward, hasBody, namesRead, type Route } from '../front/forwarder.ts';
 import { isUpgrade, pathOf } from '../front/http_server.ts';
 import { BodyBuffer, type BodyFailure } from './body_buffer.ts';
 import {
@@ -96,7 +96,7 @@ export class ReverseProxy {
 }
 
 function isAllowedToReaders(request: IncomingMessage): boolean {
-  // Other WebSockets can call any method, including writes.
-  if (isUpgrade(request)) return pathOf(request) === '/v3/watch';
-  return request.method === 'GET' || (request.method === 'POST' && changesNothing(request));
+  // A WebSocket begins with a GET, but calls the method of its path, and a session calls any.
+  if (isUpgrade(request) || request.method === 'POST') return namesRead(request);
+  return request.method === 'GET';
 }

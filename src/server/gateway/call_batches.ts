@@ -1,7 +1,7 @@
 import type { BatchedCall, BatchResult, CallReply, MemberRpc } from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { isUnknownMethod } from '../../shared/api/errors/outcome.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
+import { isRead, methodOf } from '../../shared/api/methods.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { SubrequestsSpent } from './subrequests.ts';
@@ -38,13 +38,6 @@ interface Load {
   calledMs: number;
 }
 
-/** Methods with small responses, unless a write asks for previous values. */
-const WRITES: ReadonlySet<string> = new Set([
-  '/v3/kv/put',
-  '/v3/kv/deleterange',
-  '/v3/kv/increment',
-]);
-
 /** Stands for the reply of a member of an earlier release, which has served none of the calls. */
 const UNSUPPORTED: CallReply = { status: 501, body: '', leader: null, retry: false };
 
@@ -54,10 +47,10 @@ const MICROTASKS = 8;
 /** Reads of both kinds and writes, for each member that a client may name. */
 const ROUTES_MAX = 32;
 
-/** Whether the call may share a batch. */
+/** Whether the call may share a batch. Previous values would make its response large. */
 export function isBatched([path, body]: BatchedCall, asksForValues = false): boolean {
   if (body.length > batchLimits.bodyCharsMax) return false;
-  return path === '/v3/kv/range' || (WRITES.has(path) && !asksForValues);
+  return methodOf(path)?.batch === true && !asksForValues;
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { CallContext, CallReply } from '../../shared/api/call.ts';
-import { takesFreshness } from '../../shared/api/freshness.ts';
-import { methodOf } from '../../shared/api/methods.ts';
+import { methodOf, takesFreshness } from '../../shared/api/methods.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { traitsOf } from './body_traits.ts';
 import type { Deployment } from './deployment.ts';

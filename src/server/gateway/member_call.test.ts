@@ -6,8 +6,7 @@ import {
   REFUSED,
 } from '../../../test/support/gateway/fake_members.ts';
 import { ERRORS } from '../../shared/api/errors/error.ts';
-import { METHODS } from '../../shared/api/methods.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
+import { isRead, METHODS } from '../../shared/api/methods.ts';
 import { createGateway } from './app.ts';
 
 const PUT = '/v3/kv/put';
@@ -146,7 +145,7 @@ describe('routing', () => {
 
   it('classifies only existing methods as reads', () => {
     const reads = METHODS.filter(({ path }) => isRead(path)).map(({ path }) => path);
-    expect(reads).toHaveLength(17);
+    expect(reads).toHaveLength(21);
     for (const write of [PUT, '/v3/kv/txn', '/v3/lease/grant']) {
       expect(isRead(write)).toBe(false);
     }

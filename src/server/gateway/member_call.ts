@@ -5,8 +5,8 @@ import {
   outcomeOfError,
   outcomeOfPlatformError,
 } from '../../shared/api/errors/outcome.ts';
+import { isRead } from '../../shared/api/methods.ts';
 import type { Origin } from '../../shared/api/placement/origin.ts';
-import { isRead } from '../../shared/api/read_methods.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { pause } from '../../shared/lib/timers.ts';

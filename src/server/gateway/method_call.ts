@@ -13,8 +13,8 @@ import {
   isDefinite,
   REPEAT_MS_MAX,
   revisionBefore,
-  takesIdempotencyKey,
 } from '../../shared/api/idempotency.ts';
+import { takesIdempotencyKey } from '../../shared/api/methods.ts';
 import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { isBatched, type Repeat, type Send } from './call_batches.ts';

@@ -10,8 +10,8 @@ import {
   mayAnswer,
   reachesFloor,
   type Source,
-  takesFreshness,
 } from '../../shared/api/freshness.ts';
+import { takesFreshness } from '../../shared/api/methods.ts';
 import { limits } from '../../shared/config.ts';
 import { mapKey, utf8 } from '../../shared/lib/bytes.ts';
 import { Cache } from '../../shared/lib/lru_cache.ts';

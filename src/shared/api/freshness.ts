@@ -63,11 +63,6 @@ export interface Provenance extends Copy {
   readonly credentialMs?: number;
 }
 
-/** The methods that heed a {@link Freshness}, unless they write. All others ignore it. */
-export function takesFreshness(path: string): boolean {
-  return path === '/v3/kv/range' || path === '/v3/kv/txn' || path === '/v3/kv/history';
-}
-
 /** The age that a copy must stay below. 0: the read needs a read index of its own. */
 export function boundMs(wanted: Freshness, readLeaseMs: number): number {
   const { maxStalenessMs, isLeased } = wanted;

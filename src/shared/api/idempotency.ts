@@ -25,19 +25,6 @@ export interface IdempotencyKey {
   readonly conditions?: string | undefined;
 }
 
-/** The methods that take a key, with their commands. All others ignore it. */
-export const KEYED: ReadonlyMap<string, string> = new Map([
-  ['/v3/kv/put', 'put'],
-  ['/v3/kv/deleterange', 'deleteRange'],
-  ['/v3/kv/txn', 'txn'],
-  ['/v3/kv/increment', 'increment'],
-  ['/v3/lease/grant', 'leaseGrant'],
-]);
-
-export function takesIdempotencyKey(path: string): boolean {
-  return KEYED.has(path);
-}
-
 /** The key of the grant for a put with a time to live, whose repeat must name the same lease. */
 export function keyOfLease(key: string): string {
   return `${key} ttl`;

@@ -1,5 +1,6 @@
 import { EtcdError } from './errors/error.ts';
-import { IDEMPOTENCY_KEY, type IdempotencyKey, takesIdempotencyKey } from './idempotency.ts';
+import { IDEMPOTENCY_KEY, type IdempotencyKey } from './idempotency.ts';
+import { takesIdempotencyKey } from './methods.ts';
 
 /**
  * Whether this HTTP method calls the API. A write with an idempotency key may use PUT, which a

@@ -3,6 +3,7 @@ import { Counter } from './gen/counter_pb.ts';
 import { Election } from './gen/election_pb.ts';
 import { History } from './gen/history_pb.ts';
 import { Lock } from './gen/lock_pb.ts';
+import { KEYED_PATHS, METHOD_MESSAGES, READ_PATHS, WAITING_PATHS } from './gen/messages.ts';
 import { Presence } from './gen/presence_pb.ts';
 import { ReadLeases } from './gen/read_lease_pb.ts';
 import {
@@ -15,7 +16,7 @@ import {
   Maintenance,
   Watch,
 } from './gen/rpc_pb.ts';
-import { METHODS, methodOf } from './methods.ts';
+import { METHODS, type Method, methodOf, RPCS } from './methods.ts';
 
 describe('methodOf', () => {
   test('has a path for every method of every service', () => {
@@ -48,8 +49,11 @@ describe('methodOf', () => {
       output: LeaseRevokeResponseSchema,
       kind: 'unary',
     };
-    expect(methodOf('/v3/lease/revoke')).toEqual({ path: '/v3/lease/revoke', ...method });
-    expect(methodOf('/v3/kv/lease/revoke')).toEqual({ path: '/v3/kv/lease/revoke', ...method });
+    expect(methodOf('/v3/lease/revoke')).toMatchObject({ path: '/v3/lease/revoke', ...method });
+    expect(methodOf('/v3/kv/lease/revoke')).toEqual({
+      ...methodOf('/v3/lease/revoke'),
+      path: '/v3/kv/lease/revoke',
+    });
   });
 
   test('has no alias for grant and keepalive, and does not ignore a trailing slash', () => {
@@ -69,5 +73,31 @@ describe('methodOf', () => {
       ['/v3/lease/hold', 'server_streaming'],
       ['/v3/kv/rangestream', 'server_streaming'],
     ]);
+  });
+});
+
+describe('the table of methods', () => {
+  const pathsOf = (has: (method: Method) => unknown) => RPCS.filter(has).map(({ path }) => path);
+
+  test('allows only AuthStatus and Authenticate without a token', () => {
+    const open = pathsOf(({ rule }) => rule === 'anyone');
+    expect(open).toEqual(['/v3/auth/status', '/v3/auth/authenticate']);
+  });
+
+  test('lets no learner serve a write', () => {
+    expect(pathsOf(({ learner, effect }) => learner && effect === 'write')).toEqual([]);
+  });
+
+  test('batches only unary calls that can be repeated if the batch is lost', () => {
+    const isSafe = ({ kind, effect, keyedAs }: Method) =>
+      kind === 'unary' && (effect === 'read' || keyedAs);
+    expect(pathsOf((method) => method.batch && !isSafe(method))).toEqual([]);
+  });
+
+  test('agrees with the generated copy of the client', () => {
+    expect(Object.keys(METHOD_MESSAGES)).toEqual(pathsOf(() => true));
+    expect(READ_PATHS).toEqual(pathsOf(({ effect }) => effect === 'read'));
+    expect(KEYED_PATHS).toEqual(pathsOf(({ keyedAs }) => keyedAs));
+    expect(WAITING_PATHS).toEqual(pathsOf(({ waits }) => waits));
   });
 });

@@ -8,12 +8,52 @@ import { Presence } from './gen/presence_pb.ts';
 import { ReadLeases } from './gen/read_lease_pb.ts';
 import { Auth, Cluster, KV, Lease, Maintenance, Watch } from './gen/rpc_pb.ts';
 
-export { waits } from './waiting_methods.ts';
-
 export type MethodKind = 'unary' | 'server_streaming' | 'bidi_streaming';
 
+/**
+ * The check that a method makes first while authentication is enabled:
+ *
+ * - anyone: none, because callers need the method before they have a token
+ * - user: requires a user. The service may ask for more, such as a permission for a lease's keys
+ * - admin: requires the role root. Commands are checked again when they are applied
+ * - later: the service checks the user together with the keys, so that errors have the form of the
+ *   method (a cancelled watch, a lock error without a code)
+ *
+ * The rules of commands are in state/auth/command_rules.ts; state/auth/authorizer.ts checks the
+ * keys of ranges, watches and leases.
+ */
+export type MethodRule = 'anyone' | 'user' | 'admin' | 'later';
+
+/** What clients, proxies, gateways and members must know about a method before it runs. */
+interface Traits {
+  /** No request of a `read` changes anything: any member may serve it, and it may be retried. */
+  readonly effect: 'read' | 'write';
+  /**
+   * For `leader`, the dispatcher wakes a sleeping cluster before a unary call. A method that needs
+   * a `quorum` wakes it itself if it must, and only briefly. A `member` responds alone.
+   */
+  readonly needs: 'leader' | 'quorum' | 'member';
+  /** Whether a learner serves it, whose state may be far behind. The choice is etcd's. */
+  readonly learner: boolean | 'serializable';
+  /** Its responses are usually small, so the gateway may send its calls in batches. */
+  readonly batch: boolean;
+  /** It heeds a freshness, unless the request writes. */
+  readonly freshness: boolean;
+  /** The command whose result an idempotency key records. Null: the method ignores such a key. */
+  readonly keyedAs: 'put' | 'deleteRange' | 'txn' | 'increment' | 'leaseGrant' | null;
+  /** Its one response waits for an event, so the transport must notice a client that leaves. */
+  readonly waits: boolean;
+  /** Only the leader can serve it, and so accepts it from the other members. */
+  readonly forwarded: boolean;
+  /**
+   * How the Node front reaches the member. gRPC calls share sessions, and those in JSON too if the
+   * method is `fast`. A `dedicated` call has its own session, which a slow client can pause.
+   */
+  readonly front: 'shared' | 'fast' | 'dedicated';
+}
+
 /** One method of the v3 API, as gRPC and the JSON gateway expose it. */
-export interface Method {
+export interface Method extends Traits {
   /**
    * The gateway's path: `/v3/kv/range`. An alias is a method of its own that differs only in the
    * path.
@@ -25,75 +65,122 @@ export interface Method {
   readonly input: DescMessage;
   readonly output: DescMessage;
   readonly kind: MethodKind;
+  readonly rule: MethodRule;
 }
 
+const WRITE: Traits = {
+  effect: 'write',
+  needs: 'leader',
+  learner: false,
+  batch: false,
+  freshness: false,
+  keyedAs: null,
+  waits: false,
+  forwarded: false,
+  front: 'shared',
+};
+const READ: Traits = { ...WRITE, effect: 'read' };
+const KV_WRITE: Traits = { ...WRITE, needs: 'quorum', batch: true, front: 'fast' };
+const KV_READ: Traits = { ...READ, needs: 'quorum', learner: 'serializable', freshness: true };
+const BULK_READ: Traits = { ...READ, front: 'dedicated' };
+const LEADER_WRITE: Traits = { ...WRITE, forwarded: true };
+
+type Row = readonly [path: string, method: DescMethod, rule: MethodRule, traits: Traits];
+
 /**
- * Every route of etcd 3.7's gateway, including the historic 3.3 paths of three lease methods, and
- * those that only edgetcd has.
+ * Every method of etcd 3.7, and those that only edgetcd has. The position of a row is the method's
+ * number in sessions, so a new one goes last. `npm run generate` copies what the client needs.
  */
-const ROUTES: readonly (readonly [path: string, method: DescMethod])[] = [
-  ['/v3/kv/range', KV.method.range],
-  ['/v3/kv/put', KV.method.put],
-  ['/v3/kv/deleterange', KV.method.deleteRange],
-  ['/v3/kv/txn', KV.method.txn],
-  ['/v3/kv/compaction', KV.method.compact],
-  ['/v3/watch', Watch.method.watch],
-  ['/v3/lease/grant', Lease.method.leaseGrant],
-  ['/v3/lease/revoke', Lease.method.leaseRevoke],
-  ['/v3/kv/lease/revoke', Lease.method.leaseRevoke],
-  ['/v3/lease/keepalive', Lease.method.leaseKeepAlive],
-  ['/v3/lease/timetolive', Lease.method.leaseTimeToLive],
-  ['/v3/kv/lease/timetolive', Lease.method.leaseTimeToLive],
-  ['/v3/lease/leases', Lease.method.leaseLeases],
-  ['/v3/kv/lease/leases', Lease.method.leaseLeases],
-  ['/v3/cluster/member/add', Cluster.method.memberAdd],
-  ['/v3/cluster/member/remove', Cluster.method.memberRemove],
-  ['/v3/cluster/member/update', Cluster.method.memberUpdate],
-  ['/v3/cluster/member/list', Cluster.method.memberList],
-  ['/v3/cluster/member/promote', Cluster.method.memberPromote],
-  ['/v3/maintenance/alarm', Maintenance.method.alarm],
-  ['/v3/maintenance/status', Maintenance.method.status],
-  ['/v3/maintenance/defragment', Maintenance.method.defragment],
-  ['/v3/maintenance/hash', Maintenance.method.hash],
-  ['/v3/maintenance/hashkv', Maintenance.method.hashKV],
-  ['/v3/maintenance/snapshot', Maintenance.method.snapshot],
-  ['/v3/maintenance/transfer-leadership', Maintenance.method.moveLeader],
-  ['/v3/maintenance/downgrade', Maintenance.method.downgrade],
-  ['/v3/auth/enable', Auth.method.authEnable],
-  ['/v3/auth/disable', Auth.method.authDisable],
-  ['/v3/auth/status', Auth.method.authStatus],
-  ['/v3/auth/authenticate', Auth.method.authenticate],
-  ['/v3/auth/user/add', Auth.method.userAdd],
-  ['/v3/auth/user/get', Auth.method.userGet],
-  ['/v3/auth/user/list', Auth.method.userList],
-  ['/v3/auth/user/delete', Auth.method.userDelete],
-  ['/v3/auth/user/changepw', Auth.method.userChangePassword],
-  ['/v3/auth/user/grant', Auth.method.userGrantRole],
-  ['/v3/auth/user/revoke', Auth.method.userRevokeRole],
-  ['/v3/auth/role/add', Auth.method.roleAdd],
-  ['/v3/auth/role/get', Auth.method.roleGet],
-  ['/v3/auth/role/list', Auth.method.roleList],
-  ['/v3/auth/role/delete', Auth.method.roleDelete],
-  ['/v3/auth/role/grant', Auth.method.roleGrantPermission],
-  ['/v3/auth/role/revoke', Auth.method.roleRevokePermission],
-  ['/v3/lock/lock', Lock.method.lock],
-  ['/v3/lock/unlock', Lock.method.unlock],
-  ['/v3/election/campaign', Election.method.campaign],
-  ['/v3/election/proclaim', Election.method.proclaim],
-  ['/v3/election/leader', Election.method.leader],
-  ['/v3/election/observe', Election.method.observe],
-  ['/v3/election/resign', Election.method.resign],
-  // Only edgetcd has these.
-  ['/v3/kv/history', History.method.list],
-  ['/v3/lease/hold', Presence.method.hold],
-  ['/v3/kv/increment', Counter.method.increment],
-  ['/v3/readleases', ReadLeases.method.configure],
+const TABLE: readonly Row[] = [
+  ['/v3/kv/range', KV.method.range, 'later', { ...KV_READ, batch: true, front: 'fast' }],
+  ['/v3/kv/put', KV.method.put, 'later', { ...KV_WRITE, keyedAs: 'put' }],
+  ['/v3/kv/deleterange', KV.method.deleteRange, 'later', { ...KV_WRITE, keyedAs: 'deleteRange' }],
+  [
+    '/v3/kv/txn',
+    KV.method.txn,
+    'later',
+    { ...KV_WRITE, keyedAs: 'txn', batch: false, freshness: true },
+  ],
+  ['/v3/kv/compaction', KV.method.compact, 'admin', { ...WRITE, needs: 'quorum' }],
+  ['/v3/watch', Watch.method.watch, 'later', BULK_READ],
+  ['/v3/lease/grant', Lease.method.leaseGrant, 'user', { ...WRITE, keyedAs: 'leaseGrant' }],
+  ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', WRITE],
+  ['/v3/lease/keepalive', Lease.method.leaseKeepAlive, 'user', { ...WRITE, front: 'fast' }],
+  ['/v3/lease/timetolive', Lease.method.leaseTimeToLive, 'user', { ...READ, forwarded: true }],
+  ['/v3/lease/leases', Lease.method.leaseLeases, 'user', READ],
+  ['/v3/cluster/member/add', Cluster.method.memberAdd, 'admin', LEADER_WRITE],
+  ['/v3/cluster/member/remove', Cluster.method.memberRemove, 'admin', LEADER_WRITE],
+  ['/v3/cluster/member/update', Cluster.method.memberUpdate, 'admin', WRITE],
+  ['/v3/cluster/member/list', Cluster.method.memberList, 'user', READ],
+  ['/v3/cluster/member/promote', Cluster.method.memberPromote, 'admin', LEADER_WRITE],
+  ['/v3/maintenance/alarm', Maintenance.method.alarm, 'user', WRITE],
+  [
+    '/v3/maintenance/status',
+    Maintenance.method.status,
+    'user',
+    { ...READ, needs: 'member', learner: true },
+  ],
+  ['/v3/maintenance/defragment', Maintenance.method.defragment, 'admin', WRITE],
+  ['/v3/maintenance/hash', Maintenance.method.hash, 'admin', READ],
+  ['/v3/maintenance/hashkv', Maintenance.method.hashKV, 'admin', READ],
+  [
+    '/v3/maintenance/snapshot',
+    Maintenance.method.snapshot,
+    'admin',
+    { ...BULK_READ, learner: true },
+  ],
+  ['/v3/maintenance/transfer-leadership', Maintenance.method.moveLeader, 'admin', LEADER_WRITE],
+  ['/v3/maintenance/downgrade', Maintenance.method.downgrade, 'admin', WRITE],
+  ['/v3/auth/enable', Auth.method.authEnable, 'admin', WRITE],
+  ['/v3/auth/disable', Auth.method.authDisable, 'admin', WRITE],
+  ['/v3/auth/status', Auth.method.authStatus, 'anyone', READ],
+  // A retry creates a second token, which does no harm: both are valid.
+  ['/v3/auth/authenticate', Auth.method.authenticate, 'anyone', { ...READ, needs: 'quorum' }],
+  ['/v3/auth/user/add', Auth.method.userAdd, 'admin', WRITE],
+  ['/v3/auth/user/get', Auth.method.userGet, 'user', READ],
+  ['/v3/auth/user/list', Auth.method.userList, 'admin', READ],
+  ['/v3/auth/user/delete', Auth.method.userDelete, 'admin', WRITE],
+  ['/v3/auth/user/changepw', Auth.method.userChangePassword, 'admin', WRITE],
+  ['/v3/auth/user/grant', Auth.method.userGrantRole, 'admin', WRITE],
+  ['/v3/auth/user/revoke', Auth.method.userRevokeRole, 'admin', WRITE],
+  ['/v3/auth/role/add', Auth.method.roleAdd, 'admin', WRITE],
+  ['/v3/auth/role/get', Auth.method.roleGet, 'user', READ],
+  ['/v3/auth/role/list', Auth.method.roleList, 'admin', READ],
+  ['/v3/auth/role/delete', Auth.method.roleDelete, 'admin', WRITE],
+  ['/v3/auth/role/grant', Auth.method.roleGrantPermission, 'admin', WRITE],
+  ['/v3/auth/role/revoke', Auth.method.roleRevokePermission, 'admin', WRITE],
+  // Locks and elections are built on KV and leases, whose permissions apply.
+  ['/v3/lock/lock', Lock.method.lock, 'later', { ...WRITE, waits: true }],
+  ['/v3/lock/unlock', Lock.method.unlock, 'later', WRITE],
+  ['/v3/election/campaign', Election.method.campaign, 'later', { ...WRITE, waits: true }],
+  ['/v3/election/proclaim', Election.method.proclaim, 'later', WRITE],
+  ['/v3/election/leader', Election.method.leader, 'later', READ],
+  ['/v3/election/observe', Election.method.observe, 'later', READ],
+  ['/v3/election/resign', Election.method.resign, 'later', WRITE],
+  // Only edgetcd has these four.
+  ['/v3/kv/history', History.method.list, 'later', KV_READ],
+  ['/v3/kv/increment', Counter.method.increment, 'later', { ...KV_WRITE, keyedAs: 'increment' }],
+  ['/v3/lease/hold', Presence.method.hold, 'later', WRITE],
+  ['/v3/readleases', ReadLeases.method.configure, 'admin', WRITE],
   // etcd serves this method only by gRPC.
-  ['/v3/kv/rangestream', KV.method.rangeStream],
+  ['/v3/kv/rangestream', KV.method.rangeStream, 'later', { ...BULK_READ, needs: 'quorum' }],
 ];
 
-/** The methods of the gateway, aliases included, in the order of etcd's documentation. */
-export const METHODS: readonly Method[] = ROUTES.map(([path, method]) => methodAt(path, method));
+/** The paths that three methods had in etcd 3.3. */
+const ALIASES: Readonly<Record<string, string>> = {
+  '/v3/lease/revoke': '/v3/kv/lease/revoke',
+  '/v3/lease/timetolive': '/v3/kv/lease/timetolive',
+  '/v3/lease/leases': '/v3/kv/lease/leases',
+};
+
+/** Each method once, without its alias. */
+export const RPCS: readonly Method[] = TABLE.map(methodOfRow);
+
+/** The methods of the gateway, aliases included. */
+export const METHODS: readonly Method[] = RPCS.flatMap((method) => {
+  const path = ALIASES[method.path];
+  return path ? [method, { ...method, path }] : [method];
+});
 
 const byPath: ReadonlyMap<string, Method> = new Map(METHODS.map((method) => [method.path, method]));
 
@@ -102,7 +189,32 @@ export function methodOf(path: string): Method | undefined {
   return byPath.get(path);
 }
 
-function methodAt(path: string, { methodKind: kind, ...method }: DescMethod): Method {
+const byName: ReadonlyMap<string, Method> = new Map(
+  RPCS.map((method) => [`${method.service}/${method.name}`, method]),
+);
+
+/** @param fullName as in gRPC: `etcdserverpb.KV/Range` */
+export function methodNamed(fullName: string): Method | undefined {
+  return byName.get(fullName);
+}
+
+export function isRead(path: string): boolean {
+  return methodOf(path)?.effect === 'read';
+}
+
+export function waits(path: string): boolean {
+  return methodOf(path)?.waits === true;
+}
+
+export function takesFreshness(path: string): boolean {
+  return methodOf(path)?.freshness === true;
+}
+
+export function takesIdempotencyKey(path: string): boolean {
+  return Boolean(methodOf(path)?.keyedAs);
+}
+
+function methodOfRow([path, { methodKind: kind, ...method }, rule, traits]: Row): Method {
   assert(kind !== 'client_streaming', `${method.name}: etcd has no client streams`);
   return {
     path,
@@ -111,5 +223,7 @@ function methodAt(path: string, { methodKind: kind, ...method }: DescMethod): Me
     input: method.input,
     output: method.output,
     kind,
+    rule,
+    ...traits,
   };
 }

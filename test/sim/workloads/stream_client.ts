@@ -5,6 +5,7 @@ import { ANONYMOUS, type CallContext } from '../../../src/shared/api/call.ts';
 import { EtcdError } from '../../../src/shared/api/errors/error.ts';
 import type { Event } from '../../../src/shared/api/gen/kv_pb.ts';
 import type { WatchResponse } from '../../../src/shared/api/gen/rpc_pb.ts';
+import { methodNamed } from '../../../src/shared/api/methods.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
 import { ReplicaInstance } from '../edge/replica.ts';
 import { exponential } from '../random.ts';
@@ -154,7 +155,8 @@ export class StreamClient<I extends DescMessage, O extends DescMessage> implemen
     if (this.#context.admission === undefined) return this.#context;
     try {
       const { access } = this.instance.runtime.authentication;
-      return access.authenticate(parent.typeName, name, this.#context, false) as CallContext;
+      const { rule } = must(methodNamed(`${parent.typeName}/${name}`), `${name} is a method`);
+      return access.authenticate(rule, this.#context, false) as CallContext;
     } catch (error) {
       if (error instanceof EtcdError) return null;
       throw error;

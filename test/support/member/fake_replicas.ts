@@ -193,7 +193,7 @@ export class FakeReplica {
     const route = must(routes.get('etcdserverpb.KV/Range'), 'a replica serves ranges');
     const read = async () => {
       const sent = { ...ANONYMOUS, ...fields };
-      const context = await authentication.access.authenticate('etcdserverpb.KV', 'Range', sent);
+      const context = await authentication.access.authenticate('later', sent);
       const { kvs } = (await route.serve(range(key) as never, context)) as RangeResponse;
       return kvs.map(({ value }) => textOf(value)).join();
     };

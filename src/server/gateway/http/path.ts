@@ -11,7 +11,11 @@ const BEFORE_KEY = /^(?:\/clusters\/[^/]+)?\/v3(?:beta)?\/keys(?=\/)/;
 export function requestPath(request: Request): string {
   const whole = rawPath(request);
   const raw = BEFORE_KEY.exec(whole)?.[0] ?? whole;
-  const path = raw.includes('%') ? decoded(raw) : raw;
+  return withoutBeta(raw.includes('%') ? decoded(raw) : raw);
+}
+
+/** Replaces the prefix that etcd 3.3 had. */
+export function withoutBeta(path: string): string {
   return path.startsWith('/v3beta/') ? `/v3${path.slice('/v3beta'.length)}` : path;
 }
 

@@ -1,6 +1,9 @@
-import { takesFreshness } from '../../../shared/api/freshness.ts';
-import { takesIdempotencyKey } from '../../../shared/api/idempotency.ts';
-import { METHODS, type Method } from '../../../shared/api/methods.ts';
+import {
+  METHODS,
+  type Method,
+  takesFreshness,
+  takesIdempotencyKey,
+} from '../../../shared/api/methods.ts';
 import {
   content,
   FRESHNESS_PARAMETERS,

@@ -1,5 +1,5 @@
 import type { BatchedCall, CallReply } from '../../../shared/api/call.ts';
-import { takesFreshness } from '../../../shared/api/freshness.ts';
+import { takesFreshness } from '../../../shared/api/methods.ts';
 import type { Cluster } from '../cluster_members.ts';
 import type { RoutingHints } from '../member_call.ts';
 

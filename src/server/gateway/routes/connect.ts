@@ -3,7 +3,7 @@ import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { decodeError } from '../../../shared/api/errors/error_body.ts';
 import { type Provenance, provenanceHeaders } from '../../../shared/api/freshness.ts';
 import { binaryOfJson, jsonOfBinary } from '../../../shared/api/json/transcode.ts';
-import { METHODS, type Method, waits } from '../../../shared/api/methods.ts';
+import { type Method, RPCS, waits } from '../../../shared/api/methods.ts';
 import { concatBytes, textOf } from '../../../shared/lib/bytes.ts';
 import { admitted, callContext } from '../call_context.ts';
 import { serveCall } from '../client_call.ts';
@@ -18,7 +18,7 @@ import { knownBody } from '../text_fields.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
 
 const byName: ReadonlyMap<string, Method> = new Map(
-  METHODS.toReversed().map((method) => [`/${method.service}/${method.name}`, method]),
+  RPCS.map((method) => [`/${method.service}/${method.name}`, method]),
 );
 
 /** CORS headers that also allow pages to send the headers of Connect and gRPC-Web clients. */

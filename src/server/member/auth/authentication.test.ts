@@ -69,7 +69,7 @@ describe('a login', () => {
     const token = await logIn('ann', 'secret');
     expect(token).toBe(`${token.slice(0, 16)}.${state.machine.appliedIndex}`);
     const { access } = authentication;
-    const context = await access.authenticate('etcdserverpb.KV', 'Range', { ...CONTEXT, token });
+    const context = await access.authenticate('later', { ...CONTEXT, token });
     expect(access.caller(context)).toEqual(state.as('ann'));
   });
 

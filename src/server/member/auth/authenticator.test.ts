@@ -5,10 +5,14 @@ import { FakeNode } from '../../../../test/support/member/fake_node.ts';
 import { auth, Guarded, READ, refusalOf } from '../../../../test/support/state/auth.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
+import { methodNamed } from '../../../shared/api/methods.ts';
+import { must } from '../../../shared/lib/assert.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { Authenticator } from './authenticator.ts';
 import type { SignedTokens } from './signed_tokens.ts';
 
+const ruleOf = (service: string, name: string) =>
+  must(methodNamed(`${service}/${name}`), name).rule;
 const KV = 'etcdserverpb.KV';
 const MAINTENANCE = 'etcdserverpb.Maintenance';
 const messageOf = (name: keyof typeof ERRORS): string => ERRORS[name][1];
@@ -46,7 +50,7 @@ function setUp({
     return `${letters}.${index}`;
   };
   const callerOf = async (token: string | null) =>
-    access.caller(await access.authenticate(KV, 'Range', withToken(token)));
+    access.caller(await access.authenticate('later', withToken(token)));
   return { member, access, node, environment, enable, issue, callerOf };
 }
 
@@ -54,25 +58,25 @@ describe('with authentication off', () => {
   it('serves every caller, regardless of the token', async () => {
     const { access, callerOf } = setUp();
     const context = withToken('nonsense');
-    expect(access.authenticate(KV, 'Range', context)).toBe(context);
+    expect(access.authenticate('later', context)).toBe(context);
     expect(await callerOf('nonsense')).toMatchObject({ username: '', internal: false });
   });
 
   it('rejects every caller if the cluster is closed', () => {
     const { access } = setUp({ open: false });
     for (const name of ['Range', 'Put']) {
-      expect(refusalOf(() => access.authenticate(KV, name, withToken(null)))).toBe(
+      expect(refusalOf(() => access.authenticate(ruleOf(KV, name), withToken(null)))).toBe(
         messageOf('closed'),
       );
     }
-    const logIn = () => access.authenticate('etcdserverpb.Auth', 'Authenticate', withToken(null));
+    const logIn = () => access.authenticate('anyone', withToken(null));
     expect(refusalOf(logIn)).toBe(messageOf('closed'));
   });
 
   it('requires a new token after authentication is enabled', async () => {
     const { access, enable } = setUp();
-    const early = await access.authenticate(KV, 'Range', withToken('x.1'));
-    const without = await access.authenticate(KV, 'Range', withToken(null));
+    const early = await access.authenticate('later', withToken('x.1'));
+    const without = await access.authenticate('later', withToken(null));
     enable();
     expect(refusalOf(() => access.caller(early))).toBe(messageOf('authOldRevision'));
     expect(access.caller(without).username).toBe('');
@@ -131,7 +135,7 @@ describe('a simple token', () => {
       confirm = resolve;
     });
     enable();
-    const context = await access.authenticate(KV, 'Range', withToken(await issue()));
+    const context = await access.authenticate('later', withToken(await issue()));
     environment.timeMs = 400;
     access.caller(context);
     expect(node.proposed).toHaveLength(0);
@@ -152,7 +156,7 @@ describe('a simple token', () => {
   it('is revoked at once when its user is deleted', async () => {
     const { member, access, enable, issue } = setUp();
     enable();
-    const context = await access.authenticate(KV, 'Range', withToken(await issue()));
+    const context = await access.authenticate('later', withToken(await issue()));
     expect(access.caller(context).username).toBe('ann');
     member.give(auth.deleteUser('ann'));
     expect(refusalOf(() => access.caller(context))).toBe(messageOf('invalidAuthToken'));
@@ -161,7 +165,7 @@ describe('a simple token', () => {
   it('has the current auth revision', async () => {
     const { member, access, enable, issue } = setUp();
     enable();
-    const context = await access.authenticate(KV, 'Range', withToken(await issue()));
+    const context = await access.authenticate('later', withToken(await issue()));
     member.give(auth.addRole('more'));
     expect(access.caller(context)).toEqual(member.as('ann'));
     expect(access.canRefresh(context)).toBe(true);
@@ -185,7 +189,7 @@ describe('a signed token', () => {
     }
     expect(checks).toBe(1);
     await expect(callerOf('bad')).rejects.toThrow(messageOf('invalidAuthToken'));
-    const context = await access.authenticate(KV, 'Range', withToken('good'));
+    const context = await access.authenticate('later', withToken('good'));
     expect(access.canRefresh(context)).toBe(false);
     environment.timeMs = 500;
     await expect(callerOf('good')).rejects.toThrow(messageOf('invalidAuthToken'));
@@ -197,7 +201,7 @@ describe('the token of a certificate', () => {
     const { access, enable, callerOf } = setUp();
     enable();
     expect(await callerOf(tokenOfName('ann'))).toMatchObject({ username: 'ann' });
-    const again = access.authenticate(KV, 'Range', withToken(tokenOfName('ann')));
+    const again = access.authenticate('later', withToken(tokenOfName('ann')));
     expect(again).not.toBeInstanceOf(Promise);
   });
 
@@ -231,7 +235,7 @@ describe('permissions of a method', () => {
     enable();
     const answer = async (token: string | null) => {
       try {
-        await access.authenticate(service, name, withToken(token));
+        await access.authenticate(ruleOf(service, name), withToken(token));
         return null;
       } catch (error) {
         return error instanceof Error ? error.message : String(error);
@@ -245,7 +249,7 @@ describe('permissions of a method', () => {
   it('leaves the rejection to methods on keys', async () => {
     const { access, enable } = setUp();
     enable();
-    const context = await access.authenticate('etcdserverpb.Watch', 'Watch', withToken('x'));
+    const context = await access.authenticate('later', withToken('x'));
     expect(refusalOf(() => access.caller(context))).toBe(messageOf('invalidAuthToken'));
   });
 });

@@ -3,6 +3,7 @@ import { type Caller, NOBODY } from '../../../shared/api/auth/caller.ts';
 import { certifiedName, isCertificateToken } from '../../../shared/api/auth/certificate_token.ts';
 import type { Admission, CallContext, Credential } from '../../../shared/api/call.ts';
 import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
+import type { MethodRule } from '../../../shared/api/methods.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { toHex } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
@@ -11,7 +12,6 @@ import type { FrameCaller } from '../../transport/frame.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { Admissions } from './admissions.ts';
-import { type MethodRule, methodRule } from './method_permissions.ts';
 import { SimpleTokens } from './simple_tokens.ts';
 
 /** The expiry of a name that another member has authenticated: it serves a single request. */
@@ -43,14 +43,13 @@ export class Authenticator {
    * @throws EtcdError, synchronously or as a rejection
    */
   authenticate(
-    service: string,
-    name: string,
+    rule: MethodRule,
     context: CallContext,
     isOpen = false,
   ): CallContext | Promise<CallContext> {
     if (context.isUnchecked) {
       const admitted = this.admissions.admit(context);
-      const again = (own: CallContext) => this.authenticate(service, name, own, isOpen);
+      const again = (own: CallContext) => this.authenticate(rule, own, isOpen);
       return admitted instanceof Promise ? admitted.then(again) : again(admitted);
     }
     const { admission } = context;
@@ -60,11 +59,11 @@ export class Authenticator {
     // An open stream holds its messages back meanwhile, so that its watches miss no entry.
     if (admission && isOpen) this.admissions.check(admission);
     const confirming = admission && !isOpen && this.admissions.confirm(context, false);
-    if (confirming) return confirming.then(() => this.authenticate(service, name, context, isOpen));
+    if (confirming) return confirming.then(() => this.authenticate(rule, context, isOpen));
     if (admission?.subject && this.#machine.version.version === null) {
       // Without a feature level a subject has no permissions.
       const known = awaitVersion(this.#environment, this.#node);
-      return known.then(() => this.authenticate(service, name, context, isOpen));
+      return known.then(() => this.authenticate(rule, context, isOpen));
     }
     if (!this.#machine.auth.enabled) {
       // The first request of a deployment is still on its way when the root password takes effect.
@@ -72,7 +71,6 @@ export class Authenticator {
       if (!this.#environment.config.auth.open) throw this.#closed();
       return context;
     }
-    const rule = methodRule(service, name);
     if (rule === 'anyone') return context;
     if (admission !== undefined) {
       return this.#checked(rule, withAdmitted(context, admission));
@@ -90,8 +88,8 @@ export class Authenticator {
   }
 
   /** Checks the rule of a method for a request that another member forwards. @throws EtcdError */
-  check(service: string, name: string, context: CallContext): void {
-    if (this.#machine.auth.enabled) this.#checked(methodRule(service, name), context);
+  check(rule: MethodRule, context: CallContext): void {
+    if (this.#machine.auth.enabled) this.#checked(rule, context);
   }
 
   /**

@@ -5,7 +5,7 @@ import type {
   CallReply,
   LateWrite,
 } from '../../../shared/api/call.ts';
-import { isRead } from '../../../shared/api/read_methods.ts';
+import { isRead } from '../../../shared/api/methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
 import type { MemberEnvironment } from '../environment.ts';
 

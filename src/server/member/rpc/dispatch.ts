@@ -7,13 +7,11 @@ import { encodeError, messageTooLarge } from '../../../shared/api/errors/error_b
 import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
 import type { Provenance } from '../../../shared/api/freshness.ts';
 import type { HistoryRequest } from '../../../shared/api/gen/history_pb.ts';
-import { Lease, type RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
-import { KEYED } from '../../../shared/api/idempotency.ts';
+import type { RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
 import { decodeJson } from '../../../shared/api/json/json.ts';
-import { METHODS, type Method } from '../../../shared/api/methods.ts';
+import { METHODS, type Method, takesIdempotencyKey } from '../../../shared/api/methods.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
-import { isRead } from '../../../shared/api/read_methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import { awaitElection } from '../raft_node/wake_election.ts';
@@ -144,7 +142,7 @@ export class Dispatcher {
       const served = this.#unary.get(path);
       if (!served) throw notServed(path);
       const request = codec.decode(served.method.input, body);
-      this.#checkLearner(path, context.freshness ? null : request);
+      this.#checkLearner(served.method, context.freshness ? null : request);
       call.serve(served, request, this.#admitAwake(served.method, context));
     } catch (error) {
       call.fail(error);
@@ -182,10 +180,11 @@ export class Dispatcher {
   }
 
   /** The route of a stream that this member may open. @throws EtcdError */
-  streamRoute({ path, service, name }: Method): StreamRoute {
+  streamRoute(method: Method): StreamRoute {
+    const { path, service, name } = method;
     const route = this.member.streamRoutes.get(`${service}/${name}`);
     if (!route) throw notServed(path);
-    this.#checkLearner(path, null);
+    this.#checkLearner(method, null);
     return route;
   }
 
@@ -197,7 +196,7 @@ export class Dispatcher {
   /** See `authenticate` in auth/authenticator.ts. */
   admit(method: Method, context: CallContext, isOpen = false): CallContext | Promise<CallContext> {
     const { access } = this.member.authentication;
-    return access.authenticate(method.service, method.name, context, isOpen);
+    return access.authenticate(method.rule, context, isOpen);
   }
 
   /** Checks the admission of a request that lasts: see `confirm` in auth/admissions.ts. */
@@ -210,17 +209,11 @@ export class Dispatcher {
     return error instanceof EtcdError ? error : this.host.unexpected(path, error);
   }
 
-  /**
-   * Most methods need the leader, which a sleeping cluster may have lost. KV wakes it itself, and
-   * only briefly. So does a login, which is a read and at most one write.
-   */
+  /** Most methods need the leader, which a sleeping cluster may have lost. */
   #admitAwake(method: Method, context: CallContext): CallContext | Promise<CallContext> {
-    const { path, service } = method;
-    // Three methods of leases have a second path there.
-    const isKv = path.startsWith('/v3/kv/') && service !== Lease.typeName;
     const { node } = this.member;
-    const wakesItself = isKv || path === '/v3/auth/authenticate';
-    const needsLeader = !wakesItself && path !== STATUS_PATH;
+    const wakesItself = method.needs === 'quorum';
+    const needsLeader = method.needs === 'leader';
     if (needsLeader && node.isQuiescent) {
       return this.member.wake().then(() => this.admit(method, context));
     }
@@ -231,20 +224,14 @@ export class Dispatcher {
     return this.admit(method, context);
   }
 
-  /**
-   * The state of a learner may be far behind. As in etcd, it serves only its status, snapshots and
-   * serializable reads. @throws EtcdError
-   */
-  #checkLearner(path: string, request: Message | null): void {
-    if (!this.member.membership.isLearner) return;
-    if (path === STATUS_PATH || path === '/v3/maintenance/snapshot') return;
-    const readsKeys = path === '/v3/kv/range' || path === '/v3/kv/history';
-    if (readsKeys && (request as RangeRequest | HistoryRequest | null)?.serializable) return;
+  /** @throws EtcdError */
+  #checkLearner({ learner }: Method, request: Message | null): void {
+    if (!this.member.membership.isLearner || learner === true) return;
+    const read = request as RangeRequest | HistoryRequest | null;
+    if (learner === 'serializable' && read?.serializable) return;
     throw EtcdError.of('learnerUnsupported');
   }
 }
-
-const STATUS_PATH = '/v3/maintenance/status';
 
 /** A unary call from its arrival to its encoded response. */
 class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
@@ -295,7 +282,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     try {
       this.#dispatcher.count(this.context);
     } catch (error) {
-      if (!this.context.idempotency || !KEYED.has(this.#path)) throw error;
+      if (!this.context.idempotency || !takesIdempotencyKey(this.#path)) throw error;
       this.#limited = error;
     }
   }
@@ -315,12 +302,12 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.#request = request;
     this.context = admitted;
     if (admitted.isInternal) this.caller = this.#dispatcher.member.caller(admitted);
-    const kind = admitted.idempotency && KEYED.get(this.#path);
+    const kind = admitted.idempotency && method.keyedAs;
     if (kind) this.#keyed = { case: kind, value: request } as CommandRequest;
     if (this.#limited) throw this.#limited;
     if (route.start) return route.start(request as never, this);
     const serve = () => route.serve(request as never, admitted, this.signal);
-    if (isRead(method.path)) this.again = serve;
+    if (method.effect === 'read') this.again = serve;
     this.#respondLater(serve());
   }
 

@@ -1,23 +1,12 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { methodNamed } from '../../../shared/api/methods.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
 import type { RunningMember } from './running_member.ts';
 import type { Route } from './service.ts';
 import { encodeStatus, STATUS_PATH } from './status.ts';
-
-/**
- * The methods that members forward for their clients, because only the leader can serve them. A
- * member rejects all other methods from its peers.
- */
-const FORWARDED: ReadonlySet<string> = new Set([
-  'etcdserverpb.Lease/LeaseTimeToLive',
-  'etcdserverpb.Cluster/MemberAdd',
-  'etcdserverpb.Cluster/MemberRemove',
-  'etcdserverpb.Cluster/MemberPromote',
-  'etcdserverpb.Maintenance/MoveLeader',
-]);
 
 /** Requests that a member makes for many clients at once, after it has checked each of them. */
 const OWN: ReadonlySet<string> = new Set(['edgetcd.Leader/RenewLeases']);
@@ -46,7 +35,8 @@ export class PeerCalls {
       const served = maintenance.answerPeer(path, request);
       if (served) return { response: served };
       if (path === STATUS_PATH) return { response: encodeStatus(this.#member) };
-      const isKnown = FORWARDED.has(path) || OWN.has(path);
+      const method = methodNamed(path);
+      const isKnown = method?.forwarded || OWN.has(path);
       const route = isKnown ? this.#routes.get(path) : undefined;
       if (!route) throw EtcdError.of('internal');
       await this.#member.wake();
@@ -55,7 +45,7 @@ export class PeerCalls {
       const { access } = authentication;
       const context = access.assertedByPeer(ANONYMOUS, caller);
       // Checked again, because the other member may not have applied the latest permissions.
-      if (!OWN.has(path)) access.check(route.method.parent.typeName, route.method.name, context);
+      if (method) access.check(method.rule, context);
       const message = fromBinary(route.method.input, request);
       const response = await route.serve(message as never, context);
       return { response: toBinary(route.method.output, response) };

@@ -82,8 +82,7 @@ export async function checkRoot(
   try {
     if (server === null) throw EtcdError.of('noLeader');
     if (!server.machine.auth.enabled) throw EtcdError.of('authNotEnabled');
-    // This is no method of the API, so it has no rule that could change, and requires root.
-    await server.authentication.access.authenticate('edgetcd.Metrics', 'Read', caller);
+    await server.authentication.access.authenticate('admin', caller);
     return { status: 200, contentType, body: '{}' };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;

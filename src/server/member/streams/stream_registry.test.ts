@@ -223,7 +223,7 @@ describe('a stream is rejected', () => {
 describe('during authentication', () => {
   it('requests are queued', async () => {
     const { member, open, service } = setUp();
-    member.authentication.access.authenticate = async (_service, _name, context) => ({
+    member.authentication.access.authenticate = async (_rule, context) => ({
       ...context,
       token: 'known',
     });
@@ -237,7 +237,7 @@ describe('during authentication', () => {
 
   it('the client can disconnect', async () => {
     const { member, open, service } = setUp();
-    member.authentication.access.authenticate = async (_service, _name, context) => context;
+    member.authentication.access.authenticate = async (_rule, context) => context;
     open().stream.gone();
     await Promise.resolve();
     expect(service.record).toEqual([]);

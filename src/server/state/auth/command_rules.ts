@@ -22,7 +22,7 @@ const member: AnyRule = () => {
 
 /**
  * The permission that each command needs while authentication is enabled. Reads, and methods that
- * do not use the log, are in member/auth/method_permissions.ts.
+ * do not use the log, are in api/methods.ts.
  */
 const RULES: { readonly [C in Case]: Rule<C> } = {
   put: (authorizer, caller, request) => authorizer.checkPut(caller, request),

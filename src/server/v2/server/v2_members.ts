@@ -3,6 +3,7 @@ import { create } from '@bufbuild/protobuf';
 import { type Admission, ANONYMOUS } from '../../../shared/api/call.ts';
 import { ERRORS, type ErrorName, EtcdError } from '../../../shared/api/errors/error.ts';
 import { Cluster } from '../../../shared/api/gen/rpc_pb.ts';
+import { methodNamed } from '../../../shared/api/methods.ts';
 import { isPeerUrl, nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import type { V2AdminRequest } from '../../../shared/api/v2/v2_call.ts';
 import { must } from '../../../shared/lib/assert.ts';
@@ -153,12 +154,13 @@ export class V2Members {
     request: MessageInitShape<M['input']>,
     admission: Admission | undefined,
   ): Promise<MessageShape<M['output']>> {
-    const route = this.#routes.get(`${method.parent.typeName}/${method.name}`);
-    const { serve } = must(route, `${method.name} is served`);
+    const name = `${method.parent.typeName}/${method.name}`;
+    const { rule } = must(methodNamed(name), `${name} is a method`);
+    const { serve } = must(this.#routes.get(name), `${name} is served`);
     const asked = create(method.input, request as MessageInitShape<DescMethod['input']>);
     const { access } = this.#member.authentication;
     const context = admission
-      ? await access.authenticate(method.parent.typeName, method.name, { ...ANONYMOUS, admission })
+      ? await access.authenticate(rule, { ...ANONYMOUS, admission })
       : ANONYMOUS;
     return (await serve(asked as never, context)) as MessageShape<M['output']>;
   }

@@ -788,6 +788,41 @@ export const METHOD_MESSAGES = {
   '/v3/readleases': 'ReadLeases',
   '/v3/kv/rangestream': 'RangeStream',
 } as const;
+/** The methods without effects. */
+export const READ_PATHS: readonly string[] = [
+  '/v3/kv/range',
+  '/v3/watch',
+  '/v3/lease/timetolive',
+  '/v3/lease/leases',
+  '/v3/cluster/member/list',
+  '/v3/maintenance/status',
+  '/v3/maintenance/hash',
+  '/v3/maintenance/hashkv',
+  '/v3/maintenance/snapshot',
+  '/v3/auth/status',
+  '/v3/auth/authenticate',
+  '/v3/auth/user/get',
+  '/v3/auth/user/list',
+  '/v3/auth/role/get',
+  '/v3/auth/role/list',
+  '/v3/election/leader',
+  '/v3/election/observe',
+  '/v3/kv/history',
+  '/v3/kv/rangestream',
+];
+/** The methods that take an idempotency key. */
+export const KEYED_PATHS: readonly string[] = [
+  '/v3/kv/put',
+  '/v3/kv/deleterange',
+  '/v3/kv/txn',
+  '/v3/lease/grant',
+  '/v3/kv/increment',
+];
+/** The methods whose response waits for an event. */
+export const WAITING_PATHS: readonly string[] = [
+  '/v3/lock/lock',
+  '/v3/election/campaign',
+];
 /** Message by message: name=number and kind; see src/client/transport/schema.ts. */
 export const MESSAGES = `
 RangeRequest key=1b range_end=2b limit=3n revision=4n sort_order=5#RangeRequestSortOrder sort_target=6#RangeRequestSortTarget serializable=7t keys_only=8t count_only=9t min_mod_revision=10n max_mod_revision=11n min_create_revision=12n max_create_revision=13n without_count=1000?t with_deadlines=1001?t
