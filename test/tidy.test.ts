@@ -382,6 +382,13 @@ function declares(statement: ts.Statement, name: string): boolean {
   return statement.declarationList.declarations.some((each) => each.name.getText() === name);
 }
 
+it('compares the messages of known errors only in their table', () => {
+  const others = product.filter((path) => !path.startsWith('src/shared/api/errors/'));
+  const comparison =
+    /ERRORS(\.\w+|\[\w+\])\[1\] [!=]==|([!=]== |(With|includes)\()(\w*ERRORS\b|'(etcdserver|edgetcd): )/;
+  expect(lineOffences(others, (line) => comparison.exec(line)?.[0] ?? null)).toEqual([]);
+});
+
 it('npm scripts replace their shell, which would otherwise swallow signals', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   // npm runs `prepare` by itself, and it ends in seconds.

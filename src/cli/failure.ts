@@ -1,5 +1,7 @@
+import { OptionError } from '../client/error.ts';
 import { Code, EtcdError } from '../client/index.ts';
 import { StartError } from '../node/common/start_error.ts';
+import { hasClass } from '../shared/api/errors/classify.ts';
 import { LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
 import { ImportError } from '../shared/browse/import/source.ts';
 import { KeysChangedError } from '../shared/browse/writer.ts';
@@ -38,15 +40,12 @@ export function badArguments(message: string): Failure {
   return new Failure(message, Exit.arguments);
 }
 
-const DENIED = /permission denied|user name is empty|authentication failed|invalid auth token/;
-
 const REFUSED: readonly Code[] = [Code.unauthenticated, Code.permissionDenied];
 
 /** The reason of an error without the advice that the client gives to programmers. */
-export function reasonOf({ code, message }: EtcdError): string {
+export function reasonOf({ httpStatus, message }: EtcdError): string {
   // The JSON gateway of etcd 3.4 does not have all methods.
-  const isMissing = code === Code.unimplemented && /\(404 /.test(message);
-  if (isMissing) return 'this server does not offer it over HTTP';
+  if (httpStatus === 404) return 'this server does not offer it over HTTP';
   return message
     .replace('check the option endpoints', 'check --endpoints')
     .replace(LOGIN_ADVICE, '');
@@ -58,15 +57,16 @@ export function reasonOf({ code, message }: EtcdError): string {
  */
 export function failureOf(error: EtcdError, hasWritten = false): Failure {
   const message = reasonOf(error);
-  if (DENIED.test(message) || REFUSED.includes(error.code)) {
-    const advice = /user name is empty/.test(message) ? ' (log in with --user name:password)' : '';
+  const isDenied = hasClass(message, 'denied', 'noToken', 'staleToken', 'wrongPassword');
+  if (isDenied || REFUSED.includes(error.code)) {
+    const advice = hasClass(message, 'noToken') ? ' (log in with --user name:password)' : '';
     return new Failure(`${message}${advice}`, Exit.denied);
   }
   if (hasWritten && error.outcome === 'unknown') {
     const advice = 'the outcome is unknown: read the keys before you repeat the command';
     return new Failure(`${message}; ${advice}`, Exit.unknown);
   }
-  if (error.code === Code.unavailable && /connection/.test(message)) {
+  if (error.code === Code.unavailable && error.httpStatus !== undefined) {
     const advice = 'start the cluster, or name another one by --endpoints';
     return new Failure(`${message}; ${advice}`, Exit.connection);
   }
@@ -84,8 +84,6 @@ export function asFailure(error: unknown, hasWritten = false): Failure | null {
   if (error instanceof ImportError) return new Failure(error.message, Exit.input);
   if (error instanceof StartError || error instanceof CommandError)
     return new Failure(error.message);
-  // The client reports invalid options by this type, and Node errors of files by their code.
-  const isOption = error instanceof TypeError && /option|cluster|name/.test(error.message);
   const isFile = error instanceof Error && 'syscall' in error;
-  return isOption || isFile ? new Failure((error as Error).message) : null;
+  return error instanceof OptionError || isFile ? new Failure((error as Error).message) : null;
 }

@@ -2,6 +2,7 @@ import { encodeBase64 } from '../shared/api/base64.ts';
 import { nameProblem } from '../shared/api/clusters/definition.ts';
 import { clusterUrl } from '../shared/api/clusters/url.ts';
 import { type PermissionKind, type PermissionScope, permissionOf } from './auth.ts';
+import { OptionError } from './error.ts';
 import type { CallOptions } from './options.ts';
 import type { Calls } from './transport/calls.ts';
 
@@ -72,7 +73,7 @@ const LONG = { timeoutMs: 60_000 };
 /** The path of a named cluster. @throws TypeError that names the rule */
 export function clusterPath(name: string): string {
   const problem = nameProblem(name);
-  if (problem !== null) throw new TypeError(problem);
+  if (problem !== null) throw new OptionError(problem);
   return clusterUrl('', name);
 }
 

@@ -1,5 +1,6 @@
-import { DEADLINE_REQUIRED, LEASE_PROVIDED } from '../shared/api/deadline.ts';
-import { Code } from '../shared/api/errors/client_errors.ts';
+import { DEADLINE_REQUIRED } from '../shared/api/deadline.ts';
+import { isError } from '../shared/api/errors/classify.ts';
+import { CLIENT_ERRORS, Code } from '../shared/api/errors/client_errors.ts';
 import type {
   PutRequest,
   RequestOp,
@@ -47,7 +48,7 @@ export function callWithDeadlines<P extends UnaryPath>(
   if (expiring.length === 0) return calls.unary(path, request, options);
   const limits = { ...options, ...calls.limits(options) };
   return calls.unary(path, guarded, limits).catch((error) => {
-    if (!isNotDone(error) || error.message !== LEASE_PROVIDED) throw error;
+    if (!isNotDone(error) || !isError(error, CLIENT_ERRORS.leaseProvided)) throw error;
     if (options.leaseFallback === false) {
       throw new EtcdError(Code.unimplemented, 'the server has no deadlines for keys', 'none');
     }

@@ -1,10 +1,6 @@
+import { hasClass, isError, isRefusal } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS, Code, LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
-import {
-  isRefusal,
-  type Outcome,
-  outcomeOfError,
-  outcomeOfLoss,
-} from '../shared/api/errors/outcome.ts';
+import { type Outcome, outcomeOfError, outcomeOfLoss } from '../shared/api/errors/outcome.ts';
 
 export { Code } from '../shared/api/errors/client_errors.ts';
 export type { Outcome } from '../shared/api/errors/outcome.ts';
@@ -16,6 +12,11 @@ export class EtcdError extends Error {
   readonly code: Code;
   /** Whether a write may have been done. */
   readonly outcome: Outcome;
+  /**
+   * Set if no etcd server has answered the call: the status of what came instead, such as a proxy's
+   * page, or 0 if the connection failed.
+   */
+  declare readonly httpStatus?: number;
 
   constructor(code: Code, message: string, outcome: Outcome = 'none', options?: ErrorOptions) {
     super(message, options);
@@ -96,30 +97,42 @@ export class EtcdNoLeaderError extends EtcdError {
   }
 }
 
+/** An option or a name that a user may have typed is invalid. */
+export class OptionError extends TypeError {}
+
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
 
 /** @param refused whether the server has stated separately that it changed nothing */
 export function errorOf(code: number, message: string, refused = false): EtcdError {
   const known = codes.has(code) ? (code as Code) : Code.unknown;
-  if (message === CLIENT_ERRORS.leaseNotFound[1]) return new EtcdLeaseInvalidError();
-  if (message === CLIENT_ERRORS.electionNoLeader[1]) return new EtcdNoLeaderError();
-  if (message === CLIENT_ERRORS.sessionExpired[1]) return new EtcdLockFailedError();
+  if (isError({ message }, CLIENT_ERRORS.leaseNotFound)) return new EtcdLeaseInvalidError();
+  if (isError({ message }, CLIENT_ERRORS.electionNoLeader)) return new EtcdNoLeaderError();
+  if (isError({ message }, CLIENT_ERRORS.sessionExpired)) return new EtcdLockFailedError();
   return new EtcdError(known, message, outcomeOfError({ code: known, message }, refused));
 }
 
 /** The connection failed. @param sent whether the request may have reached the server */
-export function connectionLost(sent: boolean, cause?: unknown): EtcdError {
+export function connectionLost(sent: boolean, cause?: unknown, httpStatus = 0): EtcdError {
   const text = sent ? 'the connection was lost' : 'no connection';
   const why = cause === undefined ? '' : `: ${reasonOf(cause)}`;
-  return new EtcdError(Code.unavailable, `${text}${why}`, outcomeOfLoss(sent), { cause });
+  const error = new EtcdError(Code.unavailable, `${text}${why}`, outcomeOfLoss(sent), { cause });
+  return Object.assign(error, { httpStatus });
 }
 
 /** The error of an attempt, for a call that an earlier attempt may have done. */
 export function afterUnknownOutcome(error: unknown): unknown {
   // The subclasses describe the state of the cluster, and callers tell them by their class.
   const isPlain = error instanceof EtcdError && error.constructor === EtcdError;
-  if (!isPlain || error.outcome === 'unknown') return error;
-  return new EtcdError(error.code, error.message, 'unknown', { cause: error });
+  return isPlain ? withOutcome(error, 'unknown') : error;
+}
+
+export function withOutcome(error: EtcdError, outcome: Outcome): EtcdError {
+  if (error.outcome === outcome) return error;
+  const { code, message, httpStatus } = error;
+  return Object.assign(
+    new EtcdError(code, message, outcome, { cause: error }),
+    httpStatus !== undefined && { httpStatus },
+  );
 }
 
 /** The caller's deadline has passed. */
@@ -133,14 +146,14 @@ export function clientClosed(outcome: Outcome = 'none'): EtcdError {
 }
 
 /** The server at the endpoint does not speak etcd's protocol. A retry does not help. */
-export function notEtcd(url: string, cause: unknown): EtcdError {
+export function notEtcd(url: string, cause: unknown, httpStatus = 200): EtcdError {
   const text = `${url} does not respond like an etcd server (${reasonOf(cause)}): check the option endpoints`;
-  return new EtcdError(Code.unimplemented, text, 'none', { cause });
+  return Object.assign(new EtcdError(Code.unimplemented, text, 'none', { cause }), { httpStatus });
 }
 
-/** The server at the endpoint opens no session. @param why with the status of the response */
-export function sessionRefused(url: string, why: string): EtcdError {
-  return /\b401\b/.test(why) ? errorOf(Code.unauthenticated, why) : notEtcd(url, why);
+/** The server at the endpoint opens no session. */
+export function sessionRefused(url: string, why: string, status: number): EtcdError {
+  return status === 401 ? errorOf(Code.unauthenticated, why) : notEtcd(url, why, status);
 }
 
 /** The message of an error with that of its cause: fetch puts the reason only into the cause. */
@@ -157,30 +170,25 @@ export function isPassing({ code, message }: EtcdError): boolean {
 }
 
 /** The server does not know the form of the request. */
-export function isUnsupported({ code, message }: EtcdError): boolean {
-  return code === Code.unimplemented || message === CLIENT_ERRORS.unknownAction[1];
+export function isUnsupported(error: EtcdError): boolean {
+  return error.code === Code.unimplemented || isError(error, CLIENT_ERRORS.unknownAction);
 }
 
 /** A page has rejected the request with a status that etcd and gateways do not use for that. */
-export function isOfProxy({ cause }: EtcdError): boolean {
-  const status = parseInt(`${cause}`, 10);
-  return cause !== undefined && status !== 405 && status !== 501;
+export function isOfProxy({ httpStatus }: EtcdError): boolean {
+  return httpStatus !== undefined && httpStatus !== 405 && httpStatus !== 501;
 }
 
 /** The token is missing or invalid. A client with a password can get a new one. */
 export function isTokenInvalid({ code, message }: EtcdError): boolean {
-  return (
-    code === Code.unauthenticated ||
-    message === CLIENT_ERRORS.authOldRevision[1] ||
-    // The client has no token if authentication was off at its login.
-    message.startsWith(CLIENT_ERRORS.userEmpty[1])
-  );
+  // The client has no token if authentication was off at its login.
+  return code === Code.unauthenticated || hasClass(message, 'noToken', 'staleToken');
 }
 
 /** etcd's error for a request without a token does not name the remedy. */
 export function withLoginAdvice(error: EtcdError): EtcdError {
   const { code, message, outcome } = error;
-  if (message !== CLIENT_ERRORS.userEmpty[1]) return error;
+  if (!isError(error, CLIENT_ERRORS.userEmpty)) return error;
   return new EtcdError(code, message + LOGIN_ADVICE, outcome);
 }
 
@@ -195,6 +203,6 @@ export function isResumableOrLate(error: unknown): boolean {
 }
 
 /** Authentication is off, so no login is possible or needed. */
-export function isAuthOff({ message }: EtcdError): boolean {
-  return message === CLIENT_ERRORS.authNotEnabled[1];
+export function isAuthOff(error: unknown): boolean {
+  return isError(error, CLIENT_ERRORS.authNotEnabled);
 }

@@ -7,7 +7,7 @@ import { platformClock } from './clock.ts';
 import { Cluster } from './cluster.ts';
 import { Clusters, clusterPath } from './clusters.ts';
 import { callWithDeadlines } from './deadline.ts';
-import { EtcdError } from './error.ts';
+import { EtcdError, OptionError } from './error.ts';
 import { Floor } from './floor.ts';
 import { KeySpace } from './key_space.ts';
 import { freshnessFor } from './kv/read.ts';
@@ -176,7 +176,7 @@ function endpointUrl(text: string): string {
   const isPlain = url && !(url.search || url.hash || url.username || url.password);
   if (url && isPlain && /^(http|ws)s?:$/.test(url.protocol)) return url.href.replace(/\/+$/, '');
   const what = 'each endpoint must be a URL such as http://127.0.0.1:2379';
-  throw new TypeError(`the option endpoints has ${JSON.stringify(text)}: ${what}`);
+  throw new OptionError(`the option endpoints has ${JSON.stringify(text)}: ${what}`);
 }
 
 /** A service binding passes on where a request comes from only if its caller says so. */
@@ -192,7 +192,7 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   const { transport, fetch, webSocket, prefer = transport ? undefined : 'reads' } = options;
   const binding = located(options);
   if (transport && !['fetch', 'session'].includes(transport)) {
-    throw new TypeError(`the option transport is ${transport}: it must be fetch or session`);
+    throw new OptionError(`the option transport is ${transport}: it must be fetch or session`);
   }
   // Called as a function, because the platform's fetch rejects a foreign `this`.
   const fetcher: Fetcher = binding ?? {

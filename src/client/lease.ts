@@ -1,5 +1,6 @@
+import { isError } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
-import { EtcdError, EtcdLeaseInvalidError } from './error.ts';
+import { EtcdLeaseInvalidError } from './error.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
 import { PutBuilder } from './kv/put.ts';
 import { type LeaseId, leaseIdOf, randomLeaseId } from './lease_id.ts';
@@ -170,7 +171,7 @@ export class Lease {
         const { TTL } = await this.#calls.unary('/v3/lease/grant', request, options);
         this.#extend(requestedMs, TTL);
       } catch (error) {
-        const isOurs = error instanceof EtcdError && error.message === CLIENT_ERRORS.leaseExists[1];
+        const isOurs = isError(error, CLIENT_ERRORS.leaseExists);
         if (!isOurs) throw error;
       }
     }

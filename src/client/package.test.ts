@@ -21,10 +21,10 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 47 kB compressed', () => {
+  it('is about 48 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(47_500);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(35_000);
+    expect(gzipSync(code).length).toBeLessThan(49_000);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(36_000);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -1,6 +1,8 @@
 import { computed, effect, signal } from '@preact/signals';
 import { type CallOptions, Code, Etcd, EtcdError } from '../client/index.ts';
 import type { Init, UnaryPath } from '../client/transport/channel.ts';
+import { hasClass, isError } from '../shared/api/errors/classify.ts';
+import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
 import type { ResponseHeader, UnaryMethods } from '../shared/api/gen/messages.ts';
 import { followVisibility, isActive } from './activity.ts';
 import { observedConnections } from './reach.ts';
@@ -126,7 +128,7 @@ export async function logIn(user: string, password: string): Promise<void> {
     identity.value = { user, token };
   } catch (error) {
     // Somebody has disabled it meanwhile, so nobody needs a login.
-    if (!/authentication is not enabled/.test(String(error))) throw error;
+    if (!isError(error, CLIENT_ERRORS.authNotEnabled)) throw error;
     forgetLogin();
   }
   loginReason.value = null;
@@ -157,7 +159,7 @@ export const FIRST_READ_MS = 5_000;
 export function problemOf(error: unknown): string | null {
   if (!(error instanceof EtcdError)) return String(error instanceof Error ? error.message : error);
   if (error.code === Code.canceled) return null;
-  if (/user name is empty|invalid auth token|revision of auth store is old/.test(error.message)) {
+  if (hasClass(error.message, 'noToken', 'staleToken')) {
     loginReason.value =
       identity.value === null ? 'This cluster needs a login.' : 'Your login has ended.';
     return null;

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { hasClass } from '../shared/api/errors/classify.ts';
 import { identity, logIn } from './connection.ts';
 import { useModal } from './ui/dialog.tsx';
 
@@ -69,5 +70,5 @@ export function Login({ reason }: { readonly reason: string }) {
 
 function reasonOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
-  return /authentication failed/.test(message) ? 'The user or the password is wrong.' : message;
+  return hasClass(message, 'wrongPassword') ? 'The user or the password is wrong.' : message;
 }

@@ -1,7 +1,6 @@
 import {
   type ClusterOptions,
   type Clusters,
-  Code,
   EtcdError,
   type NamedCluster,
 } from '../../client/index.ts';
@@ -132,8 +131,7 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
         if (cluster) task.out.line(isJson(task) ? jsonOf(cluster) : descriptionOf(cluster));
         if (cluster) printLosses(task.err, { ...noLosses(), ...cluster.inexact });
       } catch (error) {
-        const isOff = error instanceof EtcdError && error.code === Code.unimplemented;
-        if (!isOff || !error.message.includes('(404 ')) throw error;
+        if (!(error instanceof EtcdError) || error.httpStatus !== 404) throw error;
         throw new Failure(`${target.endpoints} has no named clusters: set EDGETCD_CLUSTERS there`);
       }
     },

@@ -1,5 +1,6 @@
 import type { messages } from '../../client/index.ts';
-import { ERRORS } from '../../shared/api/errors/error.ts';
+import { isError } from '../../shared/api/errors/classify.ts';
+import { ERRORS, type ErrorName } from '../../shared/api/errors/error.ts';
 import { isMessage, printHeader, printMessage } from '../client/print.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
@@ -142,13 +143,11 @@ async function call<P extends Path>(
 async function enable(task: Task): Promise<void> {
   named(task, 0, 'auth enable command does not accept any arguments');
   const etcd = await task.etcd();
-  const unless =
-    ([, message]: readonly [number, string]) =>
-    (error: Error) => {
-      if (error.message !== message) throw error;
-    };
-  if (!(await etcd.call('/v3/auth/enable', {}).catch(unless(ERRORS.rootRoleNotGranted)))) {
-    await etcd.call('/v3/auth/role/add', { name: 'root' }).catch(unless(ERRORS.roleExists));
+  const unless = (name: ErrorName) => (error: Error) => {
+    if (!isError(error, ERRORS[name])) throw error;
+  };
+  if (!(await etcd.call('/v3/auth/enable', {}).catch(unless('rootRoleNotGranted')))) {
+    await etcd.call('/v3/auth/role/add', { name: 'root' }).catch(unless('roleExists'));
     await etcd.call('/v3/auth/user/grant', { user: 'root', role: 'root' });
     await etcd.call('/v3/auth/enable', {});
   }

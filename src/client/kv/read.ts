@@ -1,3 +1,4 @@
+import { isError } from '../../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../../shared/api/errors/client_errors.ts';
 import {
   FLOOR_STALENESS_MS,
@@ -59,7 +60,7 @@ export async function readFresh<P extends ReadPath>(
       const { ageMs, source } = response.provenance ?? UNSTATED;
       return [response, { ageMs, source }];
     } catch (error) {
-      if ((error as Error)?.message !== CLIENT_ERRORS.floorNotReached[1]) throw error;
+      if (!isError(error, CLIENT_ERRORS.floorNotReached)) throw error;
       floor.drop();
     }
   }

@@ -19,6 +19,7 @@ import {
   isPassing,
   isResumable,
   isTokenInvalid,
+  withOutcome,
 } from '../error.ts';
 import { Floor } from '../floor.ts';
 import { randomLeaseId } from '../lease_id.ts';
@@ -297,8 +298,7 @@ export class Calls {
       if (!(error instanceof EtcdError)) throw error;
       // The last error explains more than the timeout that it led to.
       const told = error.code === Code.deadlineExceeded ? (this.#lastError ?? error) : error;
-      if (told.outcome === 'none') throw told;
-      throw new EtcdError(told.code, told.message, 'none', { cause: told });
+      throw withOutcome(told, 'none');
     }
   }
 

@@ -98,8 +98,8 @@ export class ClientSession extends SessionConnection {
         else to.answer(response, more, provenance);
       },
       lost: (sent, why) => {
-        const isRefused = this.welcome === null && REFUSED.test(why);
-        to.fail(isRefused ? sessionRefused(this.#url, why) : connectionLost(sent, why));
+        const status = this.welcome === null && Number(REFUSED.exec(why)?.[0]);
+        to.fail(status ? sessionRefused(this.#url, why, status) : connectionLost(sent, why));
       },
     } satisfies Operation;
     // The client sends no further requests. Methods with a single request ignore that.

@@ -152,15 +152,10 @@ export class HttpChannel implements Channel {
   /** Converts an error response of the server, of a stream, or of a proxy in between. */
   #refusal({ status, headers }: Response, text: string): EtcdError {
     const refused = headers.get(NOTHING_DONE[0]) !== null;
-    const body = refusalOf(text);
-    const told = typeof body.error === 'object' ? body.error : undefined;
-    const code = told?.grpc_code ?? body.code;
-    const message = told?.message ?? body.message ?? String(body.error);
-    // The gateway responds in this form to an unknown path.
-    const isElsewhere = status === 404 && message === 'Not Found';
-    if (typeof code === 'number' && !isElsewhere) return errorOf(code, message, refused);
+    const reported = reportedError(status, text, refused);
+    if (reported) return reported;
     const why = `${status} ${text.slice(0, 100)}`;
-    return mayPass(status) ? connectionLost(true, why) : notEtcd(this.#url, why);
+    return mayPass(status) ? connectionLost(true, why, status) : notEtcd(this.#url, why, status);
   }
 
   /**
@@ -172,7 +167,7 @@ export class HttpChannel implements Channel {
     if (signal.aborted) return signal.reason;
     if (isSent) return connectionLost(true, error);
     const why = `${reasonOf(error)} ${codeOf(error)}`;
-    if (HOPELESS.test(why)) return notEtcd(this.#url, error);
+    if (HOPELESS.test(why)) return notEtcd(this.#url, error, 0);
     return connectionLost(!UNSENT.test(why), error);
   }
 }
@@ -202,6 +197,17 @@ interface Refusal {
   readonly code?: number;
   readonly message?: string;
   readonly error?: StreamLine['error'] | string;
+}
+
+/** The error in a response, or null if it does not come from a method of an etcd server. */
+export function reportedError(status: number, text: string, refused = false): EtcdError | null {
+  const body = refusalOf(text);
+  const told = typeof body.error === 'object' ? body.error : undefined;
+  const code = told?.grpc_code ?? body.code;
+  const message = told?.message ?? body.message ?? String(body.error);
+  // The gateway responds in the first form to an unknown path. Proxies use the second.
+  const isElsewhere = (status === 404 && message === 'Not Found') || code === status;
+  return typeof code === 'number' && !isElsewhere ? errorOf(code, message, refused) : null;
 }
 
 function refusalOf(text: string): Refusal {

@@ -1,5 +1,6 @@
-import { connectionLost, sessionRefused } from '../error.ts';
+import { connectionLost, OptionError, sessionRefused } from '../error.ts';
 import type { Fetcher } from './channel.ts';
+import { reportedError } from './http_channel.ts';
 
 /** The fields of a WebSocket's events that a session reads. */
 export interface SocketEvent {
@@ -42,7 +43,7 @@ export type OpenSocket = (url: string, protocols: string[]) => SocketLike | Prom
 export const openPlatformSocket: OpenSocket = (...target) => {
   const { WebSocket } = globalThis as { WebSocket?: new (...target: unknown[]) => unknown };
   if (WebSocket === undefined) {
-    throw new TypeError('this platform has no WebSocket: set the option webSocket');
+    throw new OptionError('this platform has no WebSocket: set the option webSocket');
   }
   return new WebSocket(...target) as SocketLike;
 };
@@ -55,8 +56,11 @@ export function socketOpenerOf(fetcher: Fetcher): OpenSocket {
     const response = await fetcher.fetch(url, { headers });
     const { webSocket } = response as { webSocket?: (SocketLike & { accept(): void }) | null };
     if (webSocket === undefined || webSocket === null) {
-      const why = `${response.status} ${(await response.text()).slice(0, 100)}`;
-      throw response.status < 500 ? sessionRefused(url, why) : connectionLost(false, why);
+      const { status } = response;
+      const text = await response.text();
+      const why = `${status} ${text.slice(0, 100)}`;
+      if (status >= 500) throw connectionLost(false, why, status);
+      throw reportedError(status, text) ?? sessionRefused(url, why, status);
     }
     webSocket.accept();
     return webSocket;

@@ -1,5 +1,6 @@
 import { History } from 'lucide-preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { hasClass } from '../../shared/api/errors/classify.ts';
 import { type Keys, keysWith } from '../../shared/browse/keys.ts';
 import { EMPTY_BYTES, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { route } from '../route.ts';
@@ -39,7 +40,7 @@ function ChangesOf({ name, prefix }: Props) {
   useEffect(() => {
     if (isFuture) move({ at: NOW });
   }, [isFuture]);
-  const isDenied = problem !== null && /permission denied/.test(problem);
+  const isDenied = problem !== null && hasClass(problem, 'denied');
   const isEmpty = log.isComplete && log.changes.length === 0;
   const about = name ? <Bytes bytes={name} /> : <Breadcrumb prefix={prefix} screen="changes" />;
   return (

@@ -1,5 +1,6 @@
 import { FolderOpen, Search as SearchIcon } from 'lucide-preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { hasClass } from '../../shared/api/errors/classify.ts';
 import { EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { isEditing } from '../connection.ts';
 import { goTo, route, textParam } from '../route.ts';
@@ -96,7 +97,7 @@ function FolderContent({ folder, selected }: ContentProps) {
   void folder.version.value;
   const { entries, problem, keyCount, isComplete, isCut } = folder;
   if (problem !== null && entries.length === 0) {
-    const isDenied = /permission denied/.test(problem);
+    const isDenied = hasClass(problem, 'denied');
     return isDenied ? (
       <ReadableFolders problem={problem} />
     ) : (

@@ -1,4 +1,5 @@
 import { gunzipSync, inflateSync } from 'node:zlib';
+import { detailOf } from '../../shared/api/errors/classify.ts';
 import { Code, ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
 import { messageTooLarge } from '../../shared/api/errors/error_body.ts';
 import { grpcTimeoutMs } from '../../shared/api/grpc_timeout.ts';
@@ -210,10 +211,10 @@ function prefixOf(length: number): Buffer {
 }
 
 /** etcd's Go client knows these errors by their exact text, so a detail goes in a trailer. */
-const EXACT_TEXTS = [ERRORS.tooManyRequests[1], ERRORS.noSpace[1]];
+const EXACT_TEXTS = [ERRORS.tooManyRequests, ERRORS.noSpace];
 
 function statusOf({ code, message }: EtcdError): readonly (readonly [string, string])[] {
-  const text = EXACT_TEXTS.find((each) => message.startsWith(`${each}: `)) ?? message;
+  const text = EXACT_TEXTS.find((each) => detailOf(message, each))?.[1] ?? message;
   const detail = message.slice(text.length + 2);
   return [
     ['grpc-status', String(code)],

@@ -1,3 +1,4 @@
+import { isError } from '../../shared/api/errors/classify.ts';
 import { ERRORS } from '../../shared/api/errors/error.ts';
 import { MEMBER_STATE_HEADER, memberStateIn } from '../../shared/api/member_state.ts';
 import { messageOf } from '../common/start_error.ts';
@@ -45,8 +46,7 @@ async function probeStatus(
   const { status, body } = await requestMember(url + path, timeoutMs, { body: '{}', dial });
   // Authentication is enabled, or the member is closed until it is. /health responds in both cases.
   if (healthy && status !== 200) {
-    const [, closed] = ERRORS.closed;
-    const isClosed = stringField(parse(body), 'message') === closed;
+    const isClosed = isError(parse(body), ERRORS.closed);
     return { state: 'ready', memberId: null, leaderId: null, ...(isClosed && { closed: true }) };
   }
   if (status !== 200) return { state: 'waiting', reason: reasonOf(body) ?? `status ${status}` };

@@ -1,8 +1,8 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { CallContext, CallReply } from '../../shared/api/call.ts';
-import { TOO_MANY } from '../../shared/api/errors/client_errors.ts';
+import { hasClass } from '../../shared/api/errors/classify.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
-import { httpStatusOf } from '../../shared/api/errors/error_body.ts';
+import { decodeError, httpStatusOf } from '../../shared/api/errors/error_body.ts';
 import {
   boundMs,
   type Copy,
@@ -227,7 +227,7 @@ function replyOf({ reply }: Entry, copy: Copy, source: Source): CallReply {
 
 /** Of the errors with the status 429, only that of a member under too much load is an outage. */
 function statusOfReply({ status, body }: CallReply): number {
-  return status === 429 && body.includes(TOO_MANY) ? 503 : status;
+  return status === 429 && hasClass(decodeError(body).message, 'overloaded') ? 503 : status;
 }
 
 function statusOf(error: unknown): number {

@@ -13,16 +13,13 @@ export function hasDeadline({ ttl, ttlMs = 0n, deadlineMs }: Expiry): boolean {
 
 /**
  * etcd and earlier releases ignore fields that they do not know, and would keep the key for ever.
- * They reject a put with these two fields as {@link LEASE_PROVIDED}. Beside a deadline the fields
+ * They reject a put with these two fields as `lease is provided`. Beside a deadline the fields
  * mean nothing else.
  */
 export const DEADLINE_REQUIRED = { lease: -1n, ignoreLease: true } as const;
 
 /** The same for an increment with `deadline_ms`: earlier releases reject a negative `ttl`. */
 export const DEADLINE_REQUIRED_TTL = -1n;
-
-/** etcd's message. */
-export const LEASE_PROVIDED = 'etcdserver: lease is provided';
 
 /** The lease id of a deadline is its time in milliseconds, followed by so many bits. */
 export const SEQUENCE_BITS = 21n;

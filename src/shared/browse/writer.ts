@@ -1,4 +1,5 @@
 import { Code, type Etcd, EtcdError } from '../../client/index.ts';
+import { isError } from '../api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../api/errors/client_errors.ts';
 import { type Losses, noLosses } from '../records/ended_leases.ts';
 import {
@@ -190,7 +191,7 @@ export async function write(
 /** On etcd and earlier releases, a value that fits into a put may not fit beside its comparison. */
 function explained(error: unknown): unknown {
   const [code, message] = CLIENT_ERRORS.requestTooLarge;
-  if (!(error instanceof EtcdError) || error.message !== message) return error;
+  if (!isError(error, CLIENT_ERRORS.requestTooLarge)) return error;
   const parts = 'values, keys and the check against other writes';
   return new EtcdError(code, `${message}: ${parts} must fit into ETCD_MAX_REQUEST_BYTES`);
 }

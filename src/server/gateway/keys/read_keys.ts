@@ -1,7 +1,7 @@
 import { decodeBase64, encodeBase64 } from '../../../shared/api/base64.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
+import { isRefusal } from '../../../shared/api/errors/classify.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
-import { isRefusal } from '../../../shared/api/errors/outcome.ts';
 import { prefixRequest, ZERO_BYTE } from '../../../shared/api/key_prefix.ts';
 import { limits } from '../../../shared/config.ts';
 import { compareBytes, concatBytes, textOrNull } from '../../../shared/lib/bytes.ts';

@@ -1,5 +1,5 @@
 import { encodeBase64 } from '../../../shared/api/base64.ts';
-import { DEADLINE_REQUIRED, LEASE_PROVIDED } from '../../../shared/api/deadline.ts';
+import { DEADLINE_REQUIRED } from '../../../shared/api/deadline.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
 import { keyOfLease } from '../../../shared/api/idempotency.ts';
@@ -48,7 +48,7 @@ export async function putKey(
   try {
     return await write(calls, { ...put, ttl, deadline_ms, ...required }, guard, value);
   } catch (error) {
-    if (!(error instanceof MemberError) || error.message !== LEASE_PROVIDED) throw error;
+    if (!EtcdError.is(error, 'leaseProvided')) throw error;
   }
   const TTL = ttl ?? Math.max(1, Math.ceil((Number(deadline_ms) - Date.now()) / 1000));
   return writeWithLease(calls, put, guard, value, `${TTL}`);

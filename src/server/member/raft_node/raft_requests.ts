@@ -9,8 +9,8 @@ import {
   type SentRequest,
   setsDeadline,
 } from '../../../shared/api/command.ts';
+import { hasClass, isRefusal } from '../../../shared/api/errors/classify.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
-import { isRefusal } from '../../../shared/api/errors/outcome.ts';
 import type { Idempotency } from '../../../shared/api/gen/command_pb.ts';
 import type { IdempotencyKey } from '../../../shared/api/idempotency.ts';
 import { writesOf } from '../../../shared/api/txn_operations.ts';
@@ -331,7 +331,7 @@ export class RaftRequests {
    */
   #timedOut({ timeoutMs }: CallContext, error: EtcdError): EtcdError {
     const own = requestTimeoutMs(this.#config.electionTimeoutMs);
-    const late = error.message.startsWith('etcdserver: request timed out');
+    const late = hasClass(error.message, 'timedOut');
     return late && timeoutMs !== null && timeoutMs < own ? EtcdError.of('deadlineExceeded') : error;
   }
 }

@@ -1,7 +1,7 @@
 import type { DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { create } from '@bufbuild/protobuf';
 import { type Admission, ANONYMOUS } from '../../../shared/api/call.ts';
-import { ERRORS, type ErrorName, EtcdError } from '../../../shared/api/errors/error.ts';
+import { type ErrorName, EtcdError } from '../../../shared/api/errors/error.ts';
 import { Cluster } from '../../../shared/api/gen/rpc_pb.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import { isPeerUrl, nameInUrl } from '../../../shared/api/placement/peer_url.ts';
@@ -142,7 +142,7 @@ export class V2Members {
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       const names = Object.keys(failures) as ErrorName[];
-      const name = names.find((each) => ERRORS[each][1] === error.message);
+      const name = names.find((each) => EtcdError.is(error, each));
       const answer = name && failures[name];
       if (answer === undefined) throw error;
       return answer;

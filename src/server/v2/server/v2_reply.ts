@@ -1,4 +1,5 @@
-import { Code, ERRORS, type EtcdError } from '../../../shared/api/errors/error.ts';
+import { hasClass } from '../../../shared/api/errors/classify.ts';
+import { Code, type EtcdError } from '../../../shared/api/errors/error.ts';
 import { httpStatusOf } from '../../../shared/api/errors/error_body.ts';
 import { jsonString } from '../../../shared/api/json/text.ts';
 import { V2AuthError } from '../../../shared/api/v2/v2_auth_error.ts';
@@ -52,7 +53,7 @@ export function adminError(error: EtcdError, headers: Record<string, string>): V
   if (error instanceof V2AuthError) return message(error.status, error.message, headers);
   if (error instanceof V2Error && error.errorCode === 110) return denied();
   // A change of members also needs the permission of v3.
-  const isAnonymous = error.message === ERRORS.userEmpty[1];
+  const isAnonymous = hasClass(error.message, 'noToken');
   if (isAnonymous || error.code === Code.permissionDenied) return denied();
   return message(500, error.message, headers);
 }

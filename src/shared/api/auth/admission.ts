@@ -1,8 +1,8 @@
 import type { Admission, CallContext, CallReply, Sponsor } from '../call.ts';
 import type { ClusterDefinition } from '../clusters/definition.ts';
-import { CLOSED } from '../errors/client_errors.ts';
+import { hasClass } from '../errors/classify.ts';
 import { Code, EtcdError } from '../errors/error.ts';
-import { httpStatusOf } from '../errors/error_body.ts';
+import { decodeError, httpStatusOf } from '../errors/error_body.ts';
 import { subjectOf } from './subject.ts';
 
 /**
@@ -58,7 +58,7 @@ export async function permittedUser(
     const context = { ...shown, timeoutMs: null, requireLeader: false, isInternal: true };
     const reply = await call('/v3/kv/txn', body, context);
     const isBusy = reply.status === httpStatusOf(Code.resourceExhausted) || reply.status >= 500;
-    if (isBusy && !reply.body.includes(CLOSED)) throw undecided();
+    if (isBusy && !hasClass(decodeError(reply.body).message, 'closed')) throw undecided();
     return reply;
   };
   const [own, anonymous] = await Promise.all([ask(caller), ask({ token: null })]);

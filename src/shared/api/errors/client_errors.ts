@@ -57,6 +57,17 @@ export const CLIENT_ERRORS = {
   authOldRevision: [Code.invalidArgument, 'etcdserver: revision of auth store is old'],
   tooManyOperations: [Code.resourceExhausted, 'edgetcd: too many operations in one session'],
   unknownAction: [Code.invalidArgument, 'edgetcd: unknown action'],
+  leaseProvided: [Code.invalidArgument, 'etcdserver: lease is provided'],
+  timeout: [Code.unavailable, 'etcdserver: request timed out'],
+  authFailed: [
+    Code.invalidArgument,
+    'etcdserver: authentication failed, invalid user ID or password',
+  ],
+  noPasswordUser: [
+    Code.unknown,
+    'auth: authentication failed, password was given for no password user',
+  ],
+  permissionDenied: [Code.permissionDenied, 'etcdserver: permission denied'],
   electionNoLeader: [Code.unknown, 'election: no leader'],
   sessionExpired: [Code.unknown, 'mutex: session is expired'],
 } as const satisfies Record<string, readonly [Code, string]>;

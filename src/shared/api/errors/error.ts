@@ -1,5 +1,5 @@
 import { constantError } from '../../lib/error.ts';
-import { LEASE_PROVIDED } from '../deadline.ts';
+import { isError } from './classify.ts';
 import { CLIENT_ERRORS, CLOSED, Code } from './client_errors.ts';
 import { LIMIT_ERRORS } from './limit_errors.ts';
 import { outcomeOfError } from './outcome.ts';
@@ -18,7 +18,6 @@ export const ERRORS = {
   keyNotProvided: [Code.invalidArgument, 'etcdserver: key is not provided'],
   keyNotFound: [Code.invalidArgument, 'etcdserver: key not found'],
   valueProvided: [Code.invalidArgument, 'etcdserver: value is provided'],
-  leaseProvided: [Code.invalidArgument, LEASE_PROVIDED],
   tooManyOps: [Code.invalidArgument, 'etcdserver: too many operations in txn request'],
   duplicateKey: [Code.invalidArgument, 'etcdserver: duplicate key given in txn request'],
   tooManyKeptBytes: [
@@ -141,7 +140,6 @@ export const ERRORS = {
   leaderChanged: [Code.unavailable, 'etcdserver: leader changed'],
   notLeader: [Code.failedPrecondition, 'etcdserver: not leader'],
   badLeaderTransferee: [Code.failedPrecondition, 'etcdserver: bad leader transferee'],
-  timeout: [Code.unavailable, 'etcdserver: request timed out'],
   timeoutDueToLeaderFail: [
     Code.unavailable,
     'etcdserver: request timed out, possibly due to previous leader failure',
@@ -205,15 +203,6 @@ export const ERRORS = {
   // Authentication and authorization.
   rootUserNotExist: [Code.failedPrecondition, 'etcdserver: root user does not exist'],
   rootRoleNotGranted: [Code.failedPrecondition, 'etcdserver: root user does not have root role'],
-  authFailed: [
-    Code.invalidArgument,
-    'etcdserver: authentication failed, invalid user ID or password',
-  ],
-  noPasswordUser: [
-    Code.unknown,
-    'auth: authentication failed, password was given for no password user',
-  ],
-  permissionDenied: [Code.permissionDenied, 'etcdserver: permission denied'],
   userExists: [Code.failedPrecondition, 'etcdserver: user name already exists'],
   userNotFound: [Code.failedPrecondition, 'etcdserver: user name not found'],
   roleEmpty: [Code.invalidArgument, 'etcdserver: role name is empty'],
@@ -303,7 +292,7 @@ export class EtcdError extends Error {
 
   /** Whether a value is this error of the table, also if another process has reported it. */
   static is(error: unknown, name: ErrorName): boolean {
-    return error instanceof EtcdError && error.message === ERRORS[name][1];
+    return error instanceof EtcdError && isError(error, ERRORS[name]);
   }
 
   /** For a constant of a module: see {@link constantError}. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { isRefusal } from './classify.ts';
 import { Code, ERRORS, type ErrorName, EtcdError } from './error.ts';
-import { isRefusal, outcomeOfError, outcomeOfPlatformError } from './outcome.ts';
+import { outcomeOfError, outcomeOfPlatformError } from './outcome.ts';
 
 describe('the outcome of an error response', () => {
   it.each([

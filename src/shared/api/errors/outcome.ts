@@ -1,4 +1,5 @@
-import { CLIENT_ERRORS, CLOSED, Code, LIMITED, TOO_MANY, WATCH_LIMIT } from './client_errors.ts';
+import { isRefusal } from './classify.ts';
+import { Code } from './client_errors.ts';
 
 /**
  * A request is done, is not done, or has an unknown outcome. Only its response proves that it is
@@ -24,22 +25,6 @@ const UNCLEAR: ReadonlySet<number> = new Set([
   Code.canceled,
   Code.internal,
 ]);
-
-/** Messages of a server that cannot take a request now. etcd's clients know them by their text. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  CLIENT_ERRORS.noLeader[1],
-  TOO_MANY,
-  CLIENT_ERRORS.notCapable[1],
-  CLIENT_ERRORS.learnerUnsupported[1],
-  CLIENT_ERRORS.tooManyOperations[1],
-]);
-
-/** Whether the server has refused a request that it may take later. */
-export function isRefusal(message: string): boolean {
-  if (REFUSALS.has(message)) return true;
-  const starts = [`${TOO_MANY}: `, CLOSED, LIMITED];
-  return starts.some((start) => message.startsWith(start)) && !message.startsWith(WATCH_LIMIT);
-}
 
 /**
  * The outcome of a request to which a server has responded with an error. The code `unknown` proves
