@@ -116,6 +116,34 @@ describe.skipIf(!hasOpenssl)('certificates', () => {
     for (const form of forms) expect(await verdicts(...form)).toEqual([SERVED, SERVED, SERVED]);
   });
 
+  it('are accepted from either of two authorities with one name, and from no third', async () => {
+    const [next, stranger] = [1, 2].map(() => authority(undefined, { commonName: 'fleet' })) as [
+      Certificates,
+      Certificates,
+    ];
+    const bare = { extensions: ['authorityKeyIdentifier=none'] };
+    const both = joined(root.ca, next.ca);
+    for (const issuer of [root, next]) {
+      expect(await verdicts(issuer.issue('a', bare), both)).toEqual([SERVED, SERVED, SERVED]);
+      const expired = issuer.issue('b', { ...bare, isExpired: true });
+      expect(await verdicts(expired, both)).toEqual(thrice(/has expired/));
+    }
+    expect(await verdicts(stranger.issue('c', bare), both)).toEqual(thrice(/no trusted authority/));
+  });
+
+  it('are accepted if the file has the certificate itself, which vouches for no other', async () => {
+    for (const issued of [own, withChain(own, root)])
+      expect(await verdicts(issued, own.cert)).toEqual([SERVED, SERVED, SERVED]);
+    const sibling = root.issue('a', { commonName: 'server' });
+    expect(await verdicts(sibling, own.cert)).toEqual(thrice(/no trusted authority/));
+    const expired = root.issue('b', { isExpired: true });
+    expect(await verdicts(expired, expired.cert)).toEqual(thrice(/has expired/));
+    const elsewhere = root.issue('c', { hosts: 'DNS:other.test' });
+    expect((await verdicts(elsewhere, elsewhere.cert)).at(-1)).toMatch(/is for DNS:other.test/);
+    const leaf = authority(root, { extensions: ['basicConstraints=CA:FALSE'] });
+    expect(await verdicts(leaf.issue('d'), leaf.ca)).toEqual(thrice(/INVALID_CA|no trusted/));
+  });
+
   it('are refused in those forms if anything else is wrong', async () => {
     const stranger = authority(undefined, { commonName: 'fleet' });
     const below = (parent: Certificates, extension: string) =>

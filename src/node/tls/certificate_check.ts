@@ -124,7 +124,8 @@ function problemOf(code: string, certificate: X509Certificate, role: Role): stri
     case 'UNHANDLED_EXTENSION':
       return (
         "has constraints that only OpenSSL checks, and OpenSSL refuses the chain's form; issue the " +
-        `${role}'s certificate with the key usage digitalSignature and a subject of its own`
+        `${role}'s certificate with the key usage digitalSignature, a subject of its own and an ` +
+        'authority key identifier, and trust its authority'
       );
     case 'INVALID_CA':
     case 'PATH_LENGTH_EXCEEDED':

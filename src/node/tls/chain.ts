@@ -4,10 +4,15 @@ import { must } from '../../shared/lib/assert.ts';
 import { certificateFields, elementsOf, fieldsOf, Tag } from './der.ts';
 
 /**
- * OpenSSL refuses two common forms that Go accepts: a key usage without signatures, and a
- * certificate with the name of its authority, which OpenSSL takes for self-signed. It reports only
- * the last of its errors, so such an error proves nothing about the rest of the chain. This file
- * therefore checks the whole chain again, and refuses whatever it does not evaluate.
+ * OpenSSL refuses some common forms that Go accepts:
+ *
+ * - a key usage without signatures;
+ * - a certificate with the name of its authority, which OpenSSL takes for self-signed;
+ * - one by the second of two authorities with one name, because OpenSSL tries only the first;
+ * - one that is trusted itself, without its authority.
+ *
+ * It reports only the last of its errors, so such an error proves nothing about the rest of the
+ * chain. This file therefore checks the whole chain again, and refuses what it does not evaluate.
  */
 
 /** The role in which the other side presents its certificate. */
@@ -20,7 +25,7 @@ export interface Fault {
 }
 
 const STRICTER_THAN_GO =
-  /^(INVALID_PURPOSE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN)$/;
+  /^(INVALID_PURPOSE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)$/;
 
 const EXTENDED_USAGES = {
   server: '1.3.6.1.5.5.7.3.1',
@@ -51,13 +56,14 @@ export function chainFault(
   trusted: readonly X509Certificate[],
   role: Role,
 ): Fault | null {
-  if (!STRICTER_THAN_GO.test(code)) return { code, certificate: own };
+  const isTrusted = ({ raw }: X509Certificate) => trusted.some((each) => each.raw.equals(raw));
+  if (!STRICTER_THAN_GO.test(code) && !isTrusted(own)) return { code, certificate: own };
   const candidates = new Set([...trusted, ...sent.slice(0, tlsLimits.chainLengthMax)]);
   let certificate = own;
   for (let depth = 0; ; depth++) {
     const fault = faultOf(certificate, depth, role);
     if (fault !== null) return { code: fault, certificate };
-    if (trusted.some(({ raw }) => raw.equals(certificate.raw))) return null;
+    if (isTrusted(certificate)) return null;
     if (!STRONG_SIGNATURE.test(certificateFields(certificate.raw).algorithm)) {
       return { code: 'CA_MD_TOO_WEAK', certificate };
     }
