@@ -4,8 +4,11 @@ import { choices, cited, type Entry, type Source } from './source.ts';
 /** Reads a .env file. It has no standard: these are the rules of Docker Compose, and backticks. */
 
 const SKIPPED = /(?:\s+|#[^\r\n]*)*/y;
-const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_./][\p{L}\p{M}\p{N}_./-]*)[ \t]*(?:=|:(?=\s))/uy;
+const VARIABLE = String.raw`(?:export[ \t]+)?([\p{L}\p{N}_./][\p{L}\p{M}\p{N}_./-]*)`;
+const NAME = new RegExp(String.raw`${VARIABLE}[ \t]*(?:=|:(?=\s))`, 'uy');
 const END = String.raw`[ \t]*(?:#[^\r\n]*)?(?![^\r\n])`;
+/** Compose takes the value of such a variable from the environment, which an import never reads. */
+const NAME_ALONE = new RegExp(`${VARIABLE}(?!#)${END}`, 'uy');
 /** A backslash in front of a single quote escapes it, unless that quote can end the value. */
 const QUOTED = new RegExp(
   String.raw`[ \t]*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*(?:(?<=\\)'[^']*)*?'|\x60[^\x60]*\x60)${END}`,
@@ -28,7 +31,7 @@ const BRACED = /([A-Za-z_][\w.]*)(?:(:?)([-+?])|(?=\}))/y;
 /** Far above real files, and far below the limit of the stack. */
 const DEPTH_MAX = 100;
 
-/** Whether the first line that is no comment sets a variable. With a colon, it is YAML too. */
+/** Whether the first line with a value sets a variable. With a colon, it is YAML too. */
 export function looksLikeEnv(text: string): boolean {
   return matchAt(NAME, text, skip(text, 0))?.[0].endsWith('=') === true;
 }
@@ -37,7 +40,8 @@ export function looksLikeEnv(text: string): boolean {
 export function* envEntries(source: Source): Generator<Entry, void> {
   const { text } = source;
   const known = new Map<string, string>();
-  for (let at = skip(text, 0); at < text.length; ) {
+  const onName = (at: number) => source.note(at, 'a name without = has no value, and is left out');
+  for (let at = skip(text, 0, onName); at < text.length; ) {
     const [head, name] = matchAt(NAME, text, at) ?? [];
     if (head === undefined || name === undefined) {
       const advice = 'a value of several lines needs quotes';
@@ -52,7 +56,7 @@ export function* envEntries(source: Source): Generator<Entry, void> {
       quoted === undefined ? expanded(plain(source, at, whole), false) : unquoted(quoted, expanded);
     if (source.options.variables === 'expand') known.set(name, value);
     yield { key: source.utf8(at, name), value: source.utf8(at, value), at };
-    at = skip(text, from + whole.length);
+    at = skip(text, from + whole.length, onName);
   }
 }
 
@@ -158,8 +162,15 @@ class Interpolation {
   }
 }
 
-function skip(text: string, at: number): number {
-  return at + (matchAt(SKIPPED, text, at)?.[0].length ?? 0);
+/** Passes blanks, comments, and lines that have only a name. */
+function skip(text: string, from: number, onName?: (at: number) => void): number {
+  for (let at = from; ; ) {
+    at += matchAt(SKIPPED, text, at)?.[0].length ?? 0;
+    const line = matchAt(NAME_ALONE, text, at)?.[0];
+    if (line === undefined) return at;
+    onName?.(at);
+    at += line.length;
+  }
 }
 
 function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | null {

@@ -188,6 +188,18 @@ it.each<[string | Uint8Array, RegExp, ImportOptions?]>([
   expect(await refusalOf(file, options)).toMatch(reason);
 });
 
+it.each(['TOKEN', 'export TOKEN', 'TOKEN # from the shell', ' TOKEN \r'])(
+  'leaves out the line %j of a .env file',
+  async (line) => {
+    for (const at of [0, 1, 2]) {
+      const notes = [`line ${at + 1}: a name without = has no value, and is left out`];
+      const file = ['A=1', 'B=2'].toSpliced(at, 0, line).join('\n');
+      const entries = [{ key: utf8('A') }, { key: utf8('B') }];
+      expect(await read(file)).toMatchObject({ format: 'env', entries, notes });
+    }
+  },
+);
+
 it('says that a file is empty, as after a failed export', async () => {
   expect((await read('')).notes).toEqual(['line 1: the file has no key to write']);
 });
