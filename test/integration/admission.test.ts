@@ -343,3 +343,14 @@ describe('the Worker that contains a closed deployment', () => {
     expect((await new Site(CLOSED).gateway.fetch('/v3/kv/range', init, target)).status).toBe(400);
   });
 });
+
+it('tells a binding with the role root why v2 is closed, and how to open it', async () => {
+  const site = new Site(CLOSED);
+  for (const path of ['/v2/keys/k', '/v2/keys/k?wait=true', '/v2/members', '/v2/auth/users']) {
+    const response = await site.gateway.fetch(path, {}, { role: 'root' });
+    expect([response.status, await response.text()]).toEqual([
+      401,
+      expect.stringMatching(/v2 API is closed.*v2\/auth/),
+    ]);
+  }
+});

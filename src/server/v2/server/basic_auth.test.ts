@@ -59,7 +59,10 @@ describe('with authentication off', () => {
 
   it('a closed deployment rejects every caller', async () => {
     for (const credentials of [null, user('root', 'r')]) {
-      await expect(logins(false).userOf(credentials)).rejects.toThrow(/closed/);
+      await expect(logins(false).userOf(credentials)).rejects.toMatchObject({
+        status: 401,
+        reason: expect.stringMatching(/v2 API is closed/),
+      });
     }
   });
 });

@@ -1,13 +1,17 @@
 import { certifiedName } from '../../../shared/api/auth/certificate_token.ts';
 import { ANONYMOUS } from '../../../shared/api/call.ts';
-import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
-import { insufficientCredentials } from '../../../shared/api/v2/v2_error.ts';
+import { insufficientCredentials, V2Error } from '../../../shared/api/v2/v2_error.ts';
 import { limits } from '../../../shared/config.ts';
 import { toHex, utf8 } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { RunningMember } from '../../member/rpc/running_member.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
+
+const CLOSED =
+  'edgetcd: the v2 API is closed: it has users of its own, so neither the root password nor the ' +
+  'role of a binding opens it. Use /v3/keys, or set ALLOW_NONE_AUTHENTICATION=yes, which opens v2 ' +
+  'to everyone until you enable its authentication at /v2/auth';
 
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
 export class V2Logins {
@@ -56,7 +60,7 @@ export class V2Logins {
 
   /** @throws EtcdError if the deployment has no guests */
   #guest(): string {
-    if (!this.#member.environment.config.auth.open) throw EtcdError.of('closed');
+    if (!this.#member.environment.config.auth.open) throw new V2Error(110, CLOSED, 0);
     return '';
   }
 

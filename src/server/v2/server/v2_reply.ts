@@ -51,7 +51,7 @@ export function refused(error: EtcdError, clusterId: string): V2Answer {
 /** The error response to any other request. */
 export function adminError(error: EtcdError, headers: Record<string, string>): V2Answer {
   if (error instanceof V2AuthError) return message(error.status, error.message, headers);
-  if (error instanceof V2Error && error.errorCode === 110) return denied();
+  if (error instanceof V2Error && error.errorCode === 110) return denied(error);
   // A change of members also needs the permission of v3.
   const isAnonymous = hasClass(error.message, 'noToken');
   if (isAnonymous || error.code === Code.permissionDenied) return denied();
@@ -64,6 +64,6 @@ export function message(status: number, text: string, headers: Record<string, st
 }
 
 /** Without the cluster id, because etcd checks credentials before it sets that header. */
-function denied(): V2Answer {
-  return message(401, insufficientCredentials().reason, {});
+function denied({ reason } = insufficientCredentials()): V2Answer {
+  return message(401, reason, {});
 }
