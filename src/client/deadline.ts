@@ -17,6 +17,8 @@ import type { Init, UnaryPath } from './transport/channel.ts';
 
 type Put = Init<PutRequest>;
 
+export const EXPIRY_ADVICE = 'write { ttl: seconds } or { expiresAt: date }';
+
 /** @throws TypeError */
 export function checkTtl(seconds: number): number {
   if (seconds > 0 && seconds < 2 ** 43) return seconds;

@@ -1,3 +1,4 @@
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import { kvLimits } from '../../shared/config/workers_kv.ts';
 import { concatBytes, utf8 } from '../../shared/lib/bytes.ts';
 import type { NewAttributes } from './entries.ts';
@@ -31,10 +32,12 @@ export function nameOf(key: unknown): string {
 }
 
 /** @throws RangeError */
-export function attributesOf({ expiration, expirationTtl, metadata }: PutOptions): NewAttributes {
+export function attributesOf(options: PutOptions): NewAttributes {
+  const { expiration, expirationTtl, metadata } = options;
   const now = Math.floor(Date.now() / 1000);
   const ttl = expirationTtl ?? (expiration === undefined ? undefined : expiration - now);
   if (ttl !== undefined) checkRange('the time to live', ttl, kvLimits.ttlSecondsMin);
+  else refuseExpiry(options, 'write { expirationTtl: seconds }');
   const json: string | undefined = JSON.stringify(metadata ?? undefined);
   const bytes = utf8(json ?? '').length;
   checkRange('the number of bytes of the metadata', bytes, 0, kvLimits.metadataBytesMax);

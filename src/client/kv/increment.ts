@@ -1,6 +1,7 @@
 import { DEADLINE_REQUIRED_TTL } from '../../shared/api/deadline.ts';
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import type { IncrementRequest, RequestOp } from '../../shared/api/gen/messages.ts';
-import { checkTtl, deadlineMsOf } from '../deadline.ts';
+import { checkTtl, deadlineMsOf, EXPIRY_ADVICE } from '../deadline.ts';
 import type { WriteOptions } from '../options.ts';
 import { PendingWrite, refuseOptions } from '../pending.ts';
 import { type IncrementResult, incrementResult } from '../result.ts';
@@ -32,6 +33,7 @@ export class Increment extends PendingWrite<IncrementResult> {
     if (ttl !== undefined && expiresAt !== undefined) {
       throw new TypeError('an increment takes either ttl or expiresAt, not both');
     }
+    if (!(ttl || expiresAt)) refuseExpiry(options, EXPIRY_ADVICE);
     this.#calls = calls;
     this.#request = {
       key,

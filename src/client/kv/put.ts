@@ -1,3 +1,4 @@
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import type { PutRequest, RequestOp } from '../../shared/api/gen/messages.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
 import { callWithDeadlines, checkTtl, deadlineMsOf } from '../deadline.ts';
@@ -132,6 +133,7 @@ export class PutBuilder extends PendingWrite<PutResult> {
   /** @throws TypeError */
   #checkExpiry(): void {
     const { ttlMs, deadlineMs, lease, ignoreLease } = this.#request;
+    if (!(ttlMs || deadlineMs || lease)) refuseExpiry(this.#options, 'call ttl(seconds)');
     if (ttlMs && deadlineMs) throw new TypeError('a put takes either ttl or expiresAt, not both');
     if ((ttlMs || deadlineMs) && (lease || ignoreLease)) {
       throw new TypeError('a put takes either ttl or lease, not both');

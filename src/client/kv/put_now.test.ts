@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { failure, type Serve, Servers, well } from '../../../test/support/client/fake_servers.ts';
+import { EtcdKV } from '../adapters/kv.ts';
 import type { Etcd, PutResult } from '../index.ts';
 
 /** A healthy member that records its requests. */
@@ -101,4 +102,48 @@ describe('a transaction', () => {
     const sent = etcd.put('a', 'b');
     expect(() => etcd.txn().then(sent as never)).toThrow('put(key).value(value)');
   });
+});
+
+describe('an expiry in the spelling of another store', () => {
+  const names = [
+    'expirationTtl',
+    'expiration',
+    'expireIn',
+    'expires',
+    'ex',
+    'PX',
+    'exat',
+    'TTL',
+    'ttlMs',
+    'maxAge',
+  ];
+
+  it.each([...names.map((name) => ({ [name]: 60 })), 60, 'EX', new Date(0)])(
+    'is refused: %j',
+    async (options) => {
+      const { bodies, etcd } = recording();
+      await expect(etcd.put('a', 'b', options as never)).rejects.toThrow('write { ttl: seconds }');
+      expect(() => etcd.increment('a', 1, options as never)).toThrow('write { ttl: seconds }');
+      expect(bodies).toEqual([]);
+    },
+  );
+
+  it('includes ttl itself, where a write would ignore it', async () => {
+    const { bodies, etcd } = recording();
+    const options = { ttl: 60 } as never;
+    await expect(etcd.put('a').options(options).exec()).rejects.toThrow('call ttl(seconds)');
+    expect(() => etcd.txn().options(options)).toThrow('of each put');
+    await expect(etcd.update('a', () => 'b', options)).rejects.toThrow('the option ttl');
+    await expect(new EtcdKV(etcd).put('a', 'b', options)).rejects.toThrow(
+      '{ expirationTtl: seconds }',
+    );
+    expect(bodies).toEqual([]);
+  });
+
+  it.each([{ ttl: 60, expirationTtl: 60 }, { ex: undefined }, { throttle: 1, context: 'a' }])(
+    'does not include %j',
+    async (options) => {
+      expect(await recording().etcd.put('a', 'b', options as never)).toHaveProperty('revision');
+    },
+  );
 });

@@ -1,3 +1,5 @@
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
+import { EXPIRY_ADVICE } from '../deadline.ts';
 import type { Bytes, KeySpace, Value } from '../key_space.ts';
 import type { LeaseId } from '../lease_id.ts';
 import type { WriteOptions } from '../options.ts';
@@ -21,8 +23,10 @@ export async function putNow(
   space: KeySpace,
   key: Bytes,
   value: Value,
-  { ttl, expiresAt, lease, ...options }: PutOptions = {},
+  given: PutOptions = {},
 ): Promise<PutResult> {
+  const { ttl, expiresAt, lease, ...options } = given;
+  if (!(ttl || expiresAt || lease)) refuseExpiry(given, EXPIRY_ADVICE);
   const put = new PutBuilder(calls, space, key);
   if (ttl !== undefined) put.ttl(ttl);
   if (expiresAt !== undefined) put.expiresAt(expiresAt);

@@ -1,3 +1,4 @@
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import type * as api from '../../shared/api/gen/messages.ts';
 import { callWithDeadlines } from '../deadline.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from '../key_space.ts';
@@ -90,6 +91,7 @@ export class Txn implements Operation {
    * too. It does not take the client's default.
    */
   options(options: WriteOptions & ReadOptions): this {
+    refuseExpiry(options, 'call ttl(seconds) of each put');
     this.#options = { ...this.#options, ...options };
     return this;
   }

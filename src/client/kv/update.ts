@@ -1,3 +1,4 @@
+import { refuseExpiry } from '../../shared/api/expiry_options.ts';
 import { deadlineExceeded } from '../error.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from '../key_space.ts';
 import { nowMs, sleep } from '../limits.ts';
@@ -22,6 +23,7 @@ export async function update(
   updater: Updater,
   options: CallOptions,
 ): Promise<KeyValue | null> {
+  refuseExpiry(options, 'the key keeps its own, which a put with ttl sets');
   const key = space.full(name);
   const limits = calls.limits(options);
   for (let tries = 1; ; tries++) {
