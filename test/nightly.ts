@@ -53,4 +53,5 @@ export const NIGHTLY_TITLES = [
   /a proxy for three real etcd members/,
   // It has the same files as the package from a tarball.
   /the package from a git repository/,
+  /installs the package as the manual says/,
 ];

@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
@@ -205,6 +205,22 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     });
     await server.stop('SIGINT');
   });
+});
+
+it.each([
+  ['npm', 'npm@12'],
+  ['pnpm', 'pnpm@12'],
+  ['Yarn', '@yarnpkg/cli-dist@4'],
+  ['Bun', 'bun@1'],
+])('%s installs the package as the manual says', (name, spec) => {
+  const row = new RegExp(`^\\| ${name} \\| \`(.*?)\``, 'm').exec(read('docs/guide/embedding.md'));
+  const [command = '', ...args] = must(row?.[1], 'the manual has a command').split(' ');
+  const manager = join(install(`manager-${name}`, spec), 'node_modules', '.bin', command);
+  const directory = mkdtempSync(join(workshop, 'app-'));
+  writeFileSync(join(directory, 'package.json'), '{ "scripts": { "check": "edgetcd version" } }');
+  cpSync(tarball, join(directory, basename(tarball)));
+  run(directory, manager, ...args);
+  expect(run(directory, manager, 'run', 'check')).toContain('API version');
 });
 
 it('the quick start works as written, and its Worker in production', async () => {
