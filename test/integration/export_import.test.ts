@@ -80,6 +80,12 @@ it.each([undefined, 256])(
   },
 );
 
+it('an import counts the lines that have only metadata', async () => {
+  const bytes = utf8(JSON.stringify({ key_base64: btoa('c/\xffa'), value: '{"metadata":1}' }));
+  const file = await readKeyFile((at, length) => bytes.subarray(at, at + length), '-', {});
+  expect(file.notes).toEqual([expect.stringMatching(/metadata but no value.*: 1$/)]);
+});
+
 it('the adapter lists an expiration that is too late for a deadline', async () => {
   const { etcd } = await start();
   const kv = new EtcdKV(etcd.namespace('cache/'));
@@ -181,7 +187,7 @@ it('a key that expires during an export does not become a lasting one', async ()
   let count = 0;
   for await (const _ of exportedRecords(etcd, keysWith(utf8('')), noLosses())) {
     if (count++ > 0) continue;
-    await cluster.clock.advance(61_000);
+    await cluster.clock.advance(120_000);
     expect(await etcd.get('b')).toBeNull();
   }
   expect(count).toBe(500);

@@ -179,6 +179,12 @@ export class MissingValues {
     return this.#names.size === 0;
   }
 
+  /** What a user must know about them. */
+  get notes(): string[] {
+    const text = 'lines with metadata but no value in the file, left out where the key exists';
+    return this.isEmpty ? [] : [`${text}: ${this.#names.size}`];
+  }
+
   /** The first pass over the file. */
   expectFor(kvs: readonly Stored[]): void {
     for (const kv of kvs.filter(attributesIn)) this.#names.add(mapKey(ownerOf(kv.key) ?? kv.key));

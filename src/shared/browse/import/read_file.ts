@@ -91,7 +91,8 @@ export async function readKeyFile(
   }
   if (!missing.isEmpty) for await (const keys of parts()) missing.findIn(keys);
   if (count === 0) notes.add(1, 0, 'the file has no key to write');
-  return { format, notes: notes.texts, count, first, largest, missing, whole, parts };
+  const texts = [...notes.texts, ...missing.notes];
+  return { format, notes: texts, count, first, largest, missing, whole, parts };
 }
 
 export function bytesIn({ key, value }: FileKey): number {
