@@ -122,6 +122,31 @@ describe('no event exceeds its budget', () => {
     expect([header.revision, count]).toEqual([`${revision + 1}`, undefined]);
   });
 
+  it('when a restricted user lists many leases', async () => {
+    const { site, hurry, send, post } = await filled();
+    const attach = async (ID: number) => {
+      await send('lease/grant', { ID, TTL: 3_600 });
+      await send('kv/put', { key_utf8: `k/${ID}`, lease: ID });
+    };
+    for (let ID = 100; ID < 100 + KEYS; ID += 50) {
+      await hurry(Promise.all(Array.from({ length: 50 }, (_, i) => attach(ID + i))));
+    }
+    const user = { name: 'app', password: 'secret' };
+    const perm = { key: btoa('k/'), range_end: btoa('k0') };
+    await post('auth/role/add', { name: 'app' });
+    await post('auth/role/grant', { name: 'app', perm });
+    await post('auth/user/add', user);
+    await post('auth/user/grant', { user: 'app', role: 'app' });
+    const headers = { authorization: (await post('auth/authenticate', user)).token };
+    site.deploy({});
+    const init = { method: 'POST', headers, body: '{}' };
+    const list = (): Promise<Json> =>
+      hurry(site.fetchAnew('/v3/lease/leases', init).then((response) => response.json()));
+    expect((await list()).leases).toHaveLength(KEYS);
+    await post('kv/put', { key_utf8: 'other', lease: 99 + KEYS });
+    expect((await list()).message).toContain('permission denied');
+  });
+
   it('in reads of all keys, alone and in a transaction', async () => {
     const { revision, post, hurry, send } = await filled();
     const newest = { ...ALL, sort_target: 'MOD', sort_order: 'DESCEND', limit: 1 };

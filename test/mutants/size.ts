@@ -75,8 +75,8 @@ export const SIZE_MUTANTS: readonly Mutant[] = [
     'restore-applies-the-log',
     "the operator's request for the status applies entries",
     'member/server/member_lifecycle.ts',
-    'if (isHeld && ',
-    'if (isHeld && !MUTATED && ',
+    'if (!isHeld || ',
+    'if (!isHeld || MUTATED || ',
   ),
   mutant(
     'v2-directories-expire-together',

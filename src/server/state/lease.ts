@@ -43,6 +43,7 @@ const TOTALS_KEY = Uint8Array.of(2);
 const CHECKPOINTING_KEY = Uint8Array.of(3);
 /** The kind of a row and the id of its lease. */
 const ROW_KEY_BYTES = 9;
+export const LEASE_RANGE = prefixRange(Uint8Array.of(LEASE_ROWS));
 
 export interface Attachment {
   readonly key: Uint8Array;
@@ -103,12 +104,14 @@ export class Leases {
 
   /** Up to `countMax` leases in the order of their rows, starting after the given one. */
   list(after: bigint | null, countMax: number): Lease[] {
-    const { start, end } = prefixRange(Uint8Array.of(LEASE_ROWS));
+    const { start, end } = LEASE_RANGE;
     const from = after === null ? start : keyAfter(rowKey(LEASE_ROWS, after));
     const leases: Lease[] = [];
+    let era: number | undefined;
+    const readEra = () => (era ??= this.#checkpointing.era);
     for (const { key, value } of this.table.entries({ start: from, end })) {
       if (leases.length >= countMax) break;
-      leases.push(this.#decode(idOf(key), value));
+      leases.push(this.#decode(idOf(key), value, readEra));
     }
     return leases;
   }
@@ -265,10 +268,10 @@ export class Leases {
     this.#setCheckpointing({ era: this.#checkpointing.era + 1, electionSeriesMs: 0 });
   }
 
-  #decode(id: bigint, row: Uint8Array): Lease {
+  #decode(id: bigint, row: Uint8Array, readEra = () => this.#checkpointing.era): Lease {
     const reader = new BinaryReader(row);
     const lease = readLease(id, reader);
-    if (reader.done || reader.varint() !== this.#checkpointing.era) return lease;
+    if (reader.done || reader.varint() !== readEra()) return lease;
     return { ...lease, checkpointMs: reader.varint() };
   }
 

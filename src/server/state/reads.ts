@@ -7,9 +7,10 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../shared/api/gen/rpc_pb.ts';
-import { assert } from '../../shared/lib/assert.ts';
+import { limits } from '../../shared/config.ts';
+import { assert, must } from '../../shared/lib/assert.ts';
 import type { Sliced } from '../../shared/lib/sliced.ts';
-import { attachedKey, attachmentRange } from './lease.ts';
+import { attachedKey, attachmentRange, LEASE_RANGE, type Lease, leaseOfRow } from './lease.ts';
 import { listChanges } from './mvcc/changes.ts';
 import { hashKeys, type KvHash } from './mvcc/kv_hash.ts';
 import { Packer } from './mvcc/packed_key_values.ts';
@@ -76,6 +77,29 @@ export class Reads {
     if (deadline === null) return null;
     const ttl = BigInt(deadline.ttlSeconds);
     return { ttl, grantedTtl: ttl, deadlineMs: deadline.atMs };
+  }
+
+  /** All leases as of the first slice, in which the state must not be torn. */
+  *leases(caller: Caller): Sliced<Lease[]> {
+    const { leases, authorizer, mvcc } = this.#parts;
+    const { count } = leases;
+    const all = count > limits.sliceRows ? yield* this.#manyLeases() : leases.list(null, count);
+    yield* authorizer.checkLeasedKeys(caller, mvcc.budget);
+    return all;
+  }
+
+  *#manyLeases(): Sliced<Lease[]> {
+    const overlay = this.#openOverlay('lease', LEASE_RANGE);
+    const leases: Lease[] = [];
+    try {
+      for (const row of overlay.rows()) {
+        if (row === null) yield;
+        else leases.push(must(leaseOfRow(row[1]), 'the range has only leases'));
+      }
+      return leases;
+    } finally {
+      overlay.close();
+    }
   }
 
   /** The keys of a lease as of the first slice, in which the state must not be torn. */

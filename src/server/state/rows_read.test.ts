@@ -4,7 +4,9 @@ import { installed, ops, put, range } from '../../../test/support/state/single.t
 import { RangeRequest_SortOrder as Order } from '../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
+import { runWhole } from '../../shared/lib/sliced.ts';
 import { CONFIG_KEY, encodeConfig } from './auth/auth_records.ts';
+import { Budget } from './store/budget.ts';
 
 // History has many rows, and the cache holds one.
 vi.mock('../../shared/config.ts', async (original) => {
@@ -175,7 +177,9 @@ describe.each([1, 40])('a user with %i ranges', (ranges) => {
     const request = { case: 'put', value: put('kz', '', { lease: 7n }) } as const;
     expect(member.rowsOf(() => expect(member.refusal(request, app)).toBeNull())).toBeLessThan(25);
     expect(member.rowsOf(() => authorizer.checkLeaseKeys(app, 7n, 'write'))).toBeLessThan(10);
-    expect(member.rowsOf(() => authorizer.checkLeasedKeys(app))).toBeLessThan(30);
+    expect(
+      member.rowsOf(() => runWhole(authorizer.checkLeasedKeys(app, new Budget()))),
+    ).toBeLessThan(30);
   });
 
   it.each(['a', 'b0001\0', 'b0020x', 'j', 'l', 'z'])('is refused if the lease has %j', (key) => {
@@ -183,7 +187,9 @@ describe.each([1, 40])('a user with %i ranges', (ranges) => {
     const [app, { authorizer }] = [member.as('app'), member.machine];
     member.give({ case: 'put', value: put(key, '', { lease: 7n }) });
     expect(refusalOf(() => authorizer.checkLeaseKeys(app, 7n, 'write'))).toMatch(/denied/);
-    expect(refusalOf(() => authorizer.checkLeasedKeys(app))).toMatch(/denied/);
+    expect(refusalOf(() => runWhole(authorizer.checkLeasedKeys(app, new Budget())))).toMatch(
+      /denied/,
+    );
   });
 });
 

@@ -18,6 +18,7 @@ export function useSmallSlices(): void {
     watchPieceBytes: 8_000,
     expiriesPerCommand: 16,
     expiriesPerSlice: 8,
+    leasesPerSlice: 32,
     sliceRows: 64,
     sliceObjects: 512,
     scanPageRowsMax: 8,

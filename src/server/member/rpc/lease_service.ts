@@ -34,9 +34,7 @@ export function leaseService(member: RunningMember): Route[] {
     }),
     unary(Lease.method.leaseLeases, async (_request, context) => {
       await member.consensus.linearizable(context);
-      member.machine.authorizer.checkLeasedKeys(member.caller(context));
-      const leases = member.lessor.byExpiry(member.machine.leases());
-      return { header: member.header(), leases: leases.map((ID) => ({ ID })) };
+      return member.longReads.run(() => listLeases(member, context));
     }),
     // For the other members, which forward the keepalives of their clients.
     unary(Leader.method.renewLeases, async ({ leaseIds, areHeld }) => {
@@ -44,6 +42,14 @@ export function leaseService(member: RunningMember): Route[] {
       return { ttls };
     }),
   ];
+}
+
+function* listLeases(member: RunningMember, context: CallContext) {
+  const { machine, lessor } = member;
+  while (machine.isTorn) yield;
+  const header = member.header();
+  const leases = yield* machine.reads.leases(member.caller(context));
+  return { header, leases: lessor.byExpiry(leases).map((ID) => ({ ID })) };
 }
 
 function* timeToLive(

@@ -80,7 +80,7 @@ export class LogReplay {
   }
 }
 
-/** The members at the end of the log, which has every acknowledged change. Null if it is damaged. */
+/** The members at the end of the log, which has every acknowledged change. Null if damaged. */
 export function loggedMembers(disk: SqlDisk): Membership | null {
   try {
     return membersAfter(disk.state, (index) => entriesAfter(disk, index, disk.load().lastIndex));

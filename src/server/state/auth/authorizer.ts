@@ -11,9 +11,11 @@ import type {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { ClusterVersion } from '../cluster_version.ts';
 import type { Leases } from '../lease.ts';
 import { ALL_KEYS, keyRangeOf } from '../mvcc/key_range.ts';
+import type { Budget } from '../store/budget.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { Auth } from './auth_store.ts';
 import { coversAllLeases, coversLease } from './lease_permissions.ts';
@@ -74,13 +76,17 @@ export class Authorizer {
   }
 
   /** Requires read permission on the keys of all leases, to list the leases. */
-  checkLeasedKeys(caller: Caller): void {
-    this.#checkStored(caller, 'read', (permitted) => coversAllLeases(permitted, this.#leases));
+  *checkLeasedKeys(caller: Caller, budget: Budget): Sliced<void> {
+    const permitted = this.#restriction(caller, 'read');
+    if (permitted === null || (yield* coversAllLeases(permitted, this.#leases, budget))) return;
+    throw EtcdError.of('permissionDenied');
   }
 
   /** Requires permission on all keys of a lease: listing them reads them, revoking deletes them. */
   checkLeaseKeys(caller: Caller, lease: bigint, access: Access): void {
-    this.#checkStored(caller, access, (permitted) => coversLease(permitted, this.#leases, lease));
+    const permitted = this.#restriction(caller, access);
+    if (permitted === null || coversLease(permitted, this.#leases, lease)) return;
+    throw EtcdError.of('permissionDenied');
   }
 
   checkRange(caller: Caller, { key, rangeEnd }: RangeRequest): void {
@@ -140,16 +146,11 @@ export class Authorizer {
     throw EtcdError.of('permissionDenied');
   }
 
-  /** @param covers reads rows, so it runs only for a caller that may lack a permission */
-  #checkStored(
-    caller: Caller,
-    access: Access,
-    covers: (permitted: RangePermissions) => boolean,
-  ): void {
-    if (this.#isExempt(caller)) return;
+  /** Null for a caller that may access all keys, so that no rows have to be read. */
+  #restriction(caller: Caller, access: Access): RangePermissions | null {
+    if (this.#isExempt(caller)) return null;
     const permissions = this.#permissions(caller);
-    if (permissions.isRoot || permissions[access].covers(ALL_KEYS)) return;
-    if (!covers(permissions[access])) throw EtcdError.of('permissionDenied');
+    return permissions.isRoot || permissions[access].covers(ALL_KEYS) ? null : permissions[access];
   }
 
   #isExempt(caller: Caller): boolean {

@@ -1,6 +1,8 @@
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { attachmentRange, type Leases } from '../lease.ts';
 import { keyRangeOf } from '../mvcc/key_range.ts';
+import type { Budget } from '../store/budget.ts';
 import type { RangePermissions } from './range_permissions.ts';
 
 /** A user may have thousands of gaps. After so many, each query skips all that have no key. */
@@ -22,7 +24,11 @@ export function coversLease(permitted: RangePermissions, leases: Leases, id: big
 }
 
 /** Whether the keys of all leases that clients have granted are permitted. */
-export function coversAllLeases(permitted: RangePermissions, leases: Leases): boolean {
+export function* coversAllLeases(
+  permitted: RangePermissions,
+  leases: Leases,
+  budget: Budget,
+): Sliced<boolean> {
   let attachments = leases.attachments();
   let [current, scanned] = [0n, 0];
   for (let next = attachments.next(); !next.done; next = attachments.next()) {
@@ -30,8 +36,9 @@ export function coversAllLeases(permitted: RangePermissions, leases: Leases): bo
     if (!permitted.covers(keyRangeOf(key, EMPTY_BYTES))) return false;
     scanned = lease === current ? scanned + 1 : 1;
     current = lease;
-    if (scanned < SCANNED_KEYS_MAX) continue;
+    if (scanned < SCANNED_KEYS_MAX && !budget.isSpent) continue;
     if (!coversLease(permitted, leases, lease)) return false;
+    if (budget.isSpent) yield;
     attachments = leases.attachments(attachmentRange(lease).end);
   }
   return true;

@@ -337,7 +337,7 @@ describe('permissions checked against an oracle', () => {
               expected(mayEnd),
             );
           }
-          expect(refusalOf(() => machine.authorizer.checkLeasedKeys(caller))).toBe(
+          expect(refusalOf(() => machine.budget.runWhole(machine.reads.leases(caller)))).toBe(
             expected(mayList),
           );
         }

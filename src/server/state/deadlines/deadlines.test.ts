@@ -22,6 +22,7 @@ import { levelOf } from '../../../shared/config/features.ts';
 import { limits } from '../../../shared/config.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import { intBetween, seededPrng } from '../../../shared/lib/prng.ts';
+import { runWhole } from '../../../shared/lib/sliced.ts';
 import { ALL_KEYS } from '../mvcc/key_range.ts';
 import type { StateMachine } from '../state_machine.ts';
 import { UndoLog } from '../store/undo_log.ts';
@@ -66,7 +67,7 @@ describe('a deadline', () => {
     guarded.put('foreign', '', { ttl: 3n });
     guarded.enable({ app: [['app', READ, 'app/', 'app0']] });
     expect(listed(guarded.machine)).toHaveLength(1);
-    const list = () => guarded.machine.authorizer.checkLeasedKeys(guarded.as('app'));
+    const list = () => runWhole(guarded.machine.reads.leases(guarded.as('app')));
     expect(refusalOf(list)).toBeNull();
   });
 
