@@ -5,7 +5,8 @@ import { seededPrng } from '../../shared/lib/prng.ts';
 import { readConditions, readDeploy } from './conditions.ts';
 import { DailyLimits } from './daily_limits.ts';
 import { withEndOfWaitUntil } from './edge.ts';
-import { rowBytes } from './object_conditions.ts';
+import { Meter } from './meter.ts';
+import { ObjectConditions, rowBytes } from './object_conditions.ts';
 import { Versions } from './versions.ts';
 
 describe('the file of --conditions', () => {
@@ -111,4 +112,25 @@ it('a given round trip holds in both directions', () => {
 it('an object without a hint is created near its first client', () => {
   expect(nearestLocation('AS', {})).toBe('apac-se');
   expect(nearestLocation('NA', { NA: { weur: 1 } })).toBe('weur');
+});
+
+it.each([
+  ['meta', 1],
+  ['__miniflare_do_name', 0],
+])('a write to %s is billed and waited for as %i rows', async (table, rows) => {
+  const bill = { requests: 0, rowsRead: 0, rowsWritten: 0, activeSeconds: 0 };
+  const platform = {
+    conditions: { syncMs: 0 },
+    versions: { ofObject: vi.fn() },
+    meterOf: () => new Meter(bill, null),
+    invocation: vi.fn(),
+    crashLater: vi.fn(),
+  };
+  const storage = { sql: { exec: (_query: string) => ({ rowsRead: 0, rowsWritten: 1 }) } };
+  const ctx = { id: {}, storage, acceptWebSocket: vi.fn(), getWebSockets: vi.fn() };
+  const { gate } = new ObjectConditions(platform as never, ctx as never);
+  ctx.storage.sql.exec(`INSERT OR REPLACE INTO ${table} VALUES (1, 2)`);
+  expect(gate.durable !== null).toBe(rows > 0);
+  await gate.durable;
+  expect(bill.rowsWritten).toBe(rows);
 });

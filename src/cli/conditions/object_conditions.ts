@@ -35,8 +35,10 @@ export class ObjectConditions {
     this.meter = platform.meterOf(this.name);
     this.invocation = platform.invocation();
     this.gate = new OutputGate(platform.conditions.syncMs);
+    const { sql } = ctx.storage;
     override(ctx, { storage: this.#limited(ctx.storage) });
     this.gate.guard(ctx);
+    override(ctx, { storage: exceptMiniflare(ctx.storage, sql) });
     platform.crashLater(ctx);
   }
 
@@ -101,6 +103,14 @@ export class ObjectConditions {
       deleteAlarm: () => alarmRow(storage.deleteAlarm()),
     });
   }
+}
+
+/** Miniflare writes the name of an object at each start. The platform has no such row. */
+function exceptMiniflare(storage: DurableObjectStorage, plain: SqlStorage): DurableObjectStorage {
+  const { sql } = storage;
+  const exec = (query: string, ...bindings: unknown[]) =>
+    (query.includes('__miniflare_') ? plain : sql).exec(query, ...bindings);
+  return replaced(storage, { sql: replaced(sql, { exec }) });
 }
 
 /** The size of the largest row that a statement writes. It may have several in `VALUES`. */
