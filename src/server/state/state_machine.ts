@@ -55,6 +55,7 @@ import { OutcomeChecksum } from './outcome_checksum.ts';
 import { Pins } from './pins.ts';
 import type { ProposalDedup } from './proposal_dedup.ts';
 import { Reads } from './reads.ts';
+import { ReplayCost } from './replay_cost.ts';
 import type { SealReader } from './seal.ts';
 import { SnapshotOverlays } from './snapshot_overlay.ts';
 import type { Budget } from './store/budget.ts';
@@ -67,9 +68,6 @@ import type { OpenHash, OpenSnapshot, StateStatus } from './views.ts';
 
 export type { CommittedEntry } from './entry.ts';
 export type { LeaseInfo, OpenHash, OpenSnapshot, StateStatus } from './views.ts';
-
-/** A put reads its key and its lease. Other commands may read any number of rows. */
-const PUT_ROWS = 2;
 
 const NO_REQUEST: Command['request'] = { case: undefined };
 
@@ -97,7 +95,7 @@ export class StateMachine {
   #unfinished: UnfinishedEntry | null;
   #unflushedCommands = 0;
   #unflushedExpiries = 0;
-  #replayRows = 0;
+  #replay = new ReplayCost();
   readonly #pins = new Pins();
   #wasCompactionHeld: boolean;
   /** The size of the tables as last measured; null when rows have been written since. */
@@ -152,7 +150,7 @@ export class StateMachine {
 
   /** About how many rows a new instance would read to apply the unflushed entries again. */
   get replayRows(): number {
-    return this.#replayRows;
+    return this.#replay.rows;
   }
 
   get appliedTerm(): number {
@@ -250,7 +248,7 @@ export class StateMachine {
     this.#appliedTerm = term;
     this.#chain.next(index);
     this.#unflushedCommands++;
-    this.#replayRows++;
+    this.#replay.addEntry();
     return null;
   }
 
@@ -265,8 +263,7 @@ export class StateMachine {
     if (command !== null && !confChange) this.#origins.add(origin);
     const request = command?.request ?? NO_REQUEST;
     if (request.case === 'keysExpire') this.#unflushedExpiries += request.value.leaseIds.length;
-    const isPut = request.case === 'put' || request.case === 'increment';
-    this.#replayRows += isPut ? PUT_ROWS : Number.POSITIVE_INFINITY;
+    this.#replay.addCommand(request, outcome, this.budget.spentRows);
     this.#chain.extend(this.revision, this.#parts.auth.revision, outcome);
     if (confChange && !outcome.error) this.#parts.members.confIndex = index;
     // After an upgrade, the checksums of all members must start again at the same entry.
@@ -313,7 +310,7 @@ export class StateMachine {
     this.#writeMeta();
     this.#unflushedCommands = 0;
     this.#unflushedExpiries = 0;
-    this.#replayRows = 0;
+    this.#replay = new ReplayCost();
     this.#sizeBytes = null;
   }
 

@@ -24,6 +24,11 @@ export class Budget {
     return this.#total - this.#renewedAt >= 1;
   }
 
+  /** The work of this slice, in rows. */
+  get spentRows(): number {
+    return Math.floor((this.#total - this.#renewedAt) * limits.sliceRows);
+  }
+
   /** The rows that the rest of the slice can count; at least a few. */
   get countableRows(): number {
     const left = 1 - (this.#total - this.#renewedAt);
