@@ -5,6 +5,8 @@
 export interface PeerLink {
   /** @param mayOvertake the request should not wait behind earlier ones on a slow link */
   request(body: Uint8Array, mayOvertake?: boolean): Promise<Uint8Array>;
+  /** While the cluster sleeps, the link keeps no socket and no timer beyond its requests. */
+  setQuiescent?(isQuiescent: boolean): void;
 }
 
 /** The part of `fetch` that a link needs. Stubs of Durable Objects have it too. */

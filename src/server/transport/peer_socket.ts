@@ -40,7 +40,9 @@ export class PeerSocket {
   #isOpen = true;
   #lastId = 0;
   #used = false;
-  #sweeping = false;
+  #cancelSweep: (() => void) | null = null;
+  #cancelIdleWatch = () => {};
+  #isQuiescent = false;
   /** Counts incoming messages, to tell whether the connection is alive. */
   #heard = 0;
   /** The oldest request for which a message has arrived since the last sweep. */
@@ -84,6 +86,16 @@ export class PeerSocket {
     });
   }
 
+  /** In a sleeping cluster the socket closes with its last response. */
+  setQuiescent(isQuiescent: boolean): void {
+    this.#isQuiescent = isQuiescent;
+    this.#closeIfDone();
+  }
+
+  #closeIfDone(): void {
+    if (this.#isQuiescent && this.#pending.size === 0) this.#close();
+  }
+
   #timeoutsFor(bytes: number): number {
     if (!this.hasBacklog) return 1;
     const whole = this.#options.mayUsePieces() ? 0 : timeoutsForWhole(bytes);
@@ -112,10 +124,9 @@ export class PeerSocket {
 
   /** One timer finds all late requests. A timer for each would cost as much as the request. */
   #sweepLater(): void {
-    if (this.#sweeping) return;
-    this.#sweeping = true;
+    if (this.#cancelSweep !== null) return;
     this.#heardId = Infinity;
-    this.#options.after(() => this.#sweep(), this.#options.timeoutMs / 2);
+    this.#cancelSweep = this.#options.after(() => this.#sweep(), this.#options.timeoutMs / 2);
   }
 
   /**
@@ -123,7 +134,7 @@ export class PeerSocket {
    * times out at the second sweep without such progress, or later if it is part of a backlog.
    */
   #sweep(): void {
-    this.#sweeping = false;
+    this.#cancelSweep = null;
     let dead = false;
     for (const [id, request] of this.#pending) {
       if (this.#heardId <= id) {
@@ -142,8 +153,7 @@ export class PeerSocket {
 
   #watchIdle(): void {
     this.#used = false;
-    this.#options.after(() => {
-      if (!this.#isOpen) return;
+    this.#cancelIdleWatch = this.#options.after(() => {
       if (this.#used || this.#pending.size > 0) return this.#watchIdle();
       this.#close();
     }, this.#options.idleMs);
@@ -152,6 +162,8 @@ export class PeerSocket {
   #close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
+    this.#cancelSweep?.();
+    this.#cancelIdleWatch();
     try {
       this.#socket.close();
     } catch {
@@ -167,6 +179,7 @@ export class PeerSocket {
     this.#pendingBytes -= request.bytes;
     if (outcome instanceof Error) request.reject(outcome);
     else request.resolve(outcome);
+    this.#closeIfDone();
   }
 }
 

@@ -65,6 +65,7 @@ export class PeerTransport implements PeerSender {
   readonly #peers = new Map<MemberId, Peer>();
   readonly #events: PeerTransportEvents;
   readonly #nowMs: () => number;
+  #isQuiescent = false;
 
   constructor(
     self: PeerIdentity,
@@ -82,6 +83,7 @@ export class PeerTransport implements PeerSender {
   open(id: MemberId, link: PeerLink): void {
     const post = (messages: readonly Message[]) => this.#sendBatch(id, messages);
     const { peerRequestsInFlightMax, peerQueueMax } = limits;
+    link.setQuiescent?.(this.#isQuiescent);
     this.#peers.set(id, {
       link,
       lanes: {
@@ -96,6 +98,12 @@ export class PeerTransport implements PeerSender {
   /** Stops sending to the peer. Requests in flight may still get a response. */
   close(id: MemberId): void {
     this.#peers.delete(id);
+  }
+
+  /** The cluster has fallen asleep or woken up. */
+  setQuiescent(isQuiescent: boolean): void {
+    this.#isQuiescent = isQuiescent;
+    for (const { link } of this.#peers.values()) link.setQuiescent?.(isQuiescent);
   }
 
   get peerIds(): readonly MemberId[] {

@@ -7,7 +7,7 @@ test.each([
 ])('%s every %i ms are worth a socket: %s', (_, gapMs, expected) => {
   let nowMs = 0;
   const isSteady = steadyTraffic(() => nowMs, 500);
-  const verdicts = Array.from({ length: 10 }, () => {
+  const verdicts = Array.from({ length: 30 }, () => {
     nowMs += gapMs;
     return isSteady();
   });

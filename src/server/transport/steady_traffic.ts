@@ -1,8 +1,8 @@
 import { peerLinkLimits } from '../../shared/config/peer_link.ts';
 
 /**
- * Tells a stream of requests from the few of a lone call. A socket keeps both objects billed for
- * seconds, so only a stream gets one.
+ * Tells a stream of requests from those of a page view. A socket keeps both objects billed until a
+ * further round trip has closed it, so only a stream gets one.
  * @param gapMs requests belong to one stream if they are closer than this, as heartbeats are
  */
 export function steadyTraffic(nowMs: () => number, gapMs: number): () => boolean {

@@ -97,6 +97,33 @@ describe('a WebSocket link', () => {
     expect(await pending).toBe('C');
   });
 
+  it('leaves no socket and no timer after the last response of a sleeping cluster', async () => {
+    const rig = new Rig();
+    const socket = await rig.open();
+    const last = rig.request('sleep');
+    rig.link.setQuiescent(true);
+    answer(socket, read(socket.sent[0]).id, 'asleep');
+    expect(await last).toBe('asleep');
+    expect(await rig.request('read')).toBe('fallback read');
+    expect([rig.opens, vi.getTimerCount()]).toEqual([1, 0]);
+    rig.link.setQuiescent(false);
+    expect(await rig.open()).not.toBe(socket);
+  });
+
+  it('closes a socket that opens after the cluster has fallen asleep', async () => {
+    const rig = new Rig();
+    const opening = rig.open();
+    rig.link.setQuiescent(true);
+    await opening;
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it('sends two requests to a peer that starts, before its first response', () => {
+    const rig = new Rig({ ...OPTIONS, isSteady: () => false });
+    for (const text of 'abc') void rig.request(text);
+    expect(rig.fallback).toEqual(['a', 'b']);
+  });
+
   it('reopens its socket, but not for every request', async () => {
     const rig = new Rig();
     rig.refuse = true;

@@ -34,22 +34,36 @@ export class WebSocketLink implements PeerLink {
   #fallbacks = 0;
   /** The peer responds to HTTP, although there is no socket. */
   #isResponsive = false;
+  /** No request by the fallback has ended yet. */
+  #isNew = true;
+  #isQuiescent = false;
 
   constructor(upgrade: Upgrade, fallback: PeerLink, options: LinkOptions) {
     this.#fallback = fallback;
     this.#isSteady = options.isSteady;
-    this.#bypass = new Connector(upgrade, options, () => {});
+    this.#bypass = new Connector(upgrade, options, () => this.#tellSockets());
     this.#main = new Connector(upgrade, options, (outcome) => {
       if (outcome !== 'failed') this.#isResponsive = outcome === 'refused';
       this.#dispatchWaiting();
+      this.#tellSockets();
     });
   }
 
   request(body: Uint8Array, mayOvertake = false): Promise<Uint8Array> {
     const socket = this.#socketFor(mayOvertake);
     if (socket !== null) return socket.request(body);
-    if (this.#isSteady() || isLarge(body)) this.#main.connect(isLarge(body));
+    const isSteady = !this.#isQuiescent && this.#isSteady();
+    if (isSteady || isLarge(body)) this.#main.connect(isLarge(body));
     return new Promise((resolve, reject) => this.#dispatch({ body, mayOvertake, resolve, reject }));
+  }
+
+  setQuiescent(isQuiescent: boolean): void {
+    this.#isQuiescent = isQuiescent;
+    this.#tellSockets();
+  }
+
+  #tellSockets(): void {
+    for (const { socket } of [this.#main, this.#bypass]) socket?.setQuiescent(this.#isQuiescent);
   }
 
   #socketFor(mayOvertake: boolean): PeerSocket | null {
@@ -64,9 +78,11 @@ export class WebSocketLink implements PeerLink {
     const socket = this.#socketFor(mayOvertake);
     if (socket !== null) return resolve(socket.request(body));
     const isBehind = !mayOvertake && this.#waiting.some((other) => !other.mayOvertake);
+    // The first response of a peer that wakes waits for its disk, and the next request must not.
+    const fallbacksMax = this.#isNew && !this.#main.isOpening ? 2 : 1;
     const isHeld = isLarge(body)
       ? this.#main.isOpening
-      : this.#fallbacks > 0 && !this.#isResponsive;
+      : this.#fallbacks >= fallbacksMax && !this.#isResponsive;
     if (isBehind || isHeld) this.#waiting.push(request);
     else if (!isLarge(body)) resolve(this.#fallBack(body));
     else if (this.#isResponsive) resolve(this.#fallback.request(body));
@@ -90,6 +106,7 @@ export class WebSocketLink implements PeerLink {
       throw error;
     } finally {
       this.#fallbacks--;
+      this.#isNew = false;
       this.#dispatchWaiting();
     }
   }

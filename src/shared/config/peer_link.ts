@@ -1,7 +1,7 @@
 /** Limits that let members work over a slow link: 2 Mbit/s carry 250 kB in an election timeout. */
 export const peerLinkLimits = {
-  /** The requests to a peer that open no socket: a lone write and its election need up to five. */
-  loneRequestsMax: 6,
+  /** The requests to a peer that open no socket: enough for a page view of five calls. */
+  loneRequestsMax: 20,
   /**
    * A socket with more unanswered bytes than this has a backlog, and heartbeats take another one.
    * These bytes delay a heartbeat by 130 ms at 2 Mbit/s. Members expect any link to carry them in

@@ -284,18 +284,27 @@ export class MemberLifecycle implements Host, Instance {
 
   #run(joined: JoinedMember, data: OpenData, { log }: JoinEnvironment): void {
     const environment = this.platform.memberEnvironment(data, joined, log, this);
+    const { links } = joined.peers;
     const started = new EtcdServer(environment, {
       applied: (result) => this.meter.applied(result),
       turnApplied: (ms) => this.meter.turnApplied(ms),
       softState: (soft) => {
         this.meter.softState(soft, soft.role === 'follower' && started.node.isQuiescent);
-        log('info', `${soft.role} in term ${soft.term}, leader ${soft.leader ?? 'unknown'}`);
+        // A line costs as much as a cold read, and what a sleeping instance starts with is no news.
+        const { isQuiescent, status } = started.node;
+        const isNews = !isQuiescent || (soft.leader !== null && !status.raft.quiescent);
+        log(
+          isNews ? 'info' : 'debug',
+          `${soft.role} in term ${soft.term}, leader ${soft.leader ?? 'unknown'}`,
+        );
         this.streams.leaderChanged();
       },
       quiescence: (isQuiescent) => {
+        links.setQuiescent(isQuiescent);
         log('debug', isQuiescent ? 'the cluster sleeps' : 'the cluster is awake');
       },
     });
+    links.setQuiescent(started.node.isQuiescent);
     this.meter.usage.memberHints = () => started.membership.memberHints;
     this.#status = { kind: 'catchingUp', server: started };
     started.readiness.whenReady(() => {
