@@ -65,6 +65,7 @@ function detailsOf(message: Message): string {
         printReadId(message.id),
         message.index === null ? 'refused' : `at ${message.index}`,
       );
+    case 'wake':
     case 'quorumRead':
       return '';
     case 'quorumReadReply':

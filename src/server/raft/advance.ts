@@ -2,6 +2,7 @@
 
 import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
+import { advanceHeldProposals } from './propose.ts';
 import { maybeQuiesce } from './quiescence.ts';
 import { advanceQuorumReads } from './quorum_read.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
@@ -12,6 +13,7 @@ import { tickElection, tickHeartbeat } from './tick.ts';
 
 /** Commits, applies, checks deadlines, answers reads, replicates. Each part sees the one before. */
 export function advance(state: RaftState): void {
+  advanceHeldProposals(state);
   advanceCommit(state);
   advanceQuorumReads(state);
   if (isLeader(state)) tickHeartbeat(state);

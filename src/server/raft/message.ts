@@ -151,6 +151,14 @@ export interface ProposeRequest extends Envelope {
 }
 
 /**
+ * A request for the leader follows as soon as the sender has written its epoch. A leader that was
+ * evicted uses that time for its election.
+ */
+export interface WakeNotice extends Envelope {
+  readonly type: 'wake';
+}
+
+/**
  * Tells a follower that the proposals which it forwarded are committed, and with them the log up to
  * `commit`, which matches the leader's. It saves an append and its acknowledgement; the heartbeat
  * of etcd-io/raft carries the same index.
@@ -202,6 +210,7 @@ export type Message =
   | QuorumReadRequest
   | QuorumReadReply
   | ProposeRequest
+  | WakeNotice
   | CommitNotice
   | TransferRequest
   | LossNotice;

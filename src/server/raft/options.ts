@@ -38,6 +38,8 @@ export interface RaftOptions {
    * it ends.
    */
   readonly readGatherMs?: number;
+  /** The peers in the order of their distance. Without them, a quorum read asks all voters. */
+  readonly nearestPeers?: (() => readonly MemberId[]) | undefined;
   /** The group falls silent after this long without work; 0: never. */
   readonly quiesceAfterMs: number;
   /** The same after a write that has ended a long sleep. Default: `quiesceAfterMs`. */

@@ -5,7 +5,7 @@ import { decodeConfChange } from './conf_change_codec.ts';
 import type { Proposal } from './input.ts';
 import { EntryKind, type ProposeRequest } from './message.ts';
 import { appendEntry } from './replication.ts';
-import { isLeader, messageHeader, type RaftState } from './state.ts';
+import { hasLostLeadership, isLeader, messageHeader, type RaftState } from './state.ts';
 
 /** Proposals of this member's clients. From the first one that cannot be taken, all are dropped. */
 export function propose(state: RaftState, proposals: readonly Proposal[]): void {
@@ -37,6 +37,24 @@ export function handleProposeRequest(state: RaftState, message: ProposeRequest):
   // If none was accepted, the notice is due at once.
   progress.forwardedIndex = taken > 0 ? state.log.lastIndex : 0;
   progress.awaitsCommitNotice = true;
+}
+
+/** Whether the sender has forwarded to an earlier instance, whose office this one regains. */
+export function isForEarlierInstance(state: RaftState, { term }: ProposeRequest): boolean {
+  return (
+    term === state.ledTerm && (isRegaining(state) || (isLeader(state) && state.term === term + 1))
+  );
+}
+
+/** The held proposals join the batch that opens the term. A lost election drops them. */
+export function advanceHeldProposals(state: RaftState): void {
+  if (state.heldProposals.length === 0 || isRegaining(state)) return;
+  for (const message of state.heldProposals.splice(0)) handleProposeRequest(state, message);
+}
+
+function isRegaining(state: RaftState): boolean {
+  const { role, term, ledTerm } = state;
+  return hasLostLeadership(state) || (role === 'candidate' && term === ledTerm + 1);
 }
 
 /** Appends proposals in order until one does not fit, so that none overtakes a rejected one. */

@@ -6,7 +6,7 @@
 import type { Message } from './message.ts';
 import { broadcastHeartbeat } from './read_index.ts';
 import { isFullyReplicated } from './replication.ts';
-import { armElectionTimer, isAlone, isLeader, type RaftState } from './state.ts';
+import { armElectionTimer, hasLostLeadership, isAlone, isLeader, type RaftState } from './state.ts';
 
 /** The rows that a sleep and a wake write cost as much as this time awake. */
 const WAKE_COST_MS = 1_000;
@@ -63,6 +63,11 @@ export function wakeOnMessage(state: RaftState, message: Message): void {
   // request is therefore rejected; if the leader is down, the next one succeeds.
   if (!isLeader(state) && message.type === 'vote') state.leaderLastContactMs = state.nowMs;
   wake(state);
+}
+
+/** A leader that is still in office would sleep again before the announced request arrives. */
+export function handleWakeNotice(state: RaftState): void {
+  if (hasLostLeadership(state)) wake(state);
 }
 
 /** At the end of a leader's step: falls silent after enough time without work. */

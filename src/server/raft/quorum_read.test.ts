@@ -8,8 +8,8 @@ const QUIESCE_AFTER_MS = 5_000;
 const BRIEF_MS = 20;
 const options = { quiesceAfterMs: QUIESCE_AFTER_MS, briefWakeMs: () => BRIEF_MS };
 
-function sleepingFollower(): Solo {
-  const solo = new Solo({ options });
+function sleepingFollower(nearest: string[] = []): Solo {
+  const solo = new Solo({ options: { ...options, nearestPeers: () => nearest } });
   solo.receive(append({ entries: [entry(1, 1, 'a')], commit: 1, quiesce: true }));
   return solo;
 }
@@ -32,6 +32,19 @@ describe('a read in a sleeping group', () => {
     const readStates = [{ id: 1, index: 1 }];
     expect(solo.lastOutput).toMatchObject({ readStates, persist: null, deadlineMs: null });
     expect(solo.status.quiescent).toBe(true);
+  });
+
+  test.each(['late', 'unreachable'])('asks only the nearest voter until that is %s', (fault) => {
+    const solo = sleepingFollower([C, B]);
+    const asked = () => solo.sent().map(({ to }) => to);
+    solo.member.step({ type: 'read', id: 1, mayStayAsleep: true });
+    expect(asked()).toEqual([C]);
+    expect(solo.lastOutput.deadlineMs).toBe(solo.network.nowMs + HEARTBEAT_MS);
+    if (fault === 'late') solo.network.nowMs += HEARTBEAT_MS;
+    solo.member.step(fault === 'late' ? { type: 'tick' } : { type: 'unreachable', peer: C });
+    expect(asked()).toEqual([B]);
+    solo.member.step({ type: 'read', id: 2, mayStayAsleep: true });
+    expect(asked()).toEqual([C, B]);
   });
 
   test('asks the leader if a voter has a longer log', () => {

@@ -4,7 +4,7 @@
  * where their logs end. A committed entry stays in the logs of a quorum. So if a quorum has no
  * entry beyond the reader's log, no such entry was committed when the read began (R10).
  */
-import type { QuorumReadReply, QuorumReadRequest } from './message.ts';
+import type { MemberId, QuorumReadReply, QuorumReadRequest } from './message.ts';
 import { wakeForRead } from './quiescence.ts';
 import { quorumIndex } from './quorum.ts';
 import { readIndex } from './read_index.ts';
@@ -28,13 +28,27 @@ export function startQuorumRead(state: RaftState, id: number): boolean {
     // The peers may have to start first.
     dueMs: nowMs + options.electionTimeoutMs / 2,
     confirmed: new Set([state.id]),
+    unasked: new Set([...config.voters, ...config.votersOutgoing]),
+    hedgeMs: nowMs + options.heartbeatIntervalMs,
   };
-  for (const to of new Set([...config.voters, ...config.votersOutgoing])) {
-    if (to === state.id) continue;
-    state.ready.send({ ...messageHeader(state, to), type: 'quorumRead', id: read.wireId });
+  read.unasked.delete(state.id);
+  // Each request starts an object, and keeps the reader billed until it has a response.
+  const hasAskedQuorum = () => isQuorum(state, (voter) => !read.unasked.has(voter));
+  for (const peer of options.nearestPeers?.() ?? []) {
+    if (!hasAskedQuorum()) ask(state, read, peer);
   }
+  if (!hasAskedQuorum()) state.asksAllVoters = true;
   state.quorumReads.push(read);
   return true;
+}
+
+function ask(state: RaftState, { unasked, wireId }: QuorumRead, to: MemberId): void {
+  if (!unasked.delete(to)) return;
+  state.ready.send({ ...messageHeader(state, to), type: 'quorumRead', id: wireId });
+}
+
+function isQuorum({ config }: RaftState, has: (voter: MemberId) => boolean): boolean {
+  return quorumIndex(config, (voter) => Number(has(voter))) >= 1;
 }
 
 export function handleQuorumRead(state: RaftState, { from, id }: QuorumReadRequest): void {
@@ -52,12 +66,15 @@ export function handleQuorumReadReply(state: RaftState, message: QuorumReadReply
 /** Answers the reads that a quorum has confirmed. The others get a read index when they are due. */
 export function advanceQuorumReads(state: RaftState): void {
   if (state.quorumReads.length === 0) return;
-  state.quorumReads = state.quorumReads.filter(({ id, index, dueMs, confirmed }) => {
+  state.quorumReads = state.quorumReads.filter((read) => {
+    const { id, index, dueMs, confirmed } = read;
     // A longer log may have changed the configuration by which the quorum counts.
     const isCurrent = index === state.log.lastIndex;
-    if (isCurrent && quorumIndex(state.config, (voter) => Number(confirmed.has(voter))) >= 1) {
+    if (isCurrent && isQuorum(state, (voter) => confirmed.has(voter))) {
       state.ready.answerRead(id, index);
     } else if (isCurrent && state.nowMs < dueMs) {
+      state.asksAllVoters ||= state.nowMs >= read.hedgeMs;
+      if (state.asksAllVoters) for (const voter of read.unasked) ask(state, read, voter);
       return true;
     } else {
       wakeForRead(state);
@@ -67,9 +84,10 @@ export function advanceQuorumReads(state: RaftState): void {
   });
 }
 
-/** When the oldest read stops waiting for a quorum. */
-export function quorumReadDeadlineMs({ quorumReads }: RaftState): number {
-  return quorumReads[0]?.dueMs ?? Number.POSITIVE_INFINITY;
+/** When the oldest read asks the other voters, or stops waiting for a quorum. */
+export function quorumReadDeadlineMs({ quorumReads: [read] }: RaftState): number {
+  if (read === undefined) return Number.POSITIVE_INFINITY;
+  return read.unasked.size > 0 ? Math.min(read.hedgeMs, read.dueMs) : read.dueMs;
 }
 
 /**

@@ -246,6 +246,7 @@ function onPersisted(state: RaftState, sequence: number): void {
 
 /** Messages in flight to the peer are lost: the leader probes before it sends more. */
 function handleUnreachable(state: RaftState, peer: MemberId): void {
+  state.asksAllVoters = true;
   const progress = state.progress.get(peer);
   if (progress?.state === 'replicate') progress.becomeProbe();
 }

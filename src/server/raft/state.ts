@@ -3,7 +3,7 @@ import { assert } from '../../shared/lib/assert.ts';
 import { isVoter, membersOf, validateConfState } from './configuration.ts';
 import { RaftLog } from './log.ts';
 import type { InitialState, LogReader } from './log_reader.ts';
-import type { ConfState, MemberId } from './message.ts';
+import type { ConfState, MemberId, ProposeRequest } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { Progress } from './progress.ts';
 import type { HardState, Role, SoftState } from './ready.ts';
@@ -42,6 +42,9 @@ export interface QuorumRead {
   readonly index: number;
   /** The members whose logs are not longer. */
   readonly confirmed: Set<MemberId>;
+  /** The voters that the read has not asked, and when it asks them too. */
+  readonly unasked: Set<MemberId>;
+  readonly hedgeMs: number;
   dueMs: number;
 }
 
@@ -96,6 +99,8 @@ export interface RaftState {
   readonly votes: Map<MemberId, boolean>;
   /** The term in which an earlier instance of this member led; 0: unknown. */
   ledTerm: number;
+  /** Forwarded proposals that wait until this member has regained the leadership of that term. */
+  heldProposals: ProposeRequest[];
   /** The leader asked for this election, so voters do not protect it. */
   campaignTransfer: boolean;
   electionDeadlineMs: number;
@@ -130,6 +135,8 @@ export interface RaftState {
   /** When the last one began, and how many came in quick succession before it. */
   quorumReadMs: number;
   quorumReadsInRow: number;
+  /** A peer has failed or was late, so each quorum read of this instance asks all voters. */
+  asksAllVoters: boolean;
 
   quiescent: boolean;
   /** When the last work ended; null while the leader has some. */
@@ -175,6 +182,7 @@ export function startState(
     hasWatchers: false,
     votes: new Map(),
     ledTerm: 0,
+    heldProposals: [],
     campaignTransfer: false,
     electionDeadlineMs: nowMs,
     matchedWithLeader: { term: 0, index: 0 },
@@ -204,6 +212,7 @@ function awake({ quiesceAfterMs }: RaftOptions, nowMs: number) {
     quorumReads: [],
     quorumReadMs: Number.NEGATIVE_INFINITY,
     quorumReadsInRow: 0,
+    asksAllVoters: false,
     quiescent: false,
     busyMs: nowMs,
     idleMs: quiesceAfterMs,

@@ -9,9 +9,15 @@ import {
 } from './election.ts';
 import { handleAppend, handleCommit, rejectStaleLeader } from './handle_append.ts';
 import { startTransfer } from './leader_transfer.ts';
-import type { LossNotice, Message, QuorumReadReply, QuorumReadRequest } from './message.ts';
-import { handleProposeRequest } from './propose.ts';
-import { stayAwake, wakeOnMessage } from './quiescence.ts';
+import type {
+  LossNotice,
+  Message,
+  QuorumReadReply,
+  QuorumReadRequest,
+  WakeNotice,
+} from './message.ts';
+import { handleProposeRequest, isForEarlierInstance } from './propose.ts';
+import { handleWakeNotice, stayAwake, wakeOnMessage } from './quiescence.ts';
 import { handleQuorumRead, handleQuorumReadReply } from './quorum_read.ts';
 import { handleReadIndex, handleReadIndexResponse } from './read_index.ts';
 import { handleAppendReply } from './replication.ts';
@@ -22,7 +28,7 @@ import type { RaftState } from './state.ts';
 import { answerOlderEpoch, handleLossNotice } from './storage_loss.ts';
 
 /** The messages whose term counts. */
-type TermMessage = Exclude<Message, LossNotice | QuorumReadRequest | QuorumReadReply>;
+type TermMessage = Exclude<Message, LossNotice | QuorumReadRequest | QuorumReadReply | WakeNotice>;
 
 /** Handles a message. Lost, late, repeated and reordered messages are normal. */
 export function stepMessage(state: RaftState, message: Message): void {
@@ -32,8 +38,11 @@ export function stepMessage(state: RaftState, message: Message): void {
   if (state.progress.get(message.from)?.proof) return;
   if (message.type === 'quorumRead') return handleQuorumRead(state, message);
   if (message.type === 'quorumReadReply') return handleQuorumReadReply(state, message);
+  if (message.type === 'wake') return handleWakeNotice(state);
   wakeOnMessage(state, message);
-  if (message.term < state.term) handleLowerTerm(state, message);
+  if (message.type === 'propose' && isForEarlierInstance(state, message))
+    state.heldProposals.push(message);
+  else if (message.term < state.term) handleLowerTerm(state, message);
   else if (message.term === state.term || handleHigherTerm(state, message)) handle(state, message);
 }
 

@@ -91,6 +91,7 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['id', 'n'],
     ['lastIndex', 'n'],
   ]),
+  layout('wake', []),
 ];
 
 /**

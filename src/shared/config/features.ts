@@ -57,6 +57,8 @@ const FEATURES = {
   formerLevel: 6,
   /** The table `auth` has the numbers of users and roles. */
   authCounts: 6,
+  /** The message `wake`: see raft/message.ts. */
+  wakeNotice: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

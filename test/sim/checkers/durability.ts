@@ -34,7 +34,9 @@ export class DurabilityChecker {
     const image = this.#images.get(from);
     if (image === undefined) return;
     // These mean the same from any instance, and a new one may send them while it writes its epoch.
-    const isOfAnyInstance = ['vote', 'quorumRead', 'quorumReadReply'].includes(message.type);
+    const isOfAnyInstance = ['vote', 'wake', 'quorumRead', 'quorumReadReply'].includes(
+      message.type,
+    );
     const known = image.epoch + Number(isOfAnyInstance) >= message.epoch;
     holds(
       known,

@@ -85,6 +85,7 @@ const MESSAGES: {
     index: fc.option(count),
   }),
   quorumRead: fc.record({ type: fc.constant('quorumRead'), ...envelope, id: count }),
+  wake: fc.record({ type: fc.constant('wake'), ...envelope }),
   quorumReadReply: fc.record({
     type: fc.constant('quorumReadReply'),
     ...envelope,

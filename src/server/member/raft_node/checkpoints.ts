@@ -26,7 +26,8 @@ export interface CheckpointPolicy {
 }
 
 /** What the core knows of the cluster. */
-type Group = Pick<Raft, 'isAlone' | 'isQuiescent' | 'slowestPeerIndex'>;
+type Group = Pick<Raft, 'isAlone' | 'isQuiescent' | 'slowestPeerIndex'> &
+  Partial<Pick<Raft, 'hasUncommitted'>>;
 
 /**
  * Flushes the state to rows in batches, and compacts the log behind them. The order matters: the
@@ -79,7 +80,9 @@ export class Checkpoints {
     const { appliedIndex } = machine;
     const { isQuiescent: isAsleep } = group;
     // A member that sleeps under a leader has both in the record of its sleep.
-    if (isAsleep && this.#policy.recordsSleep) this.#idleRecord.leaderRecorded(soft);
+    const isRecorded = isAsleep && this.#policy.recordsSleep;
+    if (isRecorded) this.#idleRecord.leaderRecorded(soft);
+    if (isRecorded || group.hasUncommitted) this.#idleRecord.postpone();
     else this.#idleRecord.look(appliedIndex, soft, nowMs);
     // The platform may evict a member that sleeps, and every wake would read the same rows again.
     if (isAsleep) this.#disk.saveLogSize();

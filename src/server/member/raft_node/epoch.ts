@@ -30,3 +30,12 @@ export function needsEpoch(raft: Group, ready: Ready): boolean {
 export function mayPrecedeEpoch({ type }: Message): boolean {
   return type === 'quorumRead' || type === 'quorumReadReply' || type === 'vote';
 }
+
+/** The messages that leave while the instance writes its epoch. */
+export function beforeEpoch(messages: readonly Message[]): Message[] {
+  const early = messages.filter(mayPrecedeEpoch);
+  const forLeader = messages.find(({ type }) => type === 'propose' || type === 'read');
+  if (forLeader === undefined) return early;
+  const { from, to, term, epoch } = forLeader;
+  return [...early, { type: 'wake', from, to, term, epoch }];
+}

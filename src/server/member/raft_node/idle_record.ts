@@ -33,6 +33,11 @@ export class IdleRecord {
     if (leader !== null) this.#leaderTerm = term;
   }
 
+  /** The member sleeps or has a write in flight, whose response would wait for these rows. */
+  postpone(): void {
+    this.#applied = -1;
+  }
+
   /** Called in every turn, also in those of heartbeats. */
   look(applied: number, { leader, term }: SoftState, nowMs: number): void {
     const isNewLeader = leader !== null && term !== this.#leaderTerm;

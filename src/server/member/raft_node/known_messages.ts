@@ -6,6 +6,7 @@ import type { StateMachine } from '../../state/state_machine.ts';
 const NEW_MESSAGES: { readonly [type in Message['type']]?: Feature } = {
   lossNotice: 'lossNotice',
   quorumRead: 'quorumReads',
+  wake: 'wakeNotice',
 };
 
 /**

@@ -13,7 +13,7 @@ import type { StateMachine } from '../../state/state_machine.ts';
 import { Applier } from './applier.ts';
 import { createRaft, loadLog } from './boot.ts';
 import { Checkpoints } from './checkpoints.ts';
-import { mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
+import { beforeEpoch, mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
 import { Fence } from './fencing.ts';
 import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
@@ -336,7 +336,7 @@ export class Node {
     const writesEpoch = this.#unwrittenEpoch !== null && needsEpoch(this.#raft, ready);
     const afterEpoch = writesEpoch ? messages.filter((each) => !mayPrecedeEpoch(each)) : null;
     this.#peerRequests.sendNow(
-      writesEpoch ? messages.filter(mayPrecedeEpoch) : messages,
+      writesEpoch ? knownMessages(beforeEpoch(messages), this.machine) : messages,
       peerRequests,
     );
     if (ready.softState) this.#softStateChanged(ready.softState);
@@ -447,7 +447,7 @@ export class Node {
     this.#soft = soft;
     this.#options.onSoftState?.(soft);
     if (!moved) return;
-    this.#requests.onLeaderChanged(soft, before);
+    this.#requests.onLeaderChanged(soft, before, this.#nowMs + this.#options.electionTimeoutMs);
     this.#scheduler.schedule();
   }
 

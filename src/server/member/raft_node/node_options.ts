@@ -56,6 +56,7 @@ export interface NodeOptions extends CheckpointPolicy {
   readonly isAttended?: () => boolean;
   /** By default that of a member without neighbours. */
   readonly memory?: MemoryBudget;
+  readonly nearestPeers?: RaftOptions['nearestPeers'];
   /** The member's settings that the state machine needs. */
   readonly stateMachine?: StateMachineOptions;
 }
@@ -76,6 +77,7 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     quiesceAfterMs: options.quiesceAfterMs,
     // A sleeping leader would repeat the pushes to replicas that are still in flight.
     briefWakeMs: () => (options.isFollowed?.() ? Infinity : limits.briefWakeMs),
+    nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,
     readGatherMs: limits.readGatherMs,

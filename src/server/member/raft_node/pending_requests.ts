@@ -47,6 +47,10 @@ export class PendingRequests {
   /** No proposal goes to the core before this time, because earlier ones were dropped or lost. */
   #holdUntilMs = 0;
   #areConcurrent = false;
+  /** The last leader that was lost while it had writes of this member. */
+  #lostWithWrites: SoftState | null = null;
+  /** The hold ends early with the first entries of this term. */
+  #holdUntilTerm = Number.POSITIVE_INFINITY;
 
   constructor({ memberId, memory = limits }: PendingOptions, epoch: number) {
     this.#proposals = new Proposals(memory.pendingProposalBytesMax);
@@ -168,9 +172,16 @@ export class PendingRequests {
     this.#proposals.resend();
   }
 
-  /** The leader or the term has changed. */
-  onLeaderChanged({ role }: SoftState, before: SoftState): void {
-    this.#holdUntilMs = 0;
+  /**
+   * The leader or the term has changed. A leader that has regained its office opens the term with
+   * the writes that it had from us. Their copies would cost each member a row, so they wait.
+   */
+  onLeaderChanged({ role, leader, term }: SoftState, before: SoftState, holdUntilMs: number): void {
+    if (before.leader !== null) this.#lostWithWrites = this.outstanding ? before : null;
+    const lost = this.#lostWithWrites;
+    const isRegained = role === 'follower' && lost?.leader === leader && lost.term === term - 1;
+    this.#holdUntilMs = isRegained ? holdUntilMs : 0;
+    this.#holdUntilTerm = isRegained ? term : Number.POSITIVE_INFINITY;
     // Without a leader no write stays in flight, so the new one has just appended any that is.
     if (role !== 'leader' || before.leader !== null) this.#proposals.resend();
     if (role !== 'leader') this.#confChanges.leadershipLost();
@@ -192,6 +203,9 @@ export class PendingRequests {
     // A reader may need more than keys.
     if (!machine.isTorn) this.#reads.applied(appliedIndex);
     this.#proposals.reached(appliedIndex);
+    if (machine.appliedTerm < this.#holdUntilTerm) return;
+    this.#holdUntilMs = 0;
+    this.#holdUntilTerm = Number.POSITIVE_INFINITY;
   }
 
   /** A snapshot has replaced the state, which contains some of our writes. */

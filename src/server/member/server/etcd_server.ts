@@ -19,6 +19,7 @@ import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
 import { recordFounding } from '../maintenance/feature_delay.ts';
 import { Move } from '../membership/move.ts';
+import { nearestPeers } from '../membership/nearest_peers.ts';
 import { Node } from '../raft_node/node.ts';
 import type { NodeOptions } from '../raft_node/node_options.ts';
 import { Readiness } from '../raft_node/readiness.ts';
@@ -221,6 +222,8 @@ function nodeOptions(
     campaignsFirst: config.campaignsFirst,
     quiesceAfterMs: config.quiesceAfterMs,
     settingsChecksum: settingsChecksum(config, backupBucket !== null),
+    nearestPeers: () =>
+      nearestPeers(server().membership.directory.members, identity.memberId, config.locations),
     snapshotCount: config.snapshotCount,
     snapshotCatchUpEntries: config.snapshotCatchUpEntries,
     log: logBudget(config.quotaBackendBytes),
