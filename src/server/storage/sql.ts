@@ -29,6 +29,8 @@ export class Sql {
   readonly #backend: SqlBackend;
   readonly counters: SqlCounters = { rowsRead: 0, rowsWritten: 0 };
   #hasFailed = false;
+  /** The results by statement, during {@link sharingReads}. */
+  #shared: Map<string, SqlValue[][]> | null = null;
 
   constructor(backend: SqlBackend) {
     this.#backend = backend;
@@ -43,9 +45,13 @@ export class Sql {
   }
 
   rows(query: string, ...bindings: SqlValue[]): SqlValue[][] {
+    const key = this.#shared ? JSON.stringify([query, bindings.map(keyOf)]) : '';
+    const known = this.#shared?.get(key);
+    if (known) return known;
     const cursor = this.#exec(query, bindings);
     const rows = [...cursor.raw()];
     this.#count(cursor);
+    this.#shared?.set(key, rows);
     return rows;
   }
 
@@ -54,10 +60,24 @@ export class Sql {
    * would cross into the platform and back three times, which costs as much as finding the row.
    */
   row(query: string, ...bindings: SqlValue[]): SqlValue[] | null {
+    if (this.#shared) return this.rows(query, ...bindings)[0] ?? null;
     const cursor = this.#exec(query, bindings);
     const [first] = cursor.toArray();
     this.#count(cursor);
     return first === undefined ? null : Object.values(first);
+  }
+
+  /**
+   * Runs synchronous work whose parts read the same few rows, as the checks of a start do. Until
+   * the first write, each query reaches the database once.
+   */
+  sharingReads<T>(work: () => T): T {
+    this.#shared = new Map();
+    try {
+      return work();
+    } finally {
+      this.#shared = null;
+    }
   }
 
   /** Whether the storage has refused a statement of this instance. */
@@ -66,6 +86,7 @@ export class Sql {
   }
 
   #exec(query: string, bindings: readonly SqlValue[]): SqlCursor {
+    if (this.#shared && !query.startsWith('SELECT')) this.#shared = null;
     try {
       return this.#backend.exec(query, ...bindings);
     } catch (error) {
@@ -82,6 +103,10 @@ export class Sql {
   get databaseBytes(): number {
     return this.#backend.databaseSize;
   }
+}
+
+function keyOf(value: SqlValue): unknown {
+  return value !== null && typeof value === 'object' ? [...blobOf(value)] : value;
 }
 
 /** The names of the tables that begin with the prefix. */

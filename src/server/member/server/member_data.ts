@@ -46,10 +46,15 @@ export class MemberData {
    * @throws Error if the settings are wrong or the database cannot be opened
    */
   async open(name: string, bindings: MemberBindings): Promise<OpenData | string> {
-    const { ctx, sql } = this.#platform;
-    const { storage } = ctx;
     const configured = memberConfig(name, bindings);
     const signedTokens = await openSignedTokens(configured.auth.tokens);
+    const given = { settings: configured, bindings, signedTokens };
+    return this.#platform.sql.sharingReads(() => this.#openDatabase(name, given));
+  }
+
+  #openDatabase(name: string, given: Omit<OpenData, 'disk'>): OpenData | string {
+    const { ctx, sql } = this.#platform;
+    const { storage } = ctx;
     wipeIfReadmitted(sql, storage, name);
     wipeIfRemoved(sql, storage, name);
     const migration = new DatabaseMigration(sql, storage);
@@ -57,9 +62,9 @@ export class MemberData {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
       return 'the member is starting: it migrates its data';
     }
-    const settings = this.#withinPlan(configured);
+    const settings = this.#withinPlan(given.settings);
     const disk = openDatabase(sql, storage, name, settings.quotaBackendBytes);
-    const data = { settings, bindings, disk, signedTokens };
+    const data = { ...given, settings, disk };
     this.#opened = { data, restore: this.#openRestore(data) };
     return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
   }
