@@ -52,7 +52,10 @@ function open(variables: Readonly<Record<string, string>> = {}, network: Network
 }
 
 it('saves a backup that is due although the sleeping leader is lost', async () => {
-  const { site, clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE: '{"members":3}' });
+  const { site, clock, send, saved } = open({
+    EDGETCD_CLUSTER_TEMPLATE: '{"members":3}',
+    EDGETCD_BACKUP_INTERVAL: '1h',
+  });
   await send('/clusters/a', {}, 'PUT');
   await send('/clusters/a/v3/kv/put', { key_utf8: 'k' });
   await clock.advance(20 * MINUTE_MS);
@@ -61,7 +64,7 @@ it('saves a backup that is due although the sleeping leader is lost', async () =
   await clock.advance(20 * MINUTE_MS);
   expect(saved('a')).toEqual([2]);
   leader.stop();
-  await clock.advance(DAY_MS - 40 * MINUTE_MS);
+  await clock.advance(20 * MINUTE_MS);
   for (let i = 0; i < 300 && saved('a').length === 1; i++) await clock.advance(5_000);
   expect(saved('a')).toEqual([2, 3]);
 });
@@ -157,7 +160,7 @@ describe('a scheduled backup', () => {
     }
     expect(put).toHaveBeenCalledTimes(1);
     expect((await report())?.text).toContain('has failed once');
-    await clock.advance(11 * MINUTE_MS);
+    await clock.advance(21 * MINUTE_MS);
     expect(put).toHaveBeenCalledTimes(2);
   });
 });

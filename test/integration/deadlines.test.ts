@@ -284,6 +284,7 @@ describe('a deadline', () => {
     await clock.advance(10_000);
     expect(await cluster.level()).toBe(FEATURE_LEVEL);
     const count = 2 * limits.expiriesPerCommand;
+    const startMs = clock.nowMs();
     await fill(etcd, count, () => 60);
     await etcd.call('/v3/maintenance/downgrade', { action: 'ENABLE', version: '3.4' });
     const kv = new EtcdKV(etcd.namespace('kv/'));
@@ -295,9 +296,10 @@ describe('a deadline', () => {
     expect((await cluster.binding.fetch('http://etcd/v3/kv/put', plain)).status).toBe(501);
     expect((await kv.list()).keys).toEqual([{ name: 'a', expiration: expect.any(Number) }]);
     expect((await etcd.call('/v3/lease/leases', {})).leases).toHaveLength(count + 4);
-    await clock.advance(55_000);
+    const tookMs = clock.nowMs() - startMs;
+    await clock.advance(55_000 - tookMs);
     expect(await etcd.getAll().count()).toBe(count + 6);
-    await clock.advance(10_000);
+    await clock.advance(10_000 + tookMs);
     expect(await etcd.getAll().count()).toBe(0);
   });
 });

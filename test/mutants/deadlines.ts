@@ -70,8 +70,8 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/rpc/expiry_task.ts',
-        find: 'if (sweepMs === Infinity) return null;',
-        replace: 'if (MUTATED || sweepMs === Infinity) return null;',
+        find: 'nextMs: () => this.#firstMs,',
+        replace: 'nextMs: (isExact) => (MUTATED && isExact ? null : this.#firstMs),',
       },
     ],
   },

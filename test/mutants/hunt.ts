@@ -31,7 +31,6 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'quorum-read-ignores-log': 927,
   'auth-nested-unchecked': 908,
   'quorum-read-by-old-reply': 930,
-  'short-wakes-never-tick': 6,
 };
 
 /**

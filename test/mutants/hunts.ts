@@ -64,7 +64,7 @@ export const SERVICE_HUNTS: Hunts = {
     'lease-revoked-in-pieces',
     'lease-reattach-duplicates',
   ],
-  resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint', 'short-wakes-never-tick'],
+  resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint'],
   watches: [
     'watch-progress-early',
     'watch-starved',

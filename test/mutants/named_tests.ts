@@ -8,6 +8,11 @@ export interface NamedTest {
 /** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
   {
+    mutant: 'short-wakes-never-tick',
+    file: 'src/server/member/server/scheduler.test.ts',
+    title: 'gets an alarm within its slack, and runs in the briefest wake',
+  },
+  {
     mutant: 'held-clock-trusted',
     file: 'src/server/member/platform/timers.test.ts',
     title: 'is trusted only before the earliest pending timer',

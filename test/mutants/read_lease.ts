@@ -35,9 +35,9 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/read_lease/seal_keeper.ts',
-        find: 'else if (error && this.isPending) this.#beginWait();',
+        find: 'else if (error && this.#isClosing) this.#beginWait();',
         replace:
-          'else if (error && this.isPending) this.#beginWait(MUTATED ? this.#environment.wallClockMs() - Number(command.timeMs) : 0);',
+          'else if (error && this.#isClosing) this.#beginWait(MUTATED ? this.#environment.wallClockMs() - Number(command.timeMs) : 0);',
       },
       {
         file: 'src/server/member/read_lease/seal_keeper.ts',
@@ -106,8 +106,8 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/read_lease/seal_keeper.ts',
-        find: 'if (!this.isPending) return null;',
-        replace: 'if (!this.isPending || MUTATED) return null;',
+        find: 'if (!this.#isClosing) return null;',
+        replace: 'if (!this.#isClosing || MUTATED) return null;',
       },
     ],
   },

@@ -76,8 +76,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/replica/pusher.ts',
-        find: 'if (!this.isPending) return null;',
-        replace: 'if (!this.isPending || MUTATED) return null;',
+        find: 'if (!this.#isPending) return null;',
+        replace: 'if (!this.#isPending || MUTATED) return null;',
       },
     ],
   },

@@ -57,9 +57,9 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster that its alarm wakes sleeps again before its tasks have run',
     edits: [
       {
-        file: 'src/server/member/server/task_schedule.ts',
-        find: 'this.#untilTickMs = Math.max(',
-        replace: 'if (!MUTATED) this.#untilTickMs = Math.max(',
+        file: 'src/server/member/server/scheduler.ts',
+        find: 'if (this.#options.role() !== null) this.#runDue();',
+        replace: 'if (!MUTATED && this.#options.role() !== null) this.#runDue();',
       },
     ],
   },

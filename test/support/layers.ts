@@ -17,7 +17,7 @@ const protobuf = '@bufbuild/protobuf';
 const parts = [
   ...['member/auth', 'member/bootstrap', 'member/config', 'member/environment', 'member/identity'],
   ...['member/lease', 'member/maintenance', 'member/membership', 'member/platform'],
-  ...['member/raft_node', 'member/read_lease'],
+  ...['member/part', 'member/raft_node', 'member/read_lease'],
 ];
 /** These folders of src/cli are layers of their own, below the commands. */
 const besideCommands = ['cli/conditions', 'cli/init', 'cli/snapshot'];
@@ -183,6 +183,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   'member/lease': { ...member, values: ['api', 'config'], packages: [protobuf] },
   'member/platform': { ...member, values: ['api', 'config', 'state', 'storage'] },
   'member/identity': { ...member, values: [] },
+  'member/part': { types: [...member.types, 'config'], values: [] },
   'member/environment': { types: [...member.types, 'api'], values: [] },
   watch: { values: ['state', 'api', 'config'], packages: [protobuf] },
   transport: { values: ['config'], types: ['raft'], packages: ['cbor-x'] },

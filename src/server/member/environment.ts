@@ -92,24 +92,3 @@ export interface DeploymentAccess {
    */
   isPermitted(sponsor: Sponsor, token: string | null): Promise<boolean>;
 }
-
-/** Work of a member that has a time. A sleeping cluster has no timer for it. */
-export interface TimedTask {
-  /** The task may be late by some minutes in a sleeping cluster, to share a wake with others. */
-  readonly mayWait?: true;
-  /** The task has work with a time, which must not wait for a request after a reset. */
-  readonly isPending?: boolean;
-  /** The same for work that may wait until this time: it needs no watchdog before. */
-  readonly laterMs?: number | null;
-  /** What `sleep` would return for work of which only the leader knows, and which must be done. */
-  readonly leaderWakeMs?: number | null;
-  /** Called twice a second while the cluster is awake: does what is due. */
-  tick?(): void;
-  /**
-   * The cluster falls asleep. The task saves what the next instance needs.
-   * @returns when the task needs the cluster, by the wall clock; null: only when it is awake anyway
-   */
-  sleep(): number | null;
-  /** The cluster has woken up. */
-  wake?(): void;
-}

@@ -46,7 +46,8 @@ export interface RaftOptions {
   readonly briefWakeMs?: () => number;
   /**
    * The time until a leader that falls silent has work again of which its followers know nothing.
-   * The core only carries it to them, so that they can notice the loss of the leader by then.
+   * The core carries it to them, so that they can notice the loss of the leader by then. While it
+   * is 0, the group stays awake.
    */
   readonly wakeAfterMs?: (() => number | undefined) | undefined;
 }

@@ -81,6 +81,10 @@ export function maybeQuiesce(state: RaftState): void {
   // A slow write must not use up the idle time, or its response would wait for the sleep's row.
   state.busyMs ??= state.nowMs;
   if (state.nowMs < state.busyMs + state.idleMs) return;
+  if (state.options.wakeAfterMs?.() === 0) {
+    state.busyMs = state.nowMs;
+    return;
+  }
   broadcastHeartbeat(state);
   state.quiescent = true;
   state.quiescedMs = state.nowMs;

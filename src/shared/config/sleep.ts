@@ -12,6 +12,11 @@ export const sleepLimits = {
    * members record their sleep, or it would wait for that row.
    */
   briefWakeMs: 20,
+  /**
+   * How long a running task keeps the cluster awake. Most end by then. A longer one, such as a
+   * large backup, goes on at the leader alone.
+   */
+  taskAwakeMs: 5_000,
   /** The longest sleep until an alarm. The platform refuses dates after 2189, which TTLs reach. */
   alarmMsMax: 365 * 24 * 60 * 60_000,
   /** How late a sleeping cluster may do maintenance, so that one wake is enough for all of it. */

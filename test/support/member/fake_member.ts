@@ -1,7 +1,7 @@
 import type { MemberConfig } from '../../../src/server/member/config/member_config.ts';
 import { LeaseIds } from '../../../src/server/member/lease/lease_ids.ts';
 import { RunningMember } from '../../../src/server/member/rpc/running_member.ts';
-import { TaskSchedule } from '../../../src/server/member/server/task_schedule.ts';
+import { Scheduler } from '../../../src/server/member/server/scheduler.ts';
 import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
 import type { Command } from '../../../src/shared/api/gen/command_pb.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
@@ -24,7 +24,7 @@ export class FakeMember extends RunningMember {
       this.watching.applied(result);
       this.sealKeeper.applied(result);
     };
-    new TaskSchedule(environment, [this.lessor, this.sealKeeper], false);
+    new Scheduler(environment, fakeNode, [this.lessor, this.sealKeeper]);
   }
 
   /** The state, for changes that the parts do not notice. */

@@ -130,6 +130,10 @@ export class FakeNode {
     return result;
   }
 
+  wake(): void {
+    if (this.isQuiescent) this.barrier(0, () => {});
+  }
+
   barrier(_timeoutMs: number, done: (error: EtcdError | null) => void): void {
     const requestedMs = this.#environment.nowMs();
     queueMicrotask(() => {

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { Lessor } from '../../../src/server/member/lease/lessor.ts';
-import { TaskSchedule } from '../../../src/server/member/server/task_schedule.ts';
+import { Scheduler, type SchedulerOptions } from '../../../src/server/member/server/scheduler.ts';
 import type { StateMachine } from '../../../src/server/state/state_machine.ts';
 import { encodeCommand } from '../../../src/shared/api/command.ts';
 import {
@@ -24,7 +24,10 @@ export class Rig {
   readonly environment: FakeEnvironment;
   readonly node: FakeNode;
   lessor: Lessor;
-  schedule: TaskSchedule;
+  schedule: Scheduler;
+  readonly options: SchedulerOptions = {
+    role: () => (this.lessor.leading ? 'leader' : 'follower'),
+  };
 
   constructor(electionTimeoutMs = 1_000) {
     this.environment = new FakeEnvironment({ electionTimeoutMs });
@@ -32,7 +35,7 @@ export class Rig {
     // The test itself applies the proposed expiries.
     this.node.writable = new Promise(() => {});
     this.lessor = new Lessor(this.environment, this.node.node);
-    this.schedule = new TaskSchedule(this.environment, [this.lessor], false);
+    this.schedule = new Scheduler(this.environment, this.node, [this.lessor], this.options);
   }
 
   get machine(): StateMachine {
@@ -72,7 +75,7 @@ export class Rig {
   restart(): void {
     this.environment.timers = [];
     this.lessor = new Lessor(this.environment, this.node.node);
-    this.schedule = new TaskSchedule(this.environment, [this.lessor], false);
+    this.schedule = new Scheduler(this.environment, this.node, [this.lessor], this.options);
     this.openTerm();
     this.promote();
   }

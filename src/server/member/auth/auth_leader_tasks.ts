@@ -3,8 +3,9 @@ import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { hasEtcdPassword } from '../../state/auth/auth_records.ts';
 import { ROOT } from '../../state/auth/permissions.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
 import { proposeAsLeader } from '../maintenance/own_commands.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import type { Passwords } from './passwords.ts';
 
@@ -16,8 +17,14 @@ const RETRY_MS = 1_000;
  * deployment that has a root password in its configuration. That password also replaces one that
  * root has from etcd.
  */
-export class AuthLeaderTasks implements TimedTask {
-  readonly mayWait = true;
+export class AuthLeaderTasks implements Part {
+  readonly tasks = {
+    tokenExpiry: {
+      nextMs: (isExact: boolean) => this.#expiryMs(isExact),
+      run: () => this.#sweep(),
+    },
+    tokenSweep: { nextMs: () => this.#sweptMs + limits.authTokenSweepMs, run: () => this.#sweep() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #passwords: Passwords;
@@ -27,41 +34,33 @@ export class AuthLeaderTasks implements TimedTask {
    * sweep is planned. It is saved, so that an instance need not read the tokens to wake or sleep.
    */
   #dueMs: number;
+  #savedMs: number;
+  /** The applied index at which this instance last read the tokens for that time. */
+  #plannedIndex = -1;
   #isBootstrapping = false;
 
   constructor(environment: MemberEnvironment, node: Node, passwords: Passwords) {
     this.#environment = environment;
     this.#node = node;
     this.#passwords = passwords;
-    this.#sweptMs = environment.nowMs();
+    this.#sweptMs = environment.wallClockMs();
     const saved = environment.disk.loadValue('tokenSweep');
     this.#dueMs = saved === null ? 0 : new BinaryReader(saved).varint();
+    this.#savedMs = this.#dueMs;
   }
 
-  /** Removes expired tokens. A token that is used after its end is rejected in any case. */
-  tick(): void {
-    const nowMs = this.#environment.nowMs();
-    const wallClockMs = this.#environment.wallClockMs();
-    const isDue = this.#dueMs !== 0 && wallClockMs >= this.#dueMs;
-    if (!this.#isLeader || (!isDue && nowMs < this.#sweptMs + limits.authTokenSweepMs)) return;
-    this.#sweptMs = nowMs;
-    if (isDue) this.#plan(0);
-    if (this.#node.machine.tokens.hasExpired(wallClockMs)) this.#expire();
+  suspend(): void {
+    if (this.#dueMs === this.#savedMs) return;
+    this.#savedMs = this.#dueMs;
+    const row = new BinaryWriter(8).varint(this.#dueMs).finish();
+    this.#environment.disk.saveValue('tokenSweep', row);
   }
 
-  /** One wake removes all tokens, after the last has expired. It plans the next for newer ones. */
-  sleep(): number | null {
-    if (!this.#isLeader) return null;
-    if (this.#dueMs === 0) this.#plan((this.#node.machine.tokens.lastExpiryMs ?? -1) + 1);
-    return this.#dueMs === 0 ? null : this.#dueMs;
+  resume(): void {
+    this.#sweptMs = this.#environment.wallClockMs();
   }
 
-  wake(): void {
-    this.#sweptMs = this.#environment.nowMs();
-  }
-
-  /** Called when the member becomes the leader. */
-  bootstrap(): void {
+  promoted(): void {
     if (!this.#isLeader) return;
     const environment = this.#environment;
     const { rootPassword } = environment.config.auth;
@@ -72,7 +71,7 @@ export class AuthLeaderTasks implements TimedTask {
       // Another member leads, or this one refuses to hash while too many logins are pending.
       environment.log('warn', `ETCD_ROOT_PASSWORD: ${messageOf(error)}`);
       this.#isBootstrapping = false;
-      environment.setTimer(() => this.bootstrap(), RETRY_MS);
+      environment.setTimer(() => this.promoted(), RETRY_MS);
     });
   }
 
@@ -96,13 +95,22 @@ export class AuthLeaderTasks implements TimedTask {
     this.#isBootstrapping = false;
   }
 
-  #plan(dueMs: number): void {
-    if (dueMs === this.#dueMs) return;
-    this.#dueMs = dueMs;
-    this.#environment.disk.saveValue('tokenSweep', new BinaryWriter(8).varint(dueMs).finish());
+  /** One wake removes all tokens, after the last has expired. It plans the next for newer ones. */
+  #expiryMs(mayRead: boolean): number | null {
+    const { appliedIndex } = this.#node.machine;
+    if (mayRead && this.#dueMs === 0 && this.#plannedIndex !== appliedIndex) {
+      this.#plannedIndex = appliedIndex;
+      this.#dueMs = (this.#node.machine.tokens.lastExpiryMs ?? -1) + 1;
+    }
+    return this.#dueMs || null;
   }
 
-  #expire(): void {
+  /** Removes expired tokens. A token that is used after its end is rejected in any case. */
+  #sweep(): void {
+    const nowMs = this.#environment.wallClockMs();
+    this.#sweptMs = nowMs;
+    if (this.#dueMs <= nowMs) this.#dueMs = 0;
+    if (!this.#node.machine.tokens.hasExpired(nowMs)) return;
     const value = { $typeName: 'edgetcd.AuthTokensExpire' } as const;
     const request = { case: 'authTokensExpire', value } as const;
     // The next sweep repeats it.

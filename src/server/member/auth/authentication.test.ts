@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { FakeMember } from '../../../../test/support/member/fake_member.ts';
+import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { auth as commands, Guarded } from '../../../../test/support/state/auth.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
@@ -177,11 +178,11 @@ describe('the leader', () => {
 
   it('enables authentication once, with the configured root password', async () => {
     const { state, authentication, logIn } = await setUp({ rootPassword: 'hunter2' });
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await until(() => state.machine.auth.enabled);
     expect(await logIn('root', 'hunter2')).toMatch(/\./);
     state.give(commands.disable());
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await new Promise((next) => setTimeout(next, 50));
     expect(state.machine.auth.enabled).toBe(false);
   });
@@ -192,7 +193,7 @@ describe('the leader', () => {
     state.give(commands.grantRole('root', 'root'));
     if (isEnabled) state.give(commands.enable());
     const { auth } = state.machine;
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await until(() => auth.enabled && auth.user('root')?.passwordHash !== '$2a$10$etcd');
     expect(await logIn('root', 'hunter2')).toMatch(/\./);
     expect(auth.user('ann')?.passwordHash).toBe('$2a$10$etcd');
@@ -201,7 +202,7 @@ describe('the leader', () => {
   it('retries if it has no quorum', async () => {
     const { state, node, environment, authentication } = await setUp({ rootPassword: 'hunter2' });
     node.hasQuorum = false;
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await until(() => environment.timers.length > 0);
     node.hasQuorum = true;
     await environment.fireNext();
@@ -214,7 +215,7 @@ describe('the leader', () => {
     });
     const pending = limits.passwordHashesAtOnceMax + limits.passwordHashesWaitingMax;
     const logins = Array.from({ length: pending }, () => passwords.matches('x', null));
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await Promise.all(logins);
     await environment.pass(2_000);
     await until(() => state.machine.auth.enabled);
@@ -223,27 +224,27 @@ describe('the leader', () => {
   it('is the only member that enables authentication', async () => {
     const { state, node, authentication } = await setUp({ rootPassword: 'hunter2' });
     node.leader = '2';
-    authentication.promoted();
+    authentication.leaderTasks.promoted();
     await new Promise((next) => setTimeout(next, 50));
     expect(state.machine.auth.enabled).toBe(false);
   });
 
   it('revokes expired tokens, in a sleeping cluster when the last one has expired', async () => {
     const { state, authentication, environment, add, logIn } = await setUp();
-    const { tasks } = authentication;
-    expect(tasks.sleep()).toBeNull();
+    const { leaderTasks: tasks } = authentication;
+    expect(suspend(tasks)).toBeNull();
     await add('ann', 'secret');
     state.enable({});
     await logIn('ann', 'secret');
     await logIn('ann', 'secret');
-    tasks.tick();
-    expect(tasks.sleep()).toBe(environment.timeMs + 300_001);
+    runDue(tasks, environment);
+    expect(suspend(tasks)).toBe(environment.timeMs + 300_001);
     await environment.pass(300_001);
     expect(state.machine.tokens.isEmpty).toBe(false);
-    tasks.tick();
+    runDue(tasks, environment);
     await environment.pass(0);
     expect(state.machine.tokens.isEmpty).toBe(true);
-    expect(tasks.sleep()).toBeNull();
+    expect(suspend(tasks)).toBeNull();
   });
 
   it('reads no token when a later instance wakes and falls asleep before that time', async () => {
@@ -251,13 +252,12 @@ describe('the leader', () => {
     await add('ann', 'secret');
     state.enable({});
     await logIn('ann', 'secret');
-    const dueMs = authentication.tasks.sleep();
+    const dueMs = suspend(authentication.leaderTasks);
     const tokens = vi.spyOn(state.machine, 'tokens', 'get');
-    const { tasks } = new Authentication(environment, node.node);
+    const { leaderTasks: tasks } = new Authentication(environment, node.node);
     await environment.pass(60_000);
-    tasks.wake();
-    tasks.tick();
-    expect(tasks.sleep()).toBe(dueMs);
+    runDue(tasks, environment);
+    expect(suspend(tasks)).toBe(dueMs);
     expect(tokens).not.toHaveBeenCalled();
   });
 });

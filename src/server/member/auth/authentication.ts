@@ -9,18 +9,13 @@ import { Passwords } from './passwords.ts';
 export class Authentication {
   readonly access: Authenticator;
   readonly passwords: Passwords;
-  readonly tasks: AuthLeaderTasks;
+  readonly leaderTasks: AuthLeaderTasks;
 
   /** @param passwords with fewer iterations in tests only */
   constructor(environment: MemberEnvironment, node: Node, passwords = new Passwords()) {
     this.passwords = passwords;
     this.access = new Authenticator(environment, node);
-    this.tasks = new AuthLeaderTasks(environment, node, passwords);
-  }
-
-  /** Called when the member becomes the leader. */
-  promoted(): void {
-    this.tasks.bootstrap();
+    this.leaderTasks = new AuthLeaderTasks(environment, node, passwords);
   }
 }
 

@@ -153,7 +153,7 @@ export class Authenticator {
     const { rootPassword } = this.#environment.config.auth;
     // The leader applies a new root password, and a cluster that sleeps has none.
     const isDue = rootPassword !== null && !this.#machine.auth.everEnabled;
-    if (isDue && this.#node.isQuiescent) this.#node.barrier(this.#timeoutMs, () => {});
+    if (isDue) this.#node.barrier(this.#timeoutMs, () => {});
     return EtcdError.of('closed');
   }
 

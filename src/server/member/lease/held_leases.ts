@@ -3,7 +3,8 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { LeaseRevokeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
-import type { MemberEnvironment, SocketPings, TimedTask } from '../environment.ts';
+import type { MemberEnvironment, SocketPings } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import {
   decodeHeldRecord,
@@ -32,7 +33,10 @@ export interface Holder {
  * The platform responds to pings and notes their time, at no cost. So an idle cluster sleeps
  * between renewals, and an alarm in between only compares these times: see `nextAlarmMs`.
  */
-export class HeldLeases implements TimedTask {
+export class HeldLeases implements Part {
+  readonly tasks = {
+    heldLeases: { nextMs: (isExact: boolean) => this.#nextMs(isExact), run: () => this.#run() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #renewer: Pick<LeaseRenewer, 'renew'>;
@@ -97,7 +101,7 @@ export class HeldLeases implements TimedTask {
     if (request.case === 'leaseExpire') this.#forget(request.value.leaseId);
   }
 
-  tick(): void {
+  #run(): void {
     const nowMs = this.#environment.wallClockMs();
     const holds = [...this.#holds.values()];
     for (const hold of holds) this.#check(hold, nowMs);
@@ -109,7 +113,8 @@ export class HeldLeases implements TimedTask {
     if (this.#isChanged) this.#save(0);
   }
 
-  sleep(): number | null {
+  #nextMs(isExact: boolean): number | null {
+    if (!isExact) return this.#holds.size > 0 || this.#isChanged ? 0 : null;
     let atMs = Number.POSITIVE_INFINITY;
     for (const { socketId, untilMs, renewalMs } of this.#holds.values()) {
       atMs = Math.min(atMs, untilMs, socketId === NO_SOCKET ? untilMs : renewalMs);
@@ -124,11 +129,12 @@ export class HeldLeases implements TimedTask {
     return nextAlarmMs({ wakeAtMs, holds }, this.#sockets);
   }
 
-  wake(): void {
+  resume(): void {
     if (this.#holds.size === 0) return;
     // The next alarm is a watchdog, which must start the member.
     this.#save(0);
-    this.#environment.defer(() => this.#node.guard(() => this.tick()));
+    // The streams of an earlier instance resume first.
+    this.#environment.defer(() => this.#node.guard(() => this.#run()));
   }
 
   #check(hold: Hold, nowMs: number): void {
@@ -187,7 +193,7 @@ export class HeldLeases implements TimedTask {
   /** A sleeping cluster wakes, so that it saves the row and sets the alarm again. */
   #changed(): void {
     this.#isChanged = true;
-    if (this.#node.isQuiescent) this.#node.barrier(this.#timeoutMs, () => {});
+    this.#node.wake();
   }
 
   #save(wakeAtMs: number): void {

@@ -57,6 +57,8 @@ export class LeaseCheckpoints {
   }
 
   granted(lease: Pick<Lease, 'id' | 'ttlSeconds'>): void {
+    // The leases that were to be reviewed have all ended.
+    if (this.#review === 'due' && this.#node.machine.leaseCount === 1) this.#review = 'none';
     if (!isLong(lease) || !this.#isActive || this.#granted.push(lease.id) > 1) return;
     // Not now: the node is in the middle of a turn.
     this.#environment.setTimer(() => this.#add(this.#granted.splice(0)), 0);

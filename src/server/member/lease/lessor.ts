@@ -2,9 +2,11 @@ import { create } from '@bufbuild/protobuf';
 import { isCorrupt } from '../../../shared/api/corrupt_alarm.ts';
 import { LeaseExpireSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { Lease } from '../../state/lease.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { DeadlineRecord, NO_DEADLINES, type Remaining } from './deadline_record.ts';
 import { LeaseCheckpoints, ttlMsOf } from './lease_checkpoints.ts';
@@ -36,7 +38,10 @@ const UNREAD = { generation: 0, ttlMs: -1, isExpiring: false } as const;
  *  3. If it was appended before a later term, it precedes everything that the later leader
  *     confirms, so no keepalive succeeds in between.
  */
-export class Lessor implements TimedTask {
+export class Lessor implements Part {
+  readonly tasks = {
+    leaseExpiry: { nextMs: (isExact: boolean) => this.#nextMs(isExact), run: () => this.#expire() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #clock: LeaseClock;
@@ -77,10 +82,6 @@ export class Lessor implements TimedTask {
     return this.#tracked !== null;
   }
 
-  get isPending(): boolean {
-    return this.#node.machine.leaseCount > 0;
-  }
-
   /** The latest term in which this member led. */
   get term(): number {
     return this.#term;
@@ -89,6 +90,11 @@ export class Lessor implements TimedTask {
   /** Successful keepalives and expired leases, counted while this instance led. */
   get totals(): { readonly renewals: number; readonly expiries: number } {
     return { renewals: this.#renewals, expiries: this.#expiries };
+  }
+
+  softStateChanged({ role, term }: SoftState): void {
+    if (role !== 'leader') this.demote();
+    else if (!this.leading || term !== this.#term) this.promote(term);
   }
 
   /**
@@ -130,33 +136,40 @@ export class Lessor implements TimedTask {
       this.#forget(request.value.leaseId);
     } else if (request.case === 'clusterVersionSet') {
       // The members may just have learned checkpoints.
-      if (this.isPending) this.#checkpoints?.restarted();
+      if (this.#node.machine.leaseCount > 0) this.#checkpoints?.restarted();
     }
   }
 
   /** Proposes the expiry of leases whose TTL is over. */
-  tick(): void {
-    if (this.#tracked === null || isCorrupt(this.#node.machine)) return;
+  #expire(): void {
+    if (this.#tracked === null) return;
     this.#checkpoints?.review();
     const nowMs = this.#clock.nowMs();
     const due = this.#tracked.takeDue(nowMs, limits.leaseExpiriesPerCheck, nowMs + RETRY_MS);
     for (const id of due) this.#proposeExpiry(id);
   }
 
-  /**
-   * The leader records the deadlines, and wakes the cluster shortly before the first one. A
-   * follower does not know them, but the first is within the shortest TTL. If it has heard nothing
-   * by then, the leader is lost, and its own alarm leads to an election.
-   */
-  sleep(): number | null {
-    // While the alarm CORRUPT is active, no lease can end.
-    if (!this.isPending || isCorrupt(this.#node.machine)) return null;
-    // The record would hide the unfinished work from the next instance.
-    if (this.#checkpoints?.isBusy) return this.#environment.wallClockMs();
+  /** Shortly before the first deadline. A follower knows only its bound, the shortest TTL. */
+  #nextMs(isExact: boolean): number | null {
+    if (!this.#mayExpire) return null;
+    // The clock of leases needs every tick.
+    if (!isExact || this.#checkpoints?.isBusy) return 0;
+    const leftMs = this.#tracked?.size
+      ? this.#tracked.nextDeadlineMs - this.#clock.nowMs()
+      : 1000 * this.#shortestTtl.seconds(this.#node.machine);
+    return this.#environment.wallClockMs() + leftMs - EARLY_MS;
+  }
+
+  /** While the alarm CORRUPT is active, no lease can end. */
+  get #mayExpire(): boolean {
+    const { machine } = this.#node;
+    return machine.leaseCount > 0 && !isCorrupt(machine);
+  }
+
+  /** The leader records the deadlines, unless that would hide unfinished work on checkpoints. */
+  suspend(): void {
     const tracked = this.#tracked;
-    if (!tracked?.size) {
-      return this.#environment.wallClockMs() + 1000 * this.#shortestTtl.seconds(this.#node.machine);
-    }
+    if (!tracked?.size || !this.#mayExpire || this.#checkpoints?.isBusy) return;
     const nowMs = this.#clock.nowMs();
     const sleepMs = Math.max(0, tracked.nextDeadlineMs - nowMs - EARLY_MS);
     this.#clock.sleep(nowMs + sleepMs);
@@ -164,10 +177,9 @@ export class Lessor implements TimedTask {
     const { lastIndex: index } = this.#node.status.raft;
     this.#sleptIndex = index;
     this.#record.write({ index, atMs, sleepMs, nowMs, deadlines: tracked.deadlines() });
-    return this.#environment.wallClockMs() + sleepMs;
   }
 
-  wake(): void {
+  resume(): void {
     const isLate = this.#clock.wake();
     if (isLate && this.#tracked !== null) this.#load(this.#sleptIndex);
     this.#record.erase();

@@ -13,7 +13,7 @@ import { intBetween, type Prng, seededPrng } from '../../../shared/lib/prng.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
 import { MemoryTableStore } from '../../state/store/memory_store.ts';
 import type { Node } from '../raft_node/node.ts';
-import { TaskSchedule } from '../server/task_schedule.ts';
+import { Scheduler } from '../server/scheduler.ts';
 import { Lessor } from './lessor.ts';
 
 /**
@@ -53,7 +53,7 @@ class Member {
   isAsleep = false;
   readonly #node: Node;
   readonly #skewMs: number;
-  #schedule: TaskSchedule;
+  #schedule: Scheduler;
 
   constructor(world: World, skewMs: number) {
     this.#skewMs = skewMs;
@@ -63,10 +63,11 @@ class Member {
     const status = () => ({
       raft: { lastIndex: world.log.length, openingIndex: world.log.length },
     });
-    this.#node = { machine: this.machine, propose } as unknown as Node;
+    const guard: Node['guard'] = (work) => work();
+    this.#node = { machine: this.machine, propose, guard } as unknown as Node;
     Object.defineProperty(this.#node, 'status', { get: status });
     this.lessor = new Lessor(this.environment, this.#node);
-    this.#schedule = new TaskSchedule(this.environment, [this.lessor], false);
+    this.#schedule = new Scheduler(this.environment, this.#node, [this.lessor]);
   }
 
   sleep(): void {
@@ -84,7 +85,7 @@ class Member {
     this.isAsleep = false;
     this.environment.timers = [];
     this.lessor = new Lessor(this.environment, this.#node);
-    this.#schedule = new TaskSchedule(this.environment, [this.lessor], false);
+    this.#schedule = new Scheduler(this.environment, this.#node, [this.lessor]);
   }
 
   apply(log: readonly CommittedEntry[]): void {

@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Rig } from '../../../../test/support/member/lessor_rig.ts';
 import { limits } from '../../../shared/config.ts';
+import { Scheduler } from '../server/scheduler.ts';
 import { Lessor } from './lessor.ts';
 
 describe('in a sleeping cluster', () => {
@@ -86,7 +87,12 @@ describe('in a sleeping cluster', () => {
     };
     const alarmMs = () => {
       rig.machine.flush();
-      const atMs = rig.lessor.sleep();
+      const atMs = new Scheduler(
+        rig.environment,
+        rig.node,
+        [rig.lessor],
+        rig.options,
+      ).quiescenceChanged(true);
       restart();
       return atMs;
     };

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
+import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import type { CompactionRequest } from '../../../shared/api/gen/rpc_pb.ts';
@@ -64,7 +65,7 @@ class Rig {
   async run(untilMinute: number): Promise<void> {
     while (this.environment.timeMs < untilMinute * MINUTE_MS) {
       this.environment.timeMs += MINUTE_MS;
-      this.compactor.tick();
+      runDue(this.compactor, this.environment);
       await setImmediate();
     }
   }
@@ -101,7 +102,7 @@ class SleepyRig extends Rig {
     this.written += count;
     await this.#awake();
     while (this.environment.timeMs < untilMinute * MINUTE_MS) {
-      const wakeMs = this.compactor.sleep() ?? Number.POSITIVE_INFINITY;
+      const wakeMs = suspend(this.compactor) ?? Number.POSITIVE_INFINITY;
       this.environment.timeMs = Math.min(wakeMs, untilMinute * MINUTE_MS);
       this.restart();
       if (wakeMs <= untilMinute * MINUTE_MS) await this.#awake();
@@ -122,7 +123,7 @@ describe('a cluster that sleeps, with evicted members', () => {
     expect(rig.compacted.map(([, revision]) => revision)).toEqual([1]);
     await rig.writeAndSleep(0, 600);
     expect(rig.compacted.map(([, revision]) => revision)).toEqual([1, 110]);
-    expect(rig.compactor.sleep()).toBeNull();
+    expect(suspend(rig.compactor)).toBeNull();
   });
 
   it('does not shorten the retention by frequent wakes', async () => {
@@ -138,7 +139,7 @@ describe('a cluster that sleeps, with evicted members', () => {
     await rig.writeAndSleep(100, 60);
     await rig.writeAndSleep(5, 120);
     expect(rig.compacted.map(([, revision]) => revision)).toEqual([91, 96]);
-    expect(rig.compactor.sleep()).toBeNull();
+    expect(suspend(rig.compactor)).toBeNull();
   });
 
   it('compacts by revision although each write has a new instance', async () => {
@@ -150,7 +151,7 @@ describe('a cluster that sleeps, with evicted members', () => {
   it('leaves the compaction to the leader', () => {
     const rig = new SleepyRig('10', 'revision');
     rig.isLeader = false;
-    expect(rig.compactor.sleep()).toBeNull();
+    expect(suspend(rig.compactor, false)).toBeNull();
   });
 });
 

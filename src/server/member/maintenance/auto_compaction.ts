@@ -1,6 +1,7 @@
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { AutoCompactionPlan } from '../config/auto_compaction_plan.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { type CompactionSchedule, compactionSchedule } from './compaction_schedule.ts';
 import { compactAsLeader } from './own_commands.ts';
@@ -10,8 +11,12 @@ import { compactAsLeader } from './own_commands.ts';
  * leader continues with its own samples. They are saved when the cluster falls asleep, because the
  * platform may evict the member.
  */
-export class AutoCompactor implements TimedTask {
-  readonly mayWait = true;
+export class AutoCompactor implements Part {
+  readonly tasks = {
+    revisionSample: { nextMs: () => 0, run: () => this.#sample() },
+    // The sample of that time compacts.
+    compaction: { nextMs: () => this.#dueMs },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #schedule: CompactionSchedule;
@@ -27,7 +32,7 @@ export class AutoCompactor implements TimedTask {
     this.#schedule = compactionSchedule(plan, nowMs - ageMs, node.machine.revision, saved);
   }
 
-  tick(): void {
+  #sample(): void {
     const nowMs = this.#environment.nowMs();
     if (nowMs < this.#schedule.nextSampleMs || this.#isCompacting) return;
     const isLeader = this.#node.soft.role === 'leader';
@@ -35,15 +40,19 @@ export class AutoCompactor implements TimedTask {
     if (due !== null) void this.#compact(due);
   }
 
-  sleep(): number | null {
-    // A brief wake has no tick, and its revision must not count for the samples missed before it.
-    this.tick();
-    const nowMs = this.#environment.nowMs();
-    const atMs = this.#environment.wallClockMs();
-    const dueMs = this.#schedule.sleep(nowMs, this.#node.machine.revision);
-    const saved = JSON.stringify({ atMs, ...this.#schedule.save(nowMs) });
-    this.#environment.disk.saveValue('compactionSamples', utf8(saved));
-    return dueMs === null || this.#node.soft.role !== 'leader' ? null : atMs + dueMs - nowMs;
+  get #dueMs(): number | null {
+    const dueMs = this.#schedule.dueMs(this.#node.machine.revision);
+    if (dueMs === null) return null;
+    return this.#environment.wallClockMs() + dueMs - this.#environment.nowMs();
+  }
+
+  suspend(): void {
+    // The revision of this wake must not count for samples that were due before it.
+    this.#sample();
+    const environment = this.#environment;
+    const schedule = this.#schedule.suspend(environment.nowMs(), this.#node.machine.revision);
+    const saved = JSON.stringify({ atMs: environment.wallClockMs(), ...schedule });
+    environment.disk.saveValue('compactionSamples', utf8(saved));
   }
 
   async #compact(revision: number): Promise<void> {

@@ -10,8 +10,9 @@ import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { FIRST_INDEX } from '../../state/v2/event_history.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { type BackupRecord, decodeBackupRecord, NO_BACKUP } from './backup_record.ts';
 import { BackupUpload } from './backup_upload.ts';
@@ -28,8 +29,11 @@ const SECOND_MS = 1_000;
  * spares an instance that wakes up from reading the list, and tells it of an attempt that has
  * reset the member. Backups of another owner, or of none, neither count nor expire.
  */
-export class BackupTask implements TimedTask {
-  readonly mayWait = true;
+export class BackupTask implements Part {
+  readonly tasks = {
+    backupHealth: { nextMs: () => 0, run: () => this.#review() },
+    backup: { nextMs: () => this.dueAtMs(), run: () => this.run() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #bucket: BackupBucket;
@@ -49,30 +53,13 @@ export class BackupTask implements TimedTask {
     this.#record = saved.last === null || this.#isOwn(saved.last) ? saved : NO_BACKUP;
   }
 
-  get isPending(): boolean {
-    return this.#isRunning || this.dueAtMs() !== null;
-  }
-
-  tick(): void {
+  suspend(): void {
     this.#review();
-    const dueMs = this.dueAtMs();
-    if (dueMs !== null && dueMs <= this.#environment.wallClockMs()) void this.run();
-  }
-
-  sleep(): number | null {
-    this.#review();
-    return this.leaderWakeMs;
-  }
-
-  get leaderWakeMs(): number | null {
-    // A backup that is running may fail, or miss later changes.
-    if (this.#isRunning) return this.#environment.wallClockMs() + limits.backupRetryMs;
-    return this.dueAtMs();
   }
 
   /** When to call `run`, by the wall clock; null while there is nothing to save. */
   dueAtMs(): number | null {
-    const plannedMs = this.#isRunning ? null : this.#plannedMs;
+    const plannedMs = this.#plannedMs;
     return plannedMs === null ? null : Math.max(plannedMs, this.#record.retryAtMs);
   }
 

@@ -16,13 +16,10 @@ export interface CompactionSchedule {
   sample(nowMs: number, revision: number, leading: boolean): number | null;
   /** The revision that was due is compacted. */
   compacted(nowMs: number, revision: number): void;
-  /**
-   * The cluster falls asleep at this revision. @returns when the next compaction is due; null if
-   * there will be nothing to compact
-   */
-  sleep(nowMs: number, revision: number): number | null;
-  /** What the next instance needs, with times as ages. */
-  save(nowMs: number): SavedSchedule;
+  /** When the next compaction is due if the revision stays; null if there will be none. */
+  dueMs(revision: number): number | null;
+  /** The samples pause at this revision. @returns what the next instance needs, times as ages */
+  suspend(nowMs: number, revision: number): SavedSchedule;
 }
 
 export interface SavedSchedule {
@@ -94,8 +91,7 @@ class PeriodicSchedule implements CompactionSchedule {
     this.#lastRevision = revision;
   }
 
-  sleep(_nowMs: number, revision: number): number | null {
-    this.#asleepAt = revision;
+  dueMs(revision: number): number | null {
     const unused = this.#samplesMax - this.#samples.length;
     for (let count = 1; count <= this.#samplesMax + 1; count++) {
       const atMs = this.#lastSampleMs + count * this.#intervalMs;
@@ -106,7 +102,8 @@ class PeriodicSchedule implements CompactionSchedule {
     return null;
   }
 
-  save(nowMs: number): SavedSchedule {
+  suspend(nowMs: number, revision: number): SavedSchedule {
+    this.#asleepAt = revision;
     return {
       lastRevision: this.#lastRevision,
       asleepAt: this.#asleepAt,
@@ -154,11 +151,11 @@ class RevisionSchedule implements CompactionSchedule {
     this.#lastRevision = revision;
   }
 
-  sleep(_nowMs: number, revision: number): number | null {
+  dueMs(revision: number): number | null {
     return this.#due(revision) === null ? null : this.nextSampleMs;
   }
 
-  save(nowMs: number): SavedSchedule {
+  suspend(nowMs: number): SavedSchedule {
     return { lastRevision: this.#lastRevision, untilCheckMs: this.nextSampleMs - nowMs };
   }
 

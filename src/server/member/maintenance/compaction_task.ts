@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /** The interval at which a paused compaction checks whether it may continue. */
@@ -17,6 +18,14 @@ export class CompactionTask {
   constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
+  }
+
+  applied({ command }: ApplyResult): void {
+    if (command.request.case === 'compaction') void this.run();
+  }
+
+  restored(): void {
+    void this.run();
   }
 
   /** Starts or continues. Resolves when no row of a compacted version is left. */

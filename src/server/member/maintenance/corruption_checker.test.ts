@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeEnvironment, settled } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
+import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { Single } from '../../../../test/support/state/single.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import { limits } from '../../../shared/config.ts';
@@ -127,7 +128,7 @@ class Cluster {
   /** Lets the next interval of the checker pass. */
   async tick(): Promise<void> {
     this.environment.timeMs += limits.outcomeCheckMs;
-    this.checker.tick();
+    runDue(this.checker, this.environment);
     await this.environment.pass(COMPARISON_MS);
   }
 
@@ -261,19 +262,19 @@ describe('the corruption checker', () => {
     cluster.damage('c', 'k');
     cluster.node.leader = 'b';
     await cluster.tick();
-    expect([cluster.raised, cluster.checker.sleep()]).toEqual([[], null]);
+    expect([cluster.raised, suspend(cluster.checker)]).toEqual([[], null]);
     const off = new Cluster(0);
     off.put('k', 'value');
     off.damage('c', 'k');
     await off.tick();
-    expect([off.raised, off.checker.sleep()]).toEqual([[], null]);
+    expect([off.raised, suspend(off.checker)]).toEqual([[], null]);
   });
 
   it('compares the last outcomes when the cluster falls asleep', async () => {
     const cluster = new Cluster();
     cluster.put('x', 'one', ['a', 'b']);
     cluster.put('x', 'two', ['c']);
-    cluster.checker.sleep();
+    suspend(cluster.checker);
     await cluster.environment.pass(COMPARISON_MS);
     expect(cluster.raised).toEqual(['c']);
   });
@@ -282,13 +283,13 @@ describe('the corruption checker', () => {
     const everyMs = 3_600_000;
     const cluster = new Cluster(everyMs);
     cluster.put('k', 'value');
-    expect(cluster.checker.sleep()).toBe(everyMs);
+    expect(suspend(cluster.checker)).toBe(everyMs);
     cluster.environment.timeMs = everyMs;
     const next = new CorruptionChecker(cluster.environment, cluster.node.node);
     cluster.damage('c', 'k');
-    next.tick();
+    runDue(next, cluster.environment);
     await cluster.environment.pass(COMPARISON_MS);
     expect(cluster.raised).toEqual(['c']);
-    expect(next.sleep()).toBeNull();
+    expect(suspend(next)).toBeNull();
   });
 });

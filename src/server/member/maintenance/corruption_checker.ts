@@ -4,7 +4,8 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ChecksumAt } from '../../state/meta.ts';
 import { isComparable } from '../../state/outcome_checksum.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { otherMembers, raiseCorrupt, setClusterVersion } from './own_commands.ts';
 import type { ChecksumRequest, StateChecksum } from './state_checksum.ts';
@@ -43,8 +44,11 @@ export function findDivergent(sums: ReadonlyMap<MemberId, number | null>, size: 
  * A difference raises the alarm CORRUPT: clients cannot change anything until an operator disarms
  * it.
  */
-export class CorruptionChecker implements TimedTask {
-  readonly mayWait = true;
+export class CorruptionChecker implements Part {
+  readonly tasks = {
+    keyComparison: { nextMs: () => this.#keysDueMs, run: () => this.#check() },
+    outcomeComparison: { nextMs: () => this.#outcomesDueMs, run: () => this.#check() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   /** The last comparison of keys by this member, by the wall clock. */
@@ -57,7 +61,7 @@ export class CorruptionChecker implements TimedTask {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
-    this.#lastMs = environment.nowMs();
+    this.#lastMs = environment.wallClockMs();
     const saved = environment.disk.loadValue('keyComparison');
     this.#isRecorded = saved !== null;
     const reader = saved && new BinaryReader(saved);
@@ -65,21 +69,12 @@ export class CorruptionChecker implements TimedTask {
     else this.#keysCompared = { atMs: environment.wallClockMs(), revision: 0 };
   }
 
-  /** Compares when it is due. */
-  tick(): void {
-    const { corruptCheckMs } = this.#environment.config;
-    const dueMs = this.#lastMs + Math.min(limits.outcomeCheckMs, corruptCheckMs);
-    if (this.#isActive && (this.#areKeysDue || this.#environment.nowMs() >= dueMs)) this.#check();
-  }
-
   /** Compares the outcomes of the last commands, which wakes no other member. */
-  sleep(): number | null {
-    if (!this.#isActive) return null;
+  suspend(): void {
+    if (!this.#isActive) return;
     this.#check();
     const { atMs, revision } = this.#keysCompared;
-    if (this.#node.machine.revision === revision) return null;
-    if (!this.#isRecorded) this.#record(atMs, revision);
-    return atMs + this.#environment.config.corruptCheckMs;
+    if (!this.#isRecorded && this.#keysDueMs !== null) this.#record(atMs, revision);
   }
 
   get #isActive(): boolean {
@@ -87,11 +82,15 @@ export class CorruptionChecker implements TimedTask {
     return corruptCheckMs > 0 && this.#isLeader && this.#others.length > 0;
   }
 
-  get #areKeysDue(): boolean {
+  get #keysDueMs(): number | null {
     const { atMs, revision } = this.#keysCompared;
+    if (this.#node.machine.revision === revision || !this.#isActive) return null;
+    return atMs + this.#environment.config.corruptCheckMs;
+  }
+
+  get #outcomesDueMs(): number | null {
     const { corruptCheckMs } = this.#environment.config;
-    const isOld = this.#environment.wallClockMs() >= atMs + corruptCheckMs;
-    return isOld && this.#node.machine.revision !== revision;
+    return this.#isActive ? this.#lastMs + Math.min(limits.outcomeCheckMs, corruptCheckMs) : null;
   }
 
   get #isLeader(): boolean {
@@ -104,8 +103,8 @@ export class CorruptionChecker implements TimedTask {
 
   #check(): void {
     const { machine } = this.#node;
-    const withKeys = this.#areKeysDue;
-    this.#lastMs = this.#environment.nowMs();
+    this.#lastMs = this.#environment.wallClockMs();
+    const withKeys = (this.#keysDueMs ?? Infinity) <= this.#lastMs;
     // Without new entries the outcomes cannot differ.
     if (this.#isComparing || (!withKeys && machine.appliedIndex === this.#lastIndex)) return;
     this.#lastIndex = machine.appliedIndex;

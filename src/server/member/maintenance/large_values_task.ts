@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 /**
@@ -14,6 +15,14 @@ export class LargeValuesTask {
   constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
+  }
+
+  applied({ command: { request } }: ApplyResult): void {
+    if (request.case === 'clusterVersionSet' || request.case === 'downgradeInfoSet') this.run();
+  }
+
+  restored(): void {
+    this.run();
   }
 
   /** Starts or continues, if values are to be moved. */

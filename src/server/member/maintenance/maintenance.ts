@@ -1,4 +1,5 @@
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { AutoCompactor } from './auto_compaction.ts';
 import { BackupTask } from './backup_task.ts';
@@ -12,7 +13,7 @@ import { FEATURE_LEVEL_PATH, VersionMonitor } from './version_monitor.ts';
  */
 export class Maintenance {
   /** What has a time: the comparison of members, the cluster's version, compaction and backups. */
-  readonly tasks: readonly TimedTask[];
+  readonly parts: readonly Part[];
   readonly #versionMonitor: VersionMonitor;
   readonly #checksums: ChecksumResponder;
 
@@ -21,17 +22,12 @@ export class Maintenance {
     this.#versionMonitor = new VersionMonitor(environment, node);
     const { autoCompaction, quotaNotice } = environment.config;
     const { backupBucket } = environment;
-    this.tasks = [
+    this.parts = [
       ...[new CorruptionChecker(environment, node), this.#versionMonitor],
       ...(autoCompaction ? [new AutoCompactor(environment, node, autoCompaction)] : []),
       ...(backupBucket ? [new BackupTask(environment, node, backupBucket)] : []),
     ];
     if (quotaNotice !== null) environment.log('warn', quotaNotice);
-  }
-
-  /** This member has become the leader. */
-  promoted(): void {
-    this.#versionMonitor.tick();
   }
 
   /** Responds to a peer's call, or returns null if the call is not about maintenance. */

@@ -85,13 +85,13 @@ describe('the backend quota', () => {
 
   it('makes the leader raise the alarm after a write that another member has admitted', () => {
     const { quota, node } = setUp(1);
-    node.commit(request.put);
-    quota.applied(request.delete);
+    const [deleted, put] = [node.commit(request.delete), node.commit(request.put)];
+    quota.applied(deleted);
     node.leader = '2';
-    quota.applied(request.put);
+    quota.applied(put);
     expect(node.proposed).toEqual([]);
     node.leader = '1';
-    for (let i = 0; i < 2; i++) quota.applied(request.put);
+    for (let i = 0; i < 2; i++) quota.applied(put);
     expect(node.proposed).toMatchObject([{ request: { case: 'alarm' } }]);
   });
 

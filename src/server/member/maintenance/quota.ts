@@ -9,6 +9,7 @@ import {
   type TxnRequest,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
 import type { KeyExpirer } from '../raft_node/key_expirer.ts';
@@ -158,9 +159,9 @@ export class Quota {
   }
 
   /** A command has been applied without an error. */
-  applied(request: Command['request']): void {
+  applied({ command: { request }, error }: ApplyResult): void {
     const { soft, machine } = this.#node;
-    if (soft.role !== 'leader') return;
+    if (error || soft.role !== 'leader') return;
     // An entry of an earlier term may be followed by a compaction that has made room.
     const isOwn = machine.appliedTerm === soft.term;
     const isOver = isOwn && this.#roomBytes <= 0 && costBytes(request) > 0;

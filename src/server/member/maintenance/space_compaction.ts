@@ -1,5 +1,6 @@
 import { limits } from '../../../shared/config.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import type { CompactionTask } from './compaction_task.ts';
@@ -47,9 +48,9 @@ export class SpaceCompactor {
   }
 
   /** A command has been applied. */
-  applied(): void {
+  applied({ error }: ApplyResult): void {
     const { soft, machine } = this.#node;
-    if (soft.role !== 'leader' || this.#isCompacting) return;
+    if (error || soft.role !== 'leader' || this.#isCompacting) return;
     this.#mark ??= this.#savedMark();
     const [mark, size] = [this.#mark, machine.sizeBytes];
     // Versions that a reader holds neither shorten a step, nor prolong it when they are removed.

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
+import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { FEATURE_LEVEL, heldLevel } from '../../../shared/config/features.ts';
 import type { FrameReply } from '../../transport/frame.ts';
 import { encodeLevel, FIRST_LEVEL_ROW } from './feature_delay.ts';
@@ -36,7 +37,7 @@ describe('the versions of the cluster', () => {
   /** Calls the task for a minute, as an awake member does. */
   const pass = async () => {
     for (let ms = 0; ms < MINUTE_MS; ms += 1_000) {
-      monitor.tick();
+      runDue(monitor, environment, node.soft.role === 'leader');
       await environment.pass(1_000);
     }
   };
@@ -69,7 +70,7 @@ describe('the versions of the cluster', () => {
     ['stays away', null, 0],
   ])('of a new cluster wait a second for a member that %s', async (_, reply, level) => {
     replies['3'] = null;
-    monitor.tick();
+    runDue(monitor, environment);
     await environment.pass(200);
     replies['3'] = reply;
     for (let i = 0; i < 30; i++) await environment.pass(50);
@@ -83,7 +84,7 @@ describe('the versions of the cluster', () => {
   });
 
   it('are left to the next leader by one that is deposed meanwhile', async () => {
-    monitor.tick();
+    runDue(monitor, environment);
     node.leader = '2';
     await pass();
     expect(node.proposed).toEqual([]);
@@ -109,7 +110,7 @@ describe.runIf(BEFORE < FEATURE_LEVEL)('the features of a new release', () => {
       return new VersionMonitor(environment, node.node);
     };
     const level = async (monitor: VersionMonitor) => {
-      monitor.tick();
+      runDue(monitor, environment);
       await environment.pass(0);
       return node.machine.version.featureLevel;
     };
@@ -119,10 +120,10 @@ describe.runIf(BEFORE < FEATURE_LEVEL)('the features of a new release', () => {
   it('wait for the delay across restarts, and need one alarm', async () => {
     const { start, level } = member();
     expect(await level(start(0, 1))).toBe(BEFORE);
-    expect(start(30, 2).sleep()).toBe(72 * HOUR_MS);
+    expect(suspend(start(30, 2))).toBe(72 * HOUR_MS);
     expect(await level(start(71, 3))).toBe(BEFORE);
     const last = start(72, 4);
-    expect([await level(last), last.sleep()]).toEqual([FEATURE_LEVEL, null]);
+    expect([await level(last), suspend(last)]).toEqual([FEATURE_LEVEL, null]);
   });
 
   it('wait again if an earlier release has run in between', async () => {

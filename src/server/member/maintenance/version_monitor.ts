@@ -3,7 +3,8 @@ import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { continueDelay, initialLevel } from './feature_delay.ts';
 import { otherMembers, setClusterVersion } from './own_commands.ts';
@@ -21,14 +22,18 @@ const START_RETRY_MS = 50;
  * The leader sets the versions of the cluster: like etcd's, to what every member supports and
  * accepts.
  */
-export class VersionMonitor implements TimedTask {
-  readonly mayWait = true;
+export class VersionMonitor implements Part {
+  readonly tasks = {
+    // The leader repeats its calls while a member has an earlier release or does not respond.
+    versionRaise: { nextMs: () => (this.#isDue ? this.#retryMs : null), run: () => this.#raise() },
+    // The wake raises the level of an idle cluster. After a rollback it causes a gap instead.
+    featureDelay: { nextMs: () => this.#delayedUntilMs() },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #initialLevel: number;
   #delayEndMs: number | null = null;
-  #isBusy = false;
-  #nextMs = 0;
+  #retryMs = 0;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -48,26 +53,6 @@ export class VersionMonitor implements TimedTask {
     return new BinaryWriter().varint(this.acceptedLevel).varint(FEATURE_LEVEL).finish();
   }
 
-  /** Repeats the calls while a member has an earlier release or does not respond. */
-  tick(): void {
-    const nowMs = this.#environment.nowMs();
-    if (this.#isBusy || nowMs < this.#nextMs || !this.#isDue) return;
-    this.#isBusy = true;
-    this.#nextMs = nowMs + RETRY_MS;
-    void this.#raise().finally(() => {
-      this.#isBusy = false;
-    });
-  }
-
-  /** The alarm raises the level of an idle cluster. After a rollback it causes a gap instead. */
-  sleep(): number | null {
-    return this.#delayedUntilMs();
-  }
-
-  wake(): void {
-    this.tick();
-  }
-
   /** Null unless this member holds the level of the cluster back. */
   #delayedUntilMs(): number | null {
     const level = Math.max(this.#initialLevel, this.#node.machine.version.featureLevel);
@@ -77,9 +62,7 @@ export class VersionMonitor implements TimedTask {
   }
 
   get #isDue(): boolean {
-    const { soft, machine } = this.#node;
-    if (soft.role !== 'leader') return false;
-    const { downgradeTarget, featureLevel } = machine.version;
+    const { downgradeTarget, featureLevel } = this.#node.machine.version;
     return this.#isOlder || (featureLevel < this.acceptedLevel && downgradeTarget === null);
   }
 
@@ -91,6 +74,7 @@ export class VersionMonitor implements TimedTask {
 
   async #raise(): Promise<void> {
     const environment = this.#environment;
+    this.#retryMs = environment.wallClockMs() + RETRY_MS;
     const others = otherMembers(environment, this.#node);
     const ask = () =>
       Promise.all(others.map(async (member) => (await levelsOf(environment, member)).accepted));

@@ -16,8 +16,9 @@ import { requestTimeoutMs } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { majoritySize } from '../../raft/quorum.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { prepareAddition } from './addition.ts';
 import type { ClusterMembership } from './cluster_membership.ts';
@@ -27,7 +28,7 @@ import { checkRemove, isActive } from './reconfig_check.ts';
 
 type Step = MoveStep<DirectoryEntry>;
 
-/** The pause between two attempts at a step. It is too short for the cluster to fall asleep. */
+/** The pause between two attempts at a step. */
 const STEP_PAUSE_MS = 200;
 
 /** The parts of a member that a move uses. */
@@ -42,9 +43,11 @@ export interface Mover {
  * Carries out the plan of a move (api/placement/move_plan.ts) while this member leads. Each step
  * follows from the applied members alone, so any later leader continues where this one has ended.
  */
-export class Move implements TimedTask {
+export class Move implements Part {
+  readonly tasks = {
+    move: { nextMs: () => (this.#member.membership.moveStep ? 0 : null), run: () => this.#run() },
+  };
   readonly #member: Mover;
-  #isRunning = false;
   /** The commit index that the learner must reach next, and since when. */
   #round: { readonly index: number; readonly startMs: number } | null = null;
   /** When this leader first saw that a voter must make way for this newcomer. */
@@ -57,25 +60,6 @@ export class Move implements TimedTask {
     this.#member = member;
   }
 
-  get isPending(): boolean {
-    return this.#member.membership.moveStep !== null;
-  }
-
-  tick(): void {
-    if (!this.#isRunning && this.isPending && this.#isLeader) void this.#run();
-  }
-
-  /** The cluster may fall asleep again before the first tick. */
-  wake(): void {
-    if (this.isPending) this.#member.environment.setTimer(() => this.tick(), STEP_PAUSE_MS);
-  }
-
-  /** Followers wake up too, because the leader may have failed. */
-  sleep(): number | null {
-    const { wallClockMs, config } = this.#member.environment;
-    return this.isPending ? wallClockMs() + config.electionTimeoutMs : null;
-  }
-
   get #isLeader(): boolean {
     return this.#member.node.guard(() => this.#member.node.soft.role === 'leader') ?? false;
   }
@@ -83,16 +67,14 @@ export class Move implements TimedTask {
   async #run(): Promise<void> {
     const { environment, node, membership } = this.#member;
     const { electionTimeoutMs } = environment.config;
-    this.#isRunning = true;
     for (;;) {
-      // The read applies the changes of earlier leaders, and keeps the cluster awake.
+      // The read applies the changes of earlier leaders.
       const error = await new Promise((resolve) => node.barrier(electionTimeoutMs, resolve));
       const step = membership.moveStep;
       if (error !== null || step === null || !this.#isLeader) break;
       await this.#take(step).catch((problem: unknown) => this.#report(messageOf(problem)));
       await new Promise<void>((resolve) => environment.setTimer(resolve, STEP_PAUSE_MS));
     }
-    this.#isRunning = false;
     this.#promoted = null;
     this.#round = null;
   }

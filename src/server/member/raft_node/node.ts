@@ -1,7 +1,7 @@
 import { type Caller, INTERNAL } from '../../../shared/api/auth/caller.ts';
 import type { CommandRequest } from '../../../shared/api/command.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
-import { limits } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { Input } from '../../raft/input.ts';
 import type { MemberId, Message } from '../../raft/message.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -233,6 +233,12 @@ export class Node {
     // Otherwise a read index request is in flight, whose response schedules the next one earlier.
     if (dueMs <= nowMs) this.#scheduler.schedule(this.#requests.areConcurrent);
     else this.#scheduler.alarmNoLaterThan(dueMs);
+  }
+
+  /** Wakes the cluster if it sleeps. */
+  wake(): void {
+    if (this.#isQuiescent)
+      this.barrier(requestTimeoutMs(this.#options.electionTimeoutMs), () => {});
   }
 
   /** Calls back when the entries up to the index are committed and applied here. */

@@ -1,6 +1,7 @@
-import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from './node.ts';
 
 /** How a client waits. Unlike a request, a WebSocket lets the platform evict its member. */
@@ -11,13 +12,18 @@ export type Waiting = 'request' | 'socket';
  * with which it fell asleep for a short time only, and while a client requires a leader, it wakes
  * the cluster to check. A member that is cut off then loses its leader as if it had been awake.
  */
-export class QuorumCheck implements TimedTask {
+export class QuorumCheck implements Part {
+  readonly tasks = {
+    quorumCheck: { nextMs: () => this.#checkMs },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #waiting: Record<Waiting, number> = { request: 0, socket: 0 };
   /** An instance that starts in a sleeping cluster has confirmed nothing. */
   #confirmedMs = Number.NEGATIVE_INFINITY;
   #hasNewClient = false;
+  /** Null while the heartbeats check the quorum. */
+  #checkMs: number | null = null;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -34,8 +40,7 @@ export class QuorumCheck implements TimedTask {
   /** A client that requires a leader has arrived. Its first check is due at once. */
   checkNow(): void {
     this.#hasNewClient = true;
-    if (!this.#node.isQuiescent || this.#isSoleVoter) return;
-    this.#node.barrier(requestTimeoutMs(this.#environment.config.electionTimeoutMs), () => {});
+    if (!this.#isSoleVoter) this.#node.wake();
   }
 
   /** Repeats the check for a client. @returns a function that ends this */
@@ -44,15 +49,20 @@ export class QuorumCheck implements TimedTask {
     return () => void this.#waiting[waiting]--;
   }
 
-  sleep(): number | null {
+  resume(): void {
+    this.#checkMs = null;
+  }
+
+  suspend(): void {
     this.#confirmedMs = this.#environment.nowMs();
     const { request, socket } = this.#waiting;
-    if (request + socket === 0 || this.#isSoleVoter) return null;
+    if (request + socket === 0 || this.#isSoleVoter) return;
     const nowMs = this.#environment.wallClockMs();
     const { quorumCheckMs, quorumCheckMsMax } = limits;
     // Checks for sockets become rare in an idle cluster, whose members would otherwise never rest.
     const idleMs = request > 0 ? 0 : nowMs - this.#idleSinceMs(nowMs);
-    return nowMs + Math.min(Math.max(quorumCheckMs, Math.floor(idleMs / 2)), quorumCheckMsMax);
+    this.#checkMs =
+      nowMs + Math.min(Math.max(quorumCheckMs, Math.floor(idleMs / 2)), quorumCheckMsMax);
   }
 
   /** When the cluster first slept after the last revision and the last new client. */

@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeMember } from '../../../../test/support/member/fake_member.ts';
+import { suspend } from '../../../../test/support/member/tasks.ts';
 import { increment, put, Single } from '../../../../test/support/state/single.ts';
 import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
@@ -101,11 +102,11 @@ describe('the keeper of the seal', () => {
     const earlier = sealedMember();
     earlier.single.apply(PUT);
     const member = new FakeMember({}, earlier.single);
-    expect(member.sealKeeper.sleep()).toBe(2_500);
+    expect(suspend(member.sealKeeper)).toBe(2_500);
     await member.pass(2_499);
     expect(phaseOf(member)).toBe(SealPhase.CLOSING);
     await member.pass(1);
-    expect([phaseOf(member), member.sealKeeper.sleep()]).toEqual([SealPhase.OPEN, null]);
+    expect([phaseOf(member), suspend(member.sealKeeper)]).toEqual([SealPhase.OPEN, null]);
   });
 
   it('seals only for a reader that comes a second after the last write', async () => {

@@ -5,7 +5,8 @@ import { readLeaseLimits, readLeaseWaitMs } from '../../../shared/config/reads/r
 import { requestTimeoutMs } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { NO_SEAL, type SealRecord } from '../../state/seal.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { type KeptStatus, type KeptWrite, KeptWrites } from './kept_writes.ts';
 import { waitAtLeast } from './lease_wait.ts';
@@ -21,7 +22,13 @@ const POLL_MS = 100;
  * that keeps a write. Any member seals again when a client asks it for a read lease, so prefixes
  * without such readers stay open.
  */
-export class SealKeeper implements TimedTask {
+export class SealKeeper implements Part {
+  readonly tasks = {
+    sealOpening: {
+      nextMs: (isExact: boolean) => this.#nextMs(isExact),
+      run: () => this.#advance(),
+    },
+  };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #kept: KeptWrites;
@@ -43,7 +50,7 @@ export class SealKeeper implements TimedTask {
     return this.#kept.status;
   }
 
-  get isPending(): boolean {
+  get #isClosing(): boolean {
     return this.#record.phase === SealPhase.CLOSING;
   }
 
@@ -58,8 +65,8 @@ export class SealKeeper implements TimedTask {
 
   keep(write: KeptWrite): void {
     this.#kept.add(write, this.#environment.nowMs());
-    if (this.isPending) this.#poll();
-    else this.tick();
+    if (this.#isClosing) this.#poll();
+    else this.#advance();
   }
 
   applied({ command, changes, hasEarlierChanges, error }: ApplyResult): void {
@@ -69,13 +76,13 @@ export class SealKeeper implements TimedTask {
     if (opens || hasEarlierChanges || changes.some(({ version }) => seal.covers(version.key))) {
       this.#writtenMs = this.#environment.nowMs();
     }
-    if (opens) this.tick();
-    else if (error && this.isPending) this.#beginWait();
+    if (opens) this.#advance();
+    else if (error && this.#isClosing) this.#beginWait();
   }
 
-  tick(): void {
-    this.#kept.settle(this.#environment.nowMs(), !this.isPending);
-    if (!this.isPending) return;
+  #advance(): void {
+    this.#kept.settle(this.#environment.nowMs(), !this.#isClosing);
+    if (!this.#isClosing) return;
     this.#beginWait();
     const { generation } = this.#record;
     const isWanted = this.#node.soft.role === 'leader' || this.#kept.count > 0;
@@ -84,10 +91,15 @@ export class SealKeeper implements TimedTask {
     this.#propose({ case: 'sealOpen', value });
   }
 
-  /** The wait goes on while the cluster sleeps. The alarm is for a member that is evicted. */
-  sleep(): number | null {
-    if (!this.isPending) return null;
-    this.#beginWait();
+  /** The wait goes on while the cluster sleeps. */
+  suspend(): void {
+    if (this.#isClosing) this.#beginWait();
+  }
+
+  /** The wait has a timer of its own. This time is for a member that is evicted. */
+  #nextMs(isExact: boolean): number | null {
+    if (!this.#isClosing) return null;
+    if (!isExact) return 0;
     return this.#environment.wallClockMs() + readLeaseWaitMs(this.#record.durationMs);
   }
 
@@ -101,7 +113,7 @@ export class SealKeeper implements TimedTask {
     this.#begun = generation;
     waitAtLeast(this.#environment, readLeaseWaitMs(durationMs), () => {
       this.#ended = Math.max(this.#ended, generation);
-      this.#node.guard(() => this.tick());
+      this.#node.guard(() => this.#advance());
     });
   }
 
@@ -110,7 +122,7 @@ export class SealKeeper implements TimedTask {
     this.#isPolling = true;
     this.#environment.setTimer(() => {
       this.#isPolling = false;
-      const hasStopped = this.#node.guard(() => this.tick()) === null;
+      const hasStopped = this.#node.guard(() => this.#advance()) === null;
       // A node that has stopped fails the writes.
       if (hasStopped) this.#kept.settle(this.#environment.nowMs(), true);
       this.#poll();

@@ -4,7 +4,7 @@ import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { decodeSubscriptions, encodeSubscriptions } from '../../state/subscriptions.ts';
-import type { TimedTask } from '../environment.ts';
+import type { Part } from '../part.ts';
 import { type FeedEnvironment, originOf } from './environment.ts';
 import { batchAfter, type FeedSource, type ReadBatch } from './feed_source.ts';
 import { covers, PROGRESS_KEY } from './prefixes.ts';
@@ -47,7 +47,14 @@ interface Subscriber {
  * several calls in flight. It repeats a push until the replica has acknowledged it, also by an
  * alarm. Every member keeps track, so that a new leader continues.
  */
-export class Pusher implements TimedTask {
+export class Pusher implements Part {
+  readonly tasks = {
+    push: { nextMs: (isExact: boolean) => this.#nextMs(isExact), run: () => this.#sendSoon() },
+    progressPush: {
+      nextMs: () => this.#progressMs + this.#environment.config.watchProgressNotifyIntervalMs,
+      run: () => this.#pushProgress(),
+    },
+  };
   readonly #environment: FeedEnvironment;
   readonly #source: FeedSource;
   readonly #onPending: () => void;
@@ -62,13 +69,15 @@ export class Pusher implements TimedTask {
   #progressMs: number;
   #permissions: number;
   #isScheduled = false;
+  /** The repeat that the record counts; null while the ticks repeat the pushes. */
+  #repeatMs: number | null = null;
 
   /** @param onPending a push has become due, and must outlast this instance */
-  constructor(environment: FeedEnvironment, source: FeedSource, onPending: () => void) {
+  constructor(environment: FeedEnvironment, source: FeedSource, onPending = () => {}) {
     this.#environment = environment;
     this.#source = source;
     this.#onPending = onPending;
-    this.#progressMs = environment.nowMs();
+    this.#progressMs = environment.wallClockMs();
     this.#permissions = this.#currentPermissions;
   }
 
@@ -98,7 +107,7 @@ export class Pusher implements TimedTask {
     this.#pushToAll();
   }
 
-  get isPending(): boolean {
+  get #isPending(): boolean {
     return this.#source.isPushing && this.#due.length > 0;
   }
 
@@ -212,15 +221,9 @@ export class Pusher implements TimedTask {
     for (const subscriber of this.#subscribers.values()) this.#owe(subscriber, appliedIndex);
   }
 
-  tick(): void {
-    const intervalMs = this.#environment.config.watchProgressNotifyIntervalMs;
-    if (this.#environment.nowMs() >= this.#progressMs + intervalMs) this.#pushProgress();
-    if (this.isPending) this.#sendSoon();
-  }
-
   /** A replica can tell its watches only of revisions that it has. */
   #pushProgress(): void {
-    this.#progressMs = this.#environment.nowMs();
+    this.#progressMs = this.#environment.wallClockMs();
     if (!this.#source.isPushing) return;
     for (const subscriber of this.#subscribers.values()) {
       const { fromIndex, subscription } = subscriber;
@@ -240,13 +243,12 @@ export class Pusher implements TimedTask {
     });
   }
 
-  /** After its alarm the cluster may fall asleep again before the first tick. */
-  wake(): void {
-    this.tick();
+  resume(): void {
+    this.#repeatMs = null;
   }
 
-  sleep(): number | null {
-    if (this.#subscribers.size === 0) return null;
+  suspend(): void {
+    if (this.#subscribers.size === 0) return;
     this.#pushProgress();
     const due = this.#due;
     const nowMs = this.#environment.wallClockMs();
@@ -255,19 +257,20 @@ export class Pusher implements TimedTask {
     if (due.length === 0)
       this.#save({ settledIndex: appliedIndex, failingMs: 0, backlogBytes, doublings: 0 });
     const repeat = this.#nextRepeat(nowMs);
-    if (repeat === null) return null;
+    this.#repeatMs = repeat?.atMs ?? null;
+    if (repeat === null) return;
     const failingMs = Math.min(...due.map((subscriber) => subscriber.failingMs ?? nowMs));
     this.#save({ ...this.#record, failingMs: Math.floor(failingMs), doublings: repeat.doublings });
-    return repeat.atMs;
   }
 
-  get leaderWakeMs(): number | null {
-    return this.#nextRepeat(this.#environment.wallClockMs())?.atMs ?? null;
+  #nextMs(isExact: boolean): number | null {
+    if (!isExact) return this.#isPending ? 0 : null;
+    return this.#repeatMs ?? this.#nextRepeat(this.#environment.wallClockMs())?.atMs ?? null;
   }
 
   /** When a sleeping parent repeats the pushes that are due. */
   #nextRepeat(nowMs: number): { readonly atMs: number; readonly doublings: number } | null {
-    if (!this.isPending) return null;
+    if (!this.#isPending) return null;
     const wantedMs = Math.min(
       ...this.#due.map((each) => pauseMs(each, nowMs, replicaLimits.repeatMsMax)),
     );

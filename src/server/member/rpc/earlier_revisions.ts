@@ -1,4 +1,5 @@
 import { REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 
@@ -23,8 +24,8 @@ export class EarlierRevisions {
   }
 
   /** The member has applied a write with an idempotency key. Only those displace other keys. */
-  applied(): void {
-    if (this.#isDue || this.#isAlone) return;
+  applied({ command }: ApplyResult): void {
+    if (!command.idempotency || this.#isDue || this.#isAlone) return;
     this.#isDue = true;
     this.#environment.setTimer(() => this.#node.guard(() => this.#sample()), SAMPLE_MS);
   }

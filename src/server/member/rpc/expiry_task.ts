@@ -4,37 +4,39 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import type { KeySet } from '../../state/deadlines/overdue.ts';
 import { hasPrefix, keyAfter, prefixRange } from '../../state/mvcc/key_range.ts';
 import { END_OF_KEYS } from '../../watch/interval_tree.ts';
-import type { TimedTask } from '../environment.ts';
+import type { Part, Task } from '../part.ts';
 import { isExpiryStopped } from '../raft_node/key_expirer.ts';
 import type { RunningMember } from './running_member.ts';
+
+/** See server/scheduler.ts. */
+interface Schedule {
+  periodEndMs(atMs: number, periodMs: number): number;
+  reschedule(task: Task): void;
+}
 
 /**
  * Deletes the overdue keys that no request meets. A member deletes those that its clients or a
  * replica watch, at their deadlines. The leader sweeps the others in batches: when they fill a
  * command, and otherwise a few times an hour.
  */
-export class ExpiryTask implements TimedTask {
+export class ExpiryTask implements Part {
+  readonly tasks = {
+    watchedExpiry: {
+      nextMs: (isExact: boolean) => this.#watchedMs(isExact),
+      run: () => this.#expire(),
+    },
+    keySweep: { nextMs: () => this.#firstMs, run: () => this.#expire() },
+  };
   readonly #member: RunningMember;
-  readonly #sweepAfter: (atMs: number) => number;
+  readonly #schedule: () => Schedule;
   /** A tick has nothing to do before this time; null: the deadlines or the watches have changed. */
   #nextMs: number | null = null;
   #isCheckingWatches = false;
 
-  /** @param sweepAfter returns the time of the first sweep from a time on */
-  constructor(member: RunningMember, sweepAfter: (atMs: number) => number) {
+  constructor(member: RunningMember, schedule: () => Schedule) {
     this.#member = member;
-    this.#sweepAfter = sweepAfter;
+    this.#schedule = schedule;
     member.watches.onAdded = (isResumed) => this.#watchAdded(isResumed);
-  }
-
-  get isPending(): boolean {
-    const sweepMs = this.#sweepMs;
-    return sweepMs <= this.#nowMs || (sweepMs < Infinity && this.#watched !== null);
-  }
-
-  get laterMs(): number | null {
-    const sweepMs = this.#sweepMs;
-    return sweepMs > this.#nowMs ? sweepMs : null;
   }
 
   applied({ changes, hasEarlierChanges, command }: ApplyResult): void {
@@ -43,15 +45,18 @@ export class ExpiryTask implements TimedTask {
     if (isRelevant || changes.some(({ version }) => version.lease !== 0n)) this.#nextMs = null;
   }
 
-  /** The state or the role of the member has changed. */
-  reset(): void {
+  restored(): void {
     this.#nextMs = null;
   }
 
-  tick(): void {
+  promoted(): void {
+    this.#nextMs = null;
+  }
+
+  #expire(): void {
     const { machine, keyExpirer } = this.#member;
     const nowMs = this.#nowMs;
-    if (machine.deadlines.firstMs > nowMs || isExpiryStopped(machine)) return;
+    if (machine.deadlines.firstMs > nowMs) return;
     const watched = this.#watched;
     this.#nextMs ??= this.#firstDueMs(watched, limits.expiriesPerCommand);
     if (nowMs < this.#nextMs) return;
@@ -64,27 +69,34 @@ export class ExpiryTask implements TimedTask {
     }
   }
 
-  /** A follower waits a little for the sweep of its leader, which may be lost. */
-  sleep(): number | null {
-    const sweepMs = this.#sweepMs;
-    const watched = this.#watched;
-    if (sweepMs === Infinity) return null;
-    const dueMs = watched ? this.#firstDueMs(watched, limits.watchedSearchKeysMax) : sweepMs;
-    const isOwn = dueMs < sweepMs || this.#member.node.soft.role === 'leader';
-    return isOwn ? dueMs : dueMs + limits.followerWakeDelayMs;
+  /** The first watched deadline before the next sweep. */
+  #watchedMs(isExact: boolean): number | null {
+    const watched = this.#firstMs === null ? null : this.#watched;
+    if (watched === null) return null;
+    if (!isExact) return 0;
+    const dueMs = this.#firstDueMs(watched, limits.watchedSearchKeysMax);
+    return dueMs < this.#sweepMs ? dueMs : null;
+  }
+
+  /** The first deadline; null if no key can expire. */
+  get #firstMs(): number | null {
+    const { machine } = this.#member;
+    const { firstMs } = machine.deadlines;
+    return firstMs === Infinity || isExpiryStopped(machine) ? null : firstMs;
   }
 
   get #nowMs(): number {
     return this.#member.environment.wallClockMs();
   }
 
-  /** When the leader sweeps at the latest; Infinity if no key can expire. */
+  /** When the scheduler wakes this member for a sweep. */
   get #sweepMs(): number {
     const { machine, node } = this.#member;
-    const { firstMs } = machine.deadlines;
-    if (firstMs === Infinity || isExpiryStopped(machine)) return Infinity;
-    // A follower whose clock is ahead would wake its leader again and again.
-    return this.#sweepAfter(node.soft.role === 'leader' ? firstMs : Math.max(firstMs, this.#nowMs));
+    const fromMs = Math.max(
+      machine.deadlines.firstMs,
+      node.soft.role === 'leader' ? 0 : this.#nowMs,
+    );
+    return this.#schedule().periodEndMs(fromMs, limits.sweepMs);
   }
 
   /** The first deadline that is watched, or is the last of so many, or else the next sweep. */
@@ -119,14 +131,12 @@ export class ExpiryTask implements TimedTask {
   #watchAdded(isResumed: boolean): void {
     const member = this.#member;
     this.#nextMs = null;
-    if (isResumed || this.#isCheckingWatches || !member.node.isQuiescent) return;
-    if (member.machine.deadlines.count === 0) return;
+    if (isResumed || this.#isCheckingWatches || member.machine.deadlines.count === 0) return;
     this.#isCheckingWatches = true;
     member.environment.soon(() =>
       member.node.guard(() => {
         this.#isCheckingWatches = false;
-        const dueMs = this.#firstDueMs(this.#watched, limits.watchedSearchKeysMax);
-        if (dueMs < this.#sweepMs) member.wake().catch(() => {});
+        this.#schedule().reschedule(this.tasks.watchedExpiry);
       }),
     );
   }

@@ -13,6 +13,7 @@ import { Quota } from '../maintenance/quota.ts';
 import { SpaceCompactor } from '../maintenance/space_compaction.ts';
 import { ClusterMembership } from '../membership/cluster_membership.ts';
 import { LeadershipTransfer } from '../membership/leadership_transfer.ts';
+import type { Part } from '../part.ts';
 import { Consensus } from '../raft_node/consensus.ts';
 import { KeyExpirer } from '../raft_node/key_expirer.ts';
 import { LeaderClient } from '../raft_node/leader_client.ts';
@@ -86,6 +87,15 @@ export class RunningMember extends StateReader {
       this.leaderClient,
     );
     this.heldLeases = new HeldLeases(environment, node, this.leaseRenewer);
+  }
+
+  protected override get parts(): Part[] {
+    return [
+      ...[this.lessor, this.heldLeases, ...super.parts, this.sealKeeper, this.earlierRevisions],
+      ...[this.authentication.leaderTasks, ...this.maintenance.parts, this.quota],
+      ...(this.spaceCompactor ? [this.spaceCompactor] : []),
+      ...[this.membership, this.leadershipTransfer, this.quorumCheck],
+    ];
   }
 
   /** Replicates the command of a client. @returns its response, with a header @throws EtcdError */

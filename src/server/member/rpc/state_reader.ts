@@ -11,6 +11,7 @@ import { idToUint64 } from '../identity.ts';
 import { CompactionTask } from '../maintenance/compaction_task.ts';
 import { LargeValuesTask } from '../maintenance/large_values_task.ts';
 import type { ClusterMembership } from '../membership/cluster_membership.ts';
+import type { Part } from '../part.ts';
 import { deadlineClockMs, isExpiryStopped, type KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { QuorumCheck } from '../raft_node/quorum_check.ts';
 import type { RaftRequests } from '../raft_node/raft_requests.ts';
@@ -59,6 +60,11 @@ export abstract class StateReader {
     this.longReads = new LongReads(environment, node);
     this.copyReads = new CopyReads(this);
     this.watching = new Watching(environment, node, this.headers);
+  }
+
+  /** In the order in which they get the events of the node. */
+  protected get parts(): Part[] {
+    return [this.watching, this.watchStreams, this.compaction, this.largeValues];
   }
 
   /** The current state. An installed snapshot replaces it. */

@@ -1,10 +1,10 @@
 import type { ResponseHeader } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
-import type { TimedTask } from '../environment.ts';
+import type { Part } from '../part.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import type { ResponseHeaders } from '../raft_node/response_headers.ts';
 
-/** A pending timer keeps the object awake after the cluster has fallen asleep. */
+/** How late a notification may be. */
 const TICK_MS_MAX = 2_000;
 
 /** A client's watch stream, as far as the member itself acts on it. */
@@ -26,7 +26,7 @@ export interface OpenWatchStream {
  * There is no timer while no stream wants notifications, or while the cluster sleeps: the revision
  * does not change then, and each stream gets the last one before.
  */
-export class ProgressNotifier implements TimedTask {
+export class ProgressNotifier implements Part {
   readonly #environment: ReaderEnvironment;
   readonly #node: ReaderNode;
   readonly #headers: ResponseHeaders;
@@ -36,7 +36,7 @@ export class ProgressNotifier implements TimedTask {
   #isAsleep: boolean;
   /** At the last time when all streams were notified. */
   #notifiedRevision = 0;
-  #ticking = false;
+  #cancelTimer: (() => void) | null = null;
   #header: ResponseHeader | null = null;
 
   constructor(environment: ReaderEnvironment, node: ReaderNode, headers: ResponseHeaders) {
@@ -75,15 +75,16 @@ export class ProgressNotifier implements TimedTask {
     this.#dueMs.delete(stream);
   }
 
-  sleep(): null {
+  suspend(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
     this.#isAsleep = true;
     const { revision } = this.#node.machine;
-    if (revision === this.#notifiedRevision) return null;
+    if (revision === this.#notifiedRevision) return;
     this.#notifiedRevision = revision;
     this.notifyLast();
     // A quiet watch has advanced without a response, and a compaction may wake the member.
     for (const stream of this.#streams) stream.saveAgain();
-    return null;
   }
 
   /** Tells the current revision to all watches that want progress and have not heard of it. */
@@ -91,7 +92,7 @@ export class ProgressNotifier implements TimedTask {
     for (const stream of [...this.#dueMs.keys()]) this.#notify(stream, true);
   }
 
-  wake(): void {
+  resume(): void {
     this.#isAsleep = false;
     if (this.#dueMs.size > 0) this.#tickLater();
   }
@@ -109,19 +110,18 @@ export class ProgressNotifier implements TimedTask {
   }
 
   #tickLater(): void {
-    if (this.#ticking || this.#isAsleep) return;
-    this.#ticking = true;
+    if (this.#cancelTimer !== null || this.#isAsleep) return;
     const { watchProgressNotifyIntervalMs } = this.#environment.config;
     const tickMs = Math.ceil(watchProgressNotifyIntervalMs / limits.watchProgressTicks);
     const periodMs = Math.min(tickMs, TICK_MS_MAX);
-    this.#environment.setTimer(() => this.#tick(), periodMs);
+    this.#cancelTimer = this.#environment.setTimer(() => this.#tick(), periodMs);
   }
 
   #tick(): void {
-    this.#ticking = false;
+    this.#cancelTimer = null;
     const nowMs = this.#environment.nowMs();
     for (const [stream, dueMs] of [...this.#dueMs]) {
-      if (dueMs <= nowMs && !this.#isAsleep) this.#notify(stream, false);
+      if (dueMs <= nowMs) this.#notify(stream, false);
     }
     if (this.#dueMs.size > 0) this.#tickLater();
   }

@@ -165,7 +165,7 @@ describe('a watch', () => {
     session.receive(requests.create('quiet'));
     watched.put('busy');
     const changed = vi.spyOn(sink, 'changed');
-    watched.streams.sleep();
+    watched.streams.suspend();
     expect(changed).toHaveBeenCalled();
     expect(session.save?.()).toMatchObject({ stream: { watches: [expect.arrayContaining([3])] } });
   });

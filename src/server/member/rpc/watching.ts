@@ -1,5 +1,6 @@
 import { limits } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
+import type { Change } from '../../state/mvcc/change.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import { WatchHub } from '../../watch/watch_hub.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
@@ -45,6 +46,10 @@ export class Watching {
     this.#recheck();
     this.hub.applied(result);
     if (result.command.request.case === 'compaction') this.#delayCompaction();
+  }
+
+  sliceApplied(changes: readonly Change[]): void {
+    this.hub.sliceApplied(changes);
   }
 
   /** A snapshot has replaced the state. */

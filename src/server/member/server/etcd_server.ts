@@ -1,20 +1,16 @@
-import { setsDeadline } from '../../../shared/api/command.ts';
 import type { FeedReply, FeedRequest } from '../../../shared/api/feed.ts';
 import { logBudget, withinQuota } from '../../../shared/config/disk.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import { RELEASE } from '../../../shared/config/release.ts';
-import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { crc32c } from '../../../shared/lib/crc32c.ts';
 import { membersOf } from '../../raft/configuration.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
-import type { Change } from '../../state/mvcc/change.ts';
-import { SEALED } from '../../state/seal.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import { V2Service } from '../../v2/server/v2_service.ts';
 import type { MemberConfig } from '../config/member_config.ts';
-import type { MemberEnvironment, TimedTask } from '../environment.ts';
+import type { MemberEnvironment } from '../environment.ts';
 import { initialMembers } from '../identity.ts';
 import { LeaseIds } from '../lease/lease_ids.ts';
 import { recordFounding } from '../maintenance/feature_delay.ts';
@@ -31,7 +27,8 @@ import { PeerCalls } from '../rpc/peer_calls.ts';
 import { routesOf, streamRoutesOf } from '../rpc/routes.ts';
 import { RunningMember } from '../rpc/running_member.ts';
 import type { Route, StreamRoute } from '../rpc/service.ts';
-import { sharedWakeAtMs, TaskSchedule } from './task_schedule.ts';
+import { eventsOf, type PartEvents } from './part_events.ts';
+import { Scheduler } from './scheduler.ts';
 
 /** `wrangler deploy --define EDGETCD_V2:false` leaves the v2 API out of a build. */
 declare const EDGETCD_V2: boolean | undefined;
@@ -51,11 +48,11 @@ export class EtcdServer extends RunningMember {
   readonly routes: ReadonlyMap<string, Route>;
   readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
   readonly v2: V2Service | null;
+  readonly scheduler: Scheduler;
+  readonly events: PartEvents;
   readonly #peerCalls: PeerCalls;
   readonly #feed: Feed;
   readonly #pusher: Pusher;
-  readonly #expiry: ExpiryTask;
-  readonly #schedule: TaskSchedule;
 
   constructor(environment: MemberEnvironment, observer: ServerObserver) {
     const options = nodeOptions(environment, observer, () => this);
@@ -69,26 +66,21 @@ export class EtcdServer extends RunningMember {
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
     const source = new MemberSource(environment, this.node, this.sealKeeper);
     this.#feed = new Feed(environment, source);
-    this.#pusher = new Pusher(environment, source, () => this.#schedule.setWatchdog());
-    const phaseMs = (environment.config.definition?.createdMs ?? 0) % limits.sharedWakeMs;
-    this.#expiry = new ExpiryTask(this, (atMs) => sharedWakeAtMs(atMs, phaseMs, limits.sweepMs));
-    const tasks = [
-      ...[this.lessor, this.authentication.tasks, this.watching.streams, this.quorumCheck],
-      this.heldLeases,
-      longEntryTask(this.node),
-      this.#expiry,
-      new Move(this),
-      this.sealKeeper,
-      this.#pusher,
-      ...this.maintenance.tasks,
-      ...(this.v2 ? [this.v2.expirer] : []),
+    this.#pusher = new Pusher(environment, source);
+    const { node } = this;
+    const parts = [
+      ...this.parts,
+      ...[new ExpiryTask(this, () => this.scheduler), new Move(this), this.#pusher, this.#feed],
+      ...(this.v2 ? [this.v2, this.v2.expirer] : []),
+      // After a reset, the member finishes a long entry without a request.
+      { tasks: { longEntry: { nextMs: () => (node.machine.isMidEntry ? 0 : null) } } },
     ];
-    this.#schedule = new TaskSchedule(environment, tasks, this.node.isQuiescent, {
-      guard: (work) => this.node.guard(work),
-      phaseMs,
+    this.scheduler = new Scheduler(environment, node, parts, {
+      role: () => (node.soft.leader === null ? null : node.soft.role),
+      hasPeers: () => membersOf(node.status.raft.confState).length > 1,
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
-      hasPeers: () => membersOf(this.node.status.raft.confState).length > 1,
     });
+    this.events = eventsOf([...parts, this.scheduler]);
     this.#pusher.start();
     this.node.start();
     void this.compaction.run();
@@ -114,88 +106,8 @@ export class EtcdServer extends RunningMember {
   /** The platform's alarm has rung. If the wake finds no leader, the member stays awake. */
   async alarm(): Promise<void> {
     if (this.node.isQuiescent) await this.wake().catch(() => undefined);
-    else this.node.guard(() => this.#schedule.alarmCleared());
+    else this.node.guard(() => this.scheduler.alarmCleared());
   }
-
-  sliceApplied(changes: readonly Change[]): void {
-    this.watches.sliceApplied(changes);
-    this.#schedule.setWatchdog();
-  }
-
-  applied(result: ApplyResult): void {
-    this.lessor.applied(result);
-    this.heldLeases.applied(result);
-    this.watching.applied(result);
-    this.#expiry.applied(result);
-    this.#pusher.applied(result);
-    this.#feed.applied();
-    this.v2?.applied(result);
-    this.sealKeeper.applied(result);
-    const { command, error } = result;
-    if (command.idempotency) this.earlierRevisions.applied();
-    // Like a TTL, a closing seal must end after a reset without a request.
-    if (error === SEALED) this.#schedule.setWatchdog();
-    if (error) return;
-    this.quota.applied(command.request);
-    this.spaceCompactor?.applied();
-    const { case: kind } = command.request;
-    // In the transaction of the entry, so that no reset leaves a TTL without an alarm.
-    if (beginsTtl(result)) this.#schedule.setWatchdog();
-    if (kind === 'compaction') void this.compaction.run();
-    if (kind === 'clusterVersionSet' || kind === 'downgradeInfoSet') this.largeValues.run();
-  }
-
-  /** A leader's snapshot has replaced the state. */
-  restored(): void {
-    this.watching.restored();
-    this.#expiry.reset();
-    this.#pusher.restored();
-    this.v2?.restored();
-    void this.compaction.run();
-    this.largeValues.run();
-  }
-
-  /** @returns when a task needs the sleeping cluster; null: never */
-  quiescenceChanged(isQuiescent: boolean, leaderAfterMs?: number): number | null {
-    return this.#schedule.quiescenceChanged(isQuiescent, leaderAfterMs);
-  }
-
-  get wakeAfterMs(): number | undefined {
-    return this.#schedule.wakeAfterMs;
-  }
-
-  softStateChanged(state: SoftState): void {
-    const { lessor } = this;
-    const countsTtls = lessor.leading && lessor.term === state.term;
-    if (state.role === 'leader' && !countsTtls) {
-      lessor.promote(state.term);
-      this.authentication.promoted();
-      this.maintenance.promoted();
-      this.quota.promoted();
-      this.#pusher.tick();
-      this.#expiry.reset();
-      this.#expiry.tick();
-    }
-    if (state.role !== 'leader' && lessor.leading) lessor.demote();
-    this.membership.softStateChanged(state);
-    this.v2?.softStateChanged(state);
-    this.leadershipTransfer.softStateChanged();
-  }
-}
-
-/** After a reset, the member finishes a long entry without a request. */
-function longEntryTask(node: Node): TimedTask {
-  return {
-    get isPending() {
-      return node.machine.isMidEntry;
-    },
-    sleep: () => null,
-  };
-}
-
-function beginsTtl({ command: { request }, granted }: ApplyResult): boolean {
-  if (request.case === 'v2Change') return request.value.expirationMs !== 0n;
-  return granted.length > 0 || setsDeadline(request);
 }
 
 /** Leaves out the secrets, because the checksum is stored. */
@@ -238,21 +150,21 @@ function nodeOptions(
     isFollowed: () => server().isFollowed,
     isAttended: () => server().watches.isWatched,
     onApplied: (result) => {
-      server().applied(result);
+      server().events.applied(result);
       observer.applied(result);
     },
-    onSlice: (changes) => server().sliceApplied(changes),
-    onMembers: () => server().membership.membersChanged(),
-    onRestored: () => server().restored(),
+    onSlice: (changes) => server().events.sliceApplied(changes),
+    onMembers: () => server().events.membersChanged(),
+    onRestored: () => server().events.restored(),
     onTurnApplied: (ms) => observer.turnApplied(ms),
-    wakeAfterMs: () => server().wakeAfterMs,
+    wakeAfterMs: () => server().scheduler.wakeAfterMs,
     onQuiescence: (isQuiescent, leaderAfterMs) => {
-      const untilMs = server().quiescenceChanged(isQuiescent, leaderAfterMs);
+      const untilMs = server().scheduler.quiescenceChanged(isQuiescent, leaderAfterMs);
       observer.quiescence(isQuiescent);
       return untilMs;
     },
     onSoftState: (state) => {
-      server().softStateChanged(state);
+      server().events.softStateChanged(state);
       observer.softState(state);
     },
   };

@@ -5,7 +5,7 @@ type AlarmStorage = Pick<DurableObjectStorage, 'getAlarm' | 'setAlarm' | 'delete
 
 /**
  * The one alarm of the object, which the platform keeps while the object is evicted or reset.
- * task_schedule.ts decides its time.
+ * scheduler.ts decides its time.
  */
 export class MemberAlarm {
   readonly #storage: AlarmStorage;

@@ -1,6 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FakeParent } from '../../../../test/support/member/fake_replicas.ts';
+import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { auth } from '../../../../test/support/state/auth.ts';
 import { requests } from '../../../../test/support/watch/client.ts';
 import type { Batch } from '../../../shared/api/feed.ts';
@@ -118,7 +119,7 @@ describe('the log of a replica', () => {
     await parent.pass(1_000);
     parent.firstIndex = parent.node.machine.appliedIndex + 1;
     parent.isReachable = true;
-    parent.pusher.tick();
+    runDue(parent.pusher, parent.environment);
     await parent.pass(1_000);
     expect(seen).toEqual(['created', '1', '2']);
     expect(parent.calls).toContain('chunk');
@@ -251,13 +252,13 @@ describe('the watches of replicas', () => {
     parent.calls.length = 0;
     parent.put('other');
     for (let sleeps = 0; sleeps < 2; sleeps++) {
-      expect(parent.pusher.sleep()).toBeNull();
+      expect(suspend(parent.pusher)).toBeNull();
       await parent.pass(10_000);
     }
     expect([seen.at(-1), parent.calls]).toEqual(['progress 3', ['push']]);
     parent.put('other');
     await parent.pass(parent.environment.config.watchProgressNotifyIntervalMs);
-    parent.pusher.tick();
+    runDue(parent.pusher, parent.environment);
     await parent.pass(10_000);
     expect([seen.at(-1), parent.environment.timers]).toEqual(['progress 4', []]);
   });
@@ -322,7 +323,7 @@ describe('the watches of replicas', () => {
     parent.calls.length = 0;
     const before = parent.node.machine.revision;
     for (let instance = 0; instance < 4; instance++) {
-      parent.pusher.sleep();
+      suspend(parent.pusher);
       parent.restart();
       for (let put = 0; put < puts; put++) parent.put('other', value);
       await parent.pass();
@@ -339,7 +340,7 @@ describe('the watches of replicas', () => {
     await parent.pass();
     let pauseMs = 0;
     for (let wake = 0; wake < 30; wake++) {
-      pauseMs = (parent.pusher.sleep() ?? 0) - parent.environment.timeMs;
+      pauseMs = (suspend(parent.pusher) ?? 0) - parent.environment.timeMs;
       await parent.pass(pauseMs);
       parent.isReachable = wake === 29;
       parent.restart();
@@ -347,9 +348,9 @@ describe('the watches of replicas', () => {
     }
     expect(pauseMs).toBe(replicaLimits.repeatMsMax);
     expect(seen).toEqual(['created', 'late']);
-    expect(parent.pusher.sleep()).toBeNull();
+    expect(suspend(parent.pusher)).toBeNull();
     parent.restart();
-    expect(parent.pusher.isPending).toBe(false);
+    expect(parent.pusher.tasks.push.nextMs(false)).toBeNull();
   });
 
   it.each([
@@ -367,11 +368,11 @@ describe('the watches of replicas', () => {
     vi.spyOn(environment, 'wallClockMs').mockImplementation(
       () => environment.timeMs + sign * dayMs,
     );
-    const pauseMs = (parent.pusher.sleep() ?? Infinity) - environment.wallClockMs();
+    const pauseMs = (suspend(parent.pusher) ?? Infinity) - environment.wallClockMs();
     expect(pauseMs).toBeLessThan(60_000);
     await parent.pass(pauseMs);
     parent.isReachable = true;
-    parent.pusher.wake();
+    runDue(parent.pusher, parent.environment);
     await parent.pass();
     expect(seen).toEqual(['created', 'late']);
   });
@@ -396,11 +397,11 @@ describe('the watches of replicas', () => {
       parent.node.onApplied = onApplied;
       if (event === 'a snapshot') parent.pusher.restored();
       await parent.pass(2_000);
-      parent.pusher.sleep();
+      suspend(parent.pusher);
       parent.isReachable = true;
       if (event === 'a restart') parent.restart();
       for (let push = 0; push < 3; push++) {
-        parent.pusher.tick();
+        runDue(parent.pusher, parent.environment);
         await parent.pass(10_000);
       }
       // The state has no subscription, so a watcher that stayed would get no further event.
@@ -445,11 +446,11 @@ describe('the watches of replicas', () => {
     parent.apply({ case: 'downgradeInfoSet', value });
     await parent.pass();
     // The next instance finds no subscription in the state, and must still repeat the push.
-    parent.pusher.sleep();
+    suspend(parent.pusher);
     parent.isReachable = true;
     parent.restart();
     await parent.pass(1_000);
-    parent.pusher.tick();
+    runDue(parent.pusher, parent.environment);
     await parent.pass();
     expect(replica.discarded).toContain('feature level');
     expect(parent.replica(1).discarded).not.toBeNull();

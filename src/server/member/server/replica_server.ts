@@ -3,7 +3,6 @@ import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { FeedOutcome, FeedRequest, Push, PushReply } from '../../../shared/api/feed.ts';
 import { boundMs } from '../../../shared/api/freshness.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
-import type { ApplyResult } from '../../state/apply_result.ts';
 import { Authenticator } from '../auth/authenticator.ts';
 import type { ReplicaEnvironment } from '../replica/environment.ts';
 import { Feed } from '../replica/feed.ts';
@@ -17,7 +16,8 @@ import { byName } from '../rpc/routes.ts';
 import { frequent, type Route, type StreamRoute } from '../rpc/service.ts';
 import { StateReader } from '../rpc/state_reader.ts';
 import { watchService } from '../rpc/watch_service.ts';
-import { TaskSchedule } from './task_schedule.ts';
+import { eventsOf, type PartEvents } from './part_events.ts';
+import { Scheduler } from './scheduler.ts';
 
 /** The gateway sends the read to a member, and does not avoid the replica for it. */
 const MEMBER_ONLY = EtcdError.constant(
@@ -48,7 +48,8 @@ export class ReplicaServer extends StateReader implements ServingMember {
   readonly streamRoutes: ReadonlyMap<string, StreamRoute>;
   readonly #feed: Feed;
   readonly #pusher: Pusher;
-  readonly #schedule: TaskSchedule;
+  readonly #scheduler: Scheduler;
+  readonly #events: PartEvents;
   #isDiscarded = false;
 
   /** @throws Error if this release cannot continue from the rows */
@@ -68,15 +69,16 @@ export class ReplicaServer extends StateReader implements ServingMember {
     this.#feed = new Feed(environment, source);
     this.#pusher = new Pusher(environment, source, () => {
       node.wake();
-      this.#schedule.setWatchdog();
+      this.#scheduler.reschedule(this.#pusher.tasks.push);
     });
-    this.#schedule = new TaskSchedule(environment, [this.watchStreams, this.#pusher], true, {
-      guard: (work) => node.guard(work),
-    });
+    const parts = [...this.parts, this.#pusher, this.#feed];
+    this.#scheduler = new Scheduler(environment, node, parts);
+    this.#events = eventsOf(parts);
     this.#pusher.start();
     node.log.replay();
     this.watches.ready();
-    this.#tidy();
+    void this.compaction.run();
+    this.largeValues.run();
   }
 
   /** Serves another replica of the location. */
@@ -94,8 +96,7 @@ export class ReplicaServer extends StateReader implements ServingMember {
   /** The platform's alarm has rung. */
   alarm(): void {
     this.node.wake();
-    this.node.guard(() => this.#schedule.alarmCleared());
-    this.#pusher.tick();
+    this.node.guard(() => this.#scheduler.alarmCleared());
   }
 
   /** Stops for good. The subscribers would get no further push, so they stop too. */
@@ -110,28 +111,15 @@ export class ReplicaServer extends StateReader implements ServingMember {
   /** @param server returns the server, which exists before the node calls back */
   static #observer(server: () => ReplicaServer): ReplicaObserver {
     return {
-      applied: (result) => server().#applied(result),
-      sliceApplied: (changes) => server().watches.sliceApplied(changes),
-      restored: () => server().#restored(),
+      applied: (result) => server().#events.applied(result),
+      sliceApplied: (changes) => server().#events.sliceApplied(changes),
+      restored: () => server().#events.restored(),
       needsPrevKv: (name) => server().watches.wantsPrevious(name),
-      quiescenceChanged: (isQuiescent) => server().#schedule.quiescenceChanged(isQuiescent),
+      quiescenceChanged: (isQuiescent) => server().#scheduler.quiescenceChanged(isQuiescent),
       resuming: () => server().watches.resuming,
       lagging: () => server().#handBack(),
       obsolete: (reason) => server().discard(reason),
     };
-  }
-
-  #applied(result: ApplyResult): void {
-    this.watching.applied(result);
-    this.#pusher.applied(result);
-    this.#feed.applied();
-    if (result.command.request.case === 'compaction') this.#tidy();
-  }
-
-  #restored(): void {
-    this.watching.restored();
-    this.#pusher.restored();
-    this.#tidy();
   }
 
   #handBack(): void {
@@ -139,11 +127,6 @@ export class ReplicaServer extends StateReader implements ServingMember {
     this.watchStreams.notifyLast();
     this.environment.handBack();
     this.#pusher.lagging();
-  }
-
-  #tidy(): void {
-    void this.compaction.run();
-    this.largeValues.run();
   }
 
   /** The same read, after which the node keeps a proof ready for the next ones. */

@@ -82,7 +82,7 @@ describe('a sleeping member whose peers are gone', () => {
   it.each(['/health', '/readyz'])('passes %s only shortly after it had a quorum', async (url) => {
     const { member, statusOf } = setUp();
     expect(await statusOf(url)).toBe(503);
-    member.quorumCheck.sleep();
+    member.quorumCheck.suspend();
     member.environment.advance(limits.quorumTrustMs - 1);
     expect(await statusOf(url)).toBe(200);
     member.environment.advance(1);

@@ -5,6 +5,7 @@ import {
   schedule,
 } from '../../../../test/support/member/fake_service.ts';
 import { FakeOutlet } from '../../../../test/support/member/fake_sink.ts';
+import { suspend } from '../../../../test/support/member/tasks.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { Code, ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
@@ -361,12 +362,12 @@ describe('over time', () => {
     Object.assign(member.fakeNode, { peers: ['2', '3'], isQuiescent: true });
     const barrier = vi.spyOn(member.fakeNode, 'barrier');
     open();
-    expect([barrier.mock.calls.length, member.quorumCheck.sleep()]).toEqual([0, null]);
+    expect([barrier.mock.calls.length, suspend(member.quorumCheck)]).toEqual([0, null]);
     const { stream } = open(needy);
     expect(barrier).toHaveBeenCalledOnce();
-    expect(member.quorumCheck.sleep()).toBe(limits.quorumCheckMs);
+    expect(suspend(member.quorumCheck)).toBe(limits.quorumCheckMs);
     stream.gone();
-    expect(member.quorumCheck.sleep()).toBeNull();
+    expect(suspend(member.quorumCheck)).toBeNull();
   });
 
   it('such a stream ends three election timeouts after the loss of the leader, others continue', () => {

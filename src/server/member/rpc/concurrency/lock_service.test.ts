@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { settled } from '../../../../../test/support/member/fake_environment.ts';
 import { FakeMember } from '../../../../../test/support/member/fake_member.ts';
+import { suspend } from '../../../../../test/support/member/tasks.ts';
 import { admitAs } from '../../../../shared/api/auth/admission.ts';
 import type { CallContext } from '../../../../shared/api/call.ts';
 import { EtcdError } from '../../../../shared/api/errors/error.ts';
@@ -378,10 +379,10 @@ describe('a lock', () => {
     await lock(1n);
     const waiting = await lock(2n);
     const dueMs = member.environment.timeMs + limits.quorumCheckMs;
-    expect(member.quorumCheck.sleep()).toBe(dueMs);
+    expect(suspend(member.quorumCheck)).toBe(dueMs);
     waiting.hangUp();
     await settled();
-    expect(member.quorumCheck.sleep()).toBeNull();
+    expect(suspend(member.quorumCheck)).toBeNull();
   });
 
   it('has a limited number of waiting clients', async () => {
