@@ -77,30 +77,38 @@ it('takes the right tag for another request than a tag from before a restore', a
   expect(await put(headers.get('etag'))).toBe(400);
 });
 
-it('repeats the PUT of a user that may read the key only since the first attempt', async () => {
-  await using cluster = await createCluster({ members: 1 });
-  const post = async (method: string, request: object, headers = {}) => {
-    const init = { method: 'POST', headers, body: JSON.stringify(request) };
-    const response = await cluster.binding.fetch(`http://etcd/v3/auth/${method}`, init);
-    expect(response.status).toBe(200);
-    return (await response.json()) as { token: string };
-  };
-  const as = async (name: string) => ({
-    authorization: (await post('authenticate', { name, password: 'p' })).token,
-  });
-  const permission = (permType: string) => ({ name: 'app', perm: { permType, key: btoa('k') } });
-  await post('role/add', { name: 'app' });
-  await post('role/grant', permission('WRITE'));
-  for (const name of ['root', 'app']) {
-    await post('user/add', { name, password: 'p' });
-    await post('user/grant', { user: name, role: name });
-  }
-  await post('enable', {});
-  const put = async (value: string) =>
-    send(cluster, 'PUT', { ...(await as('app')), 'idempotency-key': 'a' }, value);
-  const first = await put('v');
-  await post('role/grant', permission('READWRITE'), await as('root'));
-  const repeat = await put('v');
-  expect([repeat.status, ...repeat.headers]).toEqual([204, ...first.headers]);
-  expect((await put('another request')).status).toBe(400);
-});
+it.each([
+  ['WRITE', 'READWRITE'],
+  ['READWRITE', 'WRITE'],
+])(
+  'repeats the PUT of a user whose permission has changed from %s to %s',
+  async (before, after) => {
+    await using cluster = await createCluster({ members: 1 });
+    const post = async (method: string, request: object, headers = {}) => {
+      const init = { method: 'POST', headers, body: JSON.stringify(request) };
+      const response = await cluster.binding.fetch(`http://etcd/v3/auth/${method}`, init);
+      expect(response.status).toBe(200);
+      return (await response.json()) as { token: string };
+    };
+    const as = async (name: string) => ({
+      authorization: (await post('authenticate', { name, password: 'p' })).token,
+    });
+    const permission = (permType: string) => ({ name: 'app', perm: { permType, key: btoa('k') } });
+    await post('role/add', { name: 'app' });
+    await post('role/grant', permission(before));
+    for (const name of ['root', 'app']) {
+      await post('user/add', { name, password: 'p' });
+      await post('user/grant', { user: name, role: name });
+    }
+    await post('enable', {});
+    const put = async (value: string) =>
+      send(cluster, 'PUT', { ...(await as('app')), 'idempotency-key': 'a' }, value);
+    const first = await put('v');
+    await post('role/grant', permission(after), await as('root'));
+    const repeat = await put('v');
+    expect([repeat.status, ...repeat.headers]).toEqual([204, ...first.headers]);
+    expect((await put('another request')).status).toBe(400);
+    await post('role/grant', permission('READ'), await as('root'));
+    expect((await put('v')).status).toBe(403);
+  },
+);

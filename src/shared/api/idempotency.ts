@@ -21,7 +21,12 @@ export interface IdempotencyKey {
    * was sent: the later the better, and 1 if the sender knows none.
    */
   readonly since: number;
-  /** From the gateway: tells requests apart in place of the comparisons of their transactions. */
+  /**
+   * From the gateway: what its client has sent, which tells requests apart in place of their
+   * translation. It counts from the feature `writeIdentity` on, or if it is marked as required.
+   */
+  readonly identity?: { readonly text: string; readonly isRequired?: boolean } | undefined;
+  /** From the gateway, without that feature: stands for the comparisons of a transaction. */
   readonly conditions?: string | undefined;
 }
 

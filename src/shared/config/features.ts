@@ -59,6 +59,8 @@ const FEATURES = {
   authCounts: 6,
   /** The message `wake`: see raft/message.ts. */
   wakeNotice: 6,
+  /** The record knows a write to /v3/keys by its HTTP request: see gateway/keys/keyed_write.ts. */
+  writeIdentity: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

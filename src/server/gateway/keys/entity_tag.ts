@@ -17,7 +17,11 @@ const TAG = /^([1-9]\d{0,17})-[\da-f]{16}$/;
  * have the same id.
  */
 export async function entityTag(revision: string, value: Uint8Array): Promise<string> {
-  return `${revision}-${await digestOf(value)}`;
+  return tagOf(revision, await digestOf(value));
+}
+
+export function tagOf(revision: string, digest: string): string {
+  return `${revision}-${digest}`;
 }
 
 /**
@@ -47,10 +51,10 @@ export async function tagsOfKey(
 ): Promise<[own: string, ...former: string[]]> {
   const tag = await entityTag(revision, value);
   const mayBeSent = sent.some((each) => each !== tag && revisionOfTag(each) === revision);
-  return mayBeSent ? [tag, `${revision}-${await sha256(value)}`] : [tag];
+  return mayBeSent ? [tag, tagOf(revision, await sha256(value))] : [tag];
 }
 
-function digestOf(bytes: Uint8Array): Promise<string> {
+export function digestOf(bytes: Uint8Array): Promise<string> {
   return bytes.length > HASHED_BYTES_MAX ? gmac(bytes) : sha256(bytes);
 }
 

@@ -1,28 +1,18 @@
 import { encodeBase64 } from '../../../shared/api/base64.ts';
-import { DEADLINE_REQUIRED } from '../../../shared/api/deadline.ts';
-import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
-import { keyOfLease } from '../../../shared/api/idempotency.ts';
 import { prefixRequest } from '../../../shared/api/key_prefix.ts';
-import { entityTag } from './entity_tag.ts';
+import { digestOf, tagOf } from './entity_tag.ts';
 import { type KeyCalls, MemberError } from './key_calls.ts';
 import { json, keyNotFound, keyResponse, preconditionFailed } from './key_responses.ts';
 import type { KeyUrl } from './key_url.ts';
-import {
-  byRevisions,
-  type Guard,
-  guardedWrite,
-  type Preconditions,
-  resultOfWrite,
-  type TxnJson,
-} from './preconditions.ts';
+import { KeyedWrite, NEEDS_DEADLINE, type Written } from './keyed_write.ts';
+import type { Preconditions } from './preconditions.ts';
 import { stateOfKey } from './read_keys.ts';
 
 interface PutJson {
   readonly key: string;
   readonly value: string;
-  readonly lease?: string;
-  readonly ignore_lease?: boolean;
   readonly ttl?: string | undefined;
   readonly deadline_ms?: string | undefined;
 }
@@ -35,100 +25,45 @@ export async function putKey(
   value: Uint8Array,
 ): Promise<Response> {
   url.expect('put');
-  const put = { key: encodeBase64(url.key), value: encodeBase64(value) };
+  const key = encodeBase64(url.key);
   const ttl = url.positive('ttl') ?? undefined;
   const deadline_ms = url.positive('deadline_ms') ?? undefined;
   if (ttl && deadline_ms) throw url.twice('ttl', 'deadline_ms');
-  const guard = await byRevisions(tags, (sent) => stateOfKey(calls, put.key, sent));
-  if (!ttl && !deadline_ms) return write(calls, put, guard, value);
-  const required = {
-    lease: `${DEADLINE_REQUIRED.lease}`,
-    ignore_lease: DEADLINE_REQUIRED.ignoreLease,
-  };
+  const digest = await digestOf(value);
+  const write = new KeyedWrite(calls, key, tags, ['PUT', digest, ttl, deadline_ms]);
+  const put = { key, value: encodeBase64(value), ttl, deadline_ms };
+  const { store, isDone, wasAbsent } = await (ttl || deadline_ms
+    ? putExpiring(calls, write, put)
+    : write.put(put));
+  if (!isDone) return refused(calls, key, store);
+  return keyResponse(wasAbsent ? 201 : 204, { store, tag: tagOf(store, digest) });
+}
+
+/** At members without deadlines, the key gets a lease of its own. @throws EtcdError */
+async function putExpiring(calls: KeyCalls, write: KeyedWrite, put: PutJson): Promise<Written> {
   try {
-    return await write(calls, { ...put, ttl, deadline_ms, ...required }, guard, value);
+    return await write.put({ ...put, ...NEEDS_DEADLINE });
   } catch (error) {
     if (!EtcdError.is(error, 'leaseProvided')) throw error;
   }
+  const { ttl, deadline_ms, ...lasting } = put;
   const TTL = ttl ?? Math.max(1, Math.ceil((Number(deadline_ms) - Date.now()) / 1000));
-  return writeWithLease(calls, put, guard, value, `${TTL}`);
-}
-
-/** For members without deadlines: the key gets a lease of its own. @throws EtcdError */
-async function writeWithLease(
-  calls: KeyCalls,
-  put: PutJson,
-  guard: Guard,
-  value: Uint8Array,
-  TTL: string,
-): Promise<Response> {
-  const given = calls.context.idempotency;
-  const idempotency = given && { ...given, key: keyOfLease(given.key) };
-  const granting = { ...calls.context, idempotency };
-  const { ID } = await calls.call<{ ID: string }>('/v3/lease/grant', { TTL }, granting);
+  const ID = await write.grant(`${TTL}`, ttl === undefined);
   // The lease expires anyway if this fails.
   const revoke = () =>
     calls.call('/v3/lease/revoke', { ID }, { ...calls.context, timeoutMs: null }).catch(() => {});
   try {
-    const response = await write(calls, { ...put, lease: ID }, guard, value);
-    if (!response.ok) await revoke();
-    return response;
+    const written = await write.put({ ...lasting, lease: ID });
+    if (!written.isDone) await revoke();
+    return written;
   } catch (error) {
     // After an unknown outcome the key may exist, and only its lease may delete it.
     const isNothingDone = error instanceof MemberError && error.isNothingDone;
     const isRefused = error instanceof EtcdError && outcomeOfError(error, isNothingDone) === 'none';
     // Another request with this idempotency key may have attached a key to the same lease.
-    if (isRefused && !given) await revoke();
+    if (isRefused && !calls.context.idempotency) await revoke();
     throw error;
   }
-}
-
-async function write(
-  calls: KeyCalls,
-  put: PutJson,
-  guard: Guard,
-  value: Uint8Array,
-): Promise<Response> {
-  const written = async (status: number, store: string) =>
-    keyResponse(status, { store, tag: await entityTag(store, value) });
-  try {
-    const response = await writeIf(calls, put.key, { request_put: put }, guard);
-    const store = response.header.revision;
-    const { isDone, before } = resultOfWrite(response);
-    if (!isDone) return refused(calls, put.key, store);
-    return written(before === null ? 201 : 204, store);
-  } catch (error) {
-    const isDenied = error instanceof EtcdError && error.code === Code.permissionDenied;
-    if (!(isDenied || isReused(error)) || guard.conditions !== null) throw error;
-  }
-  // A user that may only write the key does not learn whether it is new. Its first attempt has
-  // taken this way too, if the user has gained the permission to read since then.
-  const { header } = await calls.call('/v3/kv/put', put);
-  return written(204, header.revision);
-}
-
-/**
- * Sends a guarded write. A tag that one attempt has dropped may have passed before the next, which
- * then has other comparisons. So the record knows such a write by the conditions of the client.
- * @throws EtcdError
- */
-async function writeIf(calls: KeyCalls, key: string, operation: object, guard: Guard) {
-  const txn = guardedWrite(key, operation, guard.conditions);
-  const given = calls.context.idempotency;
-  const send = (conditions?: string) => {
-    const context = { ...calls.context, idempotency: given && { ...given, conditions } };
-    return calls.call<TxnJson>('/v3/kv/txn', txn, context);
-  };
-  try {
-    return await send(guard.hasDropped ? guard.sent : undefined);
-  } catch (error) {
-    if (!isReused(error) || guard.hasDropped || guard.sent === undefined) throw error;
-    return send(guard.sent);
-  }
-}
-
-function isReused(error: unknown): boolean {
-  return EtcdError.is(error, 'idempotencyKeyReused');
 }
 
 /** The response to a write whose conditions do not hold. It stands even without the current tag. */
@@ -150,12 +85,10 @@ export async function deleteKeys(
     const { store, deleted } = await deleteRange(calls, { key });
     return deleted === '0' ? keyNotFound(store) : keyResponse(204, { store });
   }
-  const guard = await byRevisions(conditions, (sent) => stateOfKey(calls, key, sent));
-  const response = await writeIf(calls, key, { request_delete_range: { key } }, guard);
-  const store = response.header.revision;
-  const { isDone, before } = resultOfWrite(response);
+  const write = new KeyedWrite(calls, key, conditions, ['DELETE']);
+  const { store, isDone, wasAbsent } = await write.delete();
   // Conditions count only for a request that would succeed without them.
-  if (before === null) return keyNotFound(store);
+  if (wasAbsent) return keyNotFound(store);
   return isDone ? keyResponse(204, { store }) : refused(calls, key, store);
 }
 

@@ -225,7 +225,10 @@ export class RaftRequests {
     this.#digests ??= new IdempotencyDigests(
       withinQuota(this.#config.memory, this.#config.quotaBackendBytes).idempotencyBytesMax,
     );
-    return this.#digests.of(key, isShared ? { ...caller, sponsor: undefined } : caller, sent);
+    const isTooEarly =
+      key.identity && !key.identity.isRequired && !this.#node.machine.supports('writeIdentity');
+    const known = isTooEarly ? { ...key, identity: undefined } : key;
+    return this.#digests.of(known, isShared ? { ...caller, sponsor: undefined } : caller, sent);
   }
 
   #proposeAs(

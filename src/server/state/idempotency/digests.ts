@@ -34,7 +34,8 @@ export class IdempotencyDigests {
   }
 
   /** @param request as the client sent it @throws EtcdError for a malformed key */
-  of({ key, since, conditions }: IdempotencyKey, caller: Caller, request: Message): Idempotency {
+  of(given: IdempotencyKey, caller: Caller, request: Message): Idempotency {
+    const { key, since } = given;
     if (!Number.isSafeInteger(since) || since < 0) throw EtcdError.of('invalidIdempotencySince');
     const isValid = key.length <= KEY_CHARS_MAX && PRINTABLE.test(key);
     if (!isValid) throw EtcdError.of('invalidIdempotencyKey');
@@ -47,10 +48,7 @@ export class IdempotencyDigests {
     if (caller.sponsor) this.#writer.varint(0).text(caller.sponsor);
     this.#writer.mapKey(key);
     const digest = this.#digest(DIGEST_BYTES);
-    // No type has an empty name.
-    if (conditions) this.#writer.varint(0).text(conditions);
-    this.#writer.mapKey(request.$typeName).varint(0);
-    this.#writeMessage(planOf(request.$typeName), request, conditions ? 'compare' : null);
+    this.#writeRequest(given, request);
     const fingerprint = this.#digest(FINGERPRINT_BYTES);
     const bytesMax = this.#bytesMax;
     return {
@@ -60,6 +58,16 @@ export class IdempotencyDigests {
       since: BigInt(since),
       bytesMax,
     };
+  }
+
+  #writeRequest({ identity, conditions }: IdempotencyKey, request: Message): void {
+    const text = identity?.text ?? conditions;
+    // No type has an empty name.
+    if (text) this.#writer.varint(0).text(text);
+    // The record decodes its result by the type of the repeat, so that always counts.
+    this.#writer.mapKey(request.$typeName).varint(0);
+    if (identity) return;
+    this.#writeMessage(planOf(request.$typeName), request, conditions ? 'compare' : null);
   }
 
   #digest(length: number): Uint8Array {
