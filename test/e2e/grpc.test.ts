@@ -13,6 +13,7 @@ import { Counter } from '../../src/shared/api/gen/counter_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { isInstalled } from '../support/node/installed.ts';
 import { program } from '../support/node/program.ts';
+import { call } from './client.ts';
 import { eventually, freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
 import { Etcdctl, hasEtcd, hasEtcdctl } from './etcdctl.ts';
@@ -346,6 +347,8 @@ describe.skipIf(!hasEtcd || !hasEtcdctl)('the tools of etcd', () => {
     const place = workshop.dataDir();
     const ours = new Etcdctl(cluster.endpoints.slice(0, 1));
     for (let i = 0; i < 30; i++) await ours.say('put', `s/${i % 7}`, 'x'.repeat(i * 300));
+    // The file has the deadline in fields that etcd does not know.
+    await call(`${cluster.endpoints[0]}`, '/v3/kv/put', { key_utf8: 's/session', ttl: 3_600 });
     const { header } = JSON.parse(await ours.say('put', 's/last', '1', '-w', 'json'));
     await ours.say('del', 's/3');
     const state = async (from: Etcdctl): Promise<string[]> => {
