@@ -50,7 +50,7 @@ export interface WatchBatch {
   readonly revision: number;
   /** Empty: the watched range has not changed up to this revision. */
   readonly events: readonly WatchEvent[];
-  /** The header of the response: the member that sent it, and the revision of its store. */
+  /** The header of the response: the member that sent it, and how far that has read. */
   readonly header: api.ResponseHeader | null;
 }
 

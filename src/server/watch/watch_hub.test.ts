@@ -72,7 +72,7 @@ describe('a watcher with a past start revision', () => {
     const [created, ...rest] = client.responses;
     expect(created?.created).toBe(true);
     expect(rest.map(({ events }) => events.length)).toEqual([1_000, 1_000, 501]);
-    expect(rest.map(({ header }) => header?.revision)).toEqual([2_502n, 2_502n, 2_502n]);
+    expect(rest.map(({ header }) => header?.revision)).toEqual([1_001n, 2_001n, 2_502n]);
   });
 
   it('receives events applied in the meantime once', () => {

@@ -220,19 +220,31 @@ export class WatchStream implements WatchSink {
     this.#send({ watchId, canceled: true, compactRevision, cancelReason });
   }
 
-  events(watcher: Watcher, events: readonly Event[]): void {
-    this.piece(watcher, events, true);
+  events(watcher: Watcher, events: readonly Event[], revision: number): void {
+    this.#sendEvents(watcher, events, true, revision);
   }
 
   piece(watcher: Watcher, events: readonly Event[], isLast: boolean): boolean {
+    return this.#sendEvents(watcher, events, isLast, Number(events[0]?.kv?.modRevision));
+  }
+
+  /**
+   * @param revision up to which the watcher has everything after these events. The header names it
+   *   instead of the store's, because clients resume from there
+   */
+  #sendEvents(
+    watcher: Watcher,
+    events: readonly Event[],
+    isLast: boolean,
+    revision: number,
+  ): boolean {
     const watch = this.#watchOf(watcher);
     const watchId = watch.id;
     watch.eventRevision = Number(events.at(-1)?.kv?.modRevision ?? 0);
-    const { frameBytesMax, hub, transport } = this.#options;
+    const { frameBytesMax, transport } = this.#options;
     if (!isLast) this.#unfinished ??= { watcher, waiting: [] };
     const isInParts = this.#unfinished !== null && !watch.fragment;
     const fragments = watch.fragment ? fragmentsOf(events, frameBytesMax) : [[...events]];
-    const revision = Math.max(hub.revision, watch.eventRevision);
     let isHeld = false;
     fragments.forEach((part, i) => {
       const fragment = !isLast || (watch.fragment && i < fragments.length - 1);

@@ -109,7 +109,7 @@ export class StreamChecker {
     check(watch.seen + 1 < compactRevision, 'canceled although nothing was lost');
   }
 
-  #events(watch: Watch, { events, fragment }: WatchResponse): void {
+  #events(watch: Watch, { events, fragment, header }: WatchResponse): void {
     const all = [...watch.partial, ...events];
     watch.partial = [];
     const revisions = [...new Set(all.map(({ kv }) => Number(kv?.modRevision)))];
@@ -124,6 +124,10 @@ export class StreamChecker {
       this.#compare(watch, got, this.#expected(watch, revision), revision);
       watch.seen = revision;
     }
+    if (fragment) return;
+    const covered = Number(header?.revision);
+    check(covered >= watch.seen, 'a header is older than its events');
+    this.#nothingBetween(watch, watch.seen, covered, 'below the revision of a header');
   }
 
   /** W3, W7. */
