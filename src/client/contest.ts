@@ -19,9 +19,14 @@ const SUSPICIOUS_MS = 1_000;
 /** Joins the queue of a lock or an election, and returns when it has won. */
 export type Enter<T> = (lease: Lease, limits: Limits) => Promise<T>;
 
-/** Revokes the lease of a failed attempt, if possible within the limits of the caller. */
-async function abandon(lease: Lease, limits: Limits): Promise<void> {
-  await within(lease.revoke({ timeoutMs: REVOKE_MS }), limits).catch(() => {});
+/**
+ * Waits for the revocation of a lease, which expires anyway if that fails. The signal ends the wait
+ * only after a grace period: a Worker drops the calls that are open when its request ends.
+ */
+export async function awaitRevocation(revoked: Promise<void>, limits: Limits): Promise<void> {
+  await within(revoked, limits)
+    .catch(() => within(revoked, { deadlineMs: Math.min(limits.deadlineMs, nowMs() + REVOKE_MS) }))
+    .catch(() => {});
 }
 
 /**
@@ -44,7 +49,7 @@ export async function contend<T>(
     try {
       return await enter(lease, { signal: hangUp.signal, deadlineMs });
     } catch (error) {
-      await abandon(lease, limits);
+      await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
       if (nowMs() >= deadlineMs || !mayWinLater(error)) throw error;
     } finally {
       hangUp.done();

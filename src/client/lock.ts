@@ -1,11 +1,18 @@
 import type { KeyValue, RangeRequest } from '../shared/api/gen/messages.ts';
-import { blockedBy, contend, type Enter, isData, unlessBlocked } from './contest.ts';
+import {
+  awaitRevocation,
+  blockedBy,
+  contend,
+  type Enter,
+  isData,
+  unlessBlocked,
+} from './contest.ts';
 import { EtcdLockFailedError, EtcdLockHeldError } from './error.ts';
 import type { EncodedRange, KeySpace } from './key_space.ts';
 import { type Comparison, comparison } from './kv/txn.ts';
 import { Lease } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
-import { type Limits, within } from './limits.ts';
+import type { Limits } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { Calls } from './transport/calls.ts';
 import type { Init } from './transport/channel.ts';
@@ -71,15 +78,16 @@ export class LockBuilder {
   /**
    * Runs a function while it holds the lock. The lock's signal fires if the lock is lost before the
    * end. The limits of the options apply to the wait for the lock, and again to its release, but
-   * not to the function.
+   * not to the function. After the signal, the release still has three seconds.
    */
   async do<T>(work: (lock: Lock) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
     const lock = await this.acquire(options);
     try {
       return await work(lock);
     } finally {
-      // A caller that loses the result would repeat the work. The lease expires anyway.
-      await release(lock, options).catch(() => {});
+      // A failed release is no error: a caller that loses the result would repeat the work.
+      const released = lock.release({ timeoutMs: options.timeoutMs || undefined });
+      await awaitRevocation(released, { signal: options.signal, deadlineMs: Infinity });
     }
   }
 
@@ -140,14 +148,6 @@ export class LockBuilder {
   async #holder(limits: Limits): Promise<KeyValue | undefined> {
     return (await this.#calls.unary('/v3/kv/range', this.#oldest, limits)).kvs[0];
   }
-}
-
-/** Releases a lock within the limits of the caller. The signal ends only the wait. */
-async function release(lock: Lock, { signal, timeoutMs }: CallOptions): Promise<void> {
-  const released = lock.release({ timeoutMs: timeoutMs || undefined });
-  await within(released, { signal, deadlineMs: Infinity }).catch((error: unknown) => {
-    if (!signal?.aborted) throw error;
-  });
 }
 
 /**

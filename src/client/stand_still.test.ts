@@ -77,10 +77,10 @@ describe('a timeout', () => {
     }
   });
 
-  it.each<[string, (abort: AbortController) => CallOptions]>([
-    ['the timeout', () => ({ timeoutMs: 500 })],
-    ['the signal', (abort) => ({ signal: abort.signal })],
-  ])('covers the release after a function: %s', async (_, limits) => {
+  it.each<[string, (abort: AbortController) => CallOptions, number]>([
+    ['the timeout', () => ({ timeoutMs: 500 }), 500],
+    ['the signal', (abort) => ({ signal: abort.signal }), 3_000],
+  ])('covers the release after a function: %s', async (_, limits, ms) => {
     const servers = new Servers({ a: lockable() });
     const etcd = servers.open();
     const abort = new AbortController();
@@ -94,13 +94,32 @@ describe('a timeout', () => {
     await vi.advanceTimersByTimeAsync(1_100);
     expect(done).not.toHaveBeenCalled();
     abort.abort();
-    await vi.advanceTimersByTimeAsync(500);
+    await vi.advanceTimersByTimeAsync(ms);
     expect(done).toHaveBeenCalled();
     expect(servers.asked.at(-1)).toBe('a /v3/lease/revoke');
     // The work was done, so it is no failure that nothing confirms the release.
     expect(await ended).toBe('done');
     etcd.close();
   });
+
+  it.each(['the wait', 'the work'])(
+    'lets a lock be released after a signal in %s',
+    async (when) => {
+      const abort = new AbortController();
+      const locking = lockable();
+      const record: string[] = [];
+      const serve: Serve = async (path, body, init) => {
+        if (path === '/v3/lock/lock' && when === 'the wait') abort.abort();
+        if (path === '/v3/lease/revoke') await sleep(100).then(() => record.push('revoked'));
+        return locking(path, body, init);
+      };
+      using etcd = new Servers({ a: serve }).open();
+      const done = etcd.lock('a').do(() => abort.abort(), { signal: abort.signal });
+      void Promise.allSettled([done]).then(() => record.push('returned'));
+      await vi.advanceTimersByTimeAsync(200);
+      expect(record).toEqual(['revoked', 'returned']);
+    },
+  );
 
   it('of a release does not replace the error of the function', async () => {
     const servers = new Servers({ a: lockable() });
