@@ -22,6 +22,9 @@ const PINGS_PER_TTL = 4;
 /** The pause after a cluster had no room for the watch of the key. Each attempt wakes it. */
 const NO_ROOM_PAUSE_MS = 30_000;
 
+/** Only a page has these events. A Worker warns of listeners that a request adds. */
+const page = ('onpagehide' in globalThis ? globalThis : {}) as Partial<EventTarget>;
+
 /** How a client is present. */
 export interface PresenceOptions extends CallOptions {
   /**
@@ -32,8 +35,8 @@ export interface PresenceOptions extends CallOptions {
 }
 
 /**
- * A key that exists while this client is connected. It goes at once when the page or the client
- * closes, and returns after a reconnection or a deletion.
+ * A key that exists while this client is connected. It goes at once when the client closes or the
+ * user leaves the page. It returns with the user, and after a reconnection or a deletion.
  */
 export class Presence {
   /** Fires when the key will not return: after `leave`, `close`, or the loss of the permission. */
@@ -48,6 +51,10 @@ export class Presence {
   #leaseId: bigint | null = null;
   /** The last put. They are in order, so that the key has the last value. */
   #written: Promise<unknown> = Promise.resolve();
+  /** Ends the current connection's attempt to be present. */
+  #round: HangUp | null = null;
+  /** Pending while the page is in the browser's back/forward cache. */
+  #shown: Promise<unknown> = Promise.resolve();
 
   private constructor(calls: Calls, space: KeySpace, key: Bytes, value: Value, ttl: number) {
     if (!(ttl > 0)) throw new TypeError(`ttl is ${ttl}: it must be a positive number of seconds`);
@@ -58,6 +65,7 @@ export class Presence {
     this.#ttlSeconds = Math.ceil(ttl);
     this.#over = new HangUp(Infinity, calls.closed);
     this.signal = this.#over.signal;
+    page.addEventListener?.('pagehide', () => this.#suspend(), { signal: this.signal });
   }
 
   /** See `presence` of the client. */
@@ -92,17 +100,32 @@ export class Presence {
   async leave(options?: CallOptions): Promise<void> {
     const id = this.#leaseId;
     this.#over.abort(new EtcdLeaseInvalidError('the client has left'));
-    if (id !== null) await new Lease(this.#calls, this.#space, 0, {}, id).revoke(options);
+    await this.#revoke(id, options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.leave();
   }
 
+  async #revoke(id: bigint | null, options?: CallOptions): Promise<void> {
+    if (id !== null) await new Lease(this.#calls, this.#space, 0, {}, id).revoke(options);
+  }
+
+  /** The user has left the page. A browser that caches it keeps its sockets open. */
+  #suspend(): void {
+    this.#shown = new Promise((shown) =>
+      page.addEventListener?.('pageshow', shown, { once: true }),
+    );
+    this.#revoke(this.#leaseId).catch(() => {});
+    this.#round?.abort(new EtcdLeaseInvalidError());
+  }
+
   async #run(joined: () => void): Promise<void> {
     let refusals = 0;
     for (let tries = 1; ; tries++) {
+      await within(this.#shown, { signal: this.signal, deadlineMs: Infinity });
       const round = new HangUp(Infinity, this.signal);
+      this.#round = round;
       try {
         // The first socket may have failed just before the network returned.
         this.#leaseId = await (refusals < 2 ? this.#hold(round) : this.#renewItself(round));
@@ -152,9 +175,6 @@ export class Presence {
   /** An ordinary lease, where the server or the network has no other. */
   #renewItself(round: HangUp): Promise<bigint> {
     const lease = new Lease(this.#calls, this.#space, this.#ttlSeconds);
-    const revoke = (): void => void lease.revoke().catch(() => {});
-    const page = globalThis as Partial<EventTarget>;
-    page.addEventListener?.('pagehide', revoke, { signal: round.signal });
     onAbort(lease.signal, (reason) => round.abort(reason));
     onAbort(round.signal, () => lease.release());
     return lease.grant({ signal: round.signal });

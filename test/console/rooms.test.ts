@@ -50,7 +50,10 @@ beforeAll(async () => {
     cf: false,
   });
   miniflare = new Miniflare(options);
-  [{ origin }, browser] = await Promise.all([miniflare.ready, launchBrowser()]);
+  [{ origin }, browser] = await Promise.all([
+    miniflare.ready,
+    launchBrowser({ hasPageCache: true }),
+  ]);
   operator = new Etcd({ endpoints: origin, cluster: 'tea', auth: { token: 'operator' } });
 });
 
@@ -132,4 +135,18 @@ it('a revocation on pagehide arrives, and an EventSource sends a token', async (
   expect(first).toBe('here');
   await page.goto('about:blank');
   await expect.poll(() => operator.get('room/presence/cy').string(), POLL).toBeNull();
+});
+
+it('a presence goes while its page is in the back/forward cache, and returns with it', async () => {
+  const value = () => expect.poll(() => operator.get('room/presence/di').string(), POLL);
+  const page = await browser.newPage();
+  await page.goto(`${origin}/edgetcd.js`);
+  // The watch keeps the socket open. Only a page from the cache still has this presence.
+  const script = `await etcd.watch().key('room/likes').create();
+    await etcd.presence('room/presence/di', 'here');`;
+  await asUser(page, 'di', script);
+  await page.goto(`${origin}/edgetcd.js?elsewhere`);
+  await value().toBeNull();
+  await page.evaluate('setTimeout(() => history.back())');
+  await value().toBe('here');
 });

@@ -61,8 +61,10 @@ export class Site {
   }
 }
 
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: browserProgram() });
+export function launchBrowser({ hasPageCache = false } = {}): Promise<Browser> {
+  // Users have this cache, which keeps the sockets of a page that they have left.
+  const ignoreDefaultArgs = hasPageCache ? ['--disable-back-forward-cache'] : [];
+  return chromium.launch({ executablePath: browserProgram(), ignoreDefaultArgs });
 }
 
 /** The variable CHROMIUM, or `chromium` of the PATH. */
