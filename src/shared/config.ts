@@ -187,10 +187,21 @@ export const limits = {
    */
   frameOverheadBytes: 524_288,
   /**
-   * An HTTP stream that was idle for this long gets an empty line. Only a write reveals that the
-   * client has disconnected, and proxies end responses that stay silent or never begin.
+   * A waiting call, and an HTTP stream whose client has asked for heartbeats, get an empty line
+   * after this much silence. The client then notices a lost connection, and proxies keep it open.
    */
   streamHeartbeatMs: 5_000,
+  /**
+   * Any other HTTP stream gets a probe after this much silence, unless the Node front watches its
+   * connection. A local workerd reports a closed one only at a write, and users report that
+   * Cloudflare ends a response after five silent minutes. APISIX renews its watch before this.
+   */
+  streamProbeMs: 120_000,
+  /**
+   * A message up to this size is one HTTP chunk, for which it must be in memory whole. The largest
+   * put with its previous value fits, in base64.
+   */
+  streamChunkBytesMax: 5 * 1024 * 1024,
   /** How often the member checks streams for idleness. */
   streamSweepMs: 1_000,
   /** A client that reads none of its buffered data for this long is disconnected. */

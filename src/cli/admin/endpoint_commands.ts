@@ -61,7 +61,10 @@ async function endpointsOf(task: Task): Promise<readonly string[]> {
   }
   if (task.text('cluster') !== ALL_MEMBERS) return task.target.endpoints;
   const etcd = await task.etcd();
-  return (await etcd.cluster.memberList()).flatMap(({ clientURLs }) => clientURLs);
+  const urls = (await etcd.cluster.memberList()).flatMap(({ clientURLs }) => clientURLs);
+  // The members of a deployment share one URL. The client adds the path of a named cluster itself.
+  const { cluster } = task.target.access;
+  return [...new Set(urls)].map((url) => (cluster ? url.replace(/\/clusters\/[^/]+$/, '') : url));
 }
 
 /** Calls all endpoints at the same time. */

@@ -14,7 +14,7 @@ import type {
   UnaryPath,
 } from './channel.ts';
 import { encodeJson, fromJson } from './json.ts';
-import { orSilence, readLines } from './lines.ts';
+import { HEARTBEATS, orSilence, readLines } from './lines.ts';
 import { type Fields, requestSchema, responseSchema } from './schema.ts';
 
 /** The JSON gateway of one endpoint. Each call is an HTTP request. */
@@ -62,7 +62,7 @@ export class HttpChannel implements Channel {
   ): AsyncGenerator<StreamMethods[P]['response'], void, void> {
     const hangUp = new HangUp(Infinity, context.signal, this.#closed.signal);
     try {
-      const sent = this.#send('POST', path, request, context, hangUp.signal);
+      const sent = this.#send('POST', path, request, context, hangUp.signal, HEARTBEATS);
       const response = await orSilence(sent);
       if (!response.ok || response.body === null) {
         throw this.#refusal(response, await response.text());
@@ -113,9 +113,11 @@ export class HttpChannel implements Channel {
     body: Encoded | null,
     { token, deadlineMs, requireLeader, idempotency, freshness }: CallContext,
     signal: AbortSignal,
+    accept?: string,
   ): Promise<Response> {
     signal.throwIfAborted();
     const headers = freshness ? freshnessHeaders(freshness) : {};
+    if (accept) headers['accept'] = accept;
     if (token !== null) headers['authorization'] = token;
     if (deadlineMs !== Infinity) {
       headers['grpc-timeout'] = `${Math.max(1, Math.ceil(deadlineMs - nowMs()))}m`;

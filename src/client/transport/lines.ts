@@ -1,6 +1,9 @@
 import { connectionLost } from '../error.ts';
 
-/** How long a connection may be silent. Servers send a blank line after 5 idle seconds. */
+/** The Accept header that asks the server for a blank line after 5 idle seconds. */
+export const HEARTBEATS = 'application/json; heartbeats=true';
+
+/** How long a connection with heartbeats may be silent. */
 const SILENCE_MS_MAX = 15_000;
 
 /** The longest line. Responses have a limit; a longer line comes from another kind of server. */

@@ -16,9 +16,11 @@ import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { fetchEmbedded } from './binding.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { serveCall } from './client_call.ts';
+import { withClientUrl } from './client_url.ts';
 import { ClusterRouter, type ClusterTarget } from './clusters/cluster_router.ts';
 import { type Deployment, Deployments } from './deployment.ts';
 import type { GatewayEnv } from './gateway_config.ts';
+import { idlePolicy } from './heartbeats.ts';
 import { isLogged, logged } from './http/access_log.ts';
 import { type BodyBounds, discardBody, readText } from './http/body.ts';
 import { mayUseCookie, restrictOrigins } from './http/cors.ts';
@@ -228,7 +230,17 @@ async function method(
     const read = called.kind === 'bidi_streaming' ? readPieces : readText;
     const given = await read(request, bounds);
     const body = typeof given === 'string' ? knownBody(site.cluster, called, given) : given;
-    return openStream(request, site, { delivery: 'stream', path, body, context });
+    const idle = idlePolicy(
+      request,
+      site.settings,
+      typeof given === 'string' ? given : given.start,
+    );
+    return openStream(request, site, {
+      delivery: 'stream',
+      path,
+      body,
+      context: { ...context, ...idle },
+    });
   }
   if (waits(path)) {
     const body = knownBody(site.cluster, called, await readText(request, bounds));
@@ -295,7 +307,7 @@ async function browserStream(c: Context<Bindings>, site: Deployment): Promise<Re
   const query = requestQuery(request);
   const caller = pageContext(request, mayUseCookie(request, c.env.ETCD_CORS));
   const context = withQuery(admitted(caller, site), query);
-  if (isSocket) return openSocket(request, site, path, context);
+  if (isSocket) return openSocket(request, site, path, withClientUrl(context, request, site, path));
   const body = watchRequestOf(query, request.headers.get('last-event-id'));
   return openEvents(request, site, { path, body, context });
 }

@@ -2,6 +2,7 @@ import type { CallContext, CallReply } from '../../shared/api/call.ts';
 import { methodOf, takesFreshness } from '../../shared/api/methods.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { traitsOf } from './body_traits.ts';
+import { withClientUrl } from './client_url.ts';
 import type { Deployment } from './deployment.ts';
 import { linearizableBody, withProvenance } from './earlier_reads.ts';
 import { invocationOf, workerContext } from './invocation.ts';
@@ -16,14 +17,16 @@ import { knownBody } from './text_fields.ts';
  */
 export function serveCall(
   request: Request,
-  { cluster, cache }: Deployment,
+  site: Deployment,
   { path, body: given, context }: { path: string; body: string; context: CallContext },
 ): Promise<CallReply> {
+  const { cluster, cache } = site;
   const traits = traitsOf(given);
   const body = knownBody(cluster, must(methodOf(path), 'a method has this path'), given, traits);
   const { freshness } = context;
   if (freshness === undefined || !takesFreshness(path)) {
-    return callMethod(cluster, callDestination(request, path, traits), path, body, context);
+    const own = withClientUrl(context, request, site, path);
+    return callMethod(cluster, callDestination(request, path, traits), path, body, own);
   }
   const send = async (own: CallContext) => {
     // Most of these reads need no read index, so the nearest member is the fastest.

@@ -50,6 +50,7 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly EDGETCD_REPLICAS_MAX?: string;
   readonly EDGETCD_WORKER_LOCATION?: string;
   readonly EDGETCD_SHARED_BATCHES?: string;
+  readonly EDGETCD_STREAM_HEARTBEATS?: string;
   readonly ETCD_NAME?: string;
   readonly ETCD_INITIAL_CLUSTER?: string;
   readonly ETCD_LOCATION_HINTS?: string;
@@ -96,6 +97,8 @@ export interface Settings {
   readonly bindingRoles: readonly string[];
   /** Whether the calls of different requests may share a batch. */
   readonly sharesBatches: boolean;
+  /** Whether idle HTTP streams get heartbeats although their clients have not asked. */
+  readonly sendsHeartbeats: boolean;
   /** Whether the v2 API is enabled. */
   readonly v2: boolean;
   /** Null if the discovery service is off. */
@@ -127,6 +130,7 @@ export function settingsOf(env: GatewayVariables): Settings {
     open,
     bindingRoles: bindingRolesOf(read.text('EDGETCD_BINDING_ROLES')),
     sharesBatches: read.flag('EDGETCD_SHARED_BATCHES', true),
+    sendsHeartbeats: read.flag('EDGETCD_STREAM_HEARTBEATS', false),
     // On by default, unlike in etcd 3.4.
     v2: read.flag('ETCD_ENABLE_V2', true),
     discovery: discoverySettings(read, open),

@@ -30,6 +30,8 @@ export async function readPieces(
  * that another member can receive the body from the beginning.
  */
 export class PiecewiseBody {
+  /** The first piece, as text. */
+  readonly start: string;
   readonly #reader: Reader;
   readonly #bytesMax: number;
   readonly #pieces = new Map<number, Promise<Uint8Array | null>>();
@@ -37,6 +39,7 @@ export class PiecewiseBody {
   #isAccepted = false;
 
   constructor(reader: Reader, first: Uint8Array, bytesMax: number) {
+    this.start = textOf(first);
     this.#reader = reader;
     this.#bytesMax = bytesMax;
     this.#keptBytes = first.length;

@@ -61,6 +61,10 @@ export interface CallContext {
   readonly freshness?: Freshness | undefined;
   /** `?utf8=true`: the response also contains bytes as text, where they are valid UTF-8. */
   readonly utf8?: boolean;
+  /** What an idle HTTP stream gets instead of heartbeats. Earlier releases know only those. */
+  readonly whenIdle?: 'probe' | 'nothing';
+  /** The URL at which the caller has reached the cluster, for responses that list members. */
+  readonly clientUrl?: string;
   /**
    * Set only by the member that received the request, if authentication is on and there is a token.
    */

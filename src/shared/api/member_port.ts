@@ -6,3 +6,6 @@ export const PORT_HEADER = 'x-edgetcd-port';
 
 /** `loopback` has all routes, but not for foreign web pages. */
 export type RestrictedPort = 'peers' | 'metrics' | 'loopback';
+
+/** The Node front sets this header: it resets the connection when its client has left. */
+export const FRONT_HEADER = 'x-edgetcd-front';

@@ -43,6 +43,8 @@ interface Traits {
   readonly keyedAs: 'put' | 'deleteRange' | 'txn' | 'increment' | 'leaseGrant' | null;
   /** Its one response waits for an event, so the transport must notice a client that leaves. */
   readonly waits: boolean;
+  /** Its stream goes on after the last request, until the client leaves. */
+  readonly endless: boolean;
   /** Only the leader can serve it, and so accepts it from the other members. */
   readonly forwarded: boolean;
   /**
@@ -76,6 +78,7 @@ const WRITE: Traits = {
   freshness: false,
   keyedAs: null,
   waits: false,
+  endless: false,
   forwarded: false,
   front: 'shared',
 };
@@ -102,7 +105,7 @@ const TABLE: readonly Row[] = [
     { ...KV_WRITE, keyedAs: 'txn', batch: false, freshness: true },
   ],
   ['/v3/kv/compaction', KV.method.compact, 'admin', { ...WRITE, needs: 'quorum' }],
-  ['/v3/watch', Watch.method.watch, 'later', BULK_READ],
+  ['/v3/watch', Watch.method.watch, 'later', { ...BULK_READ, endless: true }],
   ['/v3/lease/grant', Lease.method.leaseGrant, 'user', { ...WRITE, keyedAs: 'leaseGrant' }],
   ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', WRITE],
   ['/v3/lease/keepalive', Lease.method.leaseKeepAlive, 'user', { ...WRITE, front: 'fast' }],
@@ -155,7 +158,7 @@ const TABLE: readonly Row[] = [
   ['/v3/election/campaign', Election.method.campaign, 'later', { ...WRITE, waits: true }],
   ['/v3/election/proclaim', Election.method.proclaim, 'later', WRITE],
   ['/v3/election/leader', Election.method.leader, 'later', READ],
-  ['/v3/election/observe', Election.method.observe, 'later', READ],
+  ['/v3/election/observe', Election.method.observe, 'later', { ...READ, endless: true }],
   ['/v3/election/resign', Election.method.resign, 'later', WRITE],
   // Only edgetcd has these four.
   ['/v3/kv/history', History.method.list, 'later', KV_READ],

@@ -1,6 +1,7 @@
 import { admitAs } from '../../../shared/api/auth/admission.ts';
 import type { Admission } from '../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
+import { FRONT_HEADER } from '../../../shared/api/member_port.ts';
 import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Cluster } from '../cluster_members.ts';
@@ -230,8 +231,11 @@ async function forward(
   url: string,
   host: Pick<Fetcher, 'fetch'> = globalThis,
 ): Promise<Response> {
+  const passed = new Request(url + request.url.slice(startOfPath(request)), request);
+  // The runtime does not pass the front's reset on.
+  passed.headers.delete(FRONT_HEADER);
   try {
-    const response = await host.fetch(url + request.url.slice(startOfPath(request)), request);
+    const response = await host.fetch(passed);
     // The gateway adds headers, which a fetched response does not allow.
     return response.status === 101 ? response : new Response(response.body, response);
   } catch {

@@ -1,4 +1,5 @@
 import type { MemberRpc } from '../../../shared/api/call.ts';
+import { clientUrlOf } from '../client_url.ts';
 import type { Deployment } from '../deployment.ts';
 import { textError } from '../http/responses.ts';
 import { callWithFailover, destinationOf } from '../member_call.ts';
@@ -17,7 +18,7 @@ export async function showMembers(request: Request, site: Deployment): Promise<R
     const refused = rejectPeer(request, peerSecret);
     if (refused !== null) return refused;
   }
-  const origin = new URL(request.url).origin + (site.path ?? '');
+  const origin = clientUrlOf(request, site);
   const ask = (member: MemberRpc) => member.v2({ kind: 'peers', origin }, null, site.admission);
   const { status, headers, body } = await callWithFailover(
     site.cluster,

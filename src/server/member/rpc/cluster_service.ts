@@ -1,12 +1,15 @@
-import type { DescMessage, DescMethod, Message, MessageShape } from '@bufbuild/protobuf';
+import type { DescMethod, Message } from '@bufbuild/protobuf';
+import type { GenMessage } from '@bufbuild/protobuf/codegenv2';
 import type { CallContext } from '../../../shared/api/call.ts';
 import { FIRST_MEMBER } from '../../../shared/api/clusters/objects.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import {
   Cluster,
+  type Member,
   type MemberAddRequest,
   type MemberRemoveRequest,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { clientUrlsFor } from '../../../shared/api/placement/client_urls.ts';
 import { isPeerUrl, nameInUrl, replacedInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import type { Membership } from '../../state/member_table.ts';
@@ -38,7 +41,7 @@ export function clusterService(member: RunningMember): Route[] {
   return [
     unary(method.memberList, async (request, context) => {
       if (request.linearizable) await member.consensus.linearizable(context);
-      return listed(member);
+      return listed(member, context);
     }),
     unary(method.memberAdd, async (request, context) => {
       checkUrls(member, request.peerURLs);
@@ -64,7 +67,7 @@ export function clusterService(member: RunningMember): Route[] {
       checkPromote(member.environment, member.node, request.ID);
       const value = { $typeName: 'edgetcd.MemberPromote' as const, memberId: request.ID };
       await member.consensus.reconfigure({ case: 'memberPromote', value }, context);
-      return listed(member);
+      return listed(member, context);
     }),
     // An update does not change the voters, so any member can propose it.
     unary(method.memberUpdate, async (request, context) => {
@@ -79,7 +82,7 @@ export function clusterService(member: RunningMember): Route[] {
       checkMove(member, peerUrls, { id: idFromUint64(memberId) });
       const value = { $typeName: 'edgetcd.MemberUpdate' as const, memberId, peerUrls };
       await member.consensus.propose({ case: 'memberUpdate', value }, context);
-      return listed(member);
+      return listed(member, context);
     }),
   ];
 }
@@ -98,7 +101,10 @@ async function addMember(
   const value = await prepareAddition(environment, peerURLs, isLearner);
   await member.consensus.reconfigure({ case: 'memberAdd', value }, context);
   const added = members(member).find(({ ID }) => ID === value.memberId);
-  return { ...listed(member), member: must(added, 'a member that was added is on the list') };
+  return {
+    ...listed(member, context),
+    member: must(added, 'a member that was added is on the list'),
+  };
 }
 
 /** Removes a member. A leader that removes itself first transfers the leadership. */
@@ -117,7 +123,7 @@ async function removeMember(
   }
   const value = { $typeName: 'edgetcd.MemberRemove' as const, memberId: request.ID };
   await member.consensus.reconfigure({ case: 'memberRemove', value }, context);
-  return listed(member);
+  return listed(member, context);
 }
 
 function forwardRemove(member: RunningMember, request: MemberRemoveRequest, context: CallContext) {
@@ -131,24 +137,29 @@ function forwardRemove(member: RunningMember, request: MemberRemoveRequest, cont
  * request here sees it. The change has succeeded even if the wait times out, for example because
  * this member was the one removed.
  */
-async function forward<O extends DescMessage>(
+async function forward<R extends Message & { members: Member[] }>(
   member: RunningMember,
-  method: DescMethod & { output: O },
+  method: DescMethod & { output: GenMessage<R> },
   request: Message,
   context: CallContext,
-  isApplied: (members: Membership['all'], response: MessageShape<O>) => boolean,
+  isApplied: (members: Membership['all'], response: R) => boolean,
 ) {
   const { environment } = member;
-  const response = await member.leaderClient.call<O>(method, request, context);
+  const response = await member.leaderClient.call<GenMessage<R>>(method, request, context);
   const lastMs = environment.nowMs() + environment.config.electionTimeoutMs;
   while (!isApplied(member.machine.membership.all, response) && environment.nowMs() < lastMs) {
     await new Promise<void>((resolve) => environment.setTimer(resolve, APPLIED_POLL_MS));
   }
-  return { ...response, header: member.header(0) };
+  return { ...response, ...listed(member, context, response.members) };
 }
 
-function listed(member: RunningMember) {
-  return { header: member.header(0), members: members(member) };
+function listed(member: RunningMember, { clientUrl }: CallContext, all = members(member)) {
+  const { name } = member.environment.config;
+  const shown = all.map((each) => {
+    const known = { name: each.name, peerUrls: each.peerURLs, clientUrls: each.clientURLs };
+    return { ...each, clientURLs: clientUrlsFor(known, name, clientUrl) };
+  });
+  return { header: member.header(0), members: shown };
 }
 
 function isLeader({ node }: RunningMember): boolean {

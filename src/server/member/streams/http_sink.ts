@@ -1,9 +1,14 @@
-import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
+import { create, type DescMessage, isMessage, type MessageShape } from '@bufbuild/protobuf';
 import type { EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError, encodeStreamError } from '../../../shared/api/errors/error_body.ts';
-import type { WatchResponse } from '../../../shared/api/gen/rpc_pb.ts';
+import {
+  type ResponseHeader,
+  type WatchResponse,
+  WatchResponseSchema,
+} from '../../../shared/api/gen/rpc_pb.ts';
 import { encodeJson } from '../../../shared/api/json/json.ts';
-import { JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
+import { limits } from '../../../shared/config.ts';
+import { HeldParts, JSON_END, jsonEvents, jsonStart } from './response_parts.ts';
 import type { StreamSink } from './stream_sink.ts';
 import type { StreamingResponse } from './streaming_response.ts';
 
@@ -39,6 +44,9 @@ export class HttpSink implements StreamSink {
   readonly #format: Format;
   /** The end of the frame whose parts are being sent; null between frames. */
   #frameEnd: string | null = null;
+  readonly #held = new HeldParts<string>();
+  /** That of the last watch response which had a revision. */
+  #header: ResponseHeader | undefined;
 
   constructor(response: StreamingResponse, format: Format) {
     this.#response = response;
@@ -51,6 +59,9 @@ export class HttpSink implements StreamSink {
 
   send<O extends DescMessage>(output: O, message: MessageShape<O>, withText = false): number {
     const json = encodeJson(output, message, withText);
+    if (isMessage(message, WatchResponseSchema) && message.header?.revision) {
+      this.#header = message.header;
+    }
     this.frame(json, message);
     return json.length;
   }
@@ -60,7 +71,7 @@ export class HttpSink implements StreamSink {
     this.#write(this.#format.frame(json, message));
   }
 
-  sendPart(part: WatchResponse, withText: boolean): number {
+  sendPart(part: WatchResponse, withText: boolean, heldBytesMax: number): number {
     let text = ',';
     if (this.#frameEnd === null) {
       const whole = { ...part, fragment: false };
@@ -72,14 +83,19 @@ export class HttpSink implements StreamSink {
     if (!part.fragment) {
       text += this.#frameEnd;
       this.#frameEnd = null;
+      this.#header = part.header;
     }
-    this.#write(text);
-    return text.length;
+    const bytesMax = Math.min(heldBytesMax, limits.streamChunkBytesMax);
+    const chunk = this.#held.add(text, !part.fragment, bytesMax)?.join('') ?? '';
+    if (chunk !== '') this.#write(chunk);
+    return chunk.length;
   }
 
   /** A frame that has begun cannot be taken back, so the response breaks off. */
   dropParts(): void {
-    if (this.#frameEnd !== null) this.#response.cutOff();
+    if (this.#held.isFragmented) this.#response.cutOff();
+    this.#held.clear();
+    this.#frameEnd = null;
   }
 
   malformed(error: EtcdError): void {
@@ -89,7 +105,7 @@ export class HttpSink implements StreamSink {
   }
 
   end(error: EtcdError | null): void {
-    if (this.#frameEnd !== null) return this.#response.abort('the stream ends in a frame');
+    if (this.#held.isFragmented) return this.#response.abort('the stream ends in a frame');
     const type = { 'Content-Type': this.#format.contentType };
     if (error === null) return this.#response.finish(200, '', type);
     if (this.#response.begun) return this.#response.finish(200, this.#format.error(error), type);
@@ -105,9 +121,21 @@ export class HttpSink implements StreamSink {
     this.#response.drained(callback);
   }
 
-  sendHeartbeat(nowMs: number): void {
+  sendHeartbeat(nowMs: number, isFull = false): void {
+    this.#response.sendHeartbeat(nowMs, isFull, () => this.#filler());
+  }
+
+  /**
+   * Clients of etcd expect a message in each chunk of a watch. They get a progress notification
+   * with a header that they have seen.
+   */
+  #filler(): string {
     // A new line would end the frame.
-    this.#response.sendHeartbeat(nowMs, this.#frameEnd === null ? this.#format.blank : ' ');
+    if (this.#held.isFragmented) return ' ';
+    const header = this.#header;
+    if (!this.#response.whenIdle || header === undefined) return this.#format.blank;
+    const progress = create(WatchResponseSchema, { header, watchId: -1n });
+    return this.#format.frame(encodeJson(WatchResponseSchema, progress), progress);
   }
 
   #write(text: string): void {

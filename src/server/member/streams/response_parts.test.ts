@@ -32,33 +32,44 @@ describe.each([
   ['server-sent events', serverSentEvents('{}')],
 ])('the parts of a response in %s', (_name, format) => {
   function open(): { sink: HttpSink; text: () => Promise<string> } {
-    const response = new StreamingResponse(() => ({}), format.blank, 0);
+    const response = new StreamingResponse(() => ({}), 0);
     const taken = response.takeResponse();
     return { sink: new HttpSink(response, format), text: async () => (await taken).text() };
   }
 
   it.each([false, true])('are the same frame as the whole, with text: %s', async (withText) => {
     const [parts, whole] = [open(), open()];
-    for (const part of PARTS) parts.sink.sendPart(part, withText);
+    for (const part of PARTS) parts.sink.sendPart(part, withText, 1);
     whole.sink.send(WatchResponseSchema, WHOLE, withText);
     for (const { sink } of [parts, whole]) sink.end(null);
     expect(await parts.text()).toBe(await whole.text());
   });
 
+  it('are one chunk up to its limit, which no heartbeat interrupts', async () => {
+    const { sink, text } = open();
+    const sizes = PARTS.map((part) => {
+      sink.sendHeartbeat(part === PARTS[1] ? limits.streamHeartbeatMs : 0);
+      return sink.sendPart(part, false, 1_000);
+    });
+    sink.end(null);
+    const frame = format.frame(jsonOf(WHOLE), WHOLE);
+    expect([sizes, await text()]).toEqual([[0, 0, 0, frame.length], format.blank + frame]);
+  });
+
   it('have no new line between them', async () => {
     const { sink, text } = open();
-    sink.sendPart(responseOf('a', true), false);
+    sink.sendPart(responseOf('a', true), false, 1);
     const read = text();
     await expect.poll(() => sink.bufferedBytes).toBe(0);
     for (const i of [1, 2]) sink.sendHeartbeat(i * limits.streamHeartbeatMs);
-    sink.sendPart(responseOf('b'), false);
+    sink.sendPart(responseOf('b'), false, 1);
     sink.end(null);
     expect(await read).toContain('}} ,{"kv"');
   });
 
   it('break off the body if the last one does not come', async () => {
     const [dropped, ended] = [open(), open()];
-    for (const { sink } of [dropped, ended]) sink.sendPart(responseOf('a', true), false);
+    for (const { sink } of [dropped, ended]) sink.sendPart(responseOf('a', true), false, 1);
     dropped.sink.dropParts();
     ended.sink.end(EtcdError.of('stopped'));
     for (const { text } of [dropped, ended]) await expect(text()).rejects.toThrow();

@@ -23,14 +23,19 @@ export function onlyEvents({ events }: WatchResponse): WatchResponse {
 }
 
 /**
- * The encoded parts of a watch response for a WebSocket, which takes only whole messages. A
- * response beyond the limit of a message leaves in fragments although its client did not ask for
- * them: otherwise the watch could never pass this revision.
+ * The encoded parts of a watch response, until they make one WebSocket message or one HTTP chunk.
+ * Beyond the limit they leave as they come, on a WebSocket as fragments although its client did not
+ * ask for them: otherwise the watch could never pass this revision.
  */
 export class HeldParts<Part extends { readonly length: number }> {
   #parts: Part[] = [];
   #length = 0;
   #isFragmented = false;
+
+  /** Whether some parts of the response have left, but not the last. */
+  get isFragmented(): boolean {
+    return this.#isFragmented;
+  }
 
   /** @returns the parts of the next message, or null if more must follow first */
   add(part: Part, isLast: boolean, lengthMax: number): Part[] | null {

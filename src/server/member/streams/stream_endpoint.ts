@@ -153,6 +153,7 @@ export class StreamEndpoint {
   ): Promise<Response> {
     const hints = () => encodeHints({ leader: dispatcher.member.leaderName, retry: false });
     const streamingResponse = must(keys, 'this build serves v2').wait(body, hints);
+    streamingResponse.whenIdle = context.whenIdle;
     whenAborted(signal, () => streamingResponse.hungUp());
     this.#waits.add(streamingResponse);
     const confirm = async () => dispatcher.confirm(context);
@@ -181,7 +182,8 @@ export class StreamEndpoint {
       'Content-Type': format.contentType,
       ...encodeHints({ leader: dispatcher.member.leaderName, retry: false }),
     });
-    const streamingResponse = new StreamingResponse(headers, format.blank, this.#nowMs());
+    const streamingResponse = new StreamingResponse(headers, this.#nowMs());
+    streamingResponse.whenIdle = context.whenIdle;
     whenAborted(signal, () => streamingResponse.hungUp());
     const sink = new HttpSink(streamingResponse, format);
     const response = streamingResponse.takeResponse();
@@ -209,7 +211,7 @@ export class StreamEndpoint {
       return responseOf(await dispatcher.call(path, body, context, signal));
     }
     const hungUp = new AbortController();
-    const streamingResponse = new StreamingResponse(() => [[...EARLY_HEAD]], '\n', this.#nowMs());
+    const streamingResponse = new StreamingResponse(() => [[...EARLY_HEAD]], this.#nowMs());
     streamingResponse.whenGone(() => hungUp.abort());
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);

@@ -13,7 +13,8 @@ const CROWDED_CHECK_MS = 20;
 
 /** Something that needs periodic calls. */
 export interface Heartbeat {
-  sendHeartbeat(nowMs: number): void;
+  /** @param isFull the member refuses new streams, perhaps for clients that have left */
+  sendHeartbeat(nowMs: number, isFull: boolean): void;
 }
 
 /**
@@ -174,6 +175,10 @@ export class StreamRegistry implements StreamOwner {
     return true;
   }
 
+  get #isFull(): boolean {
+    return this.#open.size >= this.#member.environment.config.streamsMax;
+  }
+
   /** A sleeping cluster may have no leader before a request wakes it. */
   get #hasLeader(): boolean {
     const { node } = this.#member;
@@ -194,8 +199,7 @@ export class StreamRegistry implements StreamOwner {
     try {
       if (!isResumed) this.dispatcher.count(context);
       const route = this.dispatcher.streamRoute(method);
-      const isFull = this.#open.size >= this.#member.environment.config.streamsMax;
-      if (isFull) throw EtcdError.of('tooManyStreams');
+      if (this.#isFull) throw EtcdError.of('tooManyStreams');
       const admitted = this.dispatcher.admit(method, context, isResumed);
       stream.admit(admitted, () => begin(stream, route));
       if (isResumed && admitted instanceof Promise) this.#member.watches.expect(admitted);
@@ -249,7 +253,7 @@ export class StreamRegistry implements StreamOwner {
     this.#cancelSweep = this.schedule(() => {
       this.#cancelSweep = null;
       const nowMs = this.#member.environment.nowMs();
-      for (const each of [...this.#beating]) each.sendHeartbeat(nowMs);
+      for (const each of [...this.#beating]) each.sendHeartbeat(nowMs, this.#isFull);
       for (const stream of this.#open) stream.confirmAdmission();
       if (this.#beating.size > 0) this.#sweepLater();
       this.dispatcher.host.active.end();

@@ -11,7 +11,7 @@ export interface StreamSink {
   send<O extends DescMessage>(output: O, message: MessageShape<O>, withText?: boolean): number;
   /**
    * Sends a part of a watch response. All parts but the last have `fragment` set.
-   * @param heldBytesMax how much a sink may hold back that can only send whole messages
+   * @param heldBytesMax how much a sink may hold back to send the response whole
    * @returns the size of what it has sent; 0 if it holds the part back
    */
   sendPart(part: WatchResponse, withText: boolean, heldBytesMax: number): number;
@@ -26,5 +26,5 @@ export interface StreamSink {
   readonly bufferedBytes: number;
   drained(callback: () => void): void;
   /** Called periodically, for transports that detect a disconnected client only by writing. */
-  sendHeartbeat?(nowMs: number): void;
+  sendHeartbeat?(nowMs: number, isFull: boolean): void;
 }

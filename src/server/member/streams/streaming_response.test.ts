@@ -1,5 +1,7 @@
+import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { WatchResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import { HttpSink, jsonLines } from './http_sink.ts';
@@ -8,7 +10,7 @@ import { StreamingResponse } from './streaming_response.ts';
 const HEADERS = { 'x-begun': 'yes' };
 
 function setUp() {
-  const answer = new StreamingResponse(() => HEADERS, '\n', 0);
+  const answer = new StreamingResponse(() => HEADERS, 0);
   let response: Response | null = null;
   const taken = answer.takeResponse();
   void taken.then((given) => {
@@ -159,6 +161,30 @@ describe('a heartbeat', () => {
     answer.sendHeartbeat(3 * streamHeartbeatMs - 1);
     answer.write('c');
     expect(await reader.next()).toBe('c');
+  });
+
+  it.each([
+    ['probe', ['{"result":{"header":{"revision":"7"},"watch_id":"-1"}}\n']],
+    ['nothing', []],
+  ] as const)('gives way to %s for a client of etcd', async (whenIdle, expected) => {
+    const { taken, answer, outlet: sink } = setUp();
+    answer.whenIdle = whenIdle;
+    const created = create(WatchResponseSchema, { header: { revision: 7n }, created: true });
+    sink.send(WatchResponseSchema, created);
+    const reader = await readerOf(taken);
+    await reader.next();
+    for (let ms = 0; ms < limits.streamProbeMs; ms += 1_000) sink.sendHeartbeat(ms);
+    expect(sink.bufferedBytes).toBe(0);
+    sink.sendHeartbeat(limits.streamProbeMs);
+    sink.end(null);
+    for (const chunk of [...expected, null]) expect(await reader.next()).toBe(chunk);
+  });
+
+  it('is not replaced by a long silence while the member is full', () => {
+    const { answer } = setUp();
+    answer.whenIdle = 'probe';
+    answer.sendHeartbeat(streamHeartbeatMs, true);
+    expect(answer.bufferedBytes).toBe(1);
   });
 
   it('is repeated', async () => {

@@ -1,3 +1,4 @@
+import type { CallContext } from '../../../shared/api/call.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
@@ -7,13 +8,14 @@ import { microtask } from '../../../shared/lib/microtask.ts';
  * An HTTP response whose head and body may be sent at different times. The status is open until the
  * first write, as in etcd.
  *
- * The local platform reports a disconnected client only when the member writes to it, and never
- * before the head is sent; on Cloudflare the request's signal fires. `sendHeartbeat` therefore
- * sends the head and writes to idle clients.
+ * The local platform reports a closed connection only when the member writes to it, and never
+ * before the head is sent; on Cloudflare, and after a reset, the request's signal fires.
+ * `sendHeartbeat` therefore sends the head and writes to idle clients.
  */
 export class StreamingResponse {
   #response: Promise<Response> | null;
-  readonly #blank: string;
+  /** Without it, the response has heartbeats. */
+  whenIdle: CallContext['whenIdle'];
   readonly #headers: () => HeadersInit;
   #respond: (response: Response) => void = () => {};
   #controller: ReadableStreamDefaultController<Uint8Array> | null = null;
@@ -22,18 +24,17 @@ export class StreamingResponse {
   #onGone: () => void = () => {};
   readonly #onOver: (() => void)[] = [];
   #waiting: (() => void)[] = [];
+  #queue: Uint8Array[] = [];
+  #queuedBytes = 0;
+  #onChunk: () => void = () => {};
   #writtenBytes = 0;
   #takenBytes = 0;
   #idleSinceMs: number;
   #stalledSinceMs: number;
 
-  /**
-   * @param headers of a response that begins before its outcome is known, with status 200
-   * @param blank written by `sendHeartbeat`, and ignored by clients
-   */
-  constructor(headers: () => HeadersInit, blank: string, nowMs: number) {
+  /** @param headers of a response that begins before its outcome is known, with status 200 */
+  constructor(headers: () => HeadersInit, nowMs: number) {
     this.#headers = headers;
-    this.#blank = blank;
     this.#idleSinceMs = nowMs;
     this.#stalledSinceMs = nowMs;
     this.#response = new Promise((resolve) => {
@@ -74,17 +75,18 @@ export class StreamingResponse {
   }
 
   get bufferedBytes(): number {
-    if (this.#over) return 0;
-    const room = this.#controller?.desiredSize ?? limits.streamHighWaterBytes;
-    return Math.max(0, limits.streamHighWaterBytes - room);
+    return this.#over ? 0 : this.#queuedBytes;
   }
 
+  /** Sends the text as one chunk: some clients parse chunks instead of lines. */
   write(text: string): void {
     if (this.#over) return;
     const bytes = utf8(text);
     this.#writtenBytes += bytes.length;
-    // One chunk per frame, because some clients read chunks instead of lines.
-    this.#begin().enqueue(bytes);
+    this.#queuedBytes += bytes.length;
+    this.#queue.push(bytes);
+    this.#begin();
+    this.#onChunk();
   }
 
   /** Sends the complete response, or the last part of one whose status has already been sent. */
@@ -97,7 +99,7 @@ export class StreamingResponse {
     }
     if (text !== '') this.write(text);
     this.#end();
-    controller.close();
+    if (this.#queue.length === 0) controller.close();
   }
 
   /** Breaks off the response, so that the client cannot mistake it for a complete one. */
@@ -105,6 +107,7 @@ export class StreamingResponse {
     if (this.#over) return;
     const controller = this.#begin();
     this.#end();
+    this.#queue = [];
     controller.error(new Error(reason));
   }
 
@@ -113,8 +116,12 @@ export class StreamingResponse {
     else microtask(() => this.#over || callback());
   }
 
-  /** Called periodically. Writes a blank to an idle client, and cuts off one that does not read. */
-  sendHeartbeat(nowMs: number, blank = this.#blank): void {
+  /**
+   * Called periodically. Writes to an idle client, and cuts off one that does not read.
+   * @param isFull the member needs the places of clients that have left, so it probes sooner
+   * @param filler a text that the client ignores
+   */
+  sendHeartbeat(nowMs: number, isFull = false, filler = () => '\n'): void {
     if (this.#over) return;
     const buffered = this.bufferedBytes;
     const taken = this.#writtenBytes - buffered;
@@ -123,9 +130,10 @@ export class StreamingResponse {
     const busy = this.begun && (buffered > 0 || taken !== this.#takenBytes);
     this.#takenBytes = taken;
     if (busy) this.#idleSinceMs = nowMs;
-    if (nowMs - this.#idleSinceMs < limits.streamHeartbeatMs) return;
+    const silenceMs = this.whenIdle && !isFull ? limits.streamProbeMs : limits.streamHeartbeatMs;
+    if (this.whenIdle === 'nothing' || nowMs - this.#idleSinceMs < silenceMs) return;
     this.#idleSinceMs = nowMs;
-    this.write(blank);
+    this.write(filler());
   }
 
   /** Ends the response of a client that does not read. */
@@ -137,6 +145,7 @@ export class StreamingResponse {
 
   /** The client has disconnected. */
   hungUp(): void {
+    this.#queue = [];
     if (this.#over) return;
     this.#end();
     this.#waiting = [];
@@ -161,10 +170,10 @@ export class StreamingResponse {
         start: (controller) => {
           opened = controller;
         },
-        pull: () => this.#pulled(),
+        pull: (controller) => this.#pull(controller),
         cancel: () => this.hungUp(),
       },
-      { highWaterMark: limits.streamHighWaterBytes, size: (chunk) => chunk.byteLength },
+      { highWaterMark: 0 },
     );
     this.#controller = opened as unknown as ReadableStreamDefaultController<Uint8Array>;
     this.#respond(new Response(body, { headers: this.#headers() }));
@@ -172,10 +181,21 @@ export class StreamingResponse {
     return this.#controller;
   }
 
-  /** The client has read, and the buffer is below its high-water mark. */
-  #pulled(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const callback of waiting) callback();
+  /**
+   * Hands the runtime one chunk, and not before a later microtask: workerd joins all that it can
+   * read at once.
+   */
+  async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#onChunk = resolve;
+      if (this.#queue.length > 0) resolve();
+    });
+    const chunk = this.#queue.shift();
+    if (chunk === undefined) return;
+    this.#queuedBytes -= chunk.length;
+    controller.enqueue(chunk);
+    if (this.#over && this.#queue.length === 0) controller.close();
+    if (this.#queuedBytes >= limits.streamHighWaterBytes) return;
+    for (const callback of this.#waiting.splice(0)) callback();
   }
 }

@@ -5,7 +5,9 @@ import type { KeysWait, V2Call } from '../../../shared/api/v2/v2_call.ts';
 import { encodeV2Error, V2Error } from '../../../shared/api/v2/v2_error.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import { admitted } from '../../gateway/call_context.ts';
+import { clientUrlOf } from '../../gateway/client_url.ts';
 import type { Deployment } from '../../gateway/deployment.ts';
+import { idlePolicy } from '../../gateway/heartbeats.ts';
 import { type BodyBounds, readBuffer } from '../../gateway/http/body.ts';
 import { CORS_HEADERS } from '../../gateway/http/cors.ts';
 import { textError } from '../../gateway/http/responses.ts';
@@ -45,7 +47,9 @@ export async function deliverCall(
   isRead: boolean,
 ): Promise<Response> {
   const credentials = basicCredentials(request.headers);
-  const ask = (member: MemberRpc) => member.v2(call, credentials, site.admission);
+  const lists = call.kind === 'members' || call.kind === 'machines';
+  const sent = lists ? { ...call, origin: clientUrlOf(request, site) } : call;
+  const ask = (member: MemberRpc) => member.v2(sent, credentials, site.admission);
   const destination = placeOf(request, isRead);
   return guarded(async () => {
     const { status, headers, body } = await callWithFailover(site.cluster, destination, ask);
@@ -61,7 +65,7 @@ export async function openLongPoll(
   wait: KeysWait,
 ): Promise<Response> {
   const init = { method: 'POST', body: JSON.stringify(wait), signal: request.signal };
-  const context = admitted(ANONYMOUS, site);
+  const context = { ...admitted(ANONYMOUS, site), ...idlePolicy(request, site.settings) };
   const ask = (member: MemberRpc) =>
     askForStream(member, encodeStreamCall({ delivery: 'keys', path: '/v2/keys', context }, init));
   return guarded(async () => {

@@ -4,6 +4,7 @@ import { type Admission, ANONYMOUS } from '../../../shared/api/call.ts';
 import { type ErrorName, EtcdError } from '../../../shared/api/errors/error.ts';
 import { Cluster } from '../../../shared/api/gen/rpc_pb.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
+import { clientUrlsFor } from '../../../shared/api/placement/client_urls.ts';
 import { isPeerUrl, nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import type { V2AdminRequest } from '../../../shared/api/v2/v2_call.ts';
 import { must } from '../../../shared/lib/assert.ts';
@@ -29,10 +30,10 @@ export class V2Members {
   }
 
   /** @throws EtcdError */
-  async serve(request: V2AdminRequest, admission?: Admission): Promise<V2Answer> {
+  async serve(request: V2AdminRequest, admission?: Admission, origin?: string): Promise<V2Answer> {
     switch (request.method) {
       case 'GET':
-        return this.#show(request.rest);
+        return this.#show(request.rest, origin);
       case 'POST':
         return this.#add(request, admission);
       case 'DELETE':
@@ -43,10 +44,10 @@ export class V2Members {
   }
 
   /** The client URLs of all members. */
-  machines(): V2Answer {
-    const urls = this.#all.flatMap(({ clientUrls }) => clientUrls);
+  machines(origin?: string): V2Answer {
+    const urls = new Set(this.#seenFrom(origin).flatMap(({ clientUrls }) => clientUrls));
     const headers = { 'Content-Type': 'text/plain; charset=utf-8' };
-    return { status: 200, headers, body: urls.sort().join(', ') };
+    return { status: 200, headers, body: [...urls].sort().join(', ') };
   }
 
   /**
@@ -54,18 +55,18 @@ export class V2Members {
    * from outside, so such a member is shown with the origin of the deployment.
    */
   peers(origin: string): V2Answer {
-    const members = this.#all.map((member) => shownToPeers(member, origin));
+    const members = this.#seenFrom(origin).map((member) => shownToPeers(member, origin));
     return v2Json(200, this.#headers, `[${members.join()}]\n`);
   }
 
-  #show(rest: string): V2Answer {
+  #show(rest: string, origin?: string): V2Answer {
     if (rest === '') {
-      const members = this.#all.map(shown);
+      const members = this.#seenFrom(origin).map(shown);
       return v2Json(200, this.#headers, `${JSON.stringify({ members })}\n`);
     }
     if (rest !== 'leader') return message(404, 'Not found', this.#headers);
     const { leader } = this.#member.node.soft;
-    const member = this.#all.find(({ id }) => idFromUint64(id) === leader);
+    const member = this.#seenFrom(origin).find(({ id }) => idFromUint64(id) === leader);
     if (member === undefined) return message(503, 'During election', this.#headers);
     return v2Json(200, this.#headers, `${JSON.stringify(shown(member))}\n`);
   }
@@ -173,6 +174,11 @@ export class V2Members {
     return clusterHeader(this.#member.environment.identity.clusterId);
   }
 
+  #seenFrom(origin: string | undefined): MemberInfo[] {
+    const { name } = this.#member.environment.config;
+    return this.#all.map((each) => ({ ...each, clientUrls: clientUrlsFor(each, name, origin) }));
+  }
+
   get #all(): readonly MemberInfo[] {
     return this.#member.machine.members();
   }
@@ -186,9 +192,8 @@ function shown({ id, name, peerUrls, clientUrls }: MemberInfo) {
 
 /** JSON with the id as a 64-bit number, as etcd writes it here. JSON.stringify cannot do that. */
 function shownToPeers(member: MemberInfo, origin: string): string {
-  const { id, name, isLearner } = member;
+  const { id, name, isLearner, clientUrls: clientURLs } = member;
   const isInside = member.peerUrls.some((url) => nameInUrl(url) !== '');
-  const clientURLs = isInside && member.clientUrls.length === 0 ? [origin] : member.clientUrls;
   const rest = JSON.stringify({
     peerURLs: isInside ? [origin] : member.peerUrls,
     ...(isLearner && { isLearner }),

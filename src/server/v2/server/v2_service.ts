@@ -119,7 +119,7 @@ export class V2Service {
         return this.#discovery.serve(call.request);
       case 'members':
         await this.#userOf(credentials, call.request.method === 'GET');
-        return this.#members.serve(call.request, admission);
+        return this.#members.serve(call.request, admission, call.origin);
       case 'auth': {
         const isFree = call.request.method === 'GET' && call.request.rest === 'enable';
         return this.#auth.serve(call.request, await this.#userOf(credentials, isFree));
@@ -129,7 +129,9 @@ export class V2Service {
       case 'machines':
       case 'stats':
         await this.#userOf(credentials, true);
-        return call.kind === 'stats' ? this.#stats.serve(call.of) : this.#members.machines();
+        return call.kind === 'stats'
+          ? this.#stats.serve(call.of)
+          : this.#members.machines(call.origin);
     }
   }
 

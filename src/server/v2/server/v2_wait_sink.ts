@@ -2,9 +2,6 @@ import { StreamingResponse } from '../../member/streams/streaming_response.ts';
 import type { V2Answer } from './v2_reply.ts';
 import type { V2Outlet } from './v2_waits.ts';
 
-/** White space before and between events, which reveals whether the client is still connected. */
-const BLANK = '\n';
-
 /** The HTTP response to a v2 request that waits. */
 export class V2WaitSink implements V2Outlet {
   readonly streamingResponse: StreamingResponse;
@@ -12,11 +9,7 @@ export class V2WaitSink implements V2Outlet {
 
   /** @param hints the headers that the gateway expects with every response */
   constructor(hints: () => Record<string, string>, nowMs: number) {
-    this.streamingResponse = new StreamingResponse(
-      () => ({ ...this.#headers, ...hints() }),
-      BLANK,
-      nowMs,
-    );
+    this.streamingResponse = new StreamingResponse(() => ({ ...this.#headers, ...hints() }), nowMs);
   }
 
   get bufferedBytes(): number {

@@ -50,12 +50,10 @@ export interface V2AdminRequest {
 export type V2Call =
   | { readonly kind: 'keys'; readonly request: KeysRequest | KeysRefusal }
   | { readonly kind: 'discovery'; readonly request: DiscoveryRequest }
-  | { readonly kind: 'members'; readonly request: V2AdminRequest }
   | { readonly kind: 'auth'; readonly request: V2AdminRequest }
-  | { readonly kind: 'machines' }
-  /**
-   * `origin` is the origin of the request: members without a URL of their own are reachable there.
-   */
+  /** `origin` is the `clientUrl` of a CallContext. Earlier releases send it only for `peers`. */
+  | { readonly kind: 'members'; readonly request: V2AdminRequest; readonly origin?: string }
+  | { readonly kind: 'machines'; readonly origin?: string }
   | { readonly kind: 'peers'; readonly origin: string }
   | { readonly kind: 'stats'; readonly of: 'self' | 'leader' | 'store' };
 

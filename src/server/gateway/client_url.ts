@@ -1,0 +1,30 @@
+import type { CallContext } from '../../shared/api/call.ts';
+import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { SESSION_PATH } from '../../shared/api/session/methods.ts';
+import type { Deployment } from './deployment.ts';
+
+const HOST = /^([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i;
+
+/**
+ * The URL at which the caller has reached the cluster. The headers of a proxy need no trust,
+ * because only this caller gets the URL back.
+ */
+export function clientUrlOf({ url, headers }: Request, { path = '' }: Deployment): string {
+  const forwarded = (name: string, form: RegExp) =>
+    form.exec(headers.get(`x-forwarded-${name}`)?.split(',')[0]?.trim() ?? '')?.[0];
+  const { protocol, host } = new URL(url);
+  const scheme = forwarded('proto', /^https?$/) ?? protocol.slice(0, -1);
+  return `${scheme}://${forwarded('host', HOST) ?? host}${path}`;
+}
+
+/** Adds that URL to the context if a response at this path may list the members. */
+export function withClientUrl(
+  context: CallContext,
+  request: Request,
+  site: Deployment,
+  path: string,
+): CallContext {
+  const mayList = path === SESSION_PATH || methodOf(path)?.service === Cluster.typeName;
+  return mayList ? { ...context, clientUrl: clientUrlOf(request, site) } : context;
+}

@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { FRONT_HEADER } from '../../shared/api/member_port.ts';
+import { settingsOf } from './gateway_config.ts';
+import { idlePolicy } from './heartbeats.ts';
+
+const EARLIER = '{"create_request":{"key":"YQ==","progress_notify":true,"fragment":true}}';
+const asks = (value: boolean) => ({ accept: `application/json; heartbeats=${value}` });
+
+it.each([
+  ['a client of etcd', 'probe', {}, '{}', 'false'],
+  ['one behind the front', 'nothing', { [FRONT_HEADER]: '1' }, '{}', 'false'],
+  ['one that asks', 'heartbeats', { ...asks(true), [FRONT_HEADER]: '1' }, '{}', 'false'],
+  ['our earlier client', 'heartbeats', {}, EARLIER, 'false'],
+  ['another with its options', 'probe', { 'content-type': 'application/json' }, EARLIER, 'false'],
+  ['any, with the variable', 'heartbeats', {}, '{}', 'true'],
+  ['one that declines', 'probe', asks(false), '{}', 'true'],
+])('the idle stream of %s gets: %s', (_, expected, headers, body, variable) => {
+  const request = new Request('http://a/v3/watch', { method: 'POST', headers, body });
+  const settings = settingsOf({ EDGETCD_STREAM_HEARTBEATS: variable });
+  expect(idlePolicy(request, settings, body).whenIdle ?? 'heartbeats').toBe(expected);
+});

@@ -1,0 +1,31 @@
+import type { CallContext } from '../../shared/api/call.ts';
+import { FRONT_HEADER } from '../../shared/api/member_port.ts';
+import type { Settings } from './gateway_config.ts';
+
+/**
+ * Chooses what a stream at one of etcd's routes gets while it is idle. etcd sends nothing, and some
+ * of its clients fail at an empty line, so heartbeats are for those that ask. They do so in
+ * Accept, which a page may send to any server without a preflight.
+ * @param body the start of the request's body
+ */
+export function idlePolicy(
+  request: Request,
+  { sendsHeartbeats }: Pick<Settings, 'sendsHeartbeats'>,
+  body = '',
+): Pick<CallContext, 'whenIdle'> {
+  const [, asked] = /;\s*heartbeats=(true|false)\b/.exec(request.headers.get('accept') ?? '') ?? [];
+  const wantsHeartbeats = asked
+    ? asked === 'true'
+    : sendsHeartbeats || isEarlierClient(request, body);
+  if (wantsHeartbeats) return {};
+  return { whenIdle: request.headers.has(FRONT_HEADER) ? 'nothing' : 'probe' };
+}
+
+/**
+ * Our earlier clients do not ask, but take silence for a lost connection. Each of their watches has
+ * these two options, and no content type but the default of `fetch`.
+ */
+function isEarlierClient({ headers }: Request, body: string): boolean {
+  const isUntyped = headers.get('content-type')?.startsWith('text/plain') ?? true;
+  return isUntyped && body.includes('"progress_notify":true') && body.includes('"fragment":true');
+}
