@@ -118,7 +118,6 @@ describe('locks of a local cluster while its members are killed', () => {
     await Promise.all(hasty);
     const third = call(endpoint(2), '/v3/lock/lock', { name, lease: '3' }, 60_000);
     const waiting = async () => (await scan(url, 'lock/')).kvs.map((kv) => kv.key);
-    // Over plain HTTP, the member detects a disconnected client at the next blank line.
     await eventually('only the third waits', 30_000, async () => {
       return (await waiting()).join() === 'lock/1,lock/3';
     });

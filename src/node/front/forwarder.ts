@@ -9,6 +9,8 @@ import { closeSoon, credentials, reset } from './connection.ts';
 import type { Endpoint, Endpoints, RequestInFlight } from './endpoints.ts';
 import { endToEndHeaders, requestHeaders } from './http_headers.ts';
 import { isUpgrade, pathOf } from './http_server.ts';
+import { hasMessages } from './lasting_calls.ts';
+import { relayLines } from './relay_lines.ts';
 
 /** In milliseconds; 0 for no timeout. */
 export interface Timeouts {
@@ -199,7 +201,10 @@ function relay({ answer, switched }: Answered, response: ServerResponse): void {
   // A response without a length may take long, so its head is sent immediately.
   if (answer.headers['content-length'] === undefined) response.flushHeaders();
   // Not by pipeline(), which creates an error with its stack for every response.
-  if (!switched) return void answer.on('error', () => response.destroy()).pipe(response);
+  if (!switched) {
+    answer.on('error', () => response.destroy());
+    return hasMessages(request, answer) ? relayLines(answer, response) : void answer.pipe(response);
+  }
   const client = request.socket;
   switched.on('error', () => client.destroy()).on('close', () => closeSoon(client));
   client.on('close', () => switched.destroy());

@@ -106,3 +106,23 @@ it('responds to all requests of a client that has ended its side during a call',
   use(null);
   expect((await text(client)).match(/HTTP\/1\.\d 200/g)).toHaveLength(2);
 });
+
+it.each([
+  'POST /v3/watch',
+  'POST /clusters/a/v3beta/election/observe',
+  'POST /v3/lock/lock',
+  'POST /v3electionpb.Election/Campaign',
+  'GET /v2/keys/a?recursive=true&wait=True',
+])('tells the member that the client of %s has closed its connection', async (target) => {
+  const { answer } = member;
+  onTestFinished(() => void Object.assign(member, { answer }));
+  const client = connect(port, '127.0.0.1');
+  client.write(`${target} HTTP/1.1\r\nHost: a\r\n\r\n`);
+  await new Promise((closed) => {
+    member.answer = (response) => {
+      response.once('close', closed);
+      client.end();
+    };
+  });
+  expect(member.seen.at(-1)?.headers).toHaveProperty('x-edgetcd-front');
+});

@@ -1,13 +1,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { FRONT_HEADER } from '../../shared/api/member_port.ts';
 import { ConsoleFiles } from '../console/console_files.ts';
 import { isForConsole } from '../console/console_path.ts';
-import { reset } from './connection.ts';
+import { closeSoon, reset } from './connection.ts';
 import type { FixedEndpoints } from './endpoints.ts';
 import { type FastPath, serveBySession } from './fast_http.ts';
 import { forward, type Route } from './forwarder.ts';
 import { bodyOf, callOf } from './http_call.ts';
 import { HttpServer } from './http_server.ts';
+import { awaitsEvents } from './lasting_calls.ts';
 import type { Adapter } from './port.ts';
 
 /**
@@ -50,7 +52,20 @@ export class MemberHttp implements Adapter {
     const call = fast && callOf(request, fast.isLoopback);
     const body = call && (await bodyOf(request, call.bodyBytes));
     if (fast && call && body && (await serveBySession(call, body, response, fast.pool))) return;
+    if (awaitsEvents(request)) endWithClient(request, response);
     // Without the member, the client sees a reset, as if no process listened on the port.
     if (!(await forward(request, response, this.#route, body)).isAnswered) reset(socket);
   }
+}
+
+/**
+ * Takes a client that ends its side for one that has left, as etcd does: only a write could tell
+ * them apart. The forwarder then resets the member's connection, so the member needs no probes.
+ */
+function endWithClient({ socket, rawHeaders }: IncomingMessage, response: ServerResponse): void {
+  rawHeaders.push(FRONT_HEADER, '1');
+  const close = (): void => closeSoon(socket);
+  if (socket.readableEnded) return close();
+  socket.once('end', close);
+  response.once('close', () => socket.off('end', close));
 }
