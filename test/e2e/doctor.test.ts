@@ -22,7 +22,7 @@ async function withDeployment(use: (url: string, etcd: Etcd) => Promise<void>): 
   }
 }
 
-const thorough = (url: string) => runEdgetcd(url, ['doctor', '--thorough']);
+const thorough = (url: string) => runEdgetcd(url, ['doctor', '--thorough', '--silence=1s']);
 
 it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect }) =>
   withDeployment(async (url, etcd) => {
@@ -40,6 +40,7 @@ it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect 
       'is stored',
       'expired',
       'members sleep',
+      'without heartbeats gets an event',
     ]) {
       expect(output).toContain(part);
     }

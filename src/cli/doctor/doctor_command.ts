@@ -1,9 +1,10 @@
 import { EtcdError, type messages } from '../../client/index.ts';
 import { readBackups } from '../../shared/browse/backups.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
+import { parseDuration } from '../../shared/lib/duration.ts';
 import { counted, durationText, sizeText } from '../client/go_text.ts';
 import type { Commands } from '../command.ts';
-import { asFailure, Exit, reasonOf } from '../failure.ts';
+import { asFailure, badArguments, Exit, reasonOf } from '../failure.ts';
 import { commandFor } from '../shell_word.ts';
 import type { Task } from '../task.ts';
 import { checkClocks } from './clock_check.ts';
@@ -18,6 +19,12 @@ export const commands: Commands = {
     flags: [
       { flag: 'thorough', meaning: 'Also try writes, watches, locks, leases, sleep and limits' },
       { flag: 'prefix', value: '<prefix>', meaning: 'Of the keys of --thorough', fallback: PREFIX },
+      {
+        flag: 'silence',
+        value: '<duration>',
+        meaning: 'How long --thorough leaves a watch idle',
+        fallback: '10s',
+      },
     ],
     notes: [
       'Name all members by --endpoints to compare them. It exits with 1 if something fails.',
@@ -32,12 +39,17 @@ export const commands: Commands = {
 /** A member further behind than this, in entries of the log, serves stale reads. */
 const LAG_MAX = 1_000;
 
+const SILENCE_MS_MAX = 24 * 3_600_000;
+
 /** The part of the quota from which on the store is nearly full. */
 const FULL = 0.8;
 
 async function doctor(task: Task): Promise<number> {
   const isThorough = task.line.isOn('thorough');
   if (isThorough) task.target.checkWritable();
+  const silenceMs = parseDuration(task.line.value('silence', String)) ?? 0;
+  if (silenceMs <= 0 || silenceMs > SILENCE_MS_MAX)
+    throw badArguments('--silence must be a duration such as 10m, and at most 24h');
   const report = new Report(task.out);
   const found = await reach(task, report);
   if (found.length === 0) return Exit.error;
@@ -49,7 +61,7 @@ async function doctor(task: Task): Promise<number> {
   if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
   if (isThorough) {
     const { checkThoroughly } = await import('./thorough_check.ts');
-    await checkThoroughly(task, report, task.line.value('prefix', String));
+    await checkThoroughly(task, report, task.line.value('prefix', String), silenceMs);
   } else {
     await report.optional('clocks', async () => {
       await checkClocks(task, report, readLeaseLimits.defaultMs);

@@ -12,6 +12,7 @@ import { checkSlashes } from './edge_check.ts';
 import { checkExpiry, checkSleep } from './idle_checks.ts';
 import { checkLimits } from './limit_check.ts';
 import type { Report } from './report.ts';
+import { checkSilence } from './silence_check.ts';
 import { checkLocks, checkWatches, checkWrites, type Trial } from './store_checks.ts';
 
 /** Deleting the keys may follow an election. */
@@ -25,7 +26,12 @@ const WRITES_MAX = 2_000;
  * Uses the cluster as an app would, under a prefix of its own, and removes what it wrote.
  * @param prefix of the prefix: a user may have permissions for some keys only
  */
-export async function checkThoroughly(task: Task, report: Report, prefix: string): Promise<void> {
+export async function checkThoroughly(
+  task: Task,
+  report: Report,
+  prefix: string,
+  silenceMs: number,
+): Promise<void> {
   const { target } = task;
   const own = `${prefix}${randomUUID().slice(0, 8)}/`;
   const stopped = new AbortController();
@@ -60,6 +66,8 @@ export async function checkThoroughly(task: Task, report: Report, prefix: string
     clocks: () => checkClocksUnderLoad(task, trial),
     leases: () => checkExpiry(trial),
     sleep: () => checkSleep(trial),
+    // Last, because its stream may keep a member awake.
+    silence: () => checkSilence(task, trial, `${own}silent`, silenceMs),
   };
   for (const [name, check] of Object.entries(checks)) {
     if (mayWrite && !stopped.signal.aborted) await passes(report, name, check);
