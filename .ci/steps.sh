@@ -90,8 +90,7 @@ start_dev() {
   local port log="$scratch/dev.log" status=0
   port=$(free_port 4)
   npm run dev -- --port "$port" --inspector-port 0 --persist-to "$scratch/dev" \
-    --var ALLOW_NONE_AUTHENTICATION:yes \
-    --var "ETCD_ADVERTISE_CLIENT_URLS:http://127.0.0.1:$port" >"$log" 2>&1 &
+    --var ALLOW_NONE_AUTHENTICATION:yes >"$log" 2>&1 &
   local server=$!
   wait_for 60 "$log" 'Ready on' "$server"
   node --input-type=module - "http://127.0.0.1:$port" <<'END' || status=$?

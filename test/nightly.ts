@@ -11,6 +11,8 @@ export const NIGHTLY_FILES = [
   'test/upgrade/deployment.test.ts',
   // restore_in_place.test.ts and platform_rules.test.ts stay.
   'test/e2e/{restore_commands,meter}.test.ts',
+  // They wait for minutes. The conformance cases of the area `wire` stay.
+  'test/e2e/{gateway_clients,departures}.test.ts',
 ];
 
 /** Parts of titles. A later test of the same file must not depend on one of these. */

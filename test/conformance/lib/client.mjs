@@ -21,8 +21,9 @@ export class Exchange {
   #checks = new Set();
   #socket = null;
   #unsent = [];
+  #raw = '';
 
-  constructor(base, { method, path, headers, body, ws }) {
+  constructor(base, { method, path, headers, body, ws, chunks }) {
     this.path = path;
     const { protocol, hostname, port } = new URL(base);
     const options = { protocol, hostname, port, method, path, headers: { ...headers } };
@@ -34,6 +35,7 @@ export class Exchange {
     const end = (error = null) => this.ended || this.#change({ ended: true, error });
     this.request = (protocol === 'https:' ? https : http).request(options);
     this.request.on('error', end);
+    if (chunks) this.request.on('socket', (socket) => this.#tap(socket));
     this.request.on('response', (response) => {
       this.#change({ status: response.statusCode, headers: response.headers });
       response.setEncoding('utf8');
@@ -63,6 +65,20 @@ export class Exchange {
     return lines.filter((line) => line.trim() !== '');
   }
 
+  // The complete chunks received so far. Node's parser does not report where they end.
+  get chunks() {
+    const raw = this.#raw;
+    const chunks = [];
+    for (let at = raw.indexOf('\r\n\r\n') + 4; raw.includes('\r\n', at); ) {
+      const start = raw.indexOf('\r\n', at) + 2;
+      const end = start + Number.parseInt(raw.slice(at, start), 16);
+      if (!(start < end && end <= raw.length)) break;
+      chunks.push(raw.slice(start, end));
+      at = end + 2;
+    }
+    return chunks;
+  }
+
   // Resolves once test(this) holds, the answer has ended, or the time is up.
   until(test, ms) {
     return new Promise((resolve) => {
@@ -87,6 +103,14 @@ export class Exchange {
   abort() {
     this.#socket?.destroy();
     this.request.destroy();
+  }
+
+  #tap(socket) {
+    const keep = (bytes) => {
+      this.#raw += bytes.toString('latin1');
+    };
+    socket.prependListener('data', keep);
+    this.request.once('close', () => socket.off('data', keep));
   }
 
   #change(fields) {

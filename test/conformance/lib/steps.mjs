@@ -150,6 +150,7 @@ class CaseRun {
     const content = exchange.path.endsWith('/watch')
       ? { watches: flattenWatch(normalised) }
       : { messages: normalised };
+    if (merged.chunks) content.chunks = [...new Set(exchange.chunks.map(kindOf))].sort();
     if (firstOnly) exchange.abort();
     else content.ended = exchange.ended;
     return this.#answer(merged, exchange, content);
@@ -172,6 +173,7 @@ class CaseRun {
       headers,
       body: this.#bodyOf(step),
       ws: step.ws,
+      chunks: step.chunks,
     });
   }
 
@@ -212,6 +214,12 @@ function parse(text) {
   } catch {
     return text;
   }
+}
+
+// What a client finds that parses each chunk by itself.
+function kindOf(chunk) {
+  if (chunk.trim() === '') return 'blank';
+  return typeof parse(chunk) === 'object' ? 'one message' : 'not one message';
 }
 
 // A whole answer: one JSON value, or a list of them line by line, or text.
