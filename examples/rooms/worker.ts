@@ -26,7 +26,7 @@ app.post('/like', async (c) => {
   const { cluster, sub } = c.get('jwtPayload');
   const binding = gateway.binding(c.env, { cluster, sub, role: 'root', request: c.req.raw });
   const room = new Etcd({ binding });
-  const { value } = await room.increment(`rate/${sub}`, 1, { ttl: 60 });
+  const { value } = await room.increment(`rate/${sub}`, 1, { ttl: 60, ensureTtl: true });
   if (value > LIKES_PER_MINUTE) return c.text(`Only ${LIKES_PER_MINUTE} likes a minute.`, 429);
   await room.increment('room/likes');
   return c.body(null, 204);

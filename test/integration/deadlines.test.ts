@@ -314,3 +314,15 @@ it('a copy of a cluster does not revive the metadata of a replaced value', async
   const { keys } = await kvOf('copy').list();
   expect(keys).toEqual([{ name: 'kept', metadata: 'm' }, { name: 'replaced' }]);
 });
+
+it("the guide's rate limit ends a count that a late refund has begun", async () => {
+  const { clock, etcd } = await started(3);
+  const hit = async () => (await etcd.increment('rate', 1, { ttl: 60, ensureTtl: true })).value;
+  await etcd.increment('rate', -1);
+  expect(await hit()).toBe(0);
+  await clock.advance(40_000);
+  expect(await hit()).toBe(1);
+  // The second request has not moved the deadline.
+  await clock.advance(40_000);
+  expect(await hit()).toBe(1);
+});

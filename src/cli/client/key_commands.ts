@@ -60,9 +60,10 @@ export const commands: Commands = {
       { flag: 'min', value: '<n>', meaning: 'Fail if the value would be below this' },
       { flag: 'max', value: '<n>', meaning: 'Fail if the value would be above this' },
       { flag: 'ttl', value: '<seconds>', meaning: 'A new counter is deleted after this time' },
+      { flag: 'ensure-ttl', meaning: 'So is a counter that exists without a deadline' },
       { flag: 'idempotency-key', value: '<text>', meaning: 'Count only once under this name' },
     ],
-    examples: ['incr visits', 'incr stock --by -1 --min 0', 'incr rate/ann --max 100 --ttl 60'],
+    examples: ['incr visits', 'incr stock --by -1 --min 0', 'incr rate/ann --ttl 60 --ensure-ttl'],
     run: increment,
   },
   txn: {
@@ -217,7 +218,8 @@ async function increment(task: Task): Promise<void> {
     throw badArguments('incr needs one key; --by says what to add');
   }
   const [by, min, max] = ['by', 'min', 'max'].map((flag) => integerOf(task, flag));
-  const request = { key: utf8(name), by, min, max, ttl: wholeNumber(task, 'ttl') };
+  const expiry = { ttl: wholeNumber(task, 'ttl'), ensureTtl: task.line.isOn('ensure-ttl') };
+  const request = { key: utf8(name), by, min, max, ...expiry };
   const idempotencyKey = task.line.optional('idempotency-key', String) ?? undefined;
   const etcd = await task.etcd();
   const response = await etcd.call('/v3/kv/increment', request, { idempotencyKey });

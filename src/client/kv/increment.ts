@@ -18,6 +18,8 @@ export interface IncrementOptions extends WriteOptions {
   readonly ttl?: number | undefined;
   /** The same at a time: a date, or milliseconds since 1970. */
   readonly expiresAt?: Date | number | undefined;
+  /** A key that exists without a deadline or a lease gets that of `ttl` or `expiresAt` too. */
+  readonly ensureTtl?: boolean | undefined;
 }
 
 /** Adds to the number in one key. */
@@ -29,7 +31,7 @@ export class Increment extends PendingWrite<IncrementResult> {
   /** @param key with the prefix of its namespace @throws TypeError */
   constructor(calls: Calls, key: Uint8Array, by: number | bigint, options: IncrementOptions) {
     super();
-    const { min, max, ttl, expiresAt, ...ofCall } = options;
+    const { min, max, ttl, expiresAt, ensureTtl, ...ofCall } = options;
     if (ttl !== undefined && expiresAt !== undefined) {
       throw new TypeError('an increment takes either ttl or expiresAt, not both');
     }
@@ -40,6 +42,7 @@ export class Increment extends PendingWrite<IncrementResult> {
       by: integerOf('by', by),
       min: integerOf('min', min),
       max: integerOf('max', max),
+      ensureTtl,
       ttl: ttl === undefined ? 0 : Math.ceil(checkTtl(ttl)),
       ...(expiresAt !== undefined && {
         ttl: Number(DEADLINE_REQUIRED_TTL),

@@ -168,6 +168,11 @@ export class Leases {
     return id;
   }
 
+  /** Whether an increment may set the missing deadline of a key that exists. */
+  get ensuresTtl(): boolean {
+    return this.#supports('ensureTtl');
+  }
+
   /** Whether a new version with this lease id records that it has a deadline. */
   marksDeadline(id: bigint): boolean {
     return id !== 0n && this.#supports('versionDeadlines') && this.deadlines.get(id) !== null;

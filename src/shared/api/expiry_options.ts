@@ -1,6 +1,6 @@
 /** How Workers KV, Deno KV, Redis, Upstash, caches and cookies name an expiry. */
 const EXPIRY =
-  /^([ep]x(at)?|exp)$|(^|cache|keep)ttl|expir|deadline|max.?age|time.?to.?live|lifetime/i;
+  /^([ep]x(at)?|exp)$|(^|cache|keep|ensure)ttl|expir|deadline|max.?age|time.?to.?live|lifetime/i;
 
 /**
  * Plain JavaScript lets a caller spell an expiry as another store does. A write that ignored it

@@ -61,6 +61,8 @@ const FEATURES = {
   wakeNotice: 6,
   /** The record knows a write to /v3/keys by its HTTP request: see gateway/keys/keyed_write.ts. */
   writeIdentity: 6,
+  /** An increment with `ensure_ttl` sets the missing deadline of a key that exists. */
+  ensureTtl: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

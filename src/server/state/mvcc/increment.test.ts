@@ -1,9 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { withEvents } from '../../../../test/support/state/events.ts';
 import { increment, ops, Single } from '../../../../test/support/state/single.ts';
+import { INTERNAL } from '../../../shared/api/auth/caller.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import type { IncrementResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { levelOf } from '../../../shared/config/features.ts';
+import { IdempotencyDigests } from '../idempotency/digests.ts';
 
 const MAX = 2n ** 63n - 1n;
 const MIN = -(2n ** 63n);
@@ -72,6 +74,41 @@ describe('increment', () => {
     member.revoke(lease?.id ?? 0n);
     expect(member.found('a', 'z')).toEqual(['lasting=2']);
     expect(add('n', { ttl: -1n })).toBe(ERRORS.negativeTtl[1]);
+  });
+
+  it.each([
+    [levelOf('ensureTtl') - 1, 0],
+    [levelOf('ensureTtl'), 1],
+  ])(
+    'with ensure_ttl at level %i sets %i missing deadline, and replaces no lease',
+    (level, count) => {
+      member = new Single();
+      member.enableFeatures(level);
+      member.grant(7n);
+      member.put('leased', '1', { lease: 7n });
+      member.put('lasting', '1');
+      for (const key of ['leased', 'lasting', 'lasting']) {
+        member.apply({
+          case: 'increment',
+          value: { ...increment(key, { ttl: 60n }), ensureTtl: true },
+        });
+      }
+      member.revoke(7n);
+      expect([member.found('a', 'z'), member.machine.deadlines.count]).toEqual([
+        ['lasting=3'],
+        count,
+      ]);
+    },
+  );
+
+  it('has the same fingerprint at a member that ignores ensure_ttl', () => {
+    const digestsOf = (ensureTtl: boolean) =>
+      new IdempotencyDigests(1).of(
+        { key: 'k', since: 0 },
+        INTERNAL,
+        Object.assign(increment('n'), { ensureTtl }),
+      );
+    expect(digestsOf(true)).toEqual(digestsOf(false));
   });
 
   it('passes the id of a lease that a client has chosen', () => {

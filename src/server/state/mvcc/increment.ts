@@ -24,11 +24,13 @@ export function evaluateIncrement(
   if (value < (lowerBound.value ?? value)) throw EtcdError.of('counterBelowMin');
   if (value > (upperBound.value ?? value)) throw EtcdError.of('counterAboveMax');
   if (!isInt64(value)) throw EtcdError.of('counterOverflow');
+  const kept = current?.lease ?? 0n;
+  const takesDeadline = current === null || (kept === 0n && request.ensureTtl && leases.ensuresTtl);
   const lease =
-    current?.lease ?? (hasDeadline(request) ? leases.addExpiry(key, request, timeMs) : 0n);
+    takesDeadline && hasDeadline(request) ? leases.addExpiry(key, request, timeMs) : kept;
   const written = { value: utf8(`${value}`), lease, hasDeadline: leases.marksDeadline(lease) };
   const { version } = mvcc.put(key, written, false);
-  leases.move(version.key, current?.lease ?? 0n, lease);
+  leases.move(version.key, kept, lease);
   return { $typeName: 'etcdserverpb.IncrementResponse', value };
 }
 
