@@ -5,6 +5,7 @@ import {
   EtcdError,
   EtcdLeaseInvalidError,
   EtcdLockFailedError,
+  isIntercepted,
   isResumable,
 } from './error.ts';
 import { endOfPrefix, type KeySpace } from './key_space.ts';
@@ -50,7 +51,9 @@ export async function contend<T>(
       return await enter(lease, { signal: hangUp.signal, deadlineMs });
     } catch (error) {
       await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
-      if (nowMs() >= deadlineMs || !mayWinLater(error)) throw error;
+      const hasWorked = tries > 1 && calls.clusterId !== 0n;
+      const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
+      if (nowMs() >= deadlineMs || !mayPass) throw error;
     } finally {
       hangUp.done();
     }

@@ -1,6 +1,6 @@
 import type * as api from '../shared/api/gen/messages.ts';
 import { contend, unlessBlocked } from './contest.ts';
-import { EtcdNoLeaderError, isResumable } from './error.ts';
+import { EtcdNoLeaderError, isIntercepted, isResumable } from './error.ts';
 import { bytesOf, type KeySpace, type Value } from './key_space.ts';
 import { KeyValue } from './kv/key_value.ts';
 import { type Comparison, comparison } from './kv/txn.ts';
@@ -62,7 +62,9 @@ export class Election {
           yield new KeyValue(kv, this.#space);
         }
       } catch (error) {
-        if (!isResumable(error) || nowMs() >= limits.deadlineMs) throw error;
+        const hasWorked = tries > 1 && this.#calls.clusterId !== 0n;
+        const mayPass = isResumable(error) || (hasWorked && isIntercepted(error));
+        if (!mayPass || nowMs() >= limits.deadlineMs) throw error;
       }
       const leftMs = limits.deadlineMs - nowMs();
       await sleep(Math.min(Calls.pauseMs(tries), leftMs), limits.signal, this.#calls.closed);

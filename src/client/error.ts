@@ -202,6 +202,15 @@ export function isResumableOrLate(error: unknown): boolean {
   return isResumable(error) || (error instanceof EtcdError && error.code === Code.deadlineExceeded);
 }
 
+/**
+ * Whether something else has answered for the server, such as a firewall's challenge or a route
+ * that is being replaced. At a first attempt that means a wrong URL. A stream that has worked waits
+ * for it to pass, unless the status is 410, which says that the server is gone for good.
+ */
+export function isIntercepted(error: unknown): boolean {
+  return error instanceof EtcdError && error.httpStatus !== undefined && error.httpStatus !== 410;
+}
+
 /** Authentication is off, so no login is possible or needed. */
 export function isAuthOff(error: unknown): boolean {
   return isError(error, CLIENT_ERRORS.authNotEnabled);

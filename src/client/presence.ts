@@ -5,6 +5,7 @@ import {
   EtcdLeaseInvalidError,
   EtcdWatchCanceledError,
   EtcdWatchCompactedError,
+  isIntercepted,
   isResumable,
 } from './error.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from './key_space.ts';
@@ -122,6 +123,7 @@ export class Presence {
 
   async #run(joined: () => void): Promise<void> {
     let refusals = 0;
+    let hasJoined = false;
     for (let tries = 1; ; tries++) {
       await within(this.#shown, { signal: this.signal, deadlineMs: Infinity });
       const round = new HangUp(Infinity, this.signal);
@@ -130,12 +132,15 @@ export class Presence {
         // The first socket may have failed just before the network returned.
         this.#leaseId = await (refusals < 2 ? this.#hold(round) : this.#renewItself(round));
         await this.#stay(round.signal, () => {
-          [tries, refusals] = [0, 0];
+          [tries, refusals, hasJoined] = [0, 0, true];
           joined();
         });
       } catch (error) {
         if (error instanceof EtcdError && error.code === Code.unimplemented && refusals < 2) {
-          refusals++;
+          // Without a pause, so that a proxy's page does not pass just before the ordinary lease.
+          if (++refusals === 2) continue;
+        } else if (hasJoined && isIntercepted(error)) {
+          refusals = 0;
         } else if (!mayPass(error)) {
           this.#over.abort(error);
         }

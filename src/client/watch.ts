@@ -1,4 +1,4 @@
-import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import { hasClass } from '../shared/api/errors/classify.ts';
 import type * as api from '../shared/api/gen/messages.ts';
 import {
   Code,
@@ -8,6 +8,7 @@ import {
   EtcdWatchCanceledError,
   EtcdWatchCompactedError,
   errorOf,
+  isIntercepted,
   isResumableOrLate,
   isTokenInvalid,
 } from './error.ts';
@@ -292,7 +293,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
         }
       } catch (error) {
         if (signal.aborted && signal.reason === CANCELED) return;
-        if (!isResumableOrLate(error)) throw error;
+        if (!isResumableOrLate(error) && !(this.#hasBegun && isIntercepted(error))) throw error;
       }
       if (signal.aborted && signal.reason === CANCELED) return;
       try {
@@ -414,12 +415,12 @@ const EMPTY_KV: api.KeyValue = {
 function canceledError(reason: string): EtcdError {
   const [, code, words = reason] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(reason) ?? [];
   // A new token would not help.
-  if (code === 'PermissionDenied' || words.includes('permission denied') || words === '') {
+  if (code === 'PermissionDenied' || hasClass(words, 'denied') || words === '') {
     return new EtcdWatchCanceledError(Code.permissionDenied, words || 'canceled');
   }
-  const isOfToken = code === 'Unauthenticated' || isTokenInvalid(errorOf(Code.unknown, words));
+  const isOfToken = code === 'Unauthenticated' || hasClass(words, 'noToken', 'staleToken');
   if (isOfToken) return errorOf(Code.unauthenticated, words);
-  const [exhausted, tooMany] = CLIENT_ERRORS.tooManyRequests;
-  const known = words.startsWith(tooMany) ? exhausted : Code.invalidArgument;
+  const isFull = hasClass(words, 'watchLimit', 'overloaded');
+  const known = isFull ? Code.resourceExhausted : Code.invalidArgument;
   return new EtcdWatchCanceledError(known, words);
 }

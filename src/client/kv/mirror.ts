@@ -11,6 +11,7 @@ import {
   EtcdClusterReplacedError,
   EtcdError,
   EtcdWatchCompactedError,
+  isIntercepted,
   isResumableOrLate,
 } from '../error.ts';
 import type { KeySpace } from '../key_space.ts';
@@ -172,14 +173,17 @@ export class Mirror implements ViewFeed {
     const following = new AbortController();
     const { signal } = following;
     this.#following = following;
+    let hasWatched = false;
     try {
       for (let tries = 0; ; tries++) {
         try {
           if (tries > 0) await this.#load(PRESENT, { signal });
-          tries = 0;
-          await this.#watch(signal);
+          await this.#watch(signal, () => {
+            [tries, hasWatched] = [0, true];
+          });
         } catch (error) {
-          if (signal.aborted || !needsReload(error)) throw error;
+          const mayPass = needsReload(error) || (hasWatched && isIntercepted(error));
+          if (signal.aborted || !mayPass) throw error;
         }
         await sleep(Calls.pauseMs(tries + 1), signal, this.#calls.closed);
       }
@@ -190,13 +194,14 @@ export class Mirror implements ViewFeed {
   }
 
   /** Returns if the revisions of the view and those of the watch belong to different clusters. */
-  async #watch(signal: AbortSignal): Promise<void> {
+  async #watch(signal: AbortSignal, begun: () => void): Promise<void> {
     const [{ clusterId }, { revision }] = [this.#view[KEYS], this.#proof];
     // A watch takes its start revision for one of the cluster that has responded last.
     if (clusterId !== this.#calls.clusterId) return;
     // Not at the next revision: after a compaction at that one, etcd 3.4 omits its deletions.
     const builder = new WatchBuilder(this.#calls, this.#space).startRevision(revision);
     const watcher = await builder.signal(signal).create({ timeoutMs: 0 });
+    begun();
     for await (const batch of watcher.batches()) {
       if (signal.aborted || this.#view[KEYS].clusterId !== clusterId) return;
       this.#apply(batch);

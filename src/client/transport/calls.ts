@@ -16,6 +16,7 @@ import {
   clientClosed,
   connectionLost,
   EtcdError,
+  isIntercepted,
   isPassing,
   isResumable,
   isTokenInvalid,
@@ -479,7 +480,7 @@ export class Calls {
     if (!(error instanceof EtcdError)) return error;
     this.#lastError = error;
     if (isTokenInvalid(error)) return this.refused(error, token);
-    if (isPassing(error)) this.#endpoints.leave(endpoint);
+    if (isPassing(error) || isIntercepted(error)) this.#endpoints.leave(endpoint);
     return error;
   }
 }
