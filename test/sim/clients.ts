@@ -65,7 +65,7 @@ export class Clients {
   }
 
   #think(): void {
-    this.#world.after(exponential(this.#prng, this.#world.plan.thinkMs), () => {
+    this.#world.afterLull(exponential(this.#prng, this.#world.plan.thinkMs), () => {
       if (!this.#stopped) this.#operate();
     });
   }

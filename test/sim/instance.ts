@@ -29,6 +29,7 @@ const FIXED_ROWS = 100;
 export interface InstanceMember extends InstanceOwner {
   readonly id: MemberId;
   readonly number: number;
+  readonly retired: boolean;
   readonly config: MemberConfig;
   readonly identity: ClusterIdentity;
   readonly site: Pick<ReplicaSite, 'push'>;
@@ -104,8 +105,9 @@ export class Instance
 
   /** Builds the member from rows and starts it. */
   start(build: () => Running): void {
-    // Pushes continue in promises that no call awaits.
-    if (this.world.plan.edge) this.track(new Promise(() => {}));
+    // Pushes and other tasks continue in promises that no call awaits.
+    const { edge, quiesceAfterMs } = this.world.plan;
+    if (edge || quiesceAfterMs > 0) this.track(new Promise(() => {}));
     this.step('starts', null, () => {
       this.#running = build();
       this.#observer.started(this);
@@ -156,7 +158,7 @@ export class Instance
   }
 
   protected stepped(): void {
-    if (this.#running === null) return;
+    if (this.#running === null || this.owner.retired) return;
     const { budget, isTorn } = this.node.machine;
     const slices = budget.total - this.#slicesBefore;
     const slicesMax = EVENT_SLICES_MAX + FIXED_ROWS / limits.sliceRows;

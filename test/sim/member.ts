@@ -56,11 +56,19 @@ export class Member extends SimulatedObject<Instance> implements InstanceMember 
     this.id = plan.id;
     this.number = Number(`0x${plan.id}`);
     this.config = configOf(world.plan, `${CLUSTER}/${plan.id}`);
-    this.identity = identityOf(world.plan, plan.id);
+    this.identity = { ...identityOf(world.plan, plan.id), arrived: founders.length === 0 };
     this.#founders = founders;
     if (isWhole(world.plan) || founders.length === 0) return;
     const { key, value } = latestVersion();
     this.durable.tables.version.put(key, value);
+  }
+
+  /** A complete member only stops its node, as deployed, so P4 finds a timer that it leaves. */
+  removalReported(): void {
+    const instance = isWhole(this.world.plan) ? this.current : null;
+    if (instance !== null) this.current = null;
+    this.retire();
+    instance?.step('stops', null, () => instance.node.stop());
   }
 
   protected startFrom(live: DiskImage): void {

@@ -7,6 +7,7 @@ import { membersIn } from './disk.ts';
 import type { Instance } from './instance.ts';
 import type { Member } from './member.ts';
 import type { Observer } from './observer.ts';
+import { isWhole } from './plan.ts';
 import { chance, exponential } from './random.ts';
 import { SnapshotTransfer } from './snapshot_transfer.ts';
 import type { World } from './world.ts';
@@ -106,6 +107,7 @@ export class Network {
       });
     const arrive = () => {
       const receiver = this.#reached(to);
+      this.#forward(sender, to);
       if (receiver === null) return this.#world.after(this.#latencyMs(), fail);
       if (!this.#mayMeet(sender, receiver)) return;
       if (this.#isRemoved(sender, receiver)) {
@@ -139,6 +141,8 @@ export class Network {
       const answer = (reply: FrameReply) => end('is answered', () => resolve(reply));
       const arrive = () => {
         const receiver = this.#current(to);
+        this.#forward(asker, to);
+        if (body.kind === 'hello' && mayTell(this.#find(to), asker.id)) this.#tellRemoved(asker);
         if (receiver === null || body.kind !== 'call') return fail();
         const serve = async () => {
           const call = await receiver.runtime.answerCall({ sender, body });
@@ -220,10 +224,17 @@ export class Network {
     return this.#all().some((member) => mayTell(member, id));
   }
 
+  /** The object of a former member leads to the present ones: see membership/forwarding.ts. */
+  #forward(sender: Instance, to: MemberId): void {
+    if (!isWhole(this.#world.plan) || !this.#find(to)?.retired) return;
+    if (sender.node.soft.role !== 'leader' && this.isKnownRemoved(sender.id))
+      this.#tellRemoved(sender);
+  }
+
   /** Notifies a member of its removal, so that its server stops it. */
   #tellRemoved(sender: Instance): void {
     this.#world.coverage.add('removedMembersRefused');
-    this.#world.after(this.#latencyMs(), () => this.#find(sender.id)?.retire());
+    this.#world.after(this.#latencyMs(), () => this.#find(sender.id)?.removalReported());
   }
 
   #find(id: MemberId): Member | null {

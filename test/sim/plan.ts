@@ -118,11 +118,23 @@ export interface ClockPlan {
   readonly clockOffsetMs: number;
 }
 
-/** Whether the run uses complete members, not only their nodes. */
-export function isWhole({ profile }: Pick<Plan, 'profile'>): boolean {
-  return ['leases', 'watches', 'locks', 'v2', 'counters', 'edge', 'resets', 'deadlines'].includes(
-    profile,
-  );
+/** Whether the run uses complete members. Bare nodes are faster, but have no tasks and no alarms. */
+export function isWhole(plan: Plan): boolean {
+  return usesServices(plan) || plan.quiesceAfterMs > 0;
+}
+
+function usesServices({ profile }: Plan): boolean {
+  return !['plain', 'membership', 'auth', 'sleep'].includes(profile);
+}
+
+/**
+ * How long the clients still pause at this time. They do so together, or the cluster would never
+ * sleep during the faults. Those of the profile `sleep` are rare enough.
+ */
+export function lullMs({ profile, quiesceAfterMs, electionTimeoutMs }: Plan, atMs: number): number {
+  if (quiesceAfterMs === 0 || profile === 'sleep') return 0;
+  const leftMs = 10 * electionTimeoutMs - (atMs % (10 * electionTimeoutMs));
+  return leftMs <= 4 * electionTimeoutMs ? leftMs : 0;
 }
 
 /** Options that override the seed's choice. The random draws stay the same. */
@@ -150,7 +162,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     edge: null,
     electionTimeoutMs,
     heartbeatIntervalMs: electionTimeoutMs / pick(prng, [5, 8, 10]),
-    quiesceAfterMs: chance(prng, 0.25) ? electionTimeoutMs * intBetween(prng, 2, 6) : 0,
+    quiesceAfterMs: chance(prng, 0.25) ? (electionTimeoutMs * intBetween(prng, 2, 6)) / 10 : 0,
     snapshotCount: pick(prng, [5, 10, 20, 50]),
     snapshotCatchUpEntries: pick(prng, [0, 1, 5, 20]),
     // In some runs the size of the log makes its compaction due before the number of entries.
@@ -169,12 +181,11 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     requestTimeoutMs: electionTimeoutMs * intBetween(prng, 2, 6),
     freezeMessages: chance(prng, 0.1),
   };
-  if (profile === 'auth') return { ...plan, quiesceAfterMs: 0 };
-  if (profile === 'membership') return { ...plan, quiesceAfterMs: 0, faultsMs: plan.faultsMs * 2 };
+  if (profile === 'membership') return { ...plan, faultsMs: plan.faultsMs * 2 };
   if (profile === 'sleep') return withLoneRequests(plan);
   if (profile === 'resets') return withResets(adapted(plan, prng));
   if (profile === 'edge') return atTheEdge(adapted(plan, prng), prng);
-  return isWhole(plan) ? adapted(plan, prng) : plan;
+  return usesServices(plan) ? adapted(plan, prng) : plan;
 }
 
 /**
@@ -260,7 +271,7 @@ function adapted(plan: Plan, prng: Prng): Plan {
     ...plan,
     electionTimeoutMs,
     heartbeatIntervalMs: electionTimeoutMs / 5,
-    quiesceAfterMs: plan.seed % 3 === 0 ? 2 * electionTimeoutMs : 0,
+    quiesceAfterMs: plan.seed % 3 === 0 ? electionTimeoutMs / 2 : 0,
     timersHoldClock: plan.seed % 2 === 0,
     faultsMs,
     faultIntervalMs: electionTimeoutMs * pick(prng, [1, 2, 4]),

@@ -3,6 +3,7 @@ import { LivenessChecker } from './checkers/liveness.ts';
 import { Clients } from './clients.ts';
 import { Cluster } from './cluster.ts';
 import type { Coverage } from './coverage.ts';
+import { evictSleepers } from './evictions.ts';
 import { Nemesis } from './nemesis.ts';
 import type { Profile } from './plan.ts';
 import { withSmallLimits } from './small_limits.ts';
@@ -11,7 +12,6 @@ import { AdminWorkload } from './workloads/admin.ts';
 import { CounterWorkload } from './workloads/counters.ts';
 import { DEADLINE_LIMITS, DeadlineWorkload } from './workloads/deadlines.ts';
 import { EdgeWorkload } from './workloads/edge.ts';
-import { EvictionWorkload } from './workloads/evictions.ts';
 import { LeaseWorkload } from './workloads/leases.ts';
 import { LockWorkload } from './workloads/locks.ts';
 import { OperatorWorkload } from './workloads/operator.ts';
@@ -81,6 +81,7 @@ async function runPhases(world: World): Promise<void> {
   clients.start();
   workload?.start();
   nemesis.start();
+  if (plan.quiesceAfterMs > 0) evictSleepers(world, cluster);
   await world.run(plan.faultsMs * 1000);
   world.note('nemesis', 'lifts all faults');
   nemesis.lift();
@@ -95,6 +96,7 @@ function workloadOf(scene: Scene, cluster: Cluster, clients: Clients): Workload 
   const { checkers } = cluster;
   switch (scene.world.plan.profile) {
     case 'plain':
+    case 'sleep':
       return null;
     case 'membership':
       return new OperatorWorkload(scene, cluster);
@@ -105,8 +107,6 @@ function workloadOf(scene: Scene, cluster: Cluster, clients: Clients): Workload 
       const sessions = new LeaseWorkload(scene, operations, leases, RESET_TTL_SECONDS_MAX);
       return new ResetWorkload(scene, cluster, sessions);
     }
-    case 'sleep':
-      return new EvictionWorkload(scene, cluster);
     case 'deadlines':
       return new DeadlineWorkload(scene, cluster);
     case 'watches':

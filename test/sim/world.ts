@@ -3,7 +3,7 @@ import { must } from '../../src/shared/lib/assert.ts';
 import { type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Coverage } from './coverage.ts';
 import { EventQueue } from './event_queue.ts';
-import { type Plan, type Profile, planOf } from './plan.ts';
+import { lullMs, type Plan, type Profile, planOf } from './plan.ts';
 import { exponential } from './random.ts';
 import { isInjected } from './signals.ts';
 import { type Detail, Trace } from './trace.ts';
@@ -73,6 +73,12 @@ export class World {
 
   at(atUs: number, run: () => void): void {
     this.#queue.push(Math.max(atUs, this.#nowUs), run);
+  }
+
+  /** For a client's next request. */
+  afterLull(delayMs: number, run: () => void): void {
+    const pauseMs = lullMs(this.plan, this.#nowUs / 1000 + delayMs);
+    this.after(pauseMs === 0 ? delayMs : delayMs + pauseMs + (delayMs % this.plan.thinkMs), run);
   }
 
   /** After a random delay with this mean. */

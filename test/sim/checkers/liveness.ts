@@ -48,11 +48,12 @@ export class LivenessChecker {
     this.#clients.stop();
     // A request would wake a sleeping cluster, and so hide an alarm that is missing.
     if (this.#world.plan.quiesceAfterMs > 0) await this.#attains(goals, limits.watchdogMs);
-    if (this.#world.plan.quiesceAfterMs > 0 && !isWhole(this.#world.plan)) this.#ringAlarms();
-    await this.#reaches('V1', 'one leader that all follow', () => this.#hasOneLeader());
+    // Members that were reset may sleep until their watchdogs ring.
+    const alarmMs = this.#world.plan.quiesceAfterMs > 0 ? limits.watchdogMs : 0;
+    await this.#reaches('V1', 'one leader that all follow', () => this.#hasOneLeader(), alarmMs);
     await this.#reaches('V2', 'an answer for every request', () => this.#clients.openCount === 0);
     // A member that catches up by a snapshot cannot report the outcome of its clients' writes.
-    await this.#reaches('V3', 'equal members', () => this.#areEqual());
+    await this.#reaches('V3', 'equal members', () => this.#areEqual(), alarmMs);
     await this.#serves();
     await this.#attains(goals, 0);
     await this.#reaches('V3', 'equal members again', () => this.#areEqual());
@@ -62,14 +63,6 @@ export class LivenessChecker {
       this.#checkers.state.deepCheck(`member ${member.number}`, machine, 'V5');
     }
     if (this.#world.plan.quiesceAfterMs > 0) await this.#sleeps();
-  }
-
-  /** A bare node sets no alarm, which would start a complete member that was reset while awake. */
-  #ringAlarms(): void {
-    const { requestTimeoutMs } = this.#world.plan;
-    for (const { current } of this.#members) {
-      current?.step('is woken', null, () => current.node.barrier(requestTimeoutMs, () => {}));
-    }
   }
 
   async #attains(goals: readonly Goal[], alarmMs: number): Promise<void> {
@@ -84,14 +77,18 @@ export class LivenessChecker {
     const { electionTimeoutMs, quiesceAfterMs } = this.#world.plan;
     // A superseded instance that campaigns forever does not block the service, but it keeps the
     // others awake. On the platform it ends when it is idle.
-    for (const { zombies } of [...this.#members, ...this.#cluster.edge.replicas]) {
+    for (const { zombies } of [...this.#cluster.members, ...this.#cluster.edge.replicas]) {
       for (const zombie of zombies) zombie.kill();
     }
+    // The operator does not leave a member running whose addition has failed.
+    const { members } = this.#checkers.committed.model;
+    for (const member of this.#cluster.members) {
+      const id = BigInt(member.number);
+      if (!members.isMember(id) && !this.#cluster.network.isKnownRemoved(member.id))
+        member.retire();
+    }
     const drowsyMs = 2 * quiesceAfterMs + (ELECTIONS + 2 * LATENESS_MAX) * electionTimeoutMs;
-    // Background work of the services continues only while the world tracks a call.
-    for (const member of this.#members) member.current?.track(new Promise(() => {}));
-    const servicesMs = isWhole(this.#world.plan) ? SERVICE_TIMERS_MS : 0;
-    await this.#world.run(this.#world.nowUs + (drowsyMs + servicesMs) * 1000);
+    await this.#world.run(this.#world.nowUs + (drowsyMs + SERVICE_TIMERS_MS) * 1000);
     const before = this.#world.trace.count;
     await this.#world.run(this.#world.nowUs + 10 * drowsyMs * 1000);
     const events = this.#world.trace.count - before;

@@ -44,7 +44,7 @@ export class Scene {
 
   /** Runs after about this time, unless the workload has been stopped. */
   later(meanMs: number, run: () => void): void {
-    this.world.after(exponential(this.prng, meanMs), () => {
+    this.world.afterLull(exponential(this.prng, meanMs), () => {
       if (!this.#stopped) run();
     });
   }
