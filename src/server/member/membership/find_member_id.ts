@@ -12,6 +12,12 @@ import type { JoinEnvironment } from './join_environment.ts';
 /** How long to wait before the next request for the member lists. */
 export const MEMBER_LIST_RETRY_MS = 500;
 
+/**
+ * An object of a deployment ends after so many lists without it, because its wait is billed. It may
+ * have been removed before it could join. If it is added, the leader's first frame starts it again.
+ */
+const DENIALS_MAX = 60;
+
 /** Why the search failed. `clusterId` is set if a running cluster does not list this member. */
 export interface NotFound {
   readonly reason: string;
@@ -26,13 +32,15 @@ export async function findOwnMemberId(
   self: Peer,
   members: readonly Peer[],
   exceptId: MemberId | null,
-  env: Pick<JoinEnvironment, 'meta' | 'connect' | 'sleep' | 'reportWaiting'>,
+  env: Pick<JoinEnvironment, 'meta' | 'connect' | 'sleep' | 'reportWaiting' | 'restart'>,
 ): Promise<ClusterIdentity> {
   const search = new MemberIdSearch(self, members, env);
-  for (;;) {
+  for (let denials = 0; ; ) {
     const found = await search.find((id) => id !== exceptId);
     if ('memberId' in found) return found;
     env.reportWaiting(found.reason);
+    const isDenied = found.clusterId !== null && nameInUrl(self.url) !== '';
+    if (isDenied && ++denials === DENIALS_MAX) env.restart(found.reason);
     await env.sleep(MEMBER_LIST_RETRY_MS);
   }
 }

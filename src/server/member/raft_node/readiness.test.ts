@@ -23,6 +23,7 @@ class Rig {
       get status() {
         return status();
       },
+      guard: (work: () => void) => work(),
       barrier: (_timeoutMs: number, done: (error: EtcdError | null) => void) => {
         this.#confirm = done;
       },

@@ -92,7 +92,10 @@ export class Readiness {
       this.#waitForLeader();
     };
     const waitMs = restartLimits.leaderWaitElections * config.electionTimeoutMs;
-    this.#environment.setTimer(check, waitMs);
+    this.#environment.setTimer(() => {
+      // A member that was removed meanwhile must not keep its object awake.
+      if (this.#node.guard(check) === null) this.#release(this.#reason);
+    }, waitMs);
   }
 
   #readyWhenApplied(): void {

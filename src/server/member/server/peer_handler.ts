@@ -71,6 +71,8 @@ export async function handlePeerFrame(
   }
   if (body.kind === 'hello') {
     if (peers === null) return respond('failed', 'starting');
+    // A learner that has lost its leader cannot campaign, and would wait awake for the next write.
+    server?.node.wake();
     // The peer relies on this member to remember its database id.
     await receiver.sync();
     return respond('ok', '');
