@@ -35,6 +35,7 @@ export type ValueName =
   | 'subscription'
   | 'subscribers'
   | 'formerSubscribers'
+  | 'fence'
   | 'idleSince';
 
 /** The leader that a member knew in a term. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../../shared/config.ts';
+import { textOf } from '../../../shared/lib/bytes.ts';
 import type { Message } from '../../raft/message.ts';
 import type { PersistBatch, Ready } from '../../raft/ready.ts';
 import { assertsState, Fence } from './fencing.ts';
@@ -38,10 +39,10 @@ const ACKNOWLEDGED: Message = {
 /** The calls of the disk are recorded instead of made. */
 function fence(intervalMs: number, calls: string[] = []): Fence {
   const disk = {
-    saveEpoch: (epoch: number) => void calls.push(`write ${epoch}`),
+    saveValue: (_: string, row: Uint8Array) => void calls.push(`write ${textOf(row)}`),
     checkCurrentInstance: () => void calls.push('read'),
   };
-  return new Fence(intervalMs, { disk, nowMs: () => 0 }, 7);
+  return new Fence(intervalMs, { disk, nowMs: () => 0, wallClockMs: () => calls.length });
 }
 
 describe('a turn asserts state', () => {
@@ -94,13 +95,19 @@ describe('a member that sends messages', () => {
     expect(committing.needsWrite(2 * fenceWriteMs + 500)).toBe(true);
   });
 
-  it('reads its storage, and sometimes writes', () => {
+  it('reads its storage, and sometimes changes a row', () => {
     const calls: string[] = [];
     const checking = fence(100, calls);
-    for (const nowMs of [0, 1, limits.fenceWriteMs, limits.fenceWriteMs + 100]) {
+    for (const nowMs of [
+      0,
+      1,
+      limits.fenceWriteMs,
+      limits.fenceWriteMs + 100,
+      2 * limits.fenceWriteMs,
+    ]) {
       checking.check(speaking, nowMs);
     }
-    expect(calls).toEqual(['read', 'write 7', 'read']);
+    expect(calls).toEqual(['read', 'write 1', 'read', 'write 3']);
   });
 
   it('checks whenever it asserts state, and never while it is silent', () => {

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { utf8 } from '../../../shared/lib/bytes.ts';
 import type { Message } from '../../raft/message.ts';
 import type { Ready } from '../../raft/ready.ts';
 import type { MemberDisk } from './node_environment.ts';
@@ -23,15 +24,15 @@ export function assertsState({
 }
 
 interface FenceEnvironment {
-  readonly disk: Pick<MemberDisk, 'saveEpoch' | 'checkCurrentInstance'>;
+  readonly disk: Pick<MemberDisk, 'saveValue' | 'checkCurrentInstance'>;
   nowMs(): number;
+  wallClockMs(): number;
 }
 
 /** Checks that no other instance of the member has replaced this one. */
 export class Fence {
   readonly #intervalMs: number;
-  readonly #disk: Pick<MemberDisk, 'saveEpoch' | 'checkCurrentInstance'>;
-  readonly #epoch: number;
+  readonly #environment: FenceEnvironment;
   #touchedMs = Number.NEGATIVE_INFINITY;
   #wroteMs: number;
 
@@ -39,18 +40,19 @@ export class Fence {
    * Must be created at the start of the instance, when it is the current one.
    * @param intervalMs a member that sends anything checks at least this often
    */
-  constructor(intervalMs: number, environment: FenceEnvironment, epoch: number) {
+  constructor(intervalMs: number, environment: FenceEnvironment) {
     this.#intervalMs = intervalMs;
-    this.#disk = environment.disk;
-    this.#epoch = epoch;
+    this.#environment = environment;
     this.#wroteMs = environment.nowMs();
   }
 
   /** A replaced instance ends here, or when the write fails, which drops the messages after it. */
   check(ready: Ready, nowMs: number): void {
     if (!this.needsCheck(ready, nowMs)) return;
-    if (this.needsWrite(nowMs)) this.#disk.saveEpoch(this.#epoch);
-    else this.#disk.checkCurrentInstance();
+    const { disk } = this.#environment;
+    // SQLite commits nothing for a row that gets the bytes that it has.
+    if (this.needsWrite(nowMs)) disk.saveValue('fence', utf8(`${this.#environment.wallClockMs()}`));
+    else disk.checkCurrentInstance();
   }
 
   /**

@@ -99,7 +99,7 @@ export class Node {
     );
     this.#snapshots = new SnapshotSender(options.memberId, loaded.epoch, environment);
     this.#peerRequests = new PendingPeerRequests(environment.links);
-    this.#fence = new Fence(options.heartbeatIntervalMs, environment, loaded.epoch);
+    this.#fence = new Fence(options.heartbeatIntervalMs, environment);
     this.#scheduler = new TurnScheduler(environment, () =>
       this.guard(() => this.#complete(this.#begin())),
     );
@@ -295,6 +295,8 @@ export class Node {
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
+    // The parts would repeat a leader's proposals for ever, and keep a removed member billed.
+    this.#soft = { ...this.#soft, role: 'follower' };
     this.#scheduler.stop();
     this.#requests.failAll(EtcdError.of('stopped'));
     this.#peerRequests.releaseAll();
