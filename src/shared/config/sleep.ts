@@ -17,6 +17,10 @@ export const sleepLimits = {
    * large backup, goes on at the leader alone.
    */
   taskAwakeMs: 5_000,
+  /** The platform repeats a failed alarm six times, after 2 s and then after doubling pauses. */
+  alarmRetriesMax: 4,
+  /** When an object tries again after so many repeats. */
+  spareAlarmMs: 45_000,
   /** The longest sleep until an alarm. The platform refuses dates after 2189, which TTLs reach. */
   alarmMsMax: 365 * 24 * 60 * 60_000,
   /** How late a sleeping cluster may do maintenance, so that one wake is enough for all of it. */

@@ -180,7 +180,7 @@ export class MemberObject {
     this.#cancelAlarm = this.#clock.after(atMs - this.#clock.nowMs(), () => {
       this.#alarm.atMs = null;
       const { object, isolate } = this.#awake();
-      void object.alarm().finally(isolate.hold());
+      void object.alarm({ retryCount: 0 }).finally(isolate.hold());
     });
   }
 }

@@ -11,5 +11,5 @@ export interface WorkerModule {
 export interface ObjectHandlers extends MemberRpc, FeedRpc {
   webSocketMessage(socket: object, message: string | ArrayBuffer): void;
   webSocketClose(socket: object, code: number): void;
-  alarm(): Promise<void>;
+  alarm(info: { retryCount: number }): Promise<void>;
 }

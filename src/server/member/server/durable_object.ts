@@ -122,7 +122,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return this.#role.closed(socket, null);
   }
 
-  override alarm(): Promise<void> {
-    return this.#role.alarm();
+  override alarm(info?: AlarmInvocationInfo): Promise<void> {
+    return this.#role.alarm(info?.retryCount);
   }
 }

@@ -64,22 +64,22 @@ export class ObjectPlatform {
     // A reading of its own, because an earlier one in this event is from before the slice.
     const lagMs = databaseClock(this.sql)() - Date.now();
     // The alarm wakes the cluster, whose tasks set the next one.
-    if (++this.#slices % limits.slicesPerAlarm === 0) void this.#alarm.set(Date.now());
+    if (++this.#slices % limits.slicesPerAlarm === 0) void this.alarm.set(Date.now());
     this.after(callback, slicePauseMs(lagMs, restMs));
   };
   readonly trustedNowMs = () => this.#timers.trustedNowMs();
   readonly schedule: Schedule = (callback, ms) => this.#timers.schedule(callback, ms);
   /** Resolves when everything written so far is durable. */
   readonly sync = () => this.ctx.storage.sync();
-  readonly depth = new CallDepth(() => void this.#alarm.set(Date.now()));
+  readonly depth = new CallDepth(() => void this.alarm.set(Date.now()));
   readonly #timers: Timers;
-  readonly #alarm: MemberAlarm;
+  readonly alarm: MemberAlarm;
   #slices = 0;
 
   constructor(ctx: DurableObjectState) {
     this.ctx = ctx;
     this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
-    this.#alarm = new MemberAlarm(ctx.storage, this.sql.counters);
+    this.alarm = new MemberAlarm(ctx.storage, this.sql.counters);
     this.meter = new MetricsRecorder(this.sql, this.nowMs, undefined, (work) =>
       this.schedule(work, 0),
     );
@@ -101,7 +101,7 @@ export class ObjectPlatform {
     const row = hasDatabase(this.sql) ? new MetaTable(this.sql).bytes('heldLeases') : null;
     const atMs = nextAlarmMs(decodeHeldRecord(row), sockets);
     if (atMs <= Date.now()) return false;
-    await this.#alarm.set(atMs);
+    await this.alarm.set(atMs);
     this.meter.metrics.edge.alarms.inc();
     this.meter.usage.load();
     this.meter.usage.save();
@@ -123,7 +123,7 @@ export class ObjectPlatform {
       prng: cryptoRandom(),
       setTimer: this.after,
       nextSlice: this.nextSlice,
-      setWakeup: (atMs: number | null) => void this.#alarm.set(atMs),
+      setWakeup: (atMs: number | null) => void this.alarm.set(atMs),
       soon: microtask,
       defer: (callback: () => void) => this.#timers.defer(callback),
     };

@@ -69,7 +69,11 @@ export abstract class ObjectRole {
     this.streams.received(socket, message);
   }
 
-  async alarm(): Promise<void> {
+  alarm(retries?: number): Promise<void> {
+    return this.platform.alarm.handle(() => this.#rang(), retries);
+  }
+
+  async #rang(): Promise<void> {
     this.platform.depth.received();
     if (await this.platform.sleepOn(this.streams.sockets)) return;
     if (!this.isOpen) await this.open();
