@@ -265,7 +265,10 @@ export class Pusher implements Part {
 
   #nextMs(isExact: boolean): number | null {
     if (!isExact) return this.#isPending ? 0 : null;
-    return this.#repeatMs ?? this.#nextRepeat(this.#environment.wallClockMs())?.atMs ?? null;
+    if (this.#repeatMs !== null) return this.#repeatMs;
+    // The reply decides whether a repeat is needed.
+    if (this.#due.some(({ inFlight, failingMs }) => inFlight > 0 && failingMs === null)) return 0;
+    return this.#nextRepeat(this.#environment.wallClockMs())?.atMs ?? null;
   }
 
   /** When a sleeping parent repeats the pushes that are due. */
