@@ -28,6 +28,8 @@ const EVENTS_PER_WAITING_MAX = 20;
  * the cluster are events here, each with the microtasks that follow it, as on the platform.
  */
 export class ClusterClock implements Clock {
+  /** A lone member, which needs no heartbeats, tolerates more. */
+  lateMsMax = LATE_MS_MAX;
   #offsetMs = Math.floor(performance.timeOrigin);
   /** The time while it stands still, because {@link advance} moves it. */
   #stillMs: number | null = null;
@@ -145,7 +147,8 @@ export class ClusterClock implements Clock {
         await this.#settled();
         const [next] = this.#timers;
         if (isDone() || next === undefined || next.atMs > untilMs) break;
-        if (next.atMs > this.#stillMs) this.#stillMs = Math.min(untilMs, next.atMs + LATE_MS_MAX);
+        if (next.atMs > this.#stillMs)
+          this.#stillMs = Math.min(untilMs, next.atMs + this.lateMsMax);
         this.#timers.shift();
         this.post(next.callback);
       }

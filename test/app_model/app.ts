@@ -13,6 +13,12 @@ export const NAMES = ['a', 'ab', 'a/é', 'b', 'c'];
 export const HOUR_MS = 3_600_000;
 export const QUOTA_BYTES = 400_000;
 
+/** Long enough for a sleep and an eviction. The rests of a program take less than half an hour. */
+const REST_MS = 20_000;
+
+/** One member that never sleeps is the reference for a cluster that sleeps after every step. */
+export type Mode = 'awake' | 'sleeping';
+
 /** An app in a named cluster, its copies, and what the model expects of each. */
 export class App {
   readonly product: Product;
@@ -31,15 +37,24 @@ export class App {
   delayedUntilMs = 0;
   /** Versions that were written without the features of the release. */
   readonly #unrecorded = new Set<number>();
+  /** The keys and the events after each step, without what depends on timing. */
+  readonly seen: string[] = [];
+  readonly #mode: Mode;
   readonly #prng: Prng;
+  /** Apart, so that both modes run the same program. */
+  readonly #faults: Prng;
+  #members: 1 | 3 = 1;
   readonly #startMs: number;
   #token = OPERATOR_TOKEN;
 
-  constructor(product: Product, seed: number) {
+  constructor(product: Product, seed: number, mode: Mode) {
+    this.#mode = mode;
+    this.#faults = seededPrng(seed + 1);
     this.product = product;
     this.#prng = seededPrng(seed);
     const isUpgrade = this.pick([true, false, false, false]);
-    this.site = new Site(isUpgrade ? product.earlier : product.release, 1, {
+    this.site = new Site(isUpgrade ? product[mode].earlier : product[mode].release, 1, {
+      ...(mode === 'awake' && { EDGETCD_QUIESCE_AFTER: '0' }),
       ETCD_AUTO_COMPACTION_RETENTION: '0',
       ETCD_QUOTA_BACKEND_BYTES: `${QUOTA_BYTES}`,
       ETCD_AUTH_TOKEN_TTL: '9000000',
@@ -54,7 +69,9 @@ export class App {
     const { site, root } = this;
     const { clusters } = this.clientOf();
     if (this.pick([true, false])) await site.hurry(clusters.create('other'));
-    await site.hurry(clusters.create('source', { members: this.pick([1, 1, 1, 3] as const) }));
+    const members = this.pick([1, 1, 3, 3] as const);
+    if (this.#mode === 'sleeping') this.#members = members;
+    await site.hurry(clusters.create('source', { members: this.#members }));
     await site.hurry(root.increment('starts'));
     if (this.delayedUntilMs > 0) await this.restart();
     if (this.pick([true, true, false])) return;
@@ -75,9 +92,25 @@ export class App {
     this.etcd = this.clientOf('source', this.#token);
   }
 
-  async restart(): Promise<void> {
-    this.site.deploy(this.product.release);
+  async restart(variables: Readonly<Record<string, string>> = {}): Promise<void> {
+    this.site.deploy(this.product[this.#mode].release, variables);
     await this.site.hurry(this.root.put('restarted', ''));
+  }
+
+  /** Days of ticks would take minutes, so an awake member gets only a hundred of them. */
+  async pass(ms: number): Promise<void> {
+    const { clock } = this.site;
+    const { lateMsMax } = clock;
+    if (this.#mode === 'awake') clock.lateMsMax = Math.floor(ms / 100);
+    await clock.advance(ms);
+    clock.lateMsMax = lateMsMax;
+  }
+
+  /** The members are evicted, and the leader may be lost. */
+  async rest(): Promise<void> {
+    const { site, root } = this;
+    if (this.#members === 1 || this.#faults.next() < 0.5) return site.clock.advance(REST_MS);
+    await site.loseLeader(root, REST_MS, 'clusters/source/');
   }
 
   pick<T>(all: readonly T[]): T {
@@ -135,6 +168,36 @@ export class App {
       if (revision > last && this.#isHeld) this.#unrecorded.add(revision);
     }
     this.history.push({ ...moment, view: new Map(this.view) });
+    const keys = [...moment.view].map(([name, entry]) => [name, entry.value, entry.metadata]);
+    const events = moment.revision > last ? await this.#events(last + 1, moment.revision) : [];
+    this.seen.push(JSON.stringify({ keys, events }));
+  }
+
+  /** By key, because one sweep may delete keys that an awake member deletes in turn. */
+  async #events(from: number, to: number): Promise<string[]> {
+    const all = { key: 'AA==', range_end: 'AA==', start_revision: from };
+    const init = {
+      method: 'POST',
+      headers: { authorization: OPERATOR_TOKEN },
+      body: JSON.stringify({ create_request: all }),
+    };
+    const response = await this.site.hurry(
+      this.site.binding.fetch('http://etcd/clusters/source/v3/watch', init),
+    );
+    const reader = must(response.body, 'a stream').getReader();
+    let text = '';
+    while (!(text.endsWith('\n') && text.includes(`"mod_revision":"${to}"`))) {
+      text += textOf(must((await this.site.hurry(reader.read())).value, `events after ${text}`));
+    }
+    await reader.cancel();
+    const events = text
+      .split('\n')
+      .flatMap((line) => (line.trim() && JSON.parse(line).result.events) || []);
+    return NAMES.flatMap((name) =>
+      events
+        .filter(({ kv }) => `${Buffer.from(kv.key, 'base64')}` === PREFIX + name)
+        .map(({ type = 'PUT', kv }) => `${type} ${name} ${atob(kv.value ?? '')}`),
+    );
   }
 
   async checkCopy(name: string): Promise<void> {

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { pathToFileURL } from 'node:url';
+import { withDigests } from '../support/testing/bucket.ts';
 import { releaseOf } from '../support/testing/site.ts';
 
 const MODULES = [
@@ -44,11 +45,16 @@ export async function loadProduct(checkout: string) {
     });
     return { code: await modules.run(line.split(' '), streams), ...texts };
   }
+  const releases = async (limits = {}) => ({
+    release: withDigests(await releaseOf(resolve(checkout), undefined, limits)),
+    earlier: await releaseOf(resolve(checkout), modules.levelBefore(modules.FEATURE_LEVEL), limits),
+  });
   return {
     ...modules,
     command,
     hasUndo: (await command('--help')).output.includes(' undo '),
-    release: await releaseOf(resolve(checkout)),
-    earlier: await releaseOf(resolve(checkout), modules.levelBefore(modules.FEATURE_LEVEL)),
+    sleeping: await releases(),
+    // Its timers are minutes late (app.ts), which the clock of leases would take for pauses.
+    awake: await releases({ leaseClockStepMsMax: 3_600_000 }),
   };
 }

@@ -3,9 +3,10 @@ import { assert, must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { messageOf } from '../../src/shared/lib/error.ts';
 import { restore, save, throughEtcdFormat } from '../support/testing/backups.ts';
-import { App, NAMES, PREFIX, QUOTA_BYTES } from './app.ts';
+import { App, type Mode, NAMES, PREFIX, QUOTA_BYTES } from './app.ts';
 import { alive, hasChanged, isSame, withKeys } from './model.ts';
 import type { Product } from './product.ts';
+import { checkBackups, checkCompaction } from './upkeep.ts';
 
 type Step = (app: App) => Promise<unknown>;
 
@@ -65,7 +66,7 @@ function drawRange(app: App) {
 }
 
 async function passTime(app: App, hours = app.pick([1, 1, 2, 80])): Promise<void> {
-  await app.site.clock.advance(app.msUntil(hours));
+  await app.pass(app.msUntil(hours));
   for (const name of app.copies.keys()) await app.checkCopy(name);
 }
 
@@ -215,9 +216,20 @@ const EVENTS: Record<string, Step> = {
 
 const STEPS = 36;
 
-/** Runs the program of a seed. @returns its first fault, with the steps that led to it, or null */
+/** Runs the program of a seed in both modes. @returns its first fault, or null */
 export async function runProgram(product: Product, seed: number): Promise<string | null> {
-  const app = new App(product, seed);
+  const seen: string[][] = [];
+  for (const mode of ['awake', 'sleeping'] satisfies Mode[]) {
+    const app = new App(product, seed, mode);
+    const fault = await run(app, seen[0] ?? app.seen);
+    if (fault !== null) return `seed ${seed}, ${mode}, ${fault}`;
+    seen.push(app.seen);
+  }
+  return null;
+}
+
+/** @param awake what the app must see @returns the fault, with the steps that led to it */
+async function run(app: App, awake: readonly string[]): Promise<string | null> {
   await using site = app.site;
   const steps: string[] = [];
   try {
@@ -229,10 +241,15 @@ export async function runProgram(product: Product, seed: number): Promise<string
       steps.push(name);
       await (kind === WRITES ? site.hurry(step(app)) : step(app));
       await app.check();
+      const [is, should] = [app.seen.at(-1), awake[app.seen.length - 1]];
+      assert(is === should, `the app sees ${is}, but in an awake cluster ${should}`);
+      await app.rest();
     }
     await passTime(app, 4);
+    await checkCompaction(app);
+    await checkBackups(app);
     return null;
   } catch (error) {
-    return `seed ${seed}, ${steps.at(-1)}: ${messageOf(error)}\n  after ${steps.join(' ')}`;
+    return `${steps.at(-1)}: ${messageOf(error)}\n  after ${steps.join(' ')}`;
   }
 }

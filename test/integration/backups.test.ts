@@ -1,37 +1,18 @@
-import { createHash } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { backupName } from '../../src/shared/api/backup/backup.ts';
 import { readBackups } from '../../src/shared/browse/backups.ts';
+import { fakeBucket, withDigests } from '../support/testing/bucket.ts';
 import { NamedClusterSite, type Network, reliable } from '../support/testing/named_clusters.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
-/** The platform's class, as far as a backup uses it. */
-class DigestStream {
-  readonly #hash = createHash('sha256');
-  getWriter() {
-    return { write: async (bytes: Uint8Array) => this.#hash.update(bytes), close: async () => {} };
-  }
-  get digest() {
-    return Promise.resolve(this.#hash.digest());
-  }
-}
-
-/** A deployment with a bucket. `edgetcd/testing` has none, and so no `DigestStream` either. */
+/** A deployment with a bucket. */
 function open(variables: Readonly<Record<string, string>> = {}, network: Network = reliable) {
-  const names = new Set<string>();
-  const BACKUPS = {
-    list: async ({ prefix }: { prefix: string }) => ({
-      objects: [...names].filter((key) => key.startsWith(prefix)).map((key) => ({ key })),
-    }),
-    put: async (name: string) => void names.add(name),
-    delete: async (old: readonly string[]) => old.map((name) => names.delete(name)),
-  };
+  const { names, bucket: BACKUPS, saved } = fakeBucket();
   const host = globalThis as unknown as { loadWorker(globals: { crypto: object }): unknown };
   const { loadWorker } = host;
-  host.loadWorker = (globals) =>
-    loadWorker({ ...globals, crypto: { ...globals.crypto, DigestStream } });
+  host.loadWorker = withDigests(loadWorker);
   const all = { EDGETCD_CLUSTERS: 'open', BACKUPS: BACKUPS as never, ...variables };
   const site = new NamedClusterSite(all, network);
   onTestFinished(() => {
@@ -42,11 +23,6 @@ function open(variables: Readonly<Record<string, string>> = {}, network: Network
     const init = { method, body: JSON.stringify(body) };
     return site.clock.hurry(site.fetchAnew(path, init), MINUTE_MS);
   };
-  /** The revisions of the backups of a named cluster. */
-  const saved = (cluster: string) =>
-    [...names].flatMap((name) =>
-      name.includes(`/${cluster}/`) ? Number(/-r(\d+)-/.exec(name)?.[1]) : [],
-    );
   const report = async () => readBackups(await (await send('/metrics', {})).text());
   return { site, clock: site.clock, send, saved, report, names, bucket: BACKUPS };
 }

@@ -1,8 +1,10 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { withReplaced } from '../../src/shared/api/placement/move_plan.ts';
 import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
 import type { ClusterClock } from '../../src/testing/clock.ts';
 import { builtModule } from '../support/testing/build.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
+import { releaseOf, Site } from '../support/testing/site.ts';
 
 const { createCluster } = await builtModule();
 const MINUTE_MS = 60_000;
@@ -158,6 +160,44 @@ describe('the election that ends a sleep', () => {
       await clock.hurry(waking, MINUTE_MS);
     },
   );
+});
+
+it('a follower compacts for a leader that is lost in its sleep', async () => {
+  await using site = new Site(await releaseOf(), 3, { ETCD_AUTO_COMPACTION_RETENTION: '1h' });
+  const etcd = site.client();
+  const { revision } = await site.hurry(etcd.put('key', 'old'));
+  await site.hurry(etcd.put('key', 'new'));
+  await site.loseLeader(etcd, MINUTE_MS);
+  await site.clock.advance(180 * MINUTE_MS);
+  await expect(etcd.get('key').revision(revision).serializable()).rejects.toThrow('compacted');
+});
+
+it('a learner that was removed before it could join stops its timers', async () => {
+  await using site = new Site(await releaseOf());
+  const etcd = site.client();
+  site.object('m2').stop();
+  const learner = { peerURLs: ['do://m2'], isLearner: true };
+  const { member } = await site.hurry(etcd.call('/v3/cluster/member/add', learner));
+  await site.hurry(etcd.call('/v3/cluster/member/remove', { ID: member?.ID ?? 0n }));
+  site.object('m2').start();
+  // A late frame of the leader starts the object.
+  await site.hurry(site.stub('m2').raft(new ArrayBuffer(0)));
+  await site.clock.advance(2 * MINUTE_MS);
+  const timers = vi.spyOn(site.clock, 'after');
+  await site.clock.advance(MINUTE_MS);
+  expect(timers).not.toHaveBeenCalled();
+});
+
+it('a move ends without a request, although a deploy resets all members', async () => {
+  const release = await releaseOf();
+  await using site = new Site(release);
+  const etcd = site.client();
+  const newcomer = { peerURLs: [withReplaced('do://m2?location=oc', ['m1'])], isLearner: true };
+  await site.hurry(etcd.call('/v3/cluster/member/add', newcomer));
+  site.deploy(release);
+  await site.clock.advance(2 * MINUTE_MS);
+  const { members } = await site.hurry(etcd.call('/v3/cluster/member/list', {}));
+  expect(members.map(({ name }) => name)).toEqual(['m2']);
 });
 
 it('an evicted leader promotes a learner that has its log', async () => {

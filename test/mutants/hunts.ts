@@ -55,6 +55,9 @@ export const SERVICE_HUNTS: Hunts = {
     'learner-counts-as-voter',
     'removed-id-returns',
     'conf-of-wrong-index',
+    'learner-left-awake',
+    'removed-learner-waits',
+    'removed-leader-retries',
   ],
   leases: [
     'keepalive-unconfirmed',

@@ -8,6 +8,21 @@ export interface NamedTest {
 /** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
   {
+    mutant: 'no-takeover',
+    file: 'test/integration/sleep.test.ts',
+    title: 'a follower compacts for a leader that is lost in its sleep',
+  },
+  {
+    mutant: 'fence-writes-same-bytes',
+    file: 'src/server/member/raft_node/fencing.test.ts',
+    title: 'reads its storage, and sometimes changes a row',
+  },
+  {
+    mutant: 'alarm-given-up',
+    file: 'src/server/member/server/member_alarm.test.ts',
+    title: 'the last failure leaves an alarm, also if the count is unknown',
+  },
+  {
     mutant: 'short-wakes-never-tick',
     file: 'src/server/member/server/scheduler.test.ts',
     title: 'gets an alarm within its slack, and runs in the briefest wake',

@@ -64,6 +64,78 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'no-takeover',
+    origin: 'an alarm that only the leader has',
+    effect: 'no member does the work of a leader that is lost in its sleep',
+    edits: [
+      {
+        file: 'src/server/member/server/scheduler.ts',
+        find: 'Math.min(takeoverMs,',
+        replace: 'Math.min(MUTATED ? Infinity : takeoverMs,',
+      },
+    ],
+  },
+  {
+    name: 'removed-learner-waits',
+    origin: 'a timer that sets itself again',
+    effect: 'a learner that is removed before it has caught up never sleeps',
+    edits: [
+      {
+        file: 'src/server/member/raft_node/readiness.ts',
+        find: 'if (this.#node.guard(check)',
+        replace: 'if (MUTATED) check();\n      else if (this.#node.guard(check)',
+      },
+    ],
+  },
+  {
+    name: 'removed-leader-retries',
+    origin: 'a retry that ends only with the leadership',
+    effect: 'a leader that is removed repeats its proposals for ever',
+    edits: [
+      {
+        file: 'src/server/member/raft_node/node.ts',
+        find: 'this.#soft = { ...this.#soft, role',
+        replace: 'if (!MUTATED) this.#soft = { ...this.#soft, role',
+      },
+    ],
+  },
+  {
+    name: 'fence-writes-same-bytes',
+    origin: 'SQLite skips a write that changes nothing',
+    effect: 'a superseded instance that only serves reads never commits',
+    edits: [
+      {
+        file: 'src/server/member/raft_node/fencing.ts',
+        find: 'this.#environment.wallClockMs()',
+        replace: 'MUTATED ? 1 : this.#environment.wallClockMs()',
+      },
+    ],
+  },
+  {
+    name: 'alarm-given-up',
+    origin: 'the platform repeats a failed alarm only six times',
+    effect: 'after a long refusal of writes, no alarm ends a lease',
+    edits: [
+      {
+        file: 'src/server/member/server/member_alarm.ts',
+        find: 'if (retries <',
+        replace: 'if (MUTATED || retries <',
+      },
+    ],
+  },
+  {
+    name: 'learner-left-awake',
+    origin: 'a learner cannot campaign',
+    effect: 'a learner that misses the last round stays awake until the next write',
+    edits: [
+      {
+        file: 'src/server/member/server/peer_handler.ts',
+        find: 'server?.node.wake();',
+        replace: 'if (!MUTATED) server?.node.wake();',
+      },
+    ],
+  },
+  {
     name: 'former-leader-skips-election',
     origin: 'the shortcut of a lone member, taken by one with peers',
     effect: 'a former leader leads the next term without votes',

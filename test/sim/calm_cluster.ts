@@ -1,4 +1,5 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
+import type { MemberConfig } from '../../src/server/member/config/member_config.ts';
 import { KV, type PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
@@ -17,12 +18,15 @@ export class CalmCluster {
   readonly world: World;
   readonly cluster: Cluster;
 
-  constructor(size: number, plan: Partial<Plan>) {
+  constructor(size: number, plan: Partial<Plan>, config: Partial<MemberConfig> = {}) {
     this.world = new World({ seed: 1, size, profile: 'leases', print: null });
     Object.assign(this.world.plan, { lossProbability: 0, strayProbability: 0, ...plan });
     this.world.faulty = false;
     this.cluster = new Cluster(this.world);
-    for (const member of this.cluster.members) member.start();
+    for (const member of this.cluster.members) {
+      Object.assign(member.config, config);
+      member.start();
+    }
   }
 
   /** The run awaits no outcome: work that a timer started continues between the steps. */

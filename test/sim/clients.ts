@@ -6,6 +6,7 @@ import type { RangeRequest } from '../../src/shared/api/gen/rpc_pb.ts';
 import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
 import type { Cluster } from './cluster.ts';
 import type { Instance } from './instance.ts';
+import { isWhole } from './plan.ts';
 import { chance, exponential, pick } from './random.ts';
 import { Requests, type WriteRequest } from './requests.ts';
 import { USERS } from './users.ts';
@@ -47,7 +48,7 @@ export class Clients {
     this.#requests = new Requests(
       this.#prng,
       world.plan.keys,
-      world.plan.profile === 'plain' ? 60 : 3,
+      world.plan.profile === 'plain' && !isWhole(world.plan) ? 60 : 3,
     );
   }
 

@@ -1,5 +1,6 @@
 import type { MemberEnvironment } from '../../src/server/member/environment.ts';
 import type { SnapshotSource } from '../../src/server/member/raft_node/node_environment.ts';
+import { handlePeerFrame } from '../../src/server/member/server/peer_handler.ts';
 import type { MemberId, Message } from '../../src/server/raft/message.ts';
 import type { FrameBody, FrameReply } from '../../src/server/transport/frame.ts';
 import { intBetween } from '../../src/shared/lib/prng.ts';
@@ -143,10 +144,17 @@ export class Network {
         const receiver = this.#current(to);
         this.#forward(asker, to);
         if (body.kind === 'hello' && mayTell(this.#find(to), asker.id)) this.#tellRemoved(asker);
-        if (receiver === null || body.kind !== 'call') return fail();
+        if (receiver === null || this.#isRemoved(asker, receiver)) return fail();
         const serve = async () => {
-          const call = await receiver.runtime.answerCall({ sender, body });
-          const reply = { sender, status: 'ok', reason: '', messages: [], call } as const;
+          const peers = { identities: { check: () => null } } as never;
+          const member = {
+            self: null,
+            peers,
+            server: receiver.runtime,
+            reason: '',
+            async sync() {},
+          };
+          const reply = await handlePeerFrame({ sender, body }, member);
           this.carry(to, asker.id, () => answer(reply), fail);
         };
         receiver.request('is called by', asker.id, () => receiver.track(serve()), fail);

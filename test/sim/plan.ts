@@ -118,7 +118,7 @@ export interface ClockPlan {
   readonly clockOffsetMs: number;
 }
 
-/** Whether the run uses complete members. Bare nodes are faster, but have no tasks and no alarms. */
+/** Whether the run uses complete members. Bare nodes are faster, but have no tasks or alarms. */
 export function isWhole(plan: Plan): boolean {
   return usesServices(plan) || plan.quiesceAfterMs > 0;
 }
@@ -254,9 +254,14 @@ export function localMs({ clockRate, clockOffsetMs }: ClockPlan, atUs: number): 
   return Math.floor((atUs * clockRate) / 1000) + clockOffsetMs;
 }
 
-export function clockRatesOf({ members, edge }: Plan): { slowest: number; fastest: number } {
+export function clockRatesOf({ members, edge, profile }: Plan): {
+  slowest: number;
+  fastest: number;
+} {
   const clocks = [...members, ...(edge?.replicas ?? []), ...(edge?.isolates ?? [])];
   const rates = clocks.map(({ clockRate }) => clockRate);
+  // Those of the members that join: see cluster.ts.
+  if (profile === 'membership') rates.push(0.8, 1.2);
   return { slowest: Math.min(...rates), fastest: Math.max(...rates) };
 }
 

@@ -62,7 +62,10 @@ export class LivenessChecker {
       const { machine } = instanceOf(member).node;
       this.#checkers.state.deepCheck(`member ${member.number}`, machine, 'V5');
     }
-    if (this.#world.plan.quiesceAfterMs > 0) await this.#sleeps();
+    // A leader stays awake for a member that is behind, until the operator removes it.
+    const { voters, learners } = this.#checkers.configurations.current;
+    const areAllThere = this.#members.length === voters.length + learners.length;
+    if (this.#world.plan.quiesceAfterMs > 0 && areAllThere) await this.#sleeps();
   }
 
   async #attains(goals: readonly Goal[], alarmMs: number): Promise<void> {

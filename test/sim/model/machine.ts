@@ -231,6 +231,9 @@ export class ModelMachine {
           this.seal = { ...this.seal, phase: 'open' };
         }
         return { type: 'done' };
+      case 'authLogin':
+      case 'authTokensExpire':
+        return { type: 'done' };
       default:
         return request.case?.startsWith('auth') ? this.#changeRights(request) : { type: 'done' };
     }

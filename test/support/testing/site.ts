@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Etcd, type EtcdOptions } from '../../../src/client/index.ts';
 import { ANONYMOUS } from '../../../src/shared/api/call.ts';
-import { assert } from '../../../src/shared/lib/assert.ts';
+import { assert, must } from '../../../src/shared/lib/assert.ts';
 import { ClusterClock } from '../../../src/testing/clock.ts';
 import { Deployment } from '../../../src/testing/platform/deployment.ts';
 import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
@@ -22,14 +22,26 @@ export type Release = (globals: object) => WorkerModule;
 const OWN_LEVEL = 'Math.max(...Object.values(FEATURES))';
 const built = new Map<string, Promise<string>>();
 
-/** @param level makes the Worker a stand-in for the release of this feature level */
-export async function releaseOf(checkout = THIS_CHECKOUT, level?: number): Promise<Release> {
+/**
+ * @param level makes the Worker a stand-in for the release of this feature level
+ * @param limits replace those of src/shared/config
+ */
+export async function releaseOf(
+  checkout = THIS_CHECKOUT,
+  level?: number,
+  limits: Readonly<Record<string, number>> = {},
+): Promise<Release> {
   const build = pathToFileURL(join(checkout, 'src/build/build_testing.mjs')).href;
   const building: Promise<string> =
     built.get(checkout) ??
     import(/* @vite-ignore */ build).then((it) => it.workerLoader([checkedBudget]));
   built.set(checkout, building);
-  const code = await building;
+  let code = await building;
+  for (const [name, value] of Object.entries(limits)) {
+    const definition = new RegExp(`\\b${name}: ?\\d[^,]*`);
+    assert(definition.test(code), `the Worker has the limit ${name}`);
+    code = code.replace(definition, `${name}: ${value}`);
+  }
   assert(code.includes(OWN_LEVEL), 'the Worker computes its level');
   return new Function(`${code.replace(OWN_LEVEL, `${level ?? OWN_LEVEL}`)};return loadWorker`)();
 }
@@ -42,6 +54,7 @@ export class Site {
   readonly clock = new ClusterClock();
   readonly binding: Pick<Deployment, 'fetch'>;
   readonly #deployment: Deployment;
+  readonly #variables: Record<string, string>;
   readonly #clients: Etcd[] = [];
   readonly #realNow = Date.now;
   /** The next file of this process may need it. */
@@ -51,7 +64,7 @@ export class Site {
   constructor(release: Release, members = 1, variables: Readonly<Record<string, string>> = {}) {
     Object.assign(globalThis, { loadWorker: release });
     const founders = Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`);
-    this.#deployment = new Deployment(this.clock, {
+    this.#variables = {
       ALLOW_NONE_AUTHENTICATION: 'yes',
       EDGETCD_ACCESS_LOG: 'off',
       EDGETCD_CLUSTER: 'edgetcd',
@@ -60,7 +73,8 @@ export class Site {
       ETCD_INITIAL_CLUSTER: founders.join(),
       ETCD_LOG_LEVEL: 'fatal',
       ...variables,
-    });
+    };
+    this.#deployment = new Deployment(this.clock, this.#variables);
     this.binding = { fetch: (input, init) => this.#deployment.fetch(input, init) };
     Date.now = () => this.clock.nowMs();
   }
@@ -78,7 +92,8 @@ export class Site {
   }
 
   /** Ends all members. Their rows and alarms stay. */
-  deploy(release: Release): void {
+  deploy(release: Release, variables: Readonly<Record<string, string>> = {}): void {
+    Object.assign(this.#variables, variables);
     Object.assign(globalThis, { loadWorker: release });
     for (const object of this.#deployment.objects) object.end();
   }
@@ -88,9 +103,24 @@ export class Site {
     return this.#deployment.object(`edgetcd/${name}`);
   }
 
+  /** After a rest, the leader is lost with its alarm, until a call reaches it. */
+  async loseLeader(etcd: Etcd, restMs: number, prefix = ''): Promise<void> {
+    const { members } = await this.hurry(etcd.call('/v3/cluster/member/list', {}));
+    const { leader } = await this.hurry(etcd.call('/v3/maintenance/status', {}));
+    const name = members.find(({ ID }) => ID === leader)?.name;
+    const object = this.object(prefix + must(name, 'a leader'));
+    await this.clock.advance(restMs);
+    object.stop();
+    object.start();
+  }
+
+  stub(name: string) {
+    return this.#deployment.stub(`edgetcd/${name}`);
+  }
+
   /** The feature level of a cluster without authentication. */
   async level(cluster?: string): Promise<number | undefined> {
-    const member = this.#deployment.stub(`edgetcd/${cluster ? `clusters/${cluster}/` : ''}m1`);
+    const member = this.stub(`${cluster ? `clusters/${cluster}/` : ''}m1`);
     return (await this.hurry(member.call('/v3/kv/range', '{"key":"YQ=="}', ANONYMOUS)))
       .featureLevel;
   }
