@@ -331,7 +331,7 @@ describe('a read-only proxy', () => {
     ['POST', '/v3/watch', 200],
     ['POST', '/v3/kv/rangestream', 200],
     ['POST', '/v3/election/observe', 200],
-    ['POST', '/v3/maintenance/snapshot', 200],
+    ['POST', '/v3/maintenance/snapshot', 501],
     ['POST', '/v3beta/kv/range', 200],
     ['POST', '/v3beta/kv/put', 501],
     ['POST', '/v3/lease/keepalive', 501],

@@ -96,6 +96,8 @@ export class ReverseProxy {
 }
 
 function isAllowedToReaders(request: IncomingMessage): boolean {
+  // A snapshot has more than readers may see: password hashes, and the keys of all v2 users.
+  if (pathOf(request).endsWith('/maintenance/snapshot') && namesRead(request)) return false;
   // A WebSocket begins with a GET, but calls the method of its path, and a session calls any.
   if (isUpgrade(request) || request.method === 'POST') return namesRead(request);
   return request.method === 'GET';
