@@ -3,6 +3,7 @@ import { INTERNAL } from '../../../src/shared/api/auth/caller.ts';
 import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import { runWhole } from '../../../src/shared/lib/sliced.ts';
 import type { Begun } from '../clients.ts';
+import { clockRatesOf } from '../plan.ts';
 import { holds } from '../violation.ts';
 import type { World } from '../world.ts';
 import type { CommittedEntry, CommittedLog } from './committed_log.ts';
@@ -32,7 +33,7 @@ export class LeaseChecker {
   constructor(world: World, log: CommittedLog) {
     this.#world = world;
     this.#log = log;
-    this.#fastest = Math.max(...world.plan.members.map(({ clockRate }) => clockRate));
+    this.#fastest = clockRatesOf({ ...world.plan, edge: null }).fastest;
     log.onCommit((entry) => this.#committed(entry));
   }
 
