@@ -6,6 +6,7 @@ import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
 import { measureCold } from './cold/cold.ts';
+import { measureViews } from './cold/views.ts';
 import { measureDeployed, summariesOf } from './deployed/deployed.ts';
 import { measureGatewayTime } from './deployed/gateway_time.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
@@ -60,7 +61,12 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     return console.log(`\n${renderFacts(facts)}\n\n${tables}`);
   }
   if (options.cold) {
-    return console.log(`\n${renderFacts(facts)}\n\n${await measureCold(options.against, signal)}`);
+    console.log(`\n${renderFacts(facts)}`);
+    for (const part of options.cold) {
+      const tables = part === 'views' ? measureViews(signal) : measureCold(options.against, signal);
+      console.log(`\n${await tables}`);
+    }
+    return;
   }
   if (options.once) {
     const table = await measureOnce(options.seconds, signal, progress);

@@ -47,8 +47,8 @@ export interface Options {
   readonly regionWatchers: number;
   /** Measures counters and idempotency keys instead of the usual comparison. */
   readonly once: boolean;
-  /** Measure lone requests to a deployment that sleeps. */
-  readonly cold: boolean;
+  /** Measures these parts at a deployment that sleeps, if not null. */
+  readonly cold: readonly (typeof coldParts)[number][] | null;
   /** Uses the built-in generator even where wrk is installed. */
   readonly builtin: boolean;
   /** The options of `--scale`, which replaces the usual comparison; null: no `--scale`. */
@@ -94,6 +94,9 @@ export interface IsolateOptions {
 /** The parts of the usual comparison. */
 const usualParts = ['deployed', 'client', 'object', 'gateway', 'front'] as const;
 type UsualPart = (typeof usualParts)[number];
+
+/** The parts of `--cold`. */
+const coldParts = ['views', 'lone'] as const;
 
 /** The parts of `--regions`. */
 export const regionParts = ['layouts', 'move', 'near', 'cost', 'watchers'] as const;
@@ -170,9 +173,10 @@ npm run bench -- --idle [--minutes N]  leaves a cluster with a lease and 100 wat
                                        minutes (default: 10), prints what its members counted for the
                                        bill, and how long the first requests after a sleep take
 
-npm run bench -- --cold [--against DIR]  sends lone requests to deployments of one and three members
-                                         and to a Durable Object written by hand, and prints their
-                                         latency and their bill; it takes five minutes
+npm run bench -- --cold [options]  prints the bills of sleeping deployments of one and three members
+                                   and of a Durable Object written by hand
+  --parts PART[,PART...]  views (page views; three minutes), lone (single requests; five minutes)
+  --against DIR           sends the single requests to another checkout too
 
 npm run bench -- --regions [flags]    measures clients in six continents and members in one or
                                       three, at the distances of src/cli/conditions, and prints
@@ -303,7 +307,10 @@ export function readOptions(argv: readonly string[]): Options | null {
   const connections = values.connections ?? (objects ? objectConnections : usualConnections);
   // The members' own ports take no clients with TLS, and those of a target are unknown.
   const possible = values.tls || target ? (['front'] as const) : usualParts;
-  const parts = partsOf<UsualPart>(regions || scale ? undefined : values.parts, possible);
+  const parts = partsOf<UsualPart>(
+    regions || scale || values.cold ? undefined : values.parts,
+    possible,
+  );
   const isFront = parts.includes('front');
   return {
     parts,
@@ -328,7 +335,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     regions: values.regions ? partsOf(values.parts, regionParts) : null,
     regionWatchers: intIn((values.regions && values.watchers) || '20000', 4, 500_000, '--watchers'),
     once: values.once,
-    cold: values.cold,
+    cold: values.cold ? partsOf(values.parts, coldParts) : null,
     builtin: values.builtin,
     scale: values.scale ? scaleOptions(values) : null,
     isolate: values.isolate ? isolateOptions(values) : null,

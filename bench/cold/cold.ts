@@ -4,16 +4,12 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Bill } from '../../src/cli/conditions/meter.ts';
-import { BILL_PATH } from '../../src/cli/conditions/with_conditions.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
-import { HOST } from '../../src/node/supervisor/ports.ts';
-import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
-import { startWorkerd } from '../../src/node/supervisor/workerd.ts';
 import { conditionsModule } from '../../src/node/tools.ts';
-import { billing, prices } from '../../src/shared/config/prices.ts';
+import { billing } from '../../src/shared/config/prices.ts';
 import { median } from '../summary.ts';
-import { findFirstPort } from '../system.ts';
 import { fixed, type Row, renderRows } from '../table.ts';
+import { billBy, billOf, deploy, dollarsOf, post, SYNC_MS, untilServed } from './deployment.ts';
 
 /** The members are asleep after ten seconds at most, and evicted ten seconds later. */
 const EVICTED_SECONDS = 23;
@@ -21,7 +17,6 @@ const SAMPLES = 3;
 const WARM_UP_SECONDS = 10;
 /** With so slow a disk, the latency counts the writes that happen one after another. */
 const SLOW_SYNC_MS = 400;
-const SYNC_MS = 10;
 const KINDS = ['get', 'put'] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -104,13 +99,6 @@ function monthRows([seconds, costs]: readonly [number, readonly Costs[]]): Row[]
   ]);
 }
 
-/** At list prices, without the request to the Worker, which all have in common. */
-function dollarsOf({ requests, rowsRead, rowsWritten, activeSeconds }: Bill): number {
-  const rows = rowsRead * prices.rows_read.dollars + rowsWritten * prices.rows_written.dollars;
-  const duration = activeSeconds * billing.objectGigabytes * prices.duration.dollars;
-  return requests * prices.requests.dollars + rows + duration;
-}
-
 async function subjectsOf(checkout: string, suffix: string): Promise<Subject[]> {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-bench-cold-'));
   const entry = `import * as product from ${JSON.stringify(join(checkout, 'src/worker.ts'))};
@@ -142,32 +130,16 @@ async function start(
   stops: (() => Promise<void>)[],
   signal: AbortSignal,
 ): Promise<string> {
-  const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-cold-'));
-  const port = await findFirstPort((first) => [first]);
-  const names = Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`);
   const bindings = {
     EDGETCD_CONDITIONS: JSON.stringify({ syncMs }),
-    ETCD_INITIAL_CLUSTER: names.join(),
     ETCD_ELECTION_TIMEOUT: String(Math.max(1_000, 5 * syncMs)),
-    ETCD_LOG_LEVEL: 'error',
-    EDGETCD_ACCESS_LOG: 'off',
     ...(isBound
       ? { ETCD_ROOT_PASSWORD: crypto.randomUUID(), EDGETCD_BINDING_ROLES: 'root' }
       : { ALLOW_NONE_AUTHENTICATION: 'yes' }),
   };
-  const listeners = [{ host: HOST, port }];
-  const spec = { script, bindings, persistPath, listeners, v8Flags: [], onLine: () => {} };
-  const process = await startWorkerd(spec);
-  stops.push(() => process.stop().then(() => rmSync(persistPath, { recursive: true })));
-  const url = memberUrl(port);
-  for (let attemptsLeft = 60; ; await sleep(500, null, { signal })) {
-    try {
-      await timed(url, 'put');
-      return url;
-    } catch (error) {
-      if (--attemptsLeft === 0) throw error;
-    }
-  }
+  const url = await deploy({ script, bindings }, members, stops);
+  await untilServed(() => timed(url, 'put'), signal);
+  return url;
 }
 
 /** Sends gets and then puts, one in so many seconds. The first seconds of each do not count. */
@@ -196,27 +168,7 @@ async function measure(
 
 async function timed(url: string, kind: Kind): Promise<number> {
   const [path, more] = kind === 'get' ? ['range', {}] : ['put', { value: btoa(`${Date.now()}`) }];
-  const body = JSON.stringify({ key: btoa('key'), ...more });
   const startMs = performance.now();
-  const response = await fetch(`${url}/v3/kv/${path}`, { method: 'POST', body });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`a ${kind} has failed: ${text}`);
+  await post(`${url}/v3/kv/${path}`, { key: btoa('key'), ...more });
   return performance.now() - startMs;
-}
-
-/** The sum over all objects. */
-async function billOf(url: string): Promise<Bill> {
-  const bills = Object.values(
-    (await (await fetch(url + BILL_PATH)).json()) as Record<string, Bill>,
-  );
-  return billBy((name) => bills.reduce((sum, bill) => sum + bill[name], 0));
-}
-
-function billBy(count: (name: keyof Bill) => number): Bill {
-  return {
-    requests: count('requests'),
-    rowsRead: count('rowsRead'),
-    rowsWritten: count('rowsWritten'),
-    activeSeconds: count('activeSeconds'),
-  };
 }

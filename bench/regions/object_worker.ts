@@ -22,7 +22,8 @@ class SingleObject extends DurableObject {
       this.#sql.exec('INSERT OR REPLACE INTO store VALUES (?, ?)', key, value);
       return '{}';
     }
-    return JSON.stringify(this.#sql.exec('SELECT * FROM store WHERE key = ?', key).toArray());
+    const verb = path === '/v3/kv/deleterange' ? 'DELETE' : 'SELECT *';
+    return JSON.stringify(this.#sql.exec(`${verb} FROM store WHERE key = ?`, key).toArray());
   }
 }
 

@@ -34,7 +34,10 @@ export interface WorkerdSpec {
   /** Flags of V8 instead of the usual ones. */
   readonly v8Flags?: readonly string[];
   /** Another release of workerd, with a date and flags that it knows. */
-  readonly runtime?: Compatibility & { readonly program: string };
+  readonly runtime?: Compatibility & {
+    readonly program: string;
+    readonly args?: readonly string[];
+  };
   /** The port on loopback at which V8's inspector listens; by default there is none. */
   readonly inspectorPort?: number;
   /**
@@ -136,6 +139,7 @@ function launch(
     'serve',
     '--control-fd=3',
     ...inspector,
+    ...(runtime?.args ?? []),
     path,
   ] as const;
   const [program, ...args] = spec.ignoresTerminal ? [...IGNORING_TERMINAL, ...serve] : serve;

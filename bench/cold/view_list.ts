@@ -1,0 +1,29 @@
+import { EtcdKV } from '../../src/client/adapters/kv.ts';
+import type { Etcd } from '../../src/client/index.ts';
+
+const get = (etcd: Etcd) => etcd.get('a').string();
+const put = (etcd: Etcd, key = 'a') => etcd.put(key, Math.random());
+
+/** What one request of an app does with its client. */
+export const VIEWS = {
+  get,
+  put,
+  'put of the KV adapter': (etcd) => new EtcdKV(etcd).put('a', `${Math.random()}`),
+  'put, get': (etcd) => put(etcd).then(() => get(etcd)),
+  'three puts': async (etcd) => {
+    for (const key of 'abc') await put(etcd, key);
+  },
+  'put under a lock': (etcd) => etcd.lock('job').do(() => put(etcd)),
+} satisfies Record<string, (etcd: Etcd) => PromiseLike<unknown>>;
+
+export type ViewName = keyof typeof VIEWS;
+
+/** The same at a hand-written object, as methods and keys. Its lock is a row without a TTL. */
+export const PLAIN_VIEWS: Readonly<Record<ViewName, readonly string[]>> = {
+  get: ['range a'],
+  put: ['put a'],
+  'put of the KV adapter': ['put a'],
+  'put, get': ['put a', 'range a'],
+  'three puts': ['put a', 'put b', 'put c'],
+  'put under a lock': ['put job', 'put a', 'deleterange job'],
+};
