@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import WebSocket from 'ws';
-import { must } from '../src/shared/lib/assert.ts';
+import { assert, must } from '../src/shared/lib/assert.ts';
 import { startCluster } from './cluster.ts';
+import { post, untilServed } from './cold/deployment.ts';
 import { Latencies } from './latencies.ts';
 import { encodedKey } from './requests.ts';
 import { Client } from './scale/http.ts';
@@ -30,6 +31,7 @@ const counters = {
   'rows written': 'edgetcd_storage_rows_written_total',
 } as const;
 
+type Login = { readonly authorization: string };
 type Usage = ReadonlyMap<string, readonly number[]>;
 
 /**
@@ -41,8 +43,13 @@ export async function measureIdle(
   signal: AbortSignal,
   progress: (text: string) => void,
 ): Promise<string> {
-  const system = await startCluster(signal);
-  const leader = new Client(must(system.members[0], 'a leader').url, 1);
+  const password = crypto.randomUUID();
+  // One login lasts for the whole run.
+  const env = { ETCD_ROOT_PASSWORD: password, ETCD_AUTH_TOKEN_TTL: `${60 * minutes + 7_200}` };
+  const system = await startCluster(signal, { env });
+  const { url: leaderUrl } = must(system.members[0], 'a leader');
+  const login = await logIn(leaderUrl, password, signal);
+  const leader = new Client(leaderUrl, 1, login);
   const sockets: WebSocket[] = [];
   try {
     const key = encodedKey(1);
@@ -51,13 +58,13 @@ export async function measureIdle(
     const events = new Events();
     for (let i = 0; i < watchers; i++) {
       const { url } = must(system.members[i % system.members.length], 'a member');
-      sockets.push(await watch(`${url.replace('http', 'ws')}/v3/watch`, key, events));
+      sockets.push(await watch(`${url.replace('http', 'ws')}/v3/watch`, key, events, login));
     }
     await sleep(evictedMs, null, { signal });
-    const before = await readUsage(system);
+    const before = await readUsage(system, login);
     progress(`idle for ${minutes} minutes`);
     await sleep(minutes * 60_000, null, { signal });
-    const after = await readUsage(system);
+    const after = await readUsage(system, login);
 
     const startMs = performance.now();
     await leader.call('/v3/kv/put', { key, value: '' });
@@ -69,13 +76,18 @@ export async function measureIdle(
       `${minutes} idle minutes, by member:`,
       renderRows([['member', ...Object.keys(counters)], ...growth(before, after)]),
       heard,
-      renderRows(await measureWakes(system, signal, progress)),
+      renderRows(await measureWakes(system, login, signal, progress)),
     ].join('\n\n');
   } finally {
     for (const socket of sockets) socket.terminate();
     leader.close();
     await system.stop();
   }
+}
+
+async function logIn(url: string, password: string, signal: AbortSignal): Promise<Login> {
+  const request = () => post(`${url}/v3/auth/authenticate`, { name: 'root', password });
+  return { authorization: `Bearer ${JSON.parse(await untilServed(request, signal)).token}` };
 }
 
 /** Counts the watchers that have heard of an event. */
@@ -96,8 +108,8 @@ class Events {
 }
 
 /** Resolves when the watch is created. */
-function watch(url: string, key: string, events: Events): Promise<WebSocket> {
-  const socket = new WebSocket(url, { perMessageDeflate: false });
+function watch(url: string, key: string, events: Events, headers: Login): Promise<WebSocket> {
+  const socket = new WebSocket(url, { perMessageDeflate: false, headers });
   return new Promise((resolve, reject) => {
     socket.on('open', () => socket.send(JSON.stringify({ create_request: { key } })));
     socket.on('error', reject);
@@ -111,6 +123,7 @@ function watch(url: string, key: string, events: Events): Promise<WebSocket> {
 /** The first request after each of several sleeps in which all members were evicted. */
 async function measureWakes(
   { members }: System,
+  login: Login,
   signal: AbortSignal,
   progress: (text: string) => void,
 ): Promise<Row[]> {
@@ -121,7 +134,7 @@ async function measureWakes(
     const { url } = must(members[at], 'a member');
     for (let i = 0; i < wakes; i++) {
       await sleep(evictedMs, null, { signal });
-      const client = new Client(url, 1);
+      const client = new Client(url, 1, login);
       const startMs = performance.now();
       await client.call(path, { key: encodedKey(1), ...body });
       latencies.record((performance.now() - startMs) * 1_000);
@@ -135,9 +148,11 @@ async function measureWakes(
   return rows;
 }
 
-async function readUsage({ members }: System): Promise<Usage> {
+async function readUsage({ members }: System, headers: Login): Promise<Usage> {
   const read = async (url: string): Promise<number[]> => {
-    const text = await (await fetch(`${url}/metrics`)).text();
+    const response = await fetch(`${url}/metrics`, { headers });
+    const text = await response.text();
+    assert(response.ok, `/metrics: ${text}`);
     return Object.values(counters).map((name) => sum(text, name));
   };
   return new Map(

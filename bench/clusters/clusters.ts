@@ -7,6 +7,7 @@ import { type Row, renderRows } from '../table.ts';
 import { measureDatabases } from './databases.ts';
 import { measureFirstWrites } from './first_writes.ts';
 import { measureMonth } from './month.ts';
+import { SECURED } from './named_cluster.ts';
 import { measureNeighbours } from './neighbours.ts';
 import { pauseMs } from './use.ts';
 import { measureWakes } from './wakes.ts';
@@ -36,9 +37,8 @@ export async function* measureClusters(
     'A quiet cluster while 64 connections put into something in its process, in ms',
     await measureNeighbours(options, generator, signal),
   );
-  const env = { EDGETCD_CLUSTERS: 'open' };
   // A warning for each slow write would hide the progress.
-  const system = await startCluster(signal, { size: 1, env, logLevel: 'error' });
+  const system = await startCluster(signal, { size: 1, env: SECURED, logLevel: 'error' });
   try {
     const member = must(system.members[0], 'a member');
     const bench: ClustersBench = { options, system, member, signal, progress };

@@ -7,7 +7,7 @@ import { must } from '../../src/shared/lib/assert.ts';
 import { Client } from '../scale/http.ts';
 import type { Row } from '../table.ts';
 import type { ClustersBench } from './clusters.ts';
-import { clusterPath, writeFirst } from './named_cluster.ts';
+import { clusterPath, OPERATOR, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 
 /** The bytes of all files of all databases of a member's process. */
@@ -21,9 +21,9 @@ export function databaseBytes(dataDir: string, member: string): number {
 export async function measureDatabases(bench: ClustersBench): Promise<Row[]> {
   const { member, system, signal } = bench;
   const directory = directoryOf(system.dataDir, member.name);
-  const client = new Client(member.url, 1);
+  const client = new Client(member.url, 1, OPERATOR);
   const createEmpty = async (): Promise<void> => {
-    const init = { method: 'PUT', body: '{}' };
+    const init = { method: 'PUT', headers: OPERATOR, body: '{}' };
     must((await fetch(member.url + clusterPath('empty'), init)).ok || null, 'it is created');
   };
   const files = {

@@ -5,7 +5,7 @@ import { readMemory } from '../scale/memory.ts';
 import type { Row } from '../table.ts';
 import type { ClustersBench } from './clusters.ts';
 import { databaseBytes } from './databases.ts';
-import { nameOf, writeFirst } from './named_cluster.ts';
+import { nameOf, OPERATOR, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 
 const connections = 16;
@@ -18,7 +18,7 @@ const firstStage = 1_000;
  */
 export async function measureFirstWrites(bench: ClustersBench): Promise<Row[]> {
   const { member, system, signal, progress } = bench;
-  const client = new Client(member.url, connections);
+  const client = new Client(member.url, connections, OPERATOR);
   const all = new Latencies();
   const memory = async (): Promise<string> =>
     (await readMemory(system, signal))[member.name]?.toFixed(0) ?? '-';

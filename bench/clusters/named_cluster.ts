@@ -3,6 +3,15 @@ import type { Client } from '../scale/http.ts';
 
 const key = 'key';
 
+/** A deployment as in production, and the credential that opens all of its clusters. */
+export const SECURED = {
+  ALLOW_NONE_AUTHENTICATION: 'no',
+  ETCD_ROOT_PASSWORD: crypto.randomUUID(),
+  EDGETCD_CLUSTERS: 'on',
+  EDGETCD_OPERATOR_TOKEN: crypto.randomUUID(),
+};
+export const OPERATOR = { authorization: `Bearer ${SECURED.EDGETCD_OPERATOR_TOKEN}` };
+
 /** The path below which a named cluster serves everything that the root serves. */
 export function clusterPath(name: string): string {
   return `/clusters/${name}`;

@@ -5,7 +5,7 @@ import { assert } from '../../src/shared/lib/assert.ts';
 import { KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import { Client } from '../scale/http.ts';
 import type { ClustersBench } from './clusters.ts';
-import { clusterPath, readBack, writeFirst } from './named_cluster.ts';
+import { clusterPath, OPERATOR, readBack, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 
 /** So many clusters are measured for each number of members. */
@@ -29,7 +29,7 @@ export interface ClusterUsage {
 export async function measureUse(bench: ClustersBench, members: number): Promise<ClusterUsage> {
   const { member, options, signal } = bench;
   const names = Array.from({ length: sample }, (_, i) => `used-${members}-${i}`);
-  const client = new Client(member.url, sample);
+  const client = new Client(member.url, sample, OPERATOR);
   const read = () => Promise.all(names.map((name) => usageOf(member.url, name, members)));
   try {
     for (const name of names) {
@@ -57,7 +57,7 @@ export async function measureUse(bench: ClustersBench, members: number): Promise
 
 /** A cluster that is created by its first use has one member. */
 async function create(url: string, name: string, members: number): Promise<void> {
-  const init = { method: 'PUT', body: JSON.stringify({ members }) };
+  const init = { method: 'PUT', headers: OPERATOR, body: JSON.stringify({ members }) };
   const { status } = await fetch(url + clusterPath(name), init);
   assert(status === 201, `${name} is created, not ${status}`);
 }
@@ -76,6 +76,7 @@ async function use(
 ): Promise<void> {
   const socket = new WebSocket(`${url.replace('http', 'ws')}${clusterPath(name)}/v3/watch`, {
     perMessageDeflate: false,
+    headers: OPERATOR,
   });
   const body = { key_utf8: 'key', value_utf8: `value of ${name}` };
   let events = 0;
@@ -107,7 +108,7 @@ interface Counted {
 async function usageOf(url: string, name: string, members: number): Promise<Counted> {
   const texts = await Promise.all(
     Array.from({ length: members }, async (_, i) => {
-      const headers = { 'X-Etcd-Endpoint': `m${i + 1}` };
+      const headers = { ...OPERATOR, 'X-Etcd-Endpoint': `m${i + 1}` };
       const response = await fetch(`${url}${clusterPath(name)}/metrics`, { headers });
       assert(response.ok, `the metrics of ${name}: ${response.status}`);
       return response.text();

@@ -3,7 +3,7 @@ import { Latencies } from '../latencies.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import type { Row } from '../table.ts';
 import type { ClustersBench } from './clusters.ts';
-import { nameOf, readBack } from './named_cluster.ts';
+import { nameOf, OPERATOR, readBack } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 
 const readsMax = 1_000;
@@ -20,7 +20,7 @@ export async function measureWakes(bench: ClustersBench): Promise<Row[]> {
     await untilAsleep(member.pid, signal);
     const names = randomNames(Math.min(readsMax, options.clusters), options.clusters, atOnce);
     progress(`${names.length} reads after sleep, ${atOnce} at once`);
-    const client = new Client(member.url, atOnce);
+    const client = new Client(member.url, atOnce, OPERATOR);
     const [asleep, awake] = [new Latencies(), new Latencies()];
     for (let start = 0; start < names.length; start += groupSize) {
       const group = names.slice(start, start + groupSize);

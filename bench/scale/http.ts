@@ -9,8 +9,10 @@ type Json = Record<string, unknown>;
 export class Client {
   readonly #agent: Agent;
   readonly #url: URL;
+  readonly #headers: Readonly<Record<string, string>>;
 
-  constructor(url: string, connections: number) {
+  constructor(url: string, connections: number, headers: Readonly<Record<string, string>> = {}) {
+    this.#headers = headers;
     this.#agent = new Agent({ keepAlive: true, maxSockets: connections, noDelay: true });
     this.#url = new URL(url);
   }
@@ -23,7 +25,7 @@ export class Client {
   }
 
   post(path: string, body: string): Promise<{ status: number; text: string }> {
-    const headers = { 'content-length': Buffer.byteLength(body) };
+    const headers = { ...this.#headers, 'content-length': Buffer.byteLength(body) };
     const { hostname, port } = this.#url;
     const options = { agent: this.#agent, method: 'POST', hostname, port, path, headers };
     return new Promise((resolve, reject) => {

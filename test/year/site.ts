@@ -29,7 +29,7 @@ export async function loadProduct(checkout: string): Promise<typeof client> {
   return load('src/client/index.ts');
 }
 
-/** A deployment on the platform of the test clusters. Only its quota differs from the defaults. */
+/** A deployment with a root password and a small quota, on the platform of the test clusters. */
 export class Site {
   readonly clock = new ClusterClock();
   /** The largest database of a member after any step so far. */
@@ -45,7 +45,8 @@ export class Site {
     this.#deployment = new Deployment(this.clock, {
       ...quietBindings,
       EDGETCD_CLUSTER: 'edgetcd',
-      EDGETCD_CLUSTERS: shape === 'named' ? 'open' : 'off',
+      ALLOW_NONE_AUTHENTICATION: 'no',
+      ETCD_ROOT_PASSWORD: 'the password of root',
       ETCD_INITIAL_CLUSTER: members.map((name) => `${name}=do://${name}`).join(),
       ETCD_QUOTA_BACKEND_BYTES: `${QUOTA_BYTES}`,
     });
@@ -58,9 +59,10 @@ export class Site {
   }
 
   client(): client.Etcd {
-    const binding = { fetch: this.#deployment.fetch.bind(this.#deployment) };
-    const named = this.#shape === 'named' && { cluster: NAME };
-    return new this.#product.Etcd({ binding, clock: this.clock, ...named });
+    const target = { role: 'root', ...(this.#shape === 'named' && { cluster: NAME }) };
+    const fetch: Deployment['fetch'] = (input, init) =>
+      this.#deployment.fetch(input, init, undefined, target);
+    return new this.#product.Etcd({ binding: { fetch }, clock: this.clock });
   }
 
   /** Moves the clock for as long as the work waits for timers. */
