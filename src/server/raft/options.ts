@@ -42,8 +42,8 @@ export interface RaftOptions {
   readonly nearestPeers?: (() => readonly MemberId[]) | undefined;
   /** The group falls silent after this long without work; 0: never. */
   readonly quiesceAfterMs: number;
-  /** The same after a write that has ended a long sleep. Default: `quiesceAfterMs`. */
-  readonly briefWakeMs?: () => number;
+  /** The same after work that has ended a long sleep. Default: `quiesceAfterMs`. */
+  readonly briefWakeMs?: (isAlone: boolean) => number;
   /**
    * The time until a leader that falls silent has work again of which its followers know nothing.
    * The core carries it to them, so that they can notice the loss of the leader by then. While it

@@ -9,16 +9,20 @@ import { isFullyReplicated } from './replication.ts';
 import { armElectionTimer, hasLostLeadership, isAlone, isLeader, type RaftState } from './state.ts';
 
 /** The rows that a sleep and a wake write cost as much as this time awake. */
-const WAKE_COST_MS = 1_000;
+const WAKE_COST_MS = 2_000;
 /** The same for a lone member, which needs no alarm. */
 const LONE_WAKE_COST_MS = 500;
+/** Traffic is steady once it has lasted for longer than a page view. */
+const VIEW_MS = 3_000;
+/** The longest pause between the calls of one view: a round trip to the other side of the earth. */
+const VIEW_PAUSE_MS = 275;
 
 /** There is work: a follower starts its election timer again, a leader sends a heartbeat. */
 export function wake(state: RaftState): void {
   state.busyMs = state.nowMs;
   if (!state.quiescent) return;
   state.quiescent = false;
-  state.idleMs = nextIdleMs(state);
+  adaptIdleTime(state);
   if (!isLeader(state)) {
     armElectionTimer(state);
     return;
@@ -31,28 +35,28 @@ export function wake(state: RaftState): void {
   broadcastHeartbeat(state);
 }
 
-/** The tasks of a member wake the group by a read index, and need it awake for several ticks. */
-export function wakeForRead(state: RaftState): void {
-  wake(state);
-  stayAwake(state);
-}
-
-export function stayAwake(state: RaftState): void {
-  state.idleMs = state.options.quiesceAfterMs;
+/**
+ * A follower has asked for a read index. A sleeping group serves sparse reads for less, so the read
+ * prolongs the wake only until the next call of its view.
+ */
+export function prolongForRead(state: RaftState): void {
+  if (state.busyMs === null) return;
+  state.busyMs = Math.max(state.busyMs, state.nowMs - Math.max(0, state.idleMs - VIEW_PAUSE_MS));
 }
 
 /**
- * A write that ends a long sleep is probably alone, so the group sleeps again at once. Each sleep
- * that was too short to pay for itself prolongs the next wake, until a steady stream has none.
+ * Work that ends a long sleep is probably alone, so the group sleeps again at once. Each sleep
+ * that was too short to pay for itself prolongs the next wake, until steady traffic has none.
  */
-function nextIdleMs(state: RaftState): number {
+function adaptIdleTime(state: RaftState): void {
   const { options, nowMs, quiescedMs, idleMs } = state;
-  const costMs = isAlone(state) ? LONE_WAKE_COST_MS : WAKE_COST_MS;
-  const { quiesceAfterMs, briefWakeMs } = options;
   const sleptMs = nowMs - quiescedMs;
-  const wantedMs =
-    sleptMs < costMs ? Math.max(2 * idleMs, 4 * sleptMs) : (briefWakeMs?.() ?? Infinity);
-  return Math.min(wantedMs, quiesceAfterMs);
+  const hasPaid = sleptMs >= (isAlone(state) ? LONE_WAKE_COST_MS : WAKE_COST_MS);
+  if (hasPaid) state.trafficSinceMs = nowMs;
+  const mostMs = nowMs < state.trafficSinceMs + VIEW_MS ? VIEW_PAUSE_MS : Infinity;
+  const wantedMs = hasPaid ? 0 : Math.min(Math.max(2 * idleMs, 4 * sleptMs), mostMs);
+  const briefMs = options.briefWakeMs?.(isAlone(state)) ?? Infinity;
+  state.idleMs = Math.min(Math.max(wantedMs, briefMs), options.quiesceAfterMs);
 }
 
 /** A message has arrived. A late acknowledgement does not end the silence. */

@@ -128,18 +128,42 @@ describe('a leader', () => {
     expect(solo.status.quiescent).toBe(true);
   });
 
-  test('stays awake for the whole time after a read index', () => {
-    const solo = sleepingLeader();
-    solo.member.step({ type: 'read', id: 1 });
-    expect(pass(solo, QUIESCE_AFTER_MS - HEARTBEAT_MS)).toBe(0);
+  const work = {
+    writes: (solo: Solo) => solo.member.propose('a'),
+    'read indexes': (solo: Solo) => solo.member.step({ type: 'read', id: solo.network.nowMs }),
+  };
+
+  describe.each(Object.entries(work))('with %s', (_, call) => {
+    /** @returns how often the group fell asleep after each call */
+    const series = (solo: Solo, count: number, pauseMs: number) =>
+      Array.from({ length: count }, () => {
+        call(solo);
+        return pass(solo, pauseMs);
+      });
+
+    test.each([0, 100, 260, 600])('sleeps within 0.3 s of a view with pauses of %i ms', (ms) => {
+      const solo = sleepingLeader();
+      series(solo, 4, ms);
+      expect(series(solo, 1, 300)).toEqual([1]);
+    });
+
+    test('sleeps only once within the view of a distant client', () => {
+      expect(series(sleepingLeader(), 5, 260)).toEqual([1, 0, 0, 0, 0]);
+    });
+
+    test.each([500, 1_500])('stays awake in steady traffic with pauses of %i ms', (ms) => {
+      const solo = sleepingLeader();
+      series(solo, 3_000 / ms, ms);
+      expect(series(solo, 6, ms)).not.toContain(1);
+    });
   });
 
-  test('does not sleep between the writes of a steady stream', () => {
+  test("stays awake for a stream of a follower's reads", () => {
     const solo = sleepingLeader();
-    const sleeps = Array.from({ length: 6 }, () => {
-      solo.member.propose('a');
-      return pass(solo, 500);
+    const sleeps = Array.from({ length: 8 }, (_, id) => {
+      solo.receive({ type: 'read', from: B, to: ME, term: solo.status.term, epoch: 1, id });
+      return pass(solo, 80);
     });
-    expect(sleeps).toEqual([1, 0, 0, 0, 0, 0]);
+    expect(sleeps).toEqual([1, 0, 0, 0, 0, 0, 0, 0]);
   });
 });

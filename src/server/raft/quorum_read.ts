@@ -5,7 +5,7 @@
  * entry beyond the reader's log, no such entry was committed when the read began (R10).
  */
 import type { MemberId, QuorumReadReply, QuorumReadRequest } from './message.ts';
-import { wakeForRead } from './quiescence.ts';
+import { wake } from './quiescence.ts';
 import { quorumIndex } from './quorum.ts';
 import { readIndex } from './read_index.ts';
 import { messageHeader, type QuorumRead, type RaftState } from './state.ts';
@@ -77,7 +77,7 @@ export function advanceQuorumReads(state: RaftState): void {
       if (state.asksAllVoters) for (const voter of read.unasked) ask(state, read, voter);
       return true;
     } else {
-      wakeForRead(state);
+      wake(state);
       readIndex(state, id);
     }
     return false;

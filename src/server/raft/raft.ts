@@ -15,7 +15,7 @@ import type { ConfState, MemberId } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import type { ReplicationState } from './progress.ts';
 import { propose } from './propose.ts';
-import { wake, wakeForRead } from './quiescence.ts';
+import { wake } from './quiescence.ts';
 import { startQuorumRead } from './quorum_read.ts';
 import { readIndex } from './read_index.ts';
 import type { Ready, Role } from './ready.ts';
@@ -207,7 +207,7 @@ function stepInput(state: RaftState, input: Input): void {
       return propose(state, input.proposals);
     case 'read':
       if (input.mayStayAsleep && startQuorumRead(state, input.id)) return;
-      wakeForRead(state);
+      wake(state);
       return readIndex(state, input.id);
     case 'persisted':
       return onPersisted(state, input.sequence);

@@ -145,6 +145,8 @@ export interface RaftState {
   idleMs: number;
   /** When this member, as the leader, last let the group sleep. */
   quiescedMs: number;
+  /** When the last long sleep ended. */
+  trafficSinceMs: number;
   /** What the leader stated when this member, as a follower, last fell asleep. */
   leaderWakeAfterMs: number | undefined;
 }
@@ -217,6 +219,7 @@ function awake({ quiesceAfterMs }: RaftOptions, nowMs: number) {
     busyMs: nowMs,
     idleMs: quiesceAfterMs,
     quiescedMs: Number.NEGATIVE_INFINITY,
+    trafficSinceMs: nowMs,
     leaderWakeAfterMs: undefined,
   };
 }

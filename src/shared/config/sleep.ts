@@ -8,10 +8,12 @@ export const sleepLimits = {
   /** The same while a lease or other work has a time. Each alarm costs a request and a row. */
   pendingWatchdogMs: 10_000,
   /**
-   * How long a cluster stays awake after a lone write. The response must have left before the
-   * members record their sleep, or it would wait for that row.
+   * How long a cluster stays awake after a lone call. The response must have left before the
+   * members record their sleep, and the next call of a nearby client should need no second wake.
    */
-  briefWakeMs: 20,
+  briefWakeMs: 40,
+  /** The same for a single member, whose second wake costs one row instead of nine. */
+  loneWakeMs: 20,
   /**
    * How long a running task keeps the cluster awake. Most end by then. A longer one, such as a
    * large backup, goes on at the leader alone.

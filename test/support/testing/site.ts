@@ -86,6 +86,11 @@ export class Site {
     return client;
   }
 
+  /** The binding of a Worker that has this role. */
+  roleBinding(role: string): Pick<Deployment, 'fetch'> {
+    return { fetch: (input, init) => this.#deployment.fetch(input, init, undefined, { role }) };
+  }
+
   /** Moves the clock for as long as the work waits for timers. */
   hurry<T>(work: PromiseLike<T>): Promise<T> {
     return this.clock.hurry(Promise.resolve(work), 60_000);

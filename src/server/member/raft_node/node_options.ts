@@ -75,8 +75,7 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     electionTimeoutMs: options.electionTimeoutMs,
     campaignsFirst: options.campaignsFirst ?? false,
     quiesceAfterMs: options.quiesceAfterMs,
-    // A sleeping leader would repeat the pushes to replicas that are still in flight.
-    briefWakeMs: () => (options.isFollowed?.() ? Infinity : limits.briefWakeMs),
+    briefWakeMs: (isAlone) => (isAlone ? limits.loneWakeMs : limits.briefWakeMs),
     nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,

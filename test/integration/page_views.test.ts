@@ -1,0 +1,104 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { VIEWS } from '../../bench/cold/view_list.ts';
+import type { Etcd } from '../../src/client/index.ts';
+import { Isolate } from '../../src/testing/platform/isolate.ts';
+import { releaseOf, Site } from '../support/testing/site.ts';
+
+const release = await releaseOf();
+const EVICTED_MS = 30_000;
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** An evicted deployment with a root password, whose clients have a role. */
+async function evicted(members: number, variables = {}) {
+  const holds = vi.spyOn(Isolate.prototype, 'hold');
+  const secured = { ALLOW_NONE_AUTHENTICATION: 'no', ETCD_ROOT_PASSWORD: 'secret' };
+  const site = new Site(release, members, { ...secured, EDGETCD_CLUSTERS: 'off', ...variables });
+  const etcd = site.client({ binding: site.roleBinding('root') });
+  await site.hurry(etcd.put('a', 'first'));
+  await site.clock.advance(EVICTED_MS);
+  // A compaction flushes.
+  await site.hurry(etcd.call('/v3/kv/compaction', { revision: 2 }));
+  await site.clock.advance(EVICTED_MS);
+  const spies = Array.from({ length: members }, (_, i) =>
+    vi.spyOn(site.object(`m${i + 1}`).database, 'exec'),
+  );
+  /** @returns the rows that each member that has started writes, without the meter's samples */
+  async function view(work: (etcd: Etcd) => PromiseLike<unknown>): Promise<string[]> {
+    for (const spy of spies) spy.mockClear();
+    await site.hurry(work(etcd));
+    await site.clock.advance(300);
+    const isolates = [...new Set(holds.mock.contexts as Isolate[])];
+    const billed = isolates.slice(1).filter(({ idleMs, isOver }) => idleMs === 0 && !isOver);
+    expect(billed.length, 'members that are billed 0.3 s after the view').toBe(0);
+    await site.clock.advance(EVICTED_MS);
+    return spies.flatMap(({ mock: { calls } }) => (calls.length > 0 ? [written(calls)] : []));
+  }
+  return Object.assign(site, { etcd, view });
+}
+
+function written(statements: readonly (readonly [string, ...unknown[]])[]): string {
+  const names = statements.flatMap(([query, name]) => {
+    const table = /(?:INTO|DELETE FROM) ([a-z]+)/.exec(query)?.[1];
+    return table === undefined || name === 'usage' ? [] : [table === 'meta' ? name : table];
+  });
+  return names.join(' ');
+}
+
+/** The rows of one wake with so many batches. */
+const wake = (batches: number) => `epoch hardState ${'log '.repeat(batches)}leader`;
+
+describe.each([1, 3])('a cold view of %i members', (members) => {
+  it.each([
+    ['put, get', 1],
+    ['three puts', 3],
+    ['put of the KV adapter', 1],
+    ['put under a lock', 4],
+  ] as const)('with %s has one short wake and no flush', async (name, batches) => {
+    await using site = await evicted(members);
+    expect(await site.view(VIEWS[name])).toEqual(Array(members).fill(wake(batches)));
+    const reads = await site.view(async (etcd) => {
+      expect(await etcd.get('a')).not.toBe('first');
+      expect(await etcd.getAll().prefix('job/').count()).toBe(0);
+    });
+    expect(reads.join('')).toBe('');
+  });
+
+  it('with a get starts a bare majority, which writes and logs nothing', async () => {
+    const log = vi.spyOn(console, 'info').mockReturnValue();
+    await using site = await evicted(members, { ETCD_LOG_LEVEL: 'info' });
+    expect(log).toHaveBeenCalled();
+    log.mockClear();
+    expect(await site.view(VIEWS.get)).toEqual(Array((members + 1) / 2).fill(''));
+    expect(log).not.toHaveBeenCalled();
+  });
+
+  it.each(['get', 'put'] as const)('with 30 times a %s leaves no socket open', async (name) => {
+    await using site = await evicted(members);
+    await site.view(async (etcd) => {
+      for (let i = 0; i < 30; i++) await VIEWS[name](etcd);
+    });
+  });
+
+  it('flushes a lease that outlives it, and a transaction that reads much', async () => {
+    await using site = await evicted(members);
+    const grant = (etcd: Etcd) => etcd.lease(3_600, { keepalive: false }).grant();
+    const fill = (etcd: Etcd) =>
+      Promise.all(Array.from({ length: 100 }, (_, i) => etcd.put(`many/${i}`, 'v')));
+    const scan = (etcd: Etcd) =>
+      etcd.txn().then(etcd.getAll().prefix('many/'), etcd.put('a').value('b')).commit();
+    for (const work of [grant, fill, scan]) expect((await site.view(work))[0]).toContain('state');
+  });
+});
+
+it.each(['m1', 'm2', 'm3'])(
+  'a cold put at %s is in the batch that opens the term',
+  async (name) => {
+    await using site = await evicted(3);
+    const init = { method: 'POST', headers: { 'x-etcd-endpoint': name }, body: '{"key":"YQ=="}' };
+    const rows = await site.view(() =>
+      site.roleBinding('root').fetch('http://etcd/v3/kv/put', init),
+    );
+    expect(rows).toEqual(Array(3).fill(wake(1)));
+  },
+);
