@@ -13,7 +13,7 @@ import { PLAIN_VIEWS, VIEWS, type ViewName } from './view_list.ts';
 /** Enough for a flush and for samples of the cost meter. */
 const SERIES = 24;
 /** A get replays the writes since the last flush. These are half of the most that it can find. */
-const UNFLUSHED_PUTS = 6;
+const UNFLUSHED_PUTS = 12;
 const POLL_MS = 60;
 const SLEEP_MS_MAX = 30_000;
 const NAMES = Object.keys(VIEWS) as ViewName[];

@@ -27,7 +27,8 @@ async function evicted(members: number, variables = {}) {
   async function view(work: (etcd: Etcd) => PromiseLike<unknown>): Promise<string[]> {
     for (const spy of spies) spy.mockClear();
     await site.hurry(work(etcd));
-    await site.clock.advance(300);
+    // Within one move of the clock, timers may be late.
+    for (let ms = 0; ms < 300; ms += 10) await site.clock.advance(10);
     const isolates = [...new Set(holds.mock.contexts as Isolate[])];
     const billed = isolates.slice(1).filter(({ idleMs, isOver }) => idleMs === 0 && !isOver);
     expect(billed.length, 'members that are billed 0.3 s after the view').toBe(0);
@@ -84,7 +85,7 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     await using site = await evicted(members);
     const grant = (etcd: Etcd) => etcd.lease(3_600, { keepalive: false }).grant();
     const fill = (etcd: Etcd) =>
-      Promise.all(Array.from({ length: 100 }, (_, i) => etcd.put(`many/${i}`, 'v')));
+      Promise.all(Array.from({ length: 200 }, (_, i) => etcd.put(`many/${i}`, 'v')));
     const scan = (etcd: Etcd) =>
       etcd.txn().then(etcd.getAll().prefix('many/'), etcd.put('a').value('b')).commit();
     for (const work of [grant, fill, scan]) expect((await site.view(work))[0]).toContain('state');

@@ -94,9 +94,7 @@ describe.each([
     const sleepers = await Sleepers.of(size);
     const [member] = sleepers.roles;
     begin(sleepers);
-    // After a lone write the cluster would sleep again at once.
-    member.current?.step('reads', null, () => serverOf(member).node.barrier(TTL_MS, () => {}));
-    await sleepers.run(QUIESCE_AFTER_MS * 0.9);
+    await sleepers.run(limits.viewPauseMs * 0.9);
     expect([exists(member), serverOf(member).node.isQuiescent]).toEqual([true, false]);
     for (const each of sleepers.cluster.members) each.crash();
     await sleepers.run(limits.pendingWatchdogMs + TTL_MS + ELECTION_MS);

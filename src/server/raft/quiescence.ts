@@ -3,6 +3,7 @@
  * it, and followers that are caught up stop their election timers. Any event but a quorum read
  * wakes a member. A leader that wakes sends a heartbeat at once, so that the others watch it again.
  */
+import { sleepLimits } from '../../shared/config/sleep.ts';
 import type { Message } from './message.ts';
 import { broadcastHeartbeat } from './read_index.ts';
 import { isFullyReplicated } from './replication.ts';
@@ -12,10 +13,6 @@ import { armElectionTimer, hasLostLeadership, isAlone, isLeader, type RaftState 
 const WAKE_COST_MS = 2_000;
 /** The same for a lone member, which needs no alarm. */
 const LONE_WAKE_COST_MS = 500;
-/** Traffic is steady once it has lasted for longer than a page view. */
-const VIEW_MS = 3_000;
-/** The longest pause between the calls of one view: a round trip to the other side of the earth. */
-const VIEW_PAUSE_MS = 275;
 
 /** There is work: a follower starts its election timer again, a leader sends a heartbeat. */
 export function wake(state: RaftState): void {
@@ -41,7 +38,10 @@ export function wake(state: RaftState): void {
  */
 export function prolongForRead(state: RaftState): void {
   if (state.busyMs === null) return;
-  state.busyMs = Math.max(state.busyMs, state.nowMs - Math.max(0, state.idleMs - VIEW_PAUSE_MS));
+  state.busyMs = Math.max(
+    state.busyMs,
+    state.nowMs - Math.max(0, idleTimeMs(state) - sleepLimits.viewPauseMs),
+  );
 }
 
 /**
@@ -49,14 +49,22 @@ export function prolongForRead(state: RaftState): void {
  * that was too short to pay for itself prolongs the next wake, until steady traffic has none.
  */
 function adaptIdleTime(state: RaftState): void {
-  const { options, nowMs, quiescedMs, idleMs } = state;
+  const { nowMs, quiescedMs } = state;
   const sleptMs = nowMs - quiescedMs;
   const hasPaid = sleptMs >= (isAlone(state) ? LONE_WAKE_COST_MS : WAKE_COST_MS);
   if (hasPaid) state.trafficSinceMs = nowMs;
-  const mostMs = nowMs < state.trafficSinceMs + VIEW_MS ? VIEW_PAUSE_MS : Infinity;
-  const wantedMs = hasPaid ? 0 : Math.min(Math.max(2 * idleMs, 4 * sleptMs), mostMs);
-  const briefMs = options.briefWakeMs?.(isAlone(state)) ?? Infinity;
-  state.idleMs = Math.min(Math.max(wantedMs, briefMs), options.quiesceAfterMs);
+  const mostMs =
+    nowMs < state.trafficSinceMs + sleepLimits.viewMs ? sleepLimits.viewPauseMs : Infinity;
+  state.idleMs = hasPaid ? 0 : Math.min(Math.max(2 * idleTimeMs(state), 4 * sleptMs), mostMs);
+}
+
+/** The time without work after which the leader ends this wake. */
+function idleTimeMs(state: RaftState): number {
+  const { briefWakeMs, quiesceAfterMs } = state.options;
+  return Math.min(
+    Math.max(state.idleMs, briefWakeMs?.(isAlone(state)) ?? Infinity),
+    quiesceAfterMs,
+  );
 }
 
 /** A message has arrived. A late acknowledgement does not end the silence. */
@@ -84,7 +92,7 @@ export function maybeQuiesce(state: RaftState): void {
   }
   // A slow write must not use up the idle time, or its response would wait for the sleep's row.
   state.busyMs ??= state.nowMs;
-  if (state.nowMs < state.busyMs + state.idleMs) return;
+  if (state.nowMs < state.busyMs + idleTimeMs(state)) return;
   if (state.options.wakeAfterMs?.() === 0) {
     state.busyMs = state.nowMs;
     return;
@@ -96,9 +104,9 @@ export function maybeQuiesce(state: RaftState): void {
 
 /** When an idle leader may fall silent. */
 export function quiesceDeadlineMs(state: RaftState): number {
-  const { options, busyMs, idleMs } = state;
+  const { options, busyMs } = state;
   if (options.quiesceAfterMs === 0 || busyMs === null) return Number.POSITIVE_INFINITY;
-  return busyMs + idleMs;
+  return busyMs + idleTimeMs(state);
 }
 
 function hasWork(state: RaftState): boolean {

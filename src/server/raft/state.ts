@@ -141,7 +141,7 @@ export interface RaftState {
   quiescent: boolean;
   /** When the last work ended; null while the leader has some. */
   busyMs: number | null;
-  /** The time without work after which this member, as the leader, ends the current wake. */
+  /** The pause for which this member, as the leader, stays awake because of the recent traffic. */
   idleMs: number;
   /** When this member, as the leader, last let the group sleep. */
   quiescedMs: number;

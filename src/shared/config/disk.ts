@@ -80,11 +80,15 @@ export const diskLimits = {
    */
   logSegmentRows: 4_096,
   /**
-   * The rows that a member leaves its next instance to read when it falls asleep: once for entries
-   * to apply again, once to measure the log. A written row costs as much as a thousand that are
-   * read, so the member does not flush before every sleep.
+   * The rows that a sleeping member leaves its next instance to read, to measure the log. A written
+   * row costs as much as a thousand that are read, so the member does not save before every sleep.
    */
-  wakeRowsMax: 32,
+  wakeRowsMax: 24,
+  /**
+   * The same for the entries to apply again: about 25 lone puts. It counts every lookup, although
+   * most find no row and are free.
+   */
+  replayRowsMax: 160,
   /**
    * The reserve of a database (storage/reserve.ts): room for a few flushes. It grows by a row with
    * each compaction of the log, and is complete well before the 1 GB of the Free plan.

@@ -11,9 +11,13 @@ export const sleepLimits = {
    * How long a cluster stays awake after a lone call. The response must have left before the
    * members record their sleep, and the next call of a nearby client should need no second wake.
    */
-  briefWakeMs: 40,
+  briefWakeMs: 50,
   /** The same for a single member, whose second wake costs one row instead of nine. */
   loneWakeMs: 20,
+  /** Traffic is steady once it has lasted for longer than a page view. */
+  viewMs: 3_000,
+  /** The longest pause between the calls of a view: a round trip to the other side of the earth. */
+  viewPauseMs: 275,
   /**
    * How long a running task keeps the cluster awake. Most end by then. A longer one, such as a
    * large backup, goes on at the leader alone.

@@ -169,10 +169,11 @@ export class LeaseRenewer {
   }
 
   #withTimeout(work: Promise<unknown>): Promise<unknown> {
+    let cancel = () => {};
     const late = new Promise((_, reject) => {
       const ms = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
-      this.#environment.setTimer(() => reject(EtcdError.of('timeout')), ms);
+      cancel = this.#environment.setTimer(() => reject(EtcdError.of('timeout')), ms);
     });
-    return Promise.race([work, late]);
+    return Promise.race([work, late]).finally(cancel);
   }
 }

@@ -232,15 +232,16 @@ export class Quota {
     // Not now: the node may be in the middle of a turn.
     environment.setTimer(async () => {
       const result = await this.#makeRoom(cost, check).catch((error: EtcdError) => error);
+      cancelWait();
       this.#reclaim = null;
       this.#ended = { reclaim, result };
       this.#waiting.settle(environment.nowMs(), true);
       this.#ended = null;
       if (reclaim.isOutdated && this.#node.soft.role === 'leader') this.promoted();
     }, 0);
-    environment.setTimer(() => {
+    const cancelWait = environment.setTimer(() => {
       reclaim.isOverdue = true;
-      if (this.#reclaim === reclaim) this.#waiting.settle(environment.nowMs(), true);
+      this.#waiting.settle(environment.nowMs(), true);
     }, limits.reclaimWaitMs);
   }
 

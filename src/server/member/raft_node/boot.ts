@@ -45,13 +45,15 @@ export function createRaft(
   options: NodeOptions,
   environment: Pick<NodeEnvironment, 'disk' | 'nowMs'>,
   loaded: LoadedLog,
-  { appliedIndex, membership, isTorn }: StateMachine,
+  machine: () => StateMachine,
 ): Raft {
+  const { appliedIndex, membership, isTorn } = machine();
   const confState = confStateOf(membership.all);
   const { confIndex } = membership;
   const removed = membership.isRemoved(idToUint64(options.memberId));
   // The member began to apply the entry, so it is committed.
   const commit = Math.max(loaded.commit, appliedIndex + Number(isTorn));
   const initial = { ...loaded, commit, applied: appliedIndex, confState, confIndex, removed };
-  return new Raft(raftOptions(options), initial, environment.disk, environment.nowMs());
+  const mustFlush = () => machine().replayRows === Infinity;
+  return new Raft(raftOptions(options, mustFlush), initial, environment.disk, environment.nowMs());
 }

@@ -177,7 +177,7 @@ describe('the log', () => {
 describe('a member that falls asleep', () => {
   it('flushes only if its next instance would read many rows', () => {
     const rig = new Rig({ snapshotCount: 10_000 });
-    rig.apply(limits.wakeRowsMax);
+    rig.apply(limits.replayRowsMax);
     expect(rig.turn(true)).toBe(false);
     rig.apply(1);
     expect([rig.turn(), rig.turn(true), rig.turn(true)]).toEqual([false, true, false]);

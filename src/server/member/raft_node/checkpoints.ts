@@ -89,7 +89,7 @@ export class Checkpoints {
     if (this.#open.size > 0 && this.#isTransferOutgrown(machine)) this.#closeSnapshots();
     const isDue =
       machine.needsFlush(this.#flushShare) ||
-      (isAsleep && machine.replayRows > limits.wakeRowsMax) ||
+      (isAsleep && machine.replayRows > limits.replayRowsMax) ||
       // Entries that change nothing, such as rejected writes, fill only the log.
       this.#overflow(group, appliedIndex) > machine.flushedIndex;
     if (isDue) this.#flush(machine);

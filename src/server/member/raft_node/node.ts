@@ -104,7 +104,7 @@ export class Node {
       this.guard(() => this.#complete(this.#begin())),
     );
     this.#requests = new PendingRequests(options, loaded.epoch);
-    this.#raft = createRaft(options, environment, loaded, this.machine);
+    this.#raft = createRaft(options, environment, loaded, () => this.machine);
     this.#isQuiescent = this.#raft.isQuiescent;
   }
 

@@ -66,7 +66,7 @@ export interface NodeStatus extends ProposalStatus, ReadStatus {
 }
 
 /** The options of the core: those of the member, and the limits that all members share. */
-export function raftOptions(options: NodeOptions): RaftOptions {
+export function raftOptions(options: NodeOptions, mustFlush: () => boolean): RaftOptions {
   const { uncommittedBytesMax, logCacheBytesMax } = options.memory ?? limits;
   return {
     id: options.memberId,
@@ -75,7 +75,11 @@ export function raftOptions(options: NodeOptions): RaftOptions {
     electionTimeoutMs: options.electionTimeoutMs,
     campaignsFirst: options.campaignsFirst ?? false,
     quiesceAfterMs: options.quiesceAfterMs,
-    briefWakeMs: (isAlone) => (isAlone ? limits.loneWakeMs : limits.briefWakeMs),
+    briefWakeMs: (isAlone) => {
+      // A new lease or token is rarely the end of a view, and a sleep now would cost a flush.
+      if (mustFlush()) return limits.viewPauseMs;
+      return isAlone ? limits.loneWakeMs : limits.briefWakeMs;
+    },
     nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,

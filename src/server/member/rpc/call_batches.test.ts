@@ -17,6 +17,7 @@ describe('a batch at a member', () => {
   const environment = {
     config: { name: 'm2' },
     prng: seededPrng(1),
+    nowMs: () => Date.now(),
     setTimer: (...timer: [() => void, number]) => setTimeout(...timer),
   };
   const call = async (_: string, body: string) => {
@@ -44,6 +45,7 @@ describe('a batch at a member', () => {
     expect([first, late.member]).toEqual([ok('a'), 'm2']);
     await vi.advanceTimersByTimeAsync(2_500);
     expect((await batches.late(late.ticket)).results).toEqual([ok('slow')]);
+    expect(vi.getTimerCount()).toBe(0);
     await vi.advanceTimersByTimeAsync(batchLimits.ticketMs);
     expect((await batches.late(late.ticket)).results).toEqual([null]);
   });

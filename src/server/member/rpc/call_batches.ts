@@ -15,7 +15,7 @@ interface Calls {
   call(path: string, body: string, context: CallContext): Promise<CallReply>;
 }
 
-type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer'>;
+type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer' | 'nowMs'>;
 
 /**
  * Serves the calls of a batch, each like one that came alone. They may be of different clients, so
@@ -25,6 +25,8 @@ export class CallBatches {
   readonly #environment: Environment;
   readonly #dispatcher: Calls;
   readonly #late = new Map<string, Promise<CallReply>>();
+  /** When the tickets of finished writes expire, in order. A timer would keep the member billed. */
+  readonly #expiriesMs = new Map<string, number>();
 
   constructor(environment: Environment, dispatcher: Calls) {
     this.#environment = environment;
@@ -32,6 +34,7 @@ export class CallBatches {
   }
 
   serve(calls: readonly BatchedCall[]): Promise<CallReply> {
+    this.#forgetExpired();
     return new Promise((resolve) => {
       const results: (BatchResult | undefined)[] = [];
       let open = calls.length;
@@ -76,6 +79,7 @@ export class CallBatches {
 
   /** The result of a late write; null if this instance does not know the ticket, or no longer. */
   async late(ticket: string): Promise<CallReply> {
+    this.#forgetExpired();
     return this.#replyOf([(await this.#late.get(ticket)) ?? null]);
   }
 
@@ -87,13 +91,21 @@ export class CallBatches {
     return { ...hints, status: 200, body: '', retry: false, results };
   }
 
+  #forgetExpired(): void {
+    for (const [ticket, expiryMs] of this.#expiriesMs) {
+      if (this.#environment.nowMs() < expiryMs) return;
+      this.#expiriesMs.delete(ticket);
+      this.#late.delete(ticket);
+    }
+  }
+
   #defer(path: string, reply: Promise<CallReply>): LateWrite | null {
     if (isRead(path)) return null;
     const environment = this.#environment;
     const ticket = `${environment.prng.next()}/${environment.prng.next()}`;
     this.#late.set(ticket, reply);
-    const forget = () => void this.#late.delete(ticket);
-    void reply.then(() => environment.setTimer(forget, batchLimits.ticketMs));
+    this.#forgetExpired();
+    void reply.then(() => this.#expiriesMs.set(ticket, environment.nowMs() + batchLimits.ticketMs));
     return { member: environment.config.name, ticket };
   }
 }

@@ -16,7 +16,7 @@ export class EarlierRevisions {
   readonly #node: Node;
   /** Oldest first. They use the clock that no timer holds back. */
   readonly #samples: { readonly atMs: number; readonly revision: number }[] = [];
-  #isDue = false;
+  #cancelTimer: (() => void) | null = null;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -25,9 +25,15 @@ export class EarlierRevisions {
 
   /** The member has applied a write with an idempotency key. Only those displace other keys. */
   applied({ command }: ApplyResult): void {
-    if (!command.idempotency || this.#isDue || this.#isAlone) return;
-    this.#isDue = true;
-    this.#environment.setTimer(() => this.#node.guard(() => this.#sample()), SAMPLE_MS);
+    if (!command.idempotency || this.#cancelTimer !== null || this.#isAlone) return;
+    this.#cancelTimer = this.#environment.setTimer(
+      () => this.#node.guard(() => this.#sample()),
+      SAMPLE_MS,
+    );
+  }
+
+  suspend(): void {
+    if (this.#cancelTimer !== null) this.#sample();
   }
 
   /** A revision that was committed at least so long ago; 0 if the member knows none. */
@@ -44,7 +50,8 @@ export class EarlierRevisions {
   }
 
   #sample(): void {
-    this.#isDue = false;
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
     const { revision } = this.#node.machine;
     const count = this.#samples.push({ atMs: this.#environment.databaseClockMs(), revision });
     if (count > REPEAT_MS_MAX / SAMPLE_MS) this.#samples.shift();

@@ -13,6 +13,7 @@ export class Pieces {
   /** Holds the response; null after the end. */
   #source: Iterator<Uint8Array> | null;
   #takenMs: number;
+  #cancelCheck = () => {};
 
   /** @param release called once, when the response needs no more memory */
   constructor(source: Iterator<Uint8Array>, bytes: number, release: () => void, clock: Clock) {
@@ -38,6 +39,7 @@ export class Pieces {
   close(): void {
     if (this.#source === null) return;
     this.#source = null;
+    this.#cancelCheck();
     this.#release();
   }
 
@@ -55,9 +57,8 @@ export class Pieces {
     });
   }
 
-  /** In short steps, because a pending timer keeps the object awake. */
   #checkLater(): void {
-    this.#clock.setTimer(() => {
+    this.#cancelCheck = this.#clock.setTimer(() => {
       if (this.#clock.nowMs() - this.#takenMs >= limits.streamStallMs) this.close();
       if (this.#source !== null) this.#checkLater();
     }, limits.streamSweepMs);

@@ -103,21 +103,12 @@ export class ResponseEncoder {
   async #waitForRoom({ context: { timeoutMs } }: ServedCall, bytes: number): Promise<void> {
     const environment = this.#environment;
     const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
-    const deadlineMs = environment.nowMs() + waitMs;
     const late = new AbortController();
     const room = this.#reads.reserve(bytes, late.signal);
     if (room === null) throw EtcdError.of('tooManyLargeReplies');
-    let isWaiting = true;
-    // In short steps, because a pending timer keeps the object awake.
-    const check = () => {
-      if (!isWaiting) return;
-      const leftMs = deadlineMs - environment.nowMs();
-      if (leftMs > 0) environment.setTimer(check, Math.min(leftMs, limits.streamSweepMs));
-      else late.abort(EtcdError.of(timeoutMs === null ? 'timeout' : 'deadlineExceeded'));
-    };
-    check();
-    await room;
-    isWaiting = false;
+    const giveUp = () =>
+      late.abort(EtcdError.of(timeoutMs === null ? 'timeout' : 'deadlineExceeded'));
+    await room.finally(environment.setTimer(giveUp, waitMs));
   }
 
   /** The state machine has counted less than the exact size. @throws EtcdError */

@@ -96,6 +96,7 @@ export class StreamRegistry implements StreamOwner {
 
   forget(beating: Heartbeat): void {
     this.#beating.delete(beating);
+    if (this.#beating.size === 0) this.#endSweeps();
   }
 
   /** The member has found or lost the leader. */
@@ -118,6 +119,10 @@ export class StreamRegistry implements StreamOwner {
     for (const stream of [...this.#open]) stream.end(EtcdError.of('stopped'));
     this.#cancelLeaderless?.();
     this.#cancelLeaderless = null;
+    this.#endSweeps();
+  }
+
+  #endSweeps(): void {
     if (this.#cancelSweep === null) return;
     this.#cancelSweep();
     this.#cancelSweep = null;

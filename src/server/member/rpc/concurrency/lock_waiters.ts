@@ -23,7 +23,7 @@ interface Waiter extends WaitLimits {
 export class Waiters {
   readonly #member: RunningMember;
   readonly #waiters = new Set<Waiter>();
-  #sweeping = false;
+  #cancelSweep = () => {};
   #leaderSeenMs = 0;
 
   constructor(member: RunningMember) {
@@ -57,9 +57,10 @@ export class Waiters {
         endChecks();
         signal.removeEventListener('abort', canceled);
         this.#waiters.delete(waiter);
+        if (this.#waiters.size === 0) this.#cancelSweep();
       };
     });
-    this.#sweepLater();
+    if (this.#waiters.size === 1) this.#sweepLater();
     try {
       return await Promise.race([work, givenUp]);
     } finally {
@@ -73,19 +74,13 @@ export class Waiters {
   }
 
   #sweepLater(): void {
-    if (this.#sweeping) return;
-    this.#sweeping = true;
     const { environment } = this.#member;
     this.#leaderSeenMs = environment.nowMs();
     const sweep = () => {
-      if (this.#waiters.size === 0) {
-        this.#sweeping = false;
-        return;
-      }
       this.#sweep(environment.nowMs());
-      environment.setTimer(sweep, limits.contestSweepMs);
+      this.#cancelSweep = environment.setTimer(sweep, limits.contestSweepMs);
     };
-    environment.setTimer(sweep, limits.contestSweepMs);
+    this.#cancelSweep = environment.setTimer(sweep, limits.contestSweepMs);
   }
 
   /** Cancels the calls whose deadline or admission has ended, or that lack a leader for long. */
