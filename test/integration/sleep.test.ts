@@ -93,7 +93,7 @@ it('meters the rows of the alarm that a lone write sets and removes', async () =
   const before = await meteredRows();
   for (let i = 0; i < puts; i++) {
     await etcd.put('key', 'value');
-    await cluster.clock.advance(2_000);
+    await cluster.clock.advance(3_000);
   }
   // The database alone writes about four rows for each.
   expect(((await meteredRows()) - before) / puts).toBeGreaterThan(5);

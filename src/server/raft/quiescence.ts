@@ -9,11 +9,6 @@ import { broadcastHeartbeat } from './read_index.ts';
 import { isFullyReplicated } from './replication.ts';
 import { armElectionTimer, hasLostLeadership, isAlone, isLeader, type RaftState } from './state.ts';
 
-/** The rows that a sleep and a wake write cost as much as this time awake. */
-const WAKE_COST_MS = 2_000;
-/** The same for a lone member, which needs no alarm. */
-const LONE_WAKE_COST_MS = 500;
-
 /** There is work: a follower starts its election timer again, a leader sends a heartbeat. */
 export function wake(state: RaftState): void {
   state.busyMs = state.nowMs;
@@ -51,7 +46,7 @@ export function prolongForRead(state: RaftState): void {
 function adaptIdleTime(state: RaftState): void {
   const { nowMs, quiescedMs } = state;
   const sleptMs = nowMs - quiescedMs;
-  const hasPaid = sleptMs >= (isAlone(state) ? LONE_WAKE_COST_MS : WAKE_COST_MS);
+  const hasPaid = sleptMs >= (state.options.wakeCostMs?.(isAlone(state)) ?? sleepLimits.wakeCostMs);
   if (hasPaid) state.trafficSinceMs = nowMs;
   const mostMs =
     nowMs < state.trafficSinceMs + sleepLimits.viewMs ? sleepLimits.viewPauseMs : Infinity;

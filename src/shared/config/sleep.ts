@@ -14,6 +14,10 @@ export const sleepLimits = {
   briefWakeMs: 50,
   /** The same for a single member, whose second wake costs one row instead of nine. */
   loneWakeMs: 20,
+  /** The rows that a sleep and a wake write cost as much as this time awake. */
+  wakeCostMs: 1_750,
+  /** The same for a single member without leases, which needs no alarm. */
+  loneWakeCostMs: 500,
   /** Traffic is steady once it has lasted for longer than a page view. */
   viewMs: 3_000,
   /** The longest pause between the calls of a view: a round trip to the other side of the earth. */

@@ -54,6 +54,5 @@ export function createRaft(
   // The member began to apply the entry, so it is committed.
   const commit = Math.max(loaded.commit, appliedIndex + Number(isTorn));
   const initial = { ...loaded, commit, applied: appliedIndex, confState, confIndex, removed };
-  const mustFlush = () => machine().replayRows === Infinity;
-  return new Raft(raftOptions(options, mustFlush), initial, environment.disk, environment.nowMs());
+  return new Raft(raftOptions(options, machine), initial, environment.disk, environment.nowMs());
 }

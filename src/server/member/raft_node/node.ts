@@ -181,7 +181,7 @@ export class Node {
     for (const message of messages) this.#inputs.push({ type: 'message', message });
     const onlyAcks = messages.every(({ type }) => type === 'appendReply');
     // Acknowledgements that change nothing, such as those after a quorum, wait for the next turn.
-    if (!onlyAcks || !this.#raft.isSettled) this.#scheduler.schedule();
+    if (!onlyAcks || this.#isQuiescent || !this.#raft.isSettled) this.#scheduler.schedule();
     else this.#scheduler.alarmNoLaterThan(this.#nowMs + limits.commitDelayMs);
   }
 

@@ -11,6 +11,7 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberInfo } from '../../state/member_table.ts';
 import type { Change } from '../../state/mvcc/change.ts';
 import type { StateMachineOptions } from '../../state/options.ts';
+import type { StateMachine } from '../../state/state_machine.ts';
 import type { CheckpointPolicy } from './checkpoints.ts';
 import type { ReadStatus } from './pending_reads.ts';
 import type { ProposalStatus } from './proposals.ts';
@@ -66,7 +67,7 @@ export interface NodeStatus extends ProposalStatus, ReadStatus {
 }
 
 /** The options of the core: those of the member, and the limits that all members share. */
-export function raftOptions(options: NodeOptions, mustFlush: () => boolean): RaftOptions {
+export function raftOptions(options: NodeOptions, machine: () => StateMachine): RaftOptions {
   const { uncommittedBytesMax, logCacheBytesMax } = options.memory ?? limits;
   return {
     id: options.memberId,
@@ -77,9 +78,11 @@ export function raftOptions(options: NodeOptions, mustFlush: () => boolean): Raf
     quiesceAfterMs: options.quiesceAfterMs,
     briefWakeMs: (isAlone) => {
       // A new lease or token is rarely the end of a view, and a sleep now would cost a flush.
-      if (mustFlush()) return limits.viewPauseMs;
+      if (machine().replayRows === Infinity) return limits.viewPauseMs;
       return isAlone ? limits.loneWakeMs : limits.briefWakeMs;
     },
+    wakeCostMs: (isAlone) =>
+      isAlone && machine().leaseCount === 0 ? limits.loneWakeCostMs : limits.wakeCostMs,
     nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,
