@@ -224,8 +224,8 @@ export const limits = {
   /** The assumed throughput of a WebSocket: the platform does not report unsent bytes. */
   socketBytesPerSecond: 8 * 1024 * 1024,
   /**
-   * The delay between a change of a WebSocket's session and saving it for the time after a
-   * hibernation.
+   * The longest delay between a change of a WebSocket's session and saving it for the time after
+   * a hibernation.
    */
   socketSaveMs: 1_000,
   /** Messages of a client that arrived before its stream was resumed. */

@@ -81,6 +81,15 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     });
   });
 
+  it('leaves no timer after a watched put, a large value or a login', async () => {
+    await using site = await evicted(members);
+    await using _watcher = await site.hurry(site.etcd.watch().key('a').create());
+    await site.clock.advance(EVICTED_MS);
+    await site.view(VIEWS.put);
+    await site.view((etcd) => etcd.put('b', 'x'.repeat(1_000_000)).then(() => etcd.get('b')));
+    await site.view(() => site.client({ auth: { username: 'root', password: 'secret' } }).get('a'));
+  });
+
   it('flushes a lease that outlives it, and a transaction that reads much', async () => {
     await using site = await evicted(members);
     const grant = (etcd: Etcd) => etcd.lease(3_600, { keepalive: false }).grant();

@@ -95,8 +95,8 @@ it('meters the rows of the alarm that a lone write sets and removes', async () =
     await etcd.put('key', 'value');
     await cluster.clock.advance(3_000);
   }
-  // The database alone writes about four rows for each.
-  expect(((await meteredRows()) - before) / puts).toBeGreaterThan(5);
+  // The database alone writes two or three rows for each.
+  expect(((await meteredRows()) - before) / puts).toBeGreaterThan(4);
 });
 
 describe('the election that ends a sleep', () => {

@@ -26,6 +26,7 @@ export class Readiness {
   readonly #shownIndex: number;
   #isReady = false;
   #isLate = false;
+  #cancelWait = () => {};
   #whenReady: (() => void)[] = [];
   #held: ((reason: string | null) => void)[] = [];
   #heldChars = 0;
@@ -84,7 +85,6 @@ export class Readiness {
   #waitForLeader(): void {
     const { config } = this.#environment;
     const check = () => {
-      if (this.#isReady) return;
       const hasLeader = this.#node.status.raft.leader !== null;
       if (!hasLeader && this.#isLogCommitted) return this.#readyWhenApplied();
       this.#isLate = true;
@@ -92,7 +92,7 @@ export class Readiness {
       this.#waitForLeader();
     };
     const waitMs = restartLimits.leaderWaitElections * config.electionTimeoutMs;
-    this.#environment.setTimer(() => {
+    this.#cancelWait = this.#environment.setTimer(() => {
       // A member that was removed meanwhile must not keep its object awake.
       if (this.#node.guard(check) === null) this.#release(this.#reason);
     }, waitMs);
@@ -112,6 +112,7 @@ export class Readiness {
   #ready(): void {
     if (this.#isReady) return;
     this.#isReady = true;
+    this.#cancelWait();
     for (const done of this.#whenReady.splice(0)) done();
     this.#release(null);
   }

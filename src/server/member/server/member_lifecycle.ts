@@ -284,7 +284,10 @@ export class MemberLifecycle implements Host, Instance {
 
   #run(joined: JoinedMember, data: OpenData, { log }: JoinEnvironment): void {
     const environment = this.platform.memberEnvironment(data, joined, log, this);
-    const { links } = joined.peers;
+    const setQuiescent = (isQuiescent: boolean) => {
+      joined.peers.links.setQuiescent(isQuiescent);
+      this.streams.setQuiescent(isQuiescent);
+    };
     const started = new EtcdServer(environment, {
       applied: (result) => this.meter.applied(result),
       turnApplied: (ms) => this.meter.turnApplied(ms),
@@ -300,11 +303,11 @@ export class MemberLifecycle implements Host, Instance {
         this.streams.leaderChanged();
       },
       quiescence: (isQuiescent) => {
-        links.setQuiescent(isQuiescent);
+        setQuiescent(isQuiescent);
         log('debug', isQuiescent ? 'the cluster sleeps' : 'the cluster is awake');
       },
     });
-    links.setQuiescent(started.node.isQuiescent);
+    setQuiescent(started.node.isQuiescent);
     this.meter.usage.memberHints = () => started.membership.memberHints;
     this.#status = { kind: 'catchingUp', server: started };
     started.readiness.whenReady(() => {

@@ -37,7 +37,8 @@ export class ClientSockets implements SocketPings {
   readonly #early = new Map<WebSocket, (string | ArrayBuffer)[]>();
   readonly #schedule: Schedule;
   readonly #accessDigest: string;
-  #isSaveDue = false;
+  #cancelSave: (() => void) | null = null;
+  #saveMs: number = limits.socketSaveMs;
   #service: SocketService | null = null;
 
   /**
@@ -61,6 +62,14 @@ export class ClientSockets implements SocketPings {
 
   get count(): number {
     return this.#sockets.size;
+  }
+
+  /** In a sleeping cluster, only the delay of the save would keep the member billed. */
+  setQuiescent(isQuiescent: boolean): void {
+    this.#saveMs = isQuiescent ? limits.loneWakeMs : limits.socketSaveMs;
+    if (!isQuiescent || this.#cancelSave === null) return;
+    this.#cancelSave();
+    this.#cancelSave = this.#schedule(() => this.#save(), 0);
   }
 
   /** The member has started. */
@@ -146,12 +155,11 @@ export class ClientSockets implements SocketPings {
     if (this.#dirty.has(client) || !this.#sockets.has(client.socket)) return;
     this.#dirty.add(client);
     attach(client.socket, client.provisional());
-    if (!this.#isSaveDue) this.#schedule(() => this.#save(), limits.socketSaveMs);
-    this.#isSaveDue = true;
+    this.#cancelSave ??= this.#schedule(() => this.#save(), this.#saveMs);
   }
 
   #save(): void {
-    this.#isSaveDue = false;
+    this.#cancelSave = null;
     const dirty = [...this.#dirty];
     this.#dirty.clear();
     for (const client of dirty) attach(client.socket, client.attachment());

@@ -101,6 +101,10 @@ export class StreamEndpoint {
     this.#running?.streams.leaderChanged();
   }
 
+  setQuiescent(isQuiescent: boolean): void {
+    this.#sockets.setQuiescent(isQuiescent);
+  }
+
   /**
    * Some messages touch only memory, such as the cancellation of a watch. A replaced instance would
    * not notice from them that it is replaced, and would keep a stream that gets no further events.
