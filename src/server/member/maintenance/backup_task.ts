@@ -59,6 +59,8 @@ export class BackupTask implements Part {
 
   /** When to call `run`, by the wall clock; null while there is nothing to save. */
   dueAtMs(): number | null {
+    // A backup that is running may fail, or miss later changes.
+    if (this.#isRunning) return this.#environment.wallClockMs() + limits.backupRetryMs;
     const plannedMs = this.#plannedMs;
     return plannedMs === null ? null : Math.max(plannedMs, this.#record.retryAtMs);
   }
