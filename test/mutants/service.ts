@@ -71,11 +71,11 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/watch/watch_stream.ts',
-        find: '    const revision = Math.max(hub.revision, watch.eventRevision)',
+        find: '    let isHeld = false;',
         replace:
           '    if (MUTATED && !watch.fragment && !isInParts && events.length > 1) {\n' +
           '      fragments.splice(0, 1, events.slice(0, 1), events.slice(1));\n    }\n' +
-          '    const revision = Math.max(hub.revision, watch.eventRevision)',
+          '    let isHeld = false;',
       },
     ],
   },
