@@ -219,7 +219,7 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
    * the past, until the overdue timers and those that they set have run.
    */
   nowMs(): number {
-    let nowMs = this.databaseClockMs();
+    let nowMs = localMs(this.#clock, this.world.nowUs);
     if (this.world.plan.timersHoldClock) {
       for (const { atMs } of this.#timers) nowMs = Math.min(nowMs, atMs);
     }
@@ -237,8 +237,9 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
     return nowMs;
   }
 
+  /** Not shifted: a jump of this clock during a sleep counts towards leases, as documented. */
   databaseClockMs(): number {
-    return localMs(this.#clock, this.world.nowUs);
+    return localMs(this.owner, this.world.nowUs);
   }
 
   /** By this instance's clock. */
@@ -259,7 +260,7 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
   }
 
   nextSlice(callback: () => void, restMs?: number): void {
-    const endedMs = this.databaseClockMs();
+    const endedMs = localMs(this.#clock, this.world.nowUs);
     const lagMs = endedMs - this.nowMs();
     const pauseMs = slicePauseMs(lagMs, restMs);
     if (!this.world.plan.timersHoldClock) return void this.setTimer(callback, pauseMs);
