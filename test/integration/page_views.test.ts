@@ -24,14 +24,14 @@ async function evicted(members: number, variables = {}) {
     vi.spyOn(site.object(`m${i + 1}`).database, 'exec'),
   );
   /** @returns the rows that each member that has started writes, without the meter's samples */
-  async function view(work: (etcd: Etcd) => PromiseLike<unknown>): Promise<string[]> {
+  async function view(work: (etcd: Etcd) => PromiseLike<unknown>, tailMs = 300): Promise<string[]> {
     for (const spy of spies) spy.mockClear();
     await site.hurry(work(etcd));
     // Within one move of the clock, timers may be late.
-    for (let ms = 0; ms < 300; ms += 10) await site.clock.advance(10);
+    for (let ms = 0; ms < tailMs; ms += 10) await site.clock.advance(10);
     const isolates = [...new Set(holds.mock.contexts as Isolate[])];
     const billed = isolates.slice(1).filter(({ idleMs, isOver }) => idleMs === 0 && !isOver);
-    expect(billed.length, 'members that are billed 0.3 s after the view').toBe(0);
+    expect(billed.length, `members that are billed ${tailMs} ms after the view`).toBe(0);
     await site.clock.advance(EVICTED_MS);
     return spies.flatMap(({ mock: { calls } }) => (calls.length > 0 ? [written(calls)] : []));
   }
@@ -61,7 +61,7 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     const reads = await site.view(async (etcd) => {
       expect(await etcd.get('a')).not.toBe('first');
       expect(await etcd.getAll().prefix('job/').count()).toBe(0);
-    });
+    }, 30);
     expect(reads.join('')).toBe('');
   });
 

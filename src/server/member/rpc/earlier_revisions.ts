@@ -26,9 +26,11 @@ export class EarlierRevisions {
   /** The member has applied a write with an idempotency key. Only those displace other keys. */
   applied({ command }: ApplyResult): void {
     if (!command.idempotency || this.#cancelTimer !== null || this.#isAlone) return;
+    // An instance that starts asleep applies its last entries again, and must not stay billed.
+    const delayMs = this.#node.isQuiescent ? 0 : SAMPLE_MS;
     this.#cancelTimer = this.#environment.setTimer(
       () => this.#node.guard(() => this.#sample()),
-      SAMPLE_MS,
+      delayMs,
     );
   }
 
