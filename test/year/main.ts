@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { billing, prices, usageLimits } from '../../src/shared/config/prices.ts';
 import { messageOf } from '../../src/shared/lib/error.ts';
 import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { costOf, dollarsOf, KINDS } from '../../src/shared/metrics/usage.ts';
@@ -10,6 +11,9 @@ const USAGE = `npm run year -- [--seed N] [--days N] [--shape ${SHAPES.join('|')
 const DAYS_MIN = 24;
 /** Resets and compactions come at random, so two equal days differ by up to this share. */
 const NOISE = 0.5;
+/** The meter samples short wakes. Equal months differ by the time of a few samples. */
+const SAMPLED_SECONDS =
+  (3 * usageLimits.sampleDollars) / (billing.objectGigabytes * prices.duration.dollars);
 
 const COLUMNS: Readonly<Record<keyof Figures, string>> = {
   bytes: 'bytes',
@@ -55,7 +59,8 @@ function print({ months, usage }: Year): void {
 function checkGrowth({ months }: Year, days: number): void {
   const [third, last] = COMPARED_MONTHS.map((month) => months[month - 1]) as [Figures, Figures];
   const factor = 1 + NOISE / Math.sqrt(days / 12);
-  const grown = FIGURES.filter((name) => last[name] > factor * third[name]);
+  const error: Partial<Figures> = { awakeSecondsPerDay: SAMPLED_SECONDS / (days / 12) };
+  const grown = FIGURES.filter((name) => last[name] > factor * third[name] + (error[name] ?? 0));
   if (grown.length > 0) throw new Error(`grown: ${grown.map((name) => COLUMNS[name]).join(', ')}`);
 }
 
