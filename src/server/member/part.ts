@@ -6,7 +6,8 @@ import type { Change } from '../state/mvcc/change.ts';
 /** Work that has a time. config/tasks.ts says at which member it runs, and how late it may be. */
 export interface Task {
   /**
-   * When the task must next run, by the wall clock; 0: at every tick; null: it has no work.
+   * When the task must next run, by the wall clock; 0: now; null: it has no work. That clock may
+   * jump back, so a task that is not worth a wake counts its pauses by `nowMs`.
    * @param isExact false: an earlier time will do. The scheduler asks so after every write.
    */
   nextMs(isExact: boolean): number | null;

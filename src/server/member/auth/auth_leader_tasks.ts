@@ -23,7 +23,11 @@ export class AuthLeaderTasks implements Part {
       nextMs: (isExact: boolean) => this.#expiryMs(isExact),
       run: () => this.#sweep(),
     },
-    tokenSweep: { nextMs: () => this.#sweptMs + limits.authTokenSweepMs, run: () => this.#sweep() },
+    tokenSweep: {
+      nextMs: () =>
+        this.#environment.nowMs() < this.#sweptMs + limits.authTokenSweepMs ? null : 0,
+      run: () => this.#sweep(),
+    },
   };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
@@ -43,7 +47,7 @@ export class AuthLeaderTasks implements Part {
     this.#environment = environment;
     this.#node = node;
     this.#passwords = passwords;
-    this.#sweptMs = environment.wallClockMs();
+    this.#sweptMs = environment.nowMs();
     const saved = environment.disk.loadValue('tokenSweep');
     this.#dueMs = saved === null ? 0 : new BinaryReader(saved).varint();
     this.#savedMs = this.#dueMs;
@@ -57,7 +61,7 @@ export class AuthLeaderTasks implements Part {
   }
 
   resume(): void {
-    this.#sweptMs = this.#environment.wallClockMs();
+    this.#sweptMs = this.#environment.nowMs();
   }
 
   promoted(): void {
@@ -108,7 +112,7 @@ export class AuthLeaderTasks implements Part {
   /** Removes expired tokens. A token that is used after its end is rejected in any case. */
   #sweep(): void {
     const nowMs = this.#environment.wallClockMs();
-    this.#sweptMs = nowMs;
+    this.#sweptMs = this.#environment.nowMs();
     if (this.#dueMs <= nowMs) this.#dueMs = 0;
     if (!this.#node.machine.tokens.hasExpired(nowMs)) return;
     const value = { $typeName: 'edgetcd.AuthTokensExpire' } as const;

@@ -61,7 +61,7 @@ export class CorruptionChecker implements Part {
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
-    this.#lastMs = environment.wallClockMs();
+    this.#lastMs = environment.nowMs();
     const saved = environment.disk.loadValue('keyComparison');
     this.#isRecorded = saved !== null;
     const reader = saved && new BinaryReader(saved);
@@ -90,7 +90,8 @@ export class CorruptionChecker implements Part {
 
   get #outcomesDueMs(): number | null {
     const { corruptCheckMs } = this.#environment.config;
-    return this.#isActive ? this.#lastMs + Math.min(limits.outcomeCheckMs, corruptCheckMs) : null;
+    const dueMs = this.#lastMs + Math.min(limits.outcomeCheckMs, corruptCheckMs);
+    return this.#environment.nowMs() >= dueMs && this.#isActive ? 0 : null;
   }
 
   get #isLeader(): boolean {
@@ -103,8 +104,8 @@ export class CorruptionChecker implements Part {
 
   #check(): void {
     const { machine } = this.#node;
-    this.#lastMs = this.#environment.wallClockMs();
-    const withKeys = (this.#keysDueMs ?? Infinity) <= this.#lastMs;
+    this.#lastMs = this.#environment.nowMs();
+    const withKeys = (this.#keysDueMs ?? Infinity) <= this.#environment.wallClockMs();
     // Without new entries the outcomes cannot differ.
     if (this.#isComparing || (!withKeys && machine.appliedIndex === this.#lastIndex)) return;
     this.#lastIndex = machine.appliedIndex;

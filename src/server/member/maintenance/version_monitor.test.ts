@@ -77,6 +77,16 @@ describe('the versions of the cluster', () => {
     expect(versions()).toEqual(['3.5.0', level]);
   });
 
+  it('rise although the wall clock has jumped back since the last attempt', async () => {
+    replies['3'] = null;
+    environment.wallClockMs = () => 60 * MINUTE_MS;
+    await pass();
+    environment.wallClockMs = () => MINUTE_MS;
+    replies['3'] = { response: encodeLevel(FEATURE_LEVEL) };
+    await pass();
+    expect(versions()).toEqual(['3.5.0', FEATURE_LEVEL]);
+  });
+
   it('are the concern of the leader only', async () => {
     node.leader = '2';
     await pass();

@@ -25,7 +25,7 @@ const START_RETRY_MS = 50;
 export class VersionMonitor implements Part {
   readonly tasks = {
     // The leader repeats its calls while a member has an earlier release or does not respond.
-    versionRaise: { nextMs: () => (this.#isDue ? this.#retryMs : null), run: () => this.#raise() },
+    versionRaise: { nextMs: () => (this.#isDue ? 0 : null), run: () => this.#raise() },
     // The wake raises the level of an idle cluster. After a rollback it causes a gap instead.
     featureDelay: { nextMs: () => this.#delayedUntilMs() },
   };
@@ -62,6 +62,7 @@ export class VersionMonitor implements Part {
   }
 
   get #isDue(): boolean {
+    if (this.#environment.nowMs() < this.#retryMs) return false;
     const { downgradeTarget, featureLevel } = this.#node.machine.version;
     return this.#isOlder || (featureLevel < this.acceptedLevel && downgradeTarget === null);
   }
@@ -74,7 +75,7 @@ export class VersionMonitor implements Part {
 
   async #raise(): Promise<void> {
     const environment = this.#environment;
-    this.#retryMs = environment.wallClockMs() + RETRY_MS;
+    this.#retryMs = environment.nowMs() + RETRY_MS;
     const others = otherMembers(environment, this.#node);
     const ask = () =>
       Promise.all(others.map(async (member) => (await levelsOf(environment, member)).accepted));

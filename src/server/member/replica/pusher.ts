@@ -51,7 +51,7 @@ export class Pusher implements Part {
   readonly tasks = {
     push: { nextMs: (isExact: boolean) => this.#nextMs(isExact), run: () => this.#sendSoon() },
     progressPush: {
-      nextMs: () => this.#progressMs + this.#environment.config.watchProgressNotifyIntervalMs,
+      nextMs: () => (this.#isProgressDue ? 0 : null),
       run: () => this.#pushProgress(),
     },
   };
@@ -77,7 +77,7 @@ export class Pusher implements Part {
     this.#environment = environment;
     this.#source = source;
     this.#onPending = onPending;
-    this.#progressMs = environment.wallClockMs();
+    this.#progressMs = environment.nowMs();
     this.#permissions = this.#currentPermissions;
   }
 
@@ -221,9 +221,14 @@ export class Pusher implements Part {
     for (const subscriber of this.#subscribers.values()) this.#owe(subscriber, appliedIndex);
   }
 
+  get #isProgressDue(): boolean {
+    const intervalMs = this.#environment.config.watchProgressNotifyIntervalMs;
+    return this.#environment.nowMs() >= this.#progressMs + intervalMs;
+  }
+
   /** A replica can tell its watches only of revisions that it has. */
   #pushProgress(): void {
-    this.#progressMs = this.#environment.wallClockMs();
+    this.#progressMs = this.#environment.nowMs();
     if (!this.#source.isPushing) return;
     for (const subscriber of this.#subscribers.values()) {
       const { fromIndex, subscription } = subscriber;
