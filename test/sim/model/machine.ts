@@ -231,6 +231,9 @@ export class ModelMachine {
           this.seal = { ...this.seal, phase: 'open' };
         }
         return { type: 'done' };
+      case 'memberPublish':
+        if (!this.members.isMember(request.value.memberId)) throw new ModelError('memberNotFound');
+        return { type: 'done' };
       case 'authLogin':
       case 'authTokensExpire':
         return { type: 'done' };
