@@ -39,6 +39,21 @@ describe('the manual', () => {
     expect(linesOf('wrangler.toml')).toBeLessThanOrEqual(80);
   });
 
+  it.each(pagesIn('docs/guide'))('has about 800 words at most in %s', (page) => {
+    expect(read(page).split(/\s+/).length).toBeLessThanOrEqual(850);
+  });
+
+  it('begins each task with a Worker that test/manual runs, and says what it costs', () => {
+    const tasks = linksOf(/^\| tasks .*/m.exec(read('README.md'))?.[0] ?? '');
+    expect(tasks).not.toEqual([]);
+    for (const page of tasks) {
+      const [first] = blocksOf(read(page));
+      expect(first?.code, page).toMatch(/^export default .*binding: env\.ETCD/ms);
+      expect(Object.keys(first?.directives ?? {}), page).toEqual(['prints']);
+      expect(read(page), page).toContain('**[Cost]');
+    }
+  });
+
   it('lists every page in the README or in the overview of the architecture', () => {
     const linked = (page: string) => linksOf(read(page)).map((link) => resolve(page, link).path);
     expect(linked('README.md')).toEqual(expect.arrayContaining(forUsers));
@@ -83,7 +98,7 @@ it('the deploy button has a description for each value that it asks for', () => 
 describe('the checks', () => {
   it.each([
     'missing.md',
-    'docs/guide/api.md#missing',
+    'docs/reference/api.md#missing',
     '#missing',
     'htps://example.com',
     'https://example.com/a b',

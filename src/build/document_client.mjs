@@ -28,7 +28,7 @@ function textOf(symbol, name) {
     .map((tag) => `_@${tag.name}_ ${ts.displayPartsToString(tag.text)}`);
   if (text === '' && tags.length === 0) report.bare.push(name);
   return [text, ...tags]
-    .filter((part) => part !== '')
+    .filter((part) => part !== '' && part !== '_@throws_ EtcdError')
     .join(' ')
     .replace(/\s*\n\s*/g, ' ')
     .replace(/\{@link (\w+)\}/g, '`$1`');
@@ -43,10 +43,23 @@ function signatureOf(node) {
     ? printer.printNode(ts.EmitHint.Unspecified, node.body, node.getSourceFile())
     : '';
   const head = body === '' ? text : text.slice(0, text.length - body.length);
-  return head
-    .replace(/^((export|readonly|override|async|abstract|public) )+/gm, '')
-    .trim()
-    .replace(/[;,]$/, '');
+  return shortened(head).replace(/[;,]$/, '');
+}
+
+/** Leaves out what the head of the page says once, and what no caller needs. */
+function shortened(code) {
+  return code
+    .replace(/\/\*\*[\s\S]*?\*\//g, '')
+    .replace(/\s+/g, ' ')
+    .replace(/\b(export|declare|readonly|override|async|abstract|public) /g, '')
+    .replace(/\{ [^{}:]* \}: /g, 'options: ')
+    .replace(/options: ([^=]*) = \{\}/, 'options?: $1')
+    .replace('options?: CallOptions)', 'options?)')
+    .replace(/^(\w+\?: .*) \| undefined;$/, '$1')
+    .replace(/^get (\w+)\(\)/, '$1')
+    .replace(/^\*|, void, void|: this\s*;?$/g, '')
+    .replace('= | ', '= ')
+    .trim();
 }
 
 function isPublic(node) {
@@ -70,9 +83,11 @@ function isBehindOverloads(node) {
 function membersOf(node, name) {
   const own = node.members.filter((member) => isPublic(member) && !isBehindOverloads(member));
   return own.flatMap((member) => {
+    if (isInternal(member) || (name.endsWith('Error') && member.name?.getText() === 'name'))
+      return [];
     if (ts.isConstructorDeclaration(member)) {
       const shown = signatureOf(member).replace(/^constructor/, `new ${name}`);
-      return isInternal(member) ? [] : [[shown, '']];
+      return [[shown, '']];
     }
     // Overloads share a symbol, whose description is that of all of them.
     const signature = ts.isMethodDeclaration(member) && checker.getSignatureFromDeclaration(member);
@@ -87,9 +102,11 @@ function membersOf(node, name) {
   });
 }
 
-/** Whether only the client itself can call this constructor. */
-function isInternal({ parameters }) {
-  return /\b(Calls|KeySpace|Channel)\b/.test(parameters.map((each) => each.getText()).join());
+/** Whether only the client itself can call this constructor or method. */
+function isInternal({ parameters = [] }) {
+  return /\b(Calls|KeySpace|Channel|ViewFeed)\b/.test(
+    parameters.map((each) => each.getText()).join(),
+  );
 }
 
 /** Base classes that are not exported. Their members appear under the derived class. */
@@ -106,22 +123,26 @@ function basesOf(node, exported) {
     );
 }
 
+/** The code of a constant or a type. An alias of a name shows what that name stands for. */
+function definitionOf(node) {
+  if (ts.isVariableDeclaration(node)) return `const ${node.getText()}`;
+  if (!ts.isTypeReferenceNode(node.type) || node.type.typeArguments) return node.getText();
+  const type = checker.getTypeAtLocation(node);
+  return `type ${node.name.text} = ${checker.typeToString(type, node, ts.TypeFormatFlags.InTypeAlias)}`;
+}
+
 function sectionOf(symbol, exported) {
   const [node] = symbol.declarations;
   const { name } = symbol;
-  const lines = [`### ${name}`, '', textOf(symbol, name), ''];
+  const lines = [`### ${name}`, '', textOf(symbol, name)];
   if (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)) {
-    const heritage = node.heritageClauses?.map((each) => each.getText()).join(' ') ?? '';
-    const kind = ts.isClassDeclaration(node) ? 'class' : 'interface';
-    lines.push('```ts', `${kind} ${name}${heritage && ` ${heritage}`}`, '```', '');
+    lines.push(...(node.heritageClauses ?? []).map((each) => `\`${each.getText()}\``), '');
     const bases = basesOf(node, exported);
-    for (const [signature, text] of [node, ...bases].flatMap((each) => membersOf(each, name))) {
-      const code = signature.replace(/\s*\n\s*/g, ' ');
+    for (const [code, text] of [node, ...bases].flatMap((each) => membersOf(each, name))) {
       lines.push(text === '' ? `- \`${code}\`` : `- \`${code}\`: ${text}`);
     }
   } else {
-    const shown = ts.isVariableDeclaration(node) ? `const ${node.name.getText()}` : node.getText();
-    lines.push('```ts', shown.replace(/^export /, '').replace(/\/\*\*[\s\S]*?\*\/\s*/g, ''), '```');
+    lines.push('', `\`${shortened(definitionOf(node))}\``);
   }
   return `${lines.join('\n').trim()}\n`;
 }
@@ -144,6 +165,9 @@ const text = [
   '',
   'Every export of `edgetcd/client`. `npm run document:client` generates this page from the source.',
   'For an introduction, see [the guide](../guide/client.md).',
+  '',
+  'A call that fails throws an `EtcdError`. A bare `options?` is `CallOptions`, a method without a return',
+  'type returns its builder, and fields and arrays are read-only.',
   '',
   sections('Classes and constants', sorted.filter(isValue)),
   sections(

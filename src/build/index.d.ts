@@ -39,7 +39,7 @@ export interface GatewayOptions {
   readonly bodyTimeoutMs?: number;
 }
 
-/** A cluster of the deployment, and the rights of a request in it: see docs/guide/clusters.md. */
+/** A cluster of the deployment, and the rights of a request in it: see docs/reference/clusters.md. */
 export type ClusterTarget =
   | {
       /** The name of the cluster. Its first use creates it. */

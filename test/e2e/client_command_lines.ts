@@ -232,7 +232,7 @@ interface Different {
   readonly ours: { readonly code: number; readonly output: unknown; readonly errors?: unknown };
 }
 
-/** What differs on purpose. docs/guide/tools.md has the same list. */
+/** What differs on purpose. docs/reference/command-line.md has the same list. */
 export const DIFFERENT: readonly Different[] = [
   {
     line: 'get a b c',

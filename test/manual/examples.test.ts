@@ -3,10 +3,13 @@ import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
 import { LANGUAGES, Reader } from './reader.ts';
 
-/** Runs the examples of the README and the guide: see docs/internals/development.md. */
+/** Runs the examples of the manual: see docs/internals/development.md. */
 
 /** The languages of blocks that show output or settings. */
 const DATA = ['', 'text', 'json', 'jsonc', 'toml'];
+const REFERENCE = ['api', 'clusters', 'command-line', 'import', 'reads', 'watches'].map(
+  (name) => `docs/reference/${name}.md`,
+);
 const workshop = new Workshop();
 let reader: Reader;
 
@@ -20,17 +23,22 @@ beforeAll(async () => {
 
 afterAll(() => workshop.clear());
 
-describe.each(['README.md', ...pagesIn('docs/guide')])('%s', (page) => {
+const examplesOf = (page: string) =>
+  blocksOf(read(page)).filter(
+    ({ directives, language }) => directives.file !== undefined || !DATA.includes(language),
+  );
+const pages = ['README.md', ...pagesIn('docs/guide'), ...REFERENCE];
+
+describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) => {
   beforeAll(() => reader.startPage());
 
-  for (const block of blocksOf(read(page))) {
+  for (const block of examplesOf(page)) {
     const { prints, streams, file, 'not run': reason } = block.directives;
-    if (file === undefined && DATA.includes(block.language)) continue;
     it(`line ${block.line}`, async ({ skip }) => {
       skip(reason !== undefined, reason);
       if (file !== undefined) return reader.save(file, block.code);
       expect(LANGUAGES).toContain(block.language);
-      expect(await reader.run(block)).toContain(prints ?? streams ?? '');
+      expect(await reader.run(block, page)).toContain(prints ?? streams ?? '');
     });
   }
 });
@@ -40,5 +48,7 @@ it.each([
   ['ts', "await etcd.put('', 'a key is required');"],
   ['ts', "export default { fetch: () => new Response('', { status: 500 }) };"],
 ])('an example fails: %s %s', async (language, code) => {
-  await expect(reader.run({ line: 1, language, code, directives: {} })).rejects.toThrow('failed');
+  await expect(
+    reader.run({ line: 1, language, code, directives: {} }, 'README.md'),
+  ).rejects.toThrow('failed');
 });

@@ -4,16 +4,14 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 import { build, transform } from 'esbuild';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { buildProgram } from '../../src/build/build_program.mjs';
 import { buildTesting } from '../../src/build/build_testing.mjs';
 import { Etcd } from '../../src/client/index.ts';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
-import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { workerBundle } from '../../src/node/worker_bundle.mjs';
 import { assert, must } from '../../src/shared/lib/assert.ts';
-import { quietBindings } from '../support/deployment.ts';
 import { type Block, read, root } from './markdown.ts';
+import { inProduction } from './production.ts';
 
 export const LANGUAGES = ['sh', 'ts', 'js'];
 const PORTS = ['2379', '22379', '32379'];
@@ -49,6 +47,7 @@ export class Reader {
       symlinkSync(join(root, 'node_modules', name), this.#path(`node_modules/${name}`));
     }
     this.save('node_modules/edgetcd/package.json', read('package.json'));
+    this.save('store.toml', read('wrangler.toml'));
     this.save('package.json', '{ "type": "module" }');
     this.save(
       'globals.js',
@@ -73,14 +72,14 @@ export class Reader {
   }
 
   /** @returns the output of the example @throws if it fails */
-  async run({ language, code, directives }: Block): Promise<string> {
+  async run({ language, code, directives }: Block, page: string): Promise<string> {
     const source = `${directives.given ?? ''}\n${code}`.replace(
       /127\.0\.0\.1:(\d+)/g,
       (address, port: string) =>
         new URL(must(this.#endpoints[PORTS.indexOf(port)], `${address} is a member`)).host,
     );
     if (language === 'sh') return this.#shell(source, directives.streams);
-    if (/^export default /m.test(source)) return this.#worker(source);
+    if (/^export default /m.test(source)) return this.#worker(source, page);
     this.save('example.js', (await transform(source, { loader: 'ts', target: 'es2022' })).code);
     const flags = ['--experimental-eventsource', '--import', './globals.js', 'example.js'];
     return this.#execute(process.execPath, flags, directives.streams);
@@ -103,34 +102,19 @@ export class Reader {
     return this.#execute('bash', ['-e', '-o', 'pipefail', '-c', script], until);
   }
 
-  async #worker(source: string): Promise<string> {
-    const imports = source.includes("'edgetcd/client'")
-      ? ''
-      : "import { Etcd } from 'edgetcd/client';";
-    const stdin = {
-      contents: imports + source,
-      loader: 'ts',
-      resolveDir: this.#directory,
-    } as const;
-    const { outputFiles } = await build({ ...workerBundle, stdin, write: false });
-    const hasMembers = source.includes('EtcdMember');
-    const worker = {
-      modules: true as const,
-      script: must(outputFiles[0], 'one entry gives one file').text,
-      compatibilityDate,
-      bindings: quietBindings,
-      serviceBindings: { ETCD: { external: { address: new URL(this.#endpoint).host, http: {} } } },
-      durableObjects: hasMembers ? { MEMBER: { className: 'EtcdMember', useSQLite: true } } : {},
-    };
-    const miniflare = new Miniflare(convertV4MiniflareOptions({ cf: false, workers: [worker] }));
-    try {
-      const response = await miniflare.dispatchFetch('http://app/');
-      const body = await response.text();
-      assert(response.ok, `the example failed with ${response.status}: ${body}`);
-      return body;
-    } finally {
-      await miniflare.dispose();
-    }
+  async #worker(source: string, page: string): Promise<string> {
+    const script = 'node_modules/edgetcd/dist/index.js';
+    await using site = inProduction({
+      project: this.#directory,
+      script,
+      toml: 'store.toml',
+      page,
+      source,
+    });
+    const response = await site.fetch('http://app/');
+    const body = await response.text();
+    assert(response.ok, `the example failed with ${response.status}: ${body}`);
+    return body;
   }
 
   /** @param until the output at which to stop a program that does not end */

@@ -16,7 +16,7 @@ import { must } from '../../src/shared/lib/assert.ts';
 import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
-import { inProduction } from './production.ts';
+import { inProduction } from '../manual/production.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const workshop = mkdtempSync(join(tmpdir(), 'edgetcd-package-'));
@@ -94,12 +94,12 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
 
   it("serves the README's Worker, and no visitor, with a root password", async () => {
     const dist = 'node_modules/edgetcd/dist';
-    await using site = inProduction(
-      directory,
-      `${dist}/index.js`,
-      `${dist}/wrangler.toml`,
-      'README.md',
-    );
+    await using site = inProduction({
+      project: directory,
+      script: `${dist}/index.js`,
+      toml: `${dist}/wrangler.toml`,
+      page: 'README.md',
+    });
     expect(await site.text('http://app/')).toBe('visit 1');
     await eventually('a visitor must log in', 20_000, async () =>
       (await site.text('http://store/v3/keys/visits')).includes('user name is empty'),
@@ -250,7 +250,12 @@ it('the quick start works as written, and its Worker in production', async () =>
       await server.stop('SIGINT');
     }
   }
-  await using site = inProduction(project, 'built/index.js', 'wrangler.toml', page);
+  await using site = inProduction({
+    project,
+    script: 'built/index.js',
+    toml: 'wrangler.toml',
+    page,
+  });
   expect(await site.text('http://store/')).toBe('visit 1');
   expect(await site.text('http://app/')).toBe('visit 2');
 });

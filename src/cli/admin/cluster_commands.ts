@@ -118,7 +118,7 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
     flags: [...flags, ...SHARED],
     formats: FORMATS,
     notes: [
-      'Instead of the token, a user of the deployment may log in: see docs/guide/clusters.md.',
+      'Instead of the token, a user of the deployment may log in: see docs/reference/clusters.md.',
     ],
     run: async (task) => {
       const [name = '', second = ''] = task.args;

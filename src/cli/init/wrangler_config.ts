@@ -87,7 +87,7 @@ export function configureWorker(
   if (before.pages_build_output_dir !== undefined || (main !== null && isBuilt(main))) {
     throw new ManualEdit(
       'a build writes this Worker, so it cannot export the members: run edgetcd as a Worker of its ' +
-        'own, as "Frameworks" in node_modules/edgetcd/docs/guide/embedding.md describes',
+        'own, as node_modules/edgetcd/docs/guide/frameworks.md describes',
     );
   }
   const manual = manualSteps(path, before);

@@ -24,7 +24,7 @@ const DEV: Command = {
         {
           flag: 'conditions',
           value: '[file]',
-          meaning: "Add Cloudflare's distances and limits: see docs/operation/cloudflare.md",
+          meaning: "Add Cloudflare's distances and limits: see docs/internals/emulation.md",
         },
         ...WRANGLER_FLAGS,
       ],

@@ -1,4 +1,4 @@
-/** A store for Keyv 5: `import { KeyvEdgetcd } from 'edgetcd/keyv'`. See docs/guide/client.md. */
+/** A store for Keyv 5: `import { KeyvEdgetcd } from 'edgetcd/keyv'`. See docs/guide/adapters.md. */
 
 import { Code } from '../../shared/api/errors/client_errors.ts';
 import { kvLimits } from '../../shared/config/workers_kv.ts';

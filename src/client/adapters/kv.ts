@@ -1,4 +1,4 @@
-/** The interface of Workers KV: `import { EtcdKV } from 'edgetcd/kv'`. See docs/guide/client.md. */
+/** Workers KV's interface: `import { EtcdKV } from 'edgetcd/kv'`. See docs/guide/adapters.md. */
 import { decodeCanonical, encodeBase64 } from '../../shared/api/base64.ts';
 import { STALENESS_MS_MAX } from '../../shared/api/freshness.ts';
 import { kvLimits } from '../../shared/config/workers_kv.ts';

@@ -1,4 +1,4 @@
-/** Limits of Cloudflare that a local runtime lacks. docs/operation/cloudflare.md has sources. */
+/** Limits of Cloudflare that a local runtime lacks. docs/internals/emulation.md has sources. */
 export const platformLimits = {
   /** Calls to objects in one invocation, by plan. */
   subrequestsMax: { free: 1_000, paid: 10_000 },

@@ -85,7 +85,7 @@ function refused({ settings }: Deployment, problem: string | null): EtcdError {
     ? ''
     : ', and its users have none while ALLOW_NONE_AUTHENTICATION lets any client become root';
   const reason = problem ?? `a named cluster needs a credential of the deployment${users}`;
-  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/guide/clusters.md`);
+  return new EtcdError(Code.unauthenticated, `edgetcd: ${reason}: see docs/reference/clusters.md`);
 }
 
 /** @returns the user of the token, if that user has the permission; otherwise null */

@@ -18,7 +18,7 @@ import { deleteKeys, putKey } from './write_keys.ts';
 const ALLOWED = ['GET', 'HEAD', 'PUT', 'DELETE'];
 
 /**
- * Serves /v3/keys/<key> (docs/guide/api.md). It only translates to calls of etcd's API, so the
+ * Serves /v3/keys/<key> (docs/reference/api.md). It only translates to calls of etcd's API, so the
  * member applies the same rules as to these.
  */
 export async function answerKeys(

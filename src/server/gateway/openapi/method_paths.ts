@@ -51,7 +51,7 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
 
 function overSocket({ path, name, input, output }: Method): Json {
   const events = response(
-    'Server-sent events: docs/guide/watches.md',
+    'Server-sent events: docs/reference/watches.md',
     content('text/event-stream'),
   );
   return {

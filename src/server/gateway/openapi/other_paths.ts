@@ -6,9 +6,9 @@ type Route = readonly [methods: string, path: string, summary: string, query?: s
 
 /** The page of the manual that describes the routes of each tag. */
 const PAGES: Readonly<Record<string, string>> = {
-  API: 'guide/api',
+  API: 'reference/api',
   BACKUP: 'operation/backup',
-  CLUSTERS: 'guide/clusters',
+  CLUSTERS: 'reference/clusters',
   DISCOVERY: 'operation/self-hosting',
   MAINTENANCE: 'operation/metrics',
   MEMBERS: 'operation/maintenance',

@@ -126,7 +126,7 @@ export const NO_EFFECT: Readonly<Record<string, string>> = {
   ETCD_MEMORY_MLOCK: MEMORY,
   ETCD_NEXT_CLUSTER_VERSION_COMPATIBLE: 'a version is agreed on when members say theirs',
   ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: TLS,
-  ETCD_PRE_VOTE: 'elections always begin with a pre-vote',
+  ETCD_PRE_VOTE: 'an election after a timeout always begins with a pre-vote',
   ETCD_PROXY_DIAL_TIMEOUT: PROXY,
   ETCD_PROXY_FAILURE_WAIT: PROXY,
   ETCD_PROXY_READ_TIMEOUT: PROXY,

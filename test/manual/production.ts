@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { parse } from 'smol-toml';
-import { blocksOf, read } from '../manual/markdown.ts';
+import { blocksOf, read } from './markdown.ts';
 
 interface Configuration {
   readonly name: string;
@@ -16,17 +16,29 @@ interface Configuration {
 const firstBlock = (page: string, language: string): string =>
   blocksOf(read(page)).find((block) => block.language === language)?.code ?? '';
 
-/**
- * Runs a built Worker with its own configuration and a root password. The README's Worker is at
- * http://app/, with the binding that the page shows.
- * @param project has the package installed; the two paths are below it
- */
-export function inProduction(project: string, script: string, toml: string, page: string) {
+interface Site {
+  /** Has the package installed. */
+  readonly project: string;
+  /** The built Worker with the members, and its wrangler.toml, both below the project. */
+  readonly script: string;
+  readonly toml: string;
+  /** Its first TOML block may add variables, or replace the README's service binding. */
+  readonly page: string;
+  /** The source of the Worker at http://app/; by default the README's. */
+  readonly source?: string;
+}
+
+const SHARED_SECRETS = { EDGETCD_CLUSTER_KEY: 'k'.repeat(32) };
+const settingsOf = (page: string) => parse(firstBlock(page, 'toml')) as Partial<Configuration>;
+
+/** Runs a deployment with its own configuration and a root password, and a Worker that binds it. */
+export function inProduction({ project, script, toml, page, source }: Site) {
   const file = (path: string) => readFileSync(join(project, path), 'utf8');
-  const own = parse(`${file(toml)}\n${firstBlock(page, 'toml')}`) as unknown as Configuration;
-  const [{ binding, service, entrypoint }] = own.services;
+  const own = parse(file(toml)) as unknown as Configuration;
+  const { services, vars } = { ...settingsOf('README.md'), ...settingsOf(page) } as Configuration;
+  const [{ binding, service, entrypoint }] = services;
   const stdin = {
-    contents: firstBlock('README.md', 'ts'),
+    contents: source ?? firstBlock('README.md', 'ts'),
     loader: 'ts',
     resolveDir: project,
   } as const;
@@ -37,7 +49,13 @@ export function inProduction(project: string, script: string, toml: string, page
     name: own.name,
     script: file(script),
     compatibilityFlags: own.compatibility_flags,
-    bindings: { ...own.vars, ETCD_ROOT_PASSWORD: 'secret', ETCD_LOG_LEVEL: 'error' },
+    bindings: {
+      ...own.vars,
+      ...vars,
+      ...SHARED_SECRETS,
+      ETCD_ROOT_PASSWORD: 'secret',
+      ETCD_LOG_LEVEL: 'error',
+    },
     durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
   };
   const serviceBindings = { [binding]: { name: service, entrypoint } };
@@ -46,12 +64,14 @@ export function inProduction(project: string, script: string, toml: string, page
     name: 'app',
     routes: ['app/*'],
     script: app?.text ?? '',
+    bindings: SHARED_SECRETS,
     serviceBindings,
   };
   const miniflare = new Miniflare(
     convertV4MiniflareOptions({ workers: [store, bound], cf: false }),
   );
   return {
+    fetch: (url: string) => miniflare.dispatchFetch(url),
     text: async (url: string) => (await miniflare.dispatchFetch(url)).text(),
     [Symbol.asyncDispose]: () => miniflare.dispose(),
   };
