@@ -83,11 +83,10 @@ function isBehindOverloads(node) {
 function membersOf(node, name) {
   const own = node.members.filter((member) => isPublic(member) && !isBehindOverloads(member));
   return own.flatMap((member) => {
-    if (isInternal(member) || (name.endsWith('Error') && member.name?.getText() === 'name'))
-      return [];
+    if (isInternal(member) || isStandard(member, name)) return [];
     if (ts.isConstructorDeclaration(member)) {
       const shown = signatureOf(member).replace(/^constructor/, `new ${name}`);
-      return [[shown, '']];
+      return name.endsWith('Error') && name !== 'EtcdError' ? [] : [[shown, '']];
     }
     // Overloads share a symbol, whose description is that of all of them.
     const signature = ts.isMethodDeclaration(member) && checker.getSignatureFromDeclaration(member);
@@ -102,6 +101,12 @@ function membersOf(node, name) {
   });
 }
 
+/** Whether every error, or every promise, has this member. */
+function isStandard(member, owner) {
+  const name = member.name?.getText();
+  return owner === 'Pending' ? name !== 'exec' : owner.endsWith('Error') && name === 'name';
+}
+
 /** Whether only the client itself can call this constructor or method. */
 function isInternal({ parameters = [] }) {
   return /\b(Calls|KeySpace|Channel|ViewFeed)\b/.test(
@@ -109,18 +114,14 @@ function isInternal({ parameters = [] }) {
   );
 }
 
-/** Base classes that are not exported. Their members appear under the derived class. */
-function basesOf(node, exported) {
-  const clauses = node.heritageClauses ?? [];
-  return clauses
-    .filter(({ token }) => token === ts.SyntaxKind.ExtendsKeyword)
-    .flatMap(({ types }) => types)
-    .map(({ expression }) => checker.getSymbolAtLocation(expression))
-    .filter((symbol) => symbol && !exported.has(symbol.name))
-    .flatMap((symbol) => symbol.declarations ?? [])
-    .filter(
-      (each) => ts.isClassDeclaration(each) && each.getSourceFile().fileName.startsWith(root),
-    );
+/** The client's own classes that a class extends, directly or not. */
+function basesOf(symbol) {
+  if (!(symbol.flags & ts.SymbolFlags.Class)) return [];
+  return checker
+    .getBaseTypes(checker.getDeclaredTypeOfSymbol(symbol))
+    .map((type) => type.symbol)
+    .filter((base) => base.flags & ts.SymbolFlags.Class)
+    .flatMap((base) => [base, ...basesOf(base)]);
 }
 
 /** The code of a constant or a type. An alias of a name shows what that name stands for. */
@@ -131,14 +132,13 @@ function definitionOf(node) {
   return `type ${node.name.text} = ${checker.typeToString(type, node, ts.TypeFormatFlags.InTypeAlias)}`;
 }
 
-function sectionOf(symbol, exported) {
+function sectionOf(symbol) {
   const [node] = symbol.declarations;
   const { name } = symbol;
   const lines = [`### ${name}`, '', textOf(symbol, name)];
   if (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)) {
     lines.push(...(node.heritageClauses ?? []).map((each) => `\`${each.getText()}\``), '');
-    const bases = basesOf(node, exported);
-    for (const [code, text] of [node, ...bases].flatMap((each) => membersOf(each, name))) {
+    for (const [code, text] of membersOf(node, name)) {
       lines.push(text === '' ? `- \`${code}\`` : `- \`${code}\`: ${text}`);
     }
   } else {
@@ -154,16 +154,17 @@ const symbols = checker
     symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol,
   )
   .filter((symbol) => symbol.declarations && !ts.isSourceFile(symbol.declarations[0]));
-const exported = new Set(symbols.map(({ name }) => name));
 const isValue = (symbol) => (symbol.flags & ts.SymbolFlags.Value) !== 0;
-const sorted = [...symbols].sort((a, b) => (a.name < b.name ? -1 : 1));
+const sorted = [...new Set([...symbols, ...symbols.flatMap(basesOf)])].sort((a, b) =>
+  a.name < b.name ? -1 : 1,
+);
 const sections = (title, list) =>
-  [`## ${title}`, '', ...list.map((symbol) => sectionOf(symbol, exported))].join('\n');
+  [`## ${title}`, '', ...list.map((symbol) => sectionOf(symbol))].join('\n');
 
 const text = [
   '# Client reference',
   '',
-  'Every export of `edgetcd/client`. `npm run document:client` generates this page from the source.',
+  'Every export of `edgetcd/client`, and their base classes. `npm run document:client` generates this page from the source.',
   'For an introduction, see [the guide](../guide/client.md).',
   '',
   'A call that fails throws an `EtcdError`. A bare `options?` is `CallOptions`, a method without a return',
