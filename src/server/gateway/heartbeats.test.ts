@@ -19,3 +19,11 @@ it.each([
   const settings = settingsOf({ EDGETCD_STREAM_HEARTBEATS: variable });
   expect(idlePolicy(request, settings, body).whenIdle ?? 'heartbeats').toBe(expected);
 });
+
+it.each([
+  ['our earlier client', 'heartbeats', '{}'],
+  ['one without a content type', 'probe', Uint8Array.of(123, 125)],
+])('an election that %s observes gets: %s', (_, expected, body) => {
+  const request = new Request('http://a/clusters/b/v3/election/observe', { method: 'POST', body });
+  expect(idlePolicy(request, settingsOf({}), '{}').whenIdle ?? 'heartbeats').toBe(expected);
+});

@@ -22,10 +22,12 @@ export function idlePolicy(
 }
 
 /**
- * Our earlier clients do not ask, but take silence for a lost connection. Each of their watches has
- * these two options, and no content type but the default of `fetch`.
+ * Our earlier clients do not ask, but take silence for a lost connection. They send no content
+ * type but the default of `fetch`, and each of their watches has these two options.
  */
-function isEarlierClient({ headers }: Request, body: string): boolean {
-  const isUntyped = headers.get('content-type')?.startsWith('text/plain') ?? true;
+function isEarlierClient({ url, headers }: Request, body: string): boolean {
+  const isText = headers.get('content-type')?.startsWith('text/plain');
+  if (url.endsWith('/v3/election/observe')) return isText ?? false;
+  const isUntyped = isText ?? true;
   return isUntyped && body.includes('"progress_notify":true') && body.includes('"fragment":true');
 }
