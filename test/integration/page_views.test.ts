@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { VIEWS } from '../../bench/cold/view_list.ts';
 import type { Etcd } from '../../src/client/index.ts';
+import { limits } from '../../src/shared/config.ts';
 import { Isolate } from '../../src/testing/platform/isolate.ts';
+import { eventsOf, WAIT } from '../support/testing/rooms.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
 
 const release = await releaseOf();
@@ -112,3 +114,25 @@ it.each(['m1', 'm2', 'm3'])(
     expect(rows).toEqual(Array(3).fill(wake(1)));
   },
 );
+
+it('a watch that resumes after the end of a wake hears of a deadline in time', async () => {
+  await using site = await evicted(1);
+  // No sweep may delete the key instead.
+  await site.clock.advance(limits.sweepMs - (site.clock.nowMs() % limits.sweepMs));
+  const user = site.client({ auth: { username: 'root', password: 'secret' } });
+  await site.hurry(user.put('watched', '', { ttl: 120 }));
+  const events = await eventsOf(user, 'watched');
+  await site.clock.advance(EVICTED_MS);
+  const statements = vi.spyOn(site.object('m1').database, 'exec').mockClear();
+  const asleep = () =>
+    vi.waitFor(() => expect(written(statements.mock.calls)).toContain('leader'), WAIT);
+  // The next instance checks the token of the watch only after it has recorded its sleep.
+  const digest = crypto.subtle.digest.bind(crypto.subtle);
+  vi.spyOn(crypto.subtle, 'digest').mockImplementation((...input) =>
+    asleep().then(() => digest(...input)),
+  );
+  await site.etcd.put('a', 'second');
+  await asleep();
+  await site.clock.advance(122_000 - EVICTED_MS);
+  await vi.waitFor(() => expect(events).toEqual(['delete watched']), WAIT);
+});

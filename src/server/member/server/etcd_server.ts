@@ -74,6 +74,8 @@ export class EtcdServer extends RunningMember {
       ...(this.v2 ? [this.v2, this.v2.expirer] : []),
       // After a reset, the member finishes a long entry without a request.
       { tasks: { longEntry: { nextMs: () => (node.machine.isMidEntry ? 0 : null) } } },
+      // The alarm of this sleep does not cover the streams whose tokens are still being checked.
+      { suspend: () => void this.watches.resuming?.then(() => node.guard(() => node.wake())) },
     ];
     this.scheduler = new Scheduler(environment, node, parts, {
       role: () => (node.soft.leader === null ? null : node.soft.role),
