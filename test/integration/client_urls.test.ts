@@ -1,4 +1,7 @@
+import { once } from 'node:events';
+import { text as bodyOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
+import { Endpoint } from '../../src/node/front/endpoints.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
 
 const release = await releaseOf();
@@ -41,6 +44,16 @@ it('a deployment advertises to each caller the URL that it has used', async () =
   const learner = { peerURLs: ['do://m4'], isLearner: true };
   const added = await post('http://a.test/v3/cluster/member/add', {}, learner);
   expect(added.sort()).toEqual(['', ...thrice('http://a.test')]);
+});
+
+it('a proxy of one named cluster advertises its own root', async () => {
+  const { site } = await open();
+  await site.hurry(site.client({ cluster: 'room' }).put('a', ''));
+  const endpoint = new Endpoint(`${await site.url()}/clusters/room`);
+  const headers = ['Host', endpoint.host, 'X-Forwarded-Host', 'proxy.test'];
+  const sent = endpoint.request('POST', LIST, [...headers, 'Content-Length', '2']).end('{}');
+  const [response] = await once(sent, 'response');
+  expect(await bodyOf(response)).toContain('"clientURLs":["http://proxy.test"]');
 });
 
 it('a setting replaces that URL', async () => {

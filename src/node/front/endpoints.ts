@@ -3,6 +3,7 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { connect, isIP, type Socket, type SocketConstructorOpts } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
+import { AT_ROOT_HEADER, isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { httpLimits } from '../../shared/config/http.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
@@ -58,7 +59,8 @@ export class Endpoint {
   /** @param headers alternating names and values, with the Host */
   request(method: string, target: string, headers: readonly string[]): ClientRequest {
     const path = this.#parsed.pathname.replace(/\/$/, '') + target;
-    return request({ method, path, headers, agent: this.#agent });
+    const all = isClusterUrl(this.url) ? [...headers, AT_ROOT_HEADER, '1'] : headers;
+    return request({ method, path, headers: all, agent: this.#agent });
   }
 
   /** Gets a small page. @throws Error if the server does not respond in time */

@@ -1,4 +1,5 @@
 import type { CallContext } from '../../shared/api/call.ts';
+import { AT_ROOT_HEADER } from '../../shared/api/clusters/url.ts';
 import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { methodOf } from '../../shared/api/methods.ts';
 import { SESSION_PATH } from '../../shared/api/session/methods.ts';
@@ -15,7 +16,8 @@ export function clientUrlOf({ url, headers }: Request, { path = '' }: Deployment
     form.exec(headers.get(`x-forwarded-${name}`)?.split(',')[0]?.trim() ?? '')?.[0];
   const { protocol, host } = new URL(url);
   const scheme = forwarded('proto', /^https?$/) ?? protocol.slice(0, -1);
-  return `${scheme}://${forwarded('host', HOST) ?? host}${path}`;
+  const proxy = forwarded('host', HOST);
+  return `${scheme}://${proxy ?? host}${proxy && headers.has(AT_ROOT_HEADER) ? '' : path}`;
 }
 
 /** Adds that URL to the context if a response at this path may list the members. */

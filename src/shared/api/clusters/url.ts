@@ -1,3 +1,6 @@
+/** Set by a proxy that serves a named cluster at its root, and adds the cluster's path itself. */
+export const AT_ROOT_HEADER = 'x-edgetcd-at-root';
+
 /** The URL of a named cluster. @param url of its deployment, without a trailing slash */
 export function clusterUrl(url: string, name: string): string {
   return `${url}/clusters/${name}`;
