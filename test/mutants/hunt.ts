@@ -31,8 +31,8 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'quorum-read-ignores-log': 927,
   'auth-nested-unchecked': 908,
   'quorum-read-by-old-reply': 1_001,
-  'learner-left-awake': 979,
-  'removed-leader-retries': 979,
+  'learner-left-awake': 1_228,
+  'removed-learner-waits': 916,
 };
 
 /**

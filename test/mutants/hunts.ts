@@ -57,7 +57,6 @@ export const SERVICE_HUNTS: Hunts = {
     'conf-of-wrong-index',
     'learner-left-awake',
     'removed-learner-waits',
-    'removed-leader-retries',
   ],
   leases: [
     'keepalive-unconfirmed',
@@ -115,7 +114,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'isolate-age-from-receipt': { seed: 881, breaks: ['F2', 'F1', 'F5'] },
   'isolate-age-not-passed-on': { seed: 887, breaks: ['F2', 'F1', 'F5'] },
   'proof-not-applied': { seed: 899, breaks: ['F2', 'F1', 'F4', 'F5'] },
-  'proof-not-confirmed': { seed: 888, breaks: ['F2', 'F1', 'F4', 'F5'] },
+  'proof-not-confirmed': { seed: 898, breaks: ['F2', 'F1', 'F4', 'F5'] },
   'proof-survives-restart': { seed: 898, breaks: ['F2', 'F1', 'F5'] },
   'age-from-held-clock': { seed: 921, breaks: ['F2', 'F1', 'F5'] },
   'default-read-uses-proof': { seed: 890, breaks: ['R1'] },

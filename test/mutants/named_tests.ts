@@ -8,6 +8,11 @@ export interface NamedTest {
 /** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
   {
+    mutant: 'removed-leader-retries',
+    file: 'test/sim/sleep.test.ts',
+    title: 'a leader that stops before the checkpoint of a lease leaves no timer',
+  },
+  {
     mutant: 'no-takeover',
     file: 'test/integration/sleep.test.ts',
     title: 'a follower compacts for a leader that is lost in its sleep',

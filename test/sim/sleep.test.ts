@@ -109,6 +109,16 @@ it('followers let the cluster sleep until its lease is due', async () => {
   expect(await sleepers.eventsIn(280_000)).toBe(0);
 });
 
+it('a leader that stops before the checkpoint of a lease leaves no timer', async () => {
+  const sleepers = await Sleepers.of(1);
+  const { world, roles } = sleepers;
+  sleepers.grant(2 * limits.longLeaseMs);
+  await world.run(Infinity, () => serverOf(roles[0]).machine.leaseCount > 0);
+  roles[0].removalReported();
+  await sleepers.run(TTL_MS);
+  expect(await sleepers.eventsIn(TTL_MS)).toBe(0);
+});
+
 it('a member that missed a wake catches up although the others were reset', async () => {
   const sleepers = await Sleepers.of(3);
   const [leader, follower, absent] = sleepers.roles;

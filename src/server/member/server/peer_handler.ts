@@ -39,9 +39,7 @@ export async function handlePeerFrame(
   receiver: FrameReceiver,
 ): Promise<FrameReply> {
   const { self, peers, server } = receiver;
-  const respond = (status: FrameReply['status'], reason: string): FrameReply => {
-    return { sender: self ?? UNKNOWN, status, reason, messages: [], call: null };
-  };
+  const respond = responder(self ?? UNKNOWN);
   if (typeof frame === 'string') return respond('failed', frame);
   const { sender, body } = frame;
   // The supervisor has the secret of the peers, but is no member.
@@ -95,4 +93,10 @@ export async function handlePeerFrame(
   return new Promise((resolve) => {
     server.node.receive(body.messages, (messages) => resolve({ ...respond('ok', ''), messages }));
   });
+}
+
+function responder(
+  sender: PeerIdentity,
+): (status: FrameReply['status'], reason: string) => FrameReply {
+  return (status, reason) => ({ sender, status, reason, messages: [], call: null });
 }
