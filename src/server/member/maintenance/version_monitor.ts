@@ -2,6 +2,7 @@ import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
@@ -41,6 +42,16 @@ export class VersionMonitor implements Part {
     this.#initialLevel = initialLevel(environment);
     // An instance that never wakes must leave no gap in the epochs either.
     this.#delayedUntilMs();
+  }
+
+  /** The raise wakes no cluster, and the wake of a canceled downgrade ends before a tick. */
+  applied({ command: { request } }: ApplyResult): void {
+    if (request.case !== 'downgradeInfoSet') return;
+    this.#retryMs = 0;
+    this.#environment.soon(() => {
+      const isDue = this.#node.soft.role === 'leader' && this.#node.guard(() => this.#isDue);
+      if (isDue) void this.#raise();
+    });
   }
 
   /** The highest level that this member lets the cluster use now. */
