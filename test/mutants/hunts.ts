@@ -115,7 +115,7 @@ export const EDGE_HUNTS: Readonly<Record<string, EdgeHunt>> = {
   'isolate-age-not-passed-on': { seed: 887, breaks: ['F2', 'F1', 'F5'] },
   'proof-not-applied': { seed: 899, breaks: ['F2', 'F1', 'F4', 'F5'] },
   'proof-not-confirmed': { seed: 898, breaks: ['F2', 'F1', 'F4', 'F5'] },
-  'proof-survives-restart': { seed: 898, breaks: ['F2', 'F1', 'F5'] },
+  'proof-survives-restart': { seed: 928, breaks: ['F2', 'F1', 'F5'] },
   'age-from-held-clock': { seed: 921, breaks: ['F2', 'F1', 'F5'] },
   'default-read-uses-proof': { seed: 890, breaks: ['R1'] },
   'floor-ignored': { seed: 880, breaks: ['F4'] },
