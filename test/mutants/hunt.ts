@@ -17,7 +17,7 @@ const NEAR_SEEDS: Readonly<Record<string, number>> = {
   'install-stale-snapshot': 3_401,
   'epoch-ignored': 1_396,
   'conf-change-while-pending': 1_331,
-  'keepalive-unconfirmed': 973,
+  'keepalive-unconfirmed': 1_063,
   'renew-while-ending': 1_102,
   'lease-expiry-ignores-generation': 1_710,
   'lease-revoked-in-pieces': 1_019,
