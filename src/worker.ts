@@ -2,7 +2,7 @@ import { WorkerEntrypoint } from 'cloudflare:workers';
 import { createGateway } from './server/gateway/app.ts';
 import type { GatewayEnv } from './server/gateway/gateway_config.ts';
 
-export { EtcdMember } from './server/member/server/durable_object.ts';
+export { EtcdMember } from './server/object/durable_object.ts';
 
 const gateway = createGateway();
 

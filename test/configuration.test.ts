@@ -2,8 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { memberConfig, SettingsError } from '../src/server/member/config/member_config.ts';
-import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/server/member/config/unsupported_vars.ts';
+import { memberConfig, SettingsError } from '../src/server/settings/member_config.ts';
+import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/server/settings/unsupported_vars.ts';
 
 /** docs/reference/configuration.md describes every variable correctly. */
 
@@ -32,7 +32,7 @@ function byVariable(rows: readonly (readonly string[])[]): string[][] {
 /** The variables in the interfaces of the code. */
 function declared(): string[] {
   const folders = [
-    ...['src/server/member/config', 'src/server/member/auth'],
+    ...['src/server/settings', 'src/server/member/auth'],
     ...['src/server/gateway', 'src/server/gateway/clusters'],
   ];
   const sources = folders.flatMap((folder) =>

@@ -16,6 +16,7 @@ const folderFilesMax = 32;
 
 /** The layers that may read the clock. The layers below get the time from their caller. */
 const timedLayers = [
+  'object',
   'member',
   'node',
   'cli',
@@ -291,7 +292,8 @@ describe('determinism', () => {
   it('sets the timers of an object in one place, which can tell whether they hold the clock', () => {
     const inObject = product.filter(
       (path) =>
-        /^src\/server\/(member|transport|v2\/server)\//.test(path) && !path.endsWith('/timers.ts'),
+        /^src\/server\/(member|object|replica|settings|transport|v2\/server)\//.test(path) &&
+        !path.endsWith('/timers.ts'),
     );
     const timer =
       /\b(set(Timeout|Interval|Immediate)|AbortSignal\.timeout|scheduler\.wait)\(|lib\/timers/;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readCost } from '../../src/browse/cost.ts';
 import { Etcd } from '../../src/client/index.ts';
 import { HOST_LOCATIONS } from '../../src/shared/api/placement/location.ts';
-import { readCost } from '../../src/shared/browse/cost.ts';
 import { billing, prices } from '../../src/shared/config/prices.ts';
 import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
 import { replicaLimits } from '../../src/shared/config/reads/replicas.ts';

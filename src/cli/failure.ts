@@ -1,10 +1,10 @@
+import { ImportError } from '../browse/import/source.ts';
+import { KeysChangedError } from '../browse/writer.ts';
 import { OptionError } from '../client/error.ts';
 import { Code, EtcdError } from '../client/index.ts';
 import { StartError } from '../node/common/start_error.ts';
 import { hasClass } from '../shared/api/errors/classify.ts';
 import { LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
-import { ImportError } from '../shared/browse/import/source.ts';
-import { KeysChangedError } from '../shared/browse/writer.ts';
 import { CommandError } from '../shared/lib/command.ts';
 
 /** The exit codes: etcdctl's, and from 10 on ours. */

@@ -1,4 +1,4 @@
-import { KeysChangedError, type OnConflict, type Parts, Writer } from '../shared/browse/writer.ts';
+import { KeysChangedError, type OnConflict, type Parts, Writer } from '../browse/writer.ts';
 import { notesOf } from '../shared/records/ended_leases.ts';
 import type { Change } from '../shared/records/record.ts';
 import { withoutPause } from './activity.ts';

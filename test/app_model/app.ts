@@ -1,5 +1,5 @@
+import { keysWith } from '../../src/browse/keys.ts';
 import type { Etcd } from '../../src/client/index.ts';
-import { keysWith } from '../../src/shared/browse/keys.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { textOf, utf8 } from '../../src/shared/lib/bytes.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';

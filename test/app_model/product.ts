@@ -15,7 +15,7 @@ type Modules = typeof import('../../src/client/index.ts') &
   typeof import('../../src/client/adapters/keyv.ts') &
   typeof import('../../src/cli/run.ts') &
   typeof import('../../src/cli/terminal.ts') &
-  typeof import('../../src/shared/browse/mirror.ts') &
+  typeof import('../../src/browse/mirror.ts') &
   typeof import('../../src/shared/config/features.ts') &
   typeof import('../../src/node/backend/backend_export.ts') &
   typeof import('../../src/node/backend/backend_import.ts');

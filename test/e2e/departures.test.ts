@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { type ClientRequest, request } from 'node:http';
 import { afterEach, expect, test } from 'vitest';
+import { readCost } from '../../src/browse/cost.ts';
 import { streamCount } from '../../src/cli/doctor/silence_check.ts';
 import { Etcd } from '../../src/client/index.ts';
-import { readCost } from '../../src/shared/browse/cost.ts';
 import { limits } from '../../src/shared/config.ts';
 import { PATHS, serve } from './both_paths.ts';
 import { Workshop } from './cluster.ts';

@@ -1,10 +1,10 @@
 import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { readCost } from '../../src/browse/cost.ts';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import { restoreDeployment } from '../../src/cli/snapshot/restore_deployment.ts';
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { Console } from '../../src/node/common/console.ts';
-import { readCost } from '../../src/shared/browse/cost.ts';
 import { bundledDeployment } from '../support/deployment.ts';
 import { Single } from '../support/state/single.ts';
 import { eventually } from './cluster.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readBackups } from '../../src/browse/backups.ts';
 import { backupName } from '../../src/shared/api/backup/backup.ts';
-import { readBackups } from '../../src/shared/browse/backups.ts';
 import { fakeBucket, withDigests } from '../support/testing/bucket.ts';
 import { NamedClusterSite, type Network, reliable } from '../support/testing/named_clusters.ts';
 

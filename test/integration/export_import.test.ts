@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { planParts } from '../../src/browse/import/plan.ts';
+import { readKeyFile } from '../../src/browse/import/read_file.ts';
+import { keyLine } from '../../src/browse/key_lines.ts';
+import { keysWith } from '../../src/browse/keys.ts';
+import { exportedRecords, readRecord } from '../../src/browse/records.ts';
+import { Writer } from '../../src/browse/writer.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd } from '../../src/client/index.ts';
-import { planParts } from '../../src/shared/browse/import/plan.ts';
-import { readKeyFile } from '../../src/shared/browse/import/read_file.ts';
-import { keyLine } from '../../src/shared/browse/key_lines.ts';
-import { keysWith } from '../../src/shared/browse/keys.ts';
-import { exportedRecords, readRecord } from '../../src/shared/browse/records.ts';
-import { Writer } from '../../src/shared/browse/writer.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { noLosses } from '../../src/shared/records/ended_leases.ts';
 import { attributeKeyIn } from '../../src/shared/records/second_key.ts';

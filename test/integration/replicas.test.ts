@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readCost } from '../../src/browse/cost.ts';
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
-import { readCost } from '../../src/shared/browse/cost.ts';
 import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
 import { replicaLimits } from '../../src/shared/config/reads/replicas.ts';
 import type { SocketEnd } from '../../src/testing/platform/web_socket.ts';

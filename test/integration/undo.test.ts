@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { keysWith } from '../../src/browse/keys.ts';
+import { Mirror } from '../../src/browse/mirror.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type { Etcd } from '../../src/client/index.ts';
-import { keysWith } from '../../src/shared/browse/keys.ts';
-import { Mirror } from '../../src/shared/browse/mirror.ts';
 import { levelOf } from '../../src/shared/config/features.ts';
 import { limits } from '../../src/shared/config.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';

@@ -8,7 +8,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a replica dates a proof by the response of its parent',
     edits: [
       {
-        file: 'src/server/member/replica/replica_node.ts',
+        file: 'src/server/replica/replica_node.ts',
         find: 'this.proofs.add(requestedMs',
         replace: 'this.proofs.add((MUTATED ? this.#environment.nowMs() : requestedMs)',
       },
@@ -32,7 +32,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a replica ignores the age of the replica that feeds it',
     edits: [
       {
-        file: 'src/server/member/replica/replica_node.ts',
+        file: 'src/server/replica/replica_node.ts',
         find: ' - ageMs, batch.lastIndex',
         replace: ' - (MUTATED ? 0 : ageMs), batch.lastIndex',
       },
@@ -68,7 +68,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a parent gives a replica its applied index as a proof',
     edits: [
       {
-        file: 'src/server/member/replica/feed.ts',
+        file: 'src/server/member/feed/feed.ts',
         find: 'if (!isProven) await',
         replace: 'if (!isProven && !MUTATED) await',
       },
@@ -80,7 +80,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a new instance of a replica keeps the proofs of the last one',
     edits: [
       {
-        file: 'src/server/member/replica/replica_node.ts',
+        file: 'src/server/replica/replica_node.ts',
         find: '    this.#observer = observer;',
         replace:
           '    this.#observer = observer;\n    if (MUTATED) this.proofs = environment.config.lastProofs ??= this.proofs;',
@@ -93,7 +93,7 @@ export const AGE_MUTANTS: readonly Mutant[] = [
     effect: 'a copy states its age by a clock that an overdue timer holds',
     edits: [
       {
-        file: 'src/server/member/rpc/copy_reads.ts',
+        file: 'src/server/member/reads/copy_reads.ts',
         find: 'environment.trustedNowMs();\n    if (trustedMs !== null) {',
         replace:
           'MUTATED ? environment.nowMs() : environment.trustedNowMs();\n    if (trustedMs !== null) {',

@@ -20,7 +20,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     effect: 'a copy with a young proof answers without a check of the deadlines',
     edits: [
       {
-        file: 'src/server/member/rpc/copy_reads.ts',
+        file: 'src/server/member/reads/copy_reads.ts',
         find: 'if (this.#reader.meetsOverdue(read.request))',
         replace: 'if (!MUTATED && this.#reader.meetsOverdue(read.request))',
       },

@@ -24,12 +24,12 @@ export const NAMED_TESTS: readonly NamedTest[] = [
   },
   {
     mutant: 'alarm-given-up',
-    file: 'src/server/member/server/member_alarm.test.ts',
+    file: 'src/server/object/platform/member_alarm.test.ts',
     title: 'the last failure leaves an alarm, also if the count is unknown',
   },
   {
     mutant: 'short-wakes-never-tick',
-    file: 'src/server/member/server/scheduler.test.ts',
+    file: 'src/server/member/scheduler.test.ts',
     title: 'gets an alarm within its slack, and runs in the briefest wake',
   },
   {
@@ -39,7 +39,7 @@ export const NAMED_TESTS: readonly NamedTest[] = [
   },
   {
     mutant: 'replica-age-not-passed-on',
-    file: 'src/server/member/server/replica_server.test.ts',
+    file: 'src/server/replica/replica_server.test.ts',
     title: 'count the age of the first replica at the others',
   },
   {
@@ -64,7 +64,7 @@ export const NAMED_TESTS: readonly NamedTest[] = [
   },
   {
     mutant: 'no-hysteresis',
-    file: 'src/server/member/replica_pool/pool.test.ts',
+    file: 'src/server/replica/pool.test.ts',
     title: 'rises with the calls up to the maximum, and falls a minute after them',
   },
   {

@@ -69,7 +69,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a restore replaces the keys while read leases last',
     edits: [
       {
-        file: 'src/server/member/server/in_place_restore.ts',
+        file: 'src/server/object/recovery/in_place_restore.ts',
         find: 'if (installs) await',
         replace: 'if (installs && !MUTATED) await',
       },
@@ -81,7 +81,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster is deleted while read leases last',
     edits: [
       {
-        file: 'src/server/member/clusters/named_cluster.ts',
+        file: 'src/server/object/clusters/named_cluster.ts',
         find: '    await readLeasesEnded;',
         replace: '    if (!MUTATED) await readLeasesEnded;',
       },
@@ -93,7 +93,7 @@ export const READ_LEASE_MUTANTS: readonly Mutant[] = [
     effect: 'a member proposes a kept write twice when the seal opens',
     edits: [
       {
-        file: 'src/server/member/raft_node/raft_requests.ts',
+        file: 'src/server/member/requests/raft_requests.ts',
         find: '      else proposeAgain(',
         replace: '      else for (let i = MUTATED ? 2 : 1; i > 0; i--) proposeAgain(',
       },

@@ -8,7 +8,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a parent feeds a replica its whole log',
     edits: [
       {
-        file: 'src/server/member/replica/feed_source.ts',
+        file: 'src/server/member/feed/feed_source.ts',
         find: 'const lastIndex = machine.appliedIndex;',
         replace: 'const lastIndex = MUTATED ? disk.load().lastIndex : machine.appliedIndex;',
       },
@@ -20,13 +20,13 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a replica appends a push that begins after its last entry',
     edits: [
       {
-        file: 'src/server/member/replica/replica_log.ts',
+        file: 'src/server/replica/replica_log.ts',
         find: '      if (row === null || after > appliedIndex) return;',
         replace:
           '      const gap = MUTATED ? Math.max(0, after - appliedIndex) : 0;\n      if (row === null || after - gap > appliedIndex) return;',
       },
       {
-        file: 'src/server/member/replica/replica_log.ts',
+        file: 'src/server/replica/replica_log.ts',
         find: '.slice(appliedIndex - after);',
         replace:
           '.slice(appliedIndex - after + gap).map((entry) => ({ ...entry, index: entry.index - gap }));',
@@ -39,7 +39,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a replica applies entries before they are durable',
     edits: [
       {
-        file: 'src/server/member/replica/replica_log.ts',
+        file: 'src/server/replica/replica_log.ts',
         find: 'await this.durable();\n      const applying',
         replace: 'if (!MUTATED) await this.durable();\n      const applying',
       },
@@ -51,7 +51,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a parent pushes only changes of keys',
     edits: [
       {
-        file: 'src/server/member/replica/pusher.ts',
+        file: 'src/server/member/feed/pusher.ts',
         find: 'if (this.#permissions !== this.#currentPermissions)',
         replace: 'if (this.#permissions !== this.#currentPermissions && !MUTATED)',
       },
@@ -63,7 +63,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a replica forgets its subscribers when it is evicted',
     edits: [
       {
-        file: 'src/server/member/replica/replica_source.ts',
+        file: 'src/server/replica/replica_source.ts',
         find: "    this.#environment.disk.saveValue('subscribers'",
         replace: "    if (!MUTATED) this.#environment.disk.saveValue('subscribers'",
       },
@@ -75,7 +75,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a leader falls asleep without an alarm for a push that has failed',
     edits: [
       {
-        file: 'src/server/member/replica/pusher.ts',
+        file: 'src/server/member/feed/pusher.ts',
         find: 'if (!this.#isPending) return null;',
         replace: 'if (!this.#isPending || MUTATED) return null;',
       },
@@ -87,12 +87,12 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'a replica renews its proof without readers',
     edits: [
       {
-        file: 'src/server/member/replica/replica_node.ts',
+        file: 'src/server/replica/replica_node.ts',
         find: 'const untilMs = nowMs + replicaLimits.idleMs;',
         replace: 'const untilMs = MUTATED ? Infinity : nowMs + replicaLimits.idleMs;',
       },
       {
-        file: 'src/server/member/replica/replica_node.ts',
+        file: 'src/server/replica/replica_node.ts',
         find: 'this.wake(replicaLimits.idleMs);',
         replace: 'this.wake(untilMs - nowMs);',
       },
@@ -104,7 +104,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     effect: 'the number of replicas falls as soon as the load does',
     edits: [
       {
-        file: 'src/server/member/replica_pool/pool_size.ts',
+        file: 'src/server/replica/pool_size.ts',
         find: '>= poolLimits.shrinkMs',
         replace: '>= (MUTATED ? 0 : poolLimits.shrinkMs)',
       },

@@ -74,7 +74,7 @@ export const SIZE_MUTANTS: readonly Mutant[] = [
   mutant(
     'restore-applies-the-log',
     "the operator's request for the status applies entries",
-    'member/server/member_lifecycle.ts',
+    'object/member/member_lifecycle.ts',
     'if (!isHeld || ',
     'if (!isHeld || MUTATED || ',
   ),

@@ -57,7 +57,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a cluster that its alarm wakes sleeps again before its tasks have run',
     edits: [
       {
-        file: 'src/server/member/server/scheduler.ts',
+        file: 'src/server/member/scheduler.ts',
         find: 'if (this.#options.role() !== null) this.#runDue();',
         replace: 'if (!MUTATED && this.#options.role() !== null) this.#runDue();',
       },
@@ -69,7 +69,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'no member does the work of a leader that is lost in its sleep',
     edits: [
       {
-        file: 'src/server/member/server/scheduler.ts',
+        file: 'src/server/member/scheduler.ts',
         find: 'Math.min(takeoverMs,',
         replace: 'Math.min(MUTATED ? Infinity : takeoverMs,',
       },
@@ -117,7 +117,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'after a long refusal of writes, no alarm ends a lease',
     edits: [
       {
-        file: 'src/server/member/server/member_alarm.ts',
+        file: 'src/server/object/platform/member_alarm.ts',
         find: 'if (retries <',
         replace: 'if (MUTATED || retries <',
       },
@@ -129,7 +129,7 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     effect: 'a learner that misses the last round stays awake until the next write',
     edits: [
       {
-        file: 'src/server/member/server/peer_handler.ts',
+        file: 'src/server/member/peer_handler.ts',
         find: 'server?.node.wake();',
         replace: 'if (!MUTATED) server?.node.wake();',
       },

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { readMemberCommandLine } from '../../src/cli/local/member_options.ts';
 import { readProxyOptions } from '../../src/cli/local/proxy_options.ts';
-import { memberConfig } from '../../src/server/member/config/member_config.ts';
+import { memberConfig } from '../../src/server/settings/member_config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { isInstalled } from '../support/node/installed.ts';
 import { readCompose } from './compose_file.ts';

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import type { MemberConfig } from '../../src/server/member/config/member_config.ts';
+import type { MemberConfig } from '../../src/server/settings/member_config.ts';
 import { KV, type PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';

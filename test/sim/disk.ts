@@ -1,4 +1,4 @@
-import type { LoadedLog, MemberDisk } from '../../src/server/member/raft_node/node_environment.ts';
+import type { LoadedLog, MemberDisk } from '../../src/server/member/node_environment.ts';
 import type { Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
 import type { PersistBatch } from '../../src/server/raft/ready.ts';
 import { type Membership, MemberTable } from '../../src/server/state/member_table.ts';

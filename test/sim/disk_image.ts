@@ -1,4 +1,4 @@
-import type { LoadedLog } from '../../src/server/member/raft_node/node_environment.ts';
+import type { LoadedLog } from '../../src/server/member/node_environment.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
 import type { HardState, PersistBatch } from '../../src/server/raft/ready.ts';
 import { TABLES, type TableName } from '../../src/server/state/store/table_store.ts';

@@ -1,14 +1,14 @@
-import type { MemberConfig } from '../../src/server/member/config/member_config.ts';
 import type { MemberEnvironment } from '../../src/server/member/environment.ts';
+import type { EtcdServer } from '../../src/server/member/etcd_server.ts';
 import type { ClusterIdentity } from '../../src/server/member/identity.ts';
-import { MemberDirectory } from '../../src/server/member/membership/member_directory.ts';
+import { MemberDirectory } from '../../src/server/member/peers/member_directory.ts';
 import { PeerStats } from '../../src/server/member/platform/peer_stats.ts';
 import type { Node } from '../../src/server/member/raft_node/node.ts';
 import type { Readiness } from '../../src/server/member/raft_node/readiness.ts';
 import type { Dispatcher } from '../../src/server/member/rpc/dispatch.ts';
-import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
 import type { MemberId, Message } from '../../src/server/raft/message.ts';
 import type { PersistBatch } from '../../src/server/raft/ready.ts';
+import type { MemberConfig } from '../../src/server/settings/member_config.ts';
 import type { Push, PushReply } from '../../src/shared/api/feed.ts';
 import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';

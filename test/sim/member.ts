@@ -1,9 +1,9 @@
-import type { MemberConfig } from '../../src/server/member/config/member_config.ts';
+import { EtcdServer } from '../../src/server/member/etcd_server.ts';
 import type { ClusterIdentity } from '../../src/server/member/identity.ts';
 import { Node } from '../../src/server/member/raft_node/node.ts';
 import { Readiness } from '../../src/server/member/raft_node/readiness.ts';
-import { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
 import type { MemberId } from '../../src/server/raft/message.ts';
+import type { MemberConfig } from '../../src/server/settings/member_config.ts';
 import type { ApplyResult } from '../../src/server/state/apply_result.ts';
 import type { MemberInfo } from '../../src/server/state/member_table.ts';
 import { ALL_KEYS } from '../../src/server/state/mvcc/key_range.ts';

@@ -1,6 +1,6 @@
 import type { MemberEnvironment } from '../../src/server/member/environment.ts';
-import type { SnapshotSource } from '../../src/server/member/raft_node/node_environment.ts';
-import { handlePeerFrame } from '../../src/server/member/server/peer_handler.ts';
+import type { SnapshotSource } from '../../src/server/member/node_environment.ts';
+import { handlePeerFrame } from '../../src/server/member/peer_handler.ts';
 import type { MemberId, Message } from '../../src/server/raft/message.ts';
 import type { FrameBody, FrameReply } from '../../src/server/transport/frame.ts';
 import { intBetween } from '../../src/shared/lib/prng.ts';

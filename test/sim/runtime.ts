@@ -1,9 +1,9 @@
 import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { create } from '@bufbuild/protobuf';
-import { type MemberConfig, memberConfig } from '../../src/server/member/config/member_config.ts';
+import type { EtcdServer } from '../../src/server/member/etcd_server.ts';
 import type { ClusterIdentity } from '../../src/server/member/identity.ts';
-import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
 import type { MemberId } from '../../src/server/raft/message.ts';
+import { type MemberConfig, memberConfig } from '../../src/server/settings/member_config.ts';
 import type { CallContext } from '../../src/shared/api/call.ts';
 import { EtcdError } from '../../src/shared/api/errors/error.ts';
 import { limits } from '../../src/shared/config.ts';

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import type { EtcdServer } from '../../src/server/member/server/etcd_server.ts';
+import type { EtcdServer } from '../../src/server/member/etcd_server.ts';
 import { V2ChangeSchema, V2Method } from '../../src/shared/api/gen/command_pb.ts';
 import { Lease, PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
 import { limits } from '../../src/shared/config.ts';

@@ -1,4 +1,4 @@
-import type { SnapshotSource } from '../../src/server/member/raft_node/node_environment.ts';
+import type { SnapshotSource } from '../../src/server/member/node_environment.ts';
 import type { MemberId } from '../../src/server/raft/message.ts';
 import { SnapshotClosedError } from '../../src/server/state/open_snapshot.ts';
 import type { Instance } from './instance.ts';

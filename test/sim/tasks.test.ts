@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { create } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { MemberConfig } from '../../src/server/member/config/member_config.ts';
+import type { MemberConfig } from '../../src/server/settings/member_config.ts';
 import type { CommandRequest } from '../../src/shared/api/command.ts';
 import { AuthLoginSchema, V2ChangeSchema, V2Method } from '../../src/shared/api/gen/command_pb.ts';
 import {

@@ -13,26 +13,51 @@ interface Layer {
 const node = 'node:';
 const hashes = '@noble/hashes';
 const protobuf = '@bufbuild/protobuf';
-/** The parts around the Raft node may import each other's types, but values only as listed. */
-const parts = [
-  ...['member/auth', 'member/bootstrap', 'member/config', 'member/environment', 'member/identity'],
-  ...['member/lease', 'member/maintenance', 'member/membership', 'member/platform'],
-  ...['member/part', 'member/raft_node', 'member/read_lease'],
-];
 /** These folders of src/cli are layers of their own, below the commands. */
 const besideCommands = ['cli/conditions', 'cli/init', 'cli/snapshot'];
-const member = { types: [...parts, 'raft', 'state', 'storage', 'transport', 'watch'] };
+
+/** Each name may import the later ones, and what `common` allows. */
+function stacked(folder: string, names: readonly string[], common: Layer): Record<string, Layer> {
+  const all = names.map((name) => `${folder}/${name}`);
+  return Object.fromEntries(
+    all.map((name, at) => [name, { ...common, values: [...all.slice(at + 1), ...common.values] }]),
+  );
+}
+
+const belowMember = [
+  'api',
+  'config',
+  'metrics',
+  'raft',
+  'settings',
+  'state',
+  'storage',
+  'transport',
+  'watch',
+];
+const member = stacked(
+  'member',
+  [
+    ...['streams', 'rpc', 'feed', 'running_member', 'state_reader', 'scheduler', 'part_events'],
+    ...['reads', 'lease', 'requests', 'membership', 'auth', 'maintenance', 'read_lease'],
+    ...['raft_node', 'part', 'environment', 'node_environment'],
+    ...['peers', 'bootstrap', 'platform', 'identity'],
+  ],
+  { values: belowMember, packages: [protobuf, hashes] },
+);
+const inMember = [...Object.keys(member), ...belowMember];
+
 export const layers: Readonly<Record<string, Layer>> = {
   index: { values: ['gateway', 'worker'] },
   build: { values: ['index', 'node/tools', 'testing'], packages: [node, 'cloudflare:workers'] },
-  worker: { values: ['gateway', 'member/server'], packages: ['cloudflare:workers'] },
+  worker: { values: ['gateway', 'object/durable_object'], packages: ['cloudflare:workers'] },
   'node/bootstrap': { values: ['node/run_program', 'node/toolchain'], packages: [node] },
   'node/worker_bundle': { values: [] },
   'node/run_program': { values: [], packages: [node] },
   cli: {
     // The commands read their configuration with the code of the members and the gateway.
     values: [
-      ...['api', 'browse', 'client', 'config', 'gateway', 'member/config', 'node', 'records'],
+      ...['api', 'browse', 'client', 'config', 'gateway', 'node', 'records', 'settings'],
       ...besideCommands,
     ],
     packages: [node, 'ws'],
@@ -97,94 +122,20 @@ export const layers: Readonly<Record<string, Layer>> = {
     packages: [hashes, 'hono'],
   },
   'v2/gateway': { values: ['api', 'config', 'gateway'] },
-  'v2/server': {
-    types: [...member.types, 'member/rpc'],
-    values: [
-      ...['api', 'config', 'state'],
-      ...['member/identity', 'member/platform', 'member/streams'],
-    ],
-    packages: [protobuf],
-  },
-  'member/server': {
-    values: ['api', 'config', 'member', 'metrics', 'raft', 'state', 'storage', 'transport', 'v2'],
-    types: ['watch'],
-    packages: [protobuf, hashes, 'cloudflare:workers'],
-  },
-  'member/replica_pool': { values: ['api', 'config'], types: ['metrics'] },
-  'member/clusters': {
-    types: [...member.types, 'member/rpc'],
-    values: [
-      'api',
-      'config',
-      'records',
-      'state',
-      'storage',
-      'member/auth',
-      'member/platform',
-      'member/read_lease',
-    ],
-  },
-  'member/replica': {
-    types: [...member.types, 'member/rpc'],
-    values: ['api', 'config', 'state', 'storage', 'member/maintenance', 'member/raft_node'],
-    packages: [protobuf],
-  },
-  'member/streams': {
-    ...member,
-    values: ['api', 'config', 'member/rpc'],
-    packages: [protobuf],
-  },
-  'member/rpc': {
-    ...member,
-    values: [
-      ...['api', 'config', 'metrics', 'state', 'watch'],
-      ...['member/auth', 'member/identity', 'member/lease', 'member/maintenance'],
-      ...['member/membership', 'member/raft_node', 'member/read_lease'],
-    ],
-    packages: [protobuf],
-  },
-  'member/raft_node': {
-    ...member,
-    values: [
-      'api',
-      'config',
-      'raft',
-      'state',
-      'member/auth',
-      'member/identity',
-      'member/maintenance',
-    ],
-    packages: [protobuf],
-  },
-  'member/read_lease': { ...member, values: ['api', 'config', 'state'], packages: [protobuf] },
-  'member/membership': {
-    ...member,
-    values: [
-      ...['api', 'config', 'raft', 'state', 'storage', 'transport'],
-      ...['member/bootstrap', 'member/identity', 'member/platform'],
-    ],
-    packages: [protobuf],
-  },
-  'member/bootstrap': {
-    ...member,
-    values: ['api', 'config', 'member/config', 'member/identity'],
-  },
-  'member/auth': {
-    ...member,
-    values: ['api', 'config', 'state', 'member/maintenance'],
-    packages: ['jose'],
-  },
-  'member/config': { ...member, values: ['api', 'config'] },
-  'member/maintenance': {
-    ...member,
-    values: ['api', 'config', 'state', 'member/identity', 'member/read_lease'],
-    packages: [protobuf, hashes],
-  },
-  'member/lease': { ...member, values: ['api', 'config'], packages: [protobuf] },
-  'member/platform': { ...member, values: ['api', 'config', 'state', 'storage'] },
-  'member/identity': { ...member, values: [] },
-  'member/part': { types: [...member.types, 'config'], values: [] },
-  'member/environment': { types: [...member.types, 'api'], values: [] },
+  ...stacked(
+    'object',
+    ['durable_object', 'member', 'replica', 'recovery', 'platform', 'meter', 'clusters'],
+    {
+      values: ['member', 'records', 'replica', ...belowMember],
+      packages: [protobuf, hashes, 'cloudflare:workers'],
+    },
+  ),
+  replica: { values: inMember, packages: [protobuf] },
+  'member/peer_handler': { values: ['member/etcd_server', ...inMember] },
+  'member/etcd_server': { values: ['v2/server', ...inMember] },
+  'v2/server': { values: inMember, packages: [protobuf] },
+  ...member,
+  settings: { values: ['api', 'config'], types: ['transport'], packages: ['jose'] },
   watch: { values: ['state', 'api', 'config'], packages: [protobuf] },
   transport: { values: ['config'], types: ['raft'], packages: ['cbor-x'] },
   storage: { values: ['config'], types: ['raft', 'state'] },
@@ -197,7 +148,7 @@ export const layers: Readonly<Record<string, Layer>> = {
 };
 
 /** Divided folders: each folder in them is a layer. */
-const divided = ['member', 'node', 'v2'];
+const divided = ['member', 'node', 'object', 'v2'];
 
 export function layerOf(path: string): string {
   const inGroup = path.replace(/^src\/(server\/|shared\/)?|\.(tsx?|mjs)$/g, '');

@@ -2,7 +2,7 @@ import { abortAllDurableObjects, runDurableObjectAlarm, runInDurableObject } fro
 import { env } from 'cloudflare:workers';
 import { expect, it } from 'vitest';
 import { databaseClock } from '../../src/server/member/platform/database_clock.ts';
-import { MemberAlarm } from '../../src/server/member/server/member_alarm.ts';
+import { MemberAlarm } from '../../src/server/object/platform/member_alarm.ts';
 import { limits } from '../../src/shared/config.ts';
 import { post, until, untilWritable } from './client.ts';
 import { Scratch } from './scratch.ts';

@@ -1,6 +1,6 @@
 import { abortAllDurableObjects } from 'cloudflare:test';
 import { expect, it } from 'vitest';
-import { DatabaseMigration } from '../../src/server/member/server/database.ts';
+import { DatabaseMigration } from '../../src/server/object/platform/database.ts';
 import { versionedState } from '../../src/server/state/migrations.ts';
 import { versionedStorage } from '../../src/server/storage/migrations.ts';
 import type { Sql } from '../../src/server/storage/sql.ts';

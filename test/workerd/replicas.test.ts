@@ -3,7 +3,7 @@ import { env, exports } from 'cloudflare:workers';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { hasDatabase } from '../../src/server/member/platform/object_name.ts';
-import type { PoolSize } from '../../src/server/member/replica_pool/pool_size.ts';
+import type { PoolSize } from '../../src/server/replica/pool_size.ts';
 import { Sql, type SqlBackend } from '../../src/server/storage/sql.ts';
 import { ANONYMOUS, type CallContext, type CallReply } from '../../src/shared/api/call.ts';
 import type { Freshness } from '../../src/shared/api/freshness.ts';

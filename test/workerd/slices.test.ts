@@ -1,7 +1,7 @@
 import { runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { expect, it, vi } from 'vitest';
-import { ObjectPlatform } from '../../src/server/member/server/object_platform.ts';
+import { ObjectPlatform } from '../../src/server/object/platform/object_platform.ts';
 import { limits } from '../../src/shared/config.ts';
 
 it('long work rings the alarm, which renews the CPU time of the object', async () => {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { Console } from '../../node/common/console.ts';
 import { clusterName } from '../../node/common/flag_values.ts';
-import { memberConfig, SettingsError } from '../../server/member/config/member_config.ts';
+import { memberConfig, SettingsError } from '../../server/settings/member_config.ts';
 import { defaults } from '../../shared/config.ts';
 import { BUMP_FLAGS, bumpRevisionOf } from '../bump_flags.ts';
 import type { Commands } from '../command.ts';

@@ -1,4 +1,4 @@
-import { KINDS, type Summary } from '../../shared/browse/summary.ts';
+import { KINDS, type Summary } from '../../browse/summary.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
 import { type Losses, notesOf } from '../../shared/records/ended_leases.ts';
 import type { Change } from '../../shared/records/record.ts';

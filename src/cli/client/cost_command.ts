@@ -1,10 +1,5 @@
-import {
-  describeReason,
-  type MemberCost,
-  PLAN_DOLLARS,
-  readCost,
-} from '../../shared/browse/cost.ts';
-import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../shared/browse/named_cost.ts';
+import { describeReason, type MemberCost, PLAN_DOLLARS, readCost } from '../../browse/cost.ts';
+import { NAMED_MAX, type NamedCost, namedCost, withNamed } from '../../browse/named_cost.ts';
 import type { Commands } from '../command.ts';
 import { Failure } from '../failure.ts';
 import type { Task } from '../task.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { write } from '../../shared/browse/writer.ts';
+import { write } from '../../browse/writer.ts';
 import { equalBytes } from '../../shared/lib/bytes.ts';
 import type { Commands } from '../command.ts';
 import { asFailure, badArguments, Exit, Failure } from '../failure.ts';

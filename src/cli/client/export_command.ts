@@ -1,5 +1,5 @@
-import { keyLine } from '../../shared/browse/key_lines.ts';
-import { exportedRecords } from '../../shared/browse/records.ts';
+import { keyLine } from '../../browse/key_lines.ts';
+import { exportedRecords } from '../../browse/records.ts';
 import { noLosses } from '../../shared/records/ended_leases.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';

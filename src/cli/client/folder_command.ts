@@ -1,7 +1,7 @@
+import { entries } from '../../browse/folders.ts';
+import { jsonField } from '../../browse/key_lines.ts';
 import type { Etcd } from '../../client/index.ts';
 import { endOfPrefix } from '../../client/key_space.ts';
-import { entries } from '../../shared/browse/folders.ts';
-import { jsonField } from '../../shared/browse/key_lines.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
 import type { Task } from '../task.ts';

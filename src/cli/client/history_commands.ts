@@ -1,9 +1,9 @@
+import { differences } from '../../browse/changes.ts';
+import { pagesOf } from '../../browse/history.ts';
+import type { HistoryPage } from '../../browse/history_page.ts';
+import { jsonField } from '../../browse/key_lines.ts';
+import { type Keys, keysAt } from '../../browse/keys.ts';
 import type { messages } from '../../client/index.ts';
-import { differences } from '../../shared/browse/changes.ts';
-import { pagesOf } from '../../shared/browse/history.ts';
-import type { HistoryPage } from '../../shared/browse/history_page.ts';
-import { jsonField } from '../../shared/browse/key_lines.ts';
-import { type Keys, keysAt } from '../../shared/browse/keys.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
 import { type Parsed, wholeNumber } from '../parsed.ts';

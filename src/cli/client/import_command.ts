@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
-import { type Planned, plan, planParts, previewParts } from '../../shared/browse/import/plan.ts';
-import { bytesIn, type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
-import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
+import { type Planned, plan, planParts, previewParts } from '../../browse/import/plan.ts';
+import { bytesIn, type KeyFile, readKeyFile } from '../../browse/import/read_file.ts';
+import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/source.ts';
 import { importLimits } from '../../shared/config/import.ts';
 import { limits } from '../../shared/config.ts';
 import type { Commands } from '../command.ts';

@@ -1,6 +1,6 @@
 import { closeSync, createReadStream, openSync, statSync, writeFileSync } from 'node:fs';
+import type { ReadAt } from '../../browse/import/decode.ts';
 import { openUnnamed } from '../../node/common/unnamed_file.ts';
-import type { ReadAt } from '../../shared/browse/import/decode.ts';
 import { importLimits } from '../../shared/config/import.ts';
 import { readAt } from '../snapshot/snapshot_source.ts';
 import type { Streams } from '../terminal.ts';

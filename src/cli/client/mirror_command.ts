@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
+import { Mirror } from '../../browse/mirror.ts';
 import type { Etcd } from '../../client/index.ts';
-import { Mirror } from '../../shared/browse/mirror.ts';
 import { equalBytes } from '../../shared/lib/bytes.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, reasonOf } from '../failure.ts';

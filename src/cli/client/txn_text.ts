@@ -1,5 +1,5 @@
+import { encodingOf } from '../../browse/import/decode.ts';
 import type { messages } from '../../client/index.ts';
-import { encodingOf } from '../../shared/browse/import/decode.ts';
 import { CommandError } from '../../shared/lib/command.ts';
 import { parse } from '../command.ts';
 import { Exit, Failure } from '../failure.ts';

@@ -1,7 +1,7 @@
-import { keysWith } from '../../shared/browse/keys.ts';
-import { type Reversion, type ReversionOptions, restoreOf } from '../../shared/browse/restore.ts';
-import { KINDS, kindOf } from '../../shared/browse/summary.ts';
-import { Undo } from '../../shared/browse/undo.ts';
+import { keysWith } from '../../browse/keys.ts';
+import { type Reversion, type ReversionOptions, restoreOf } from '../../browse/restore.ts';
+import { KINDS, kindOf } from '../../browse/summary.ts';
+import { Undo } from '../../browse/undo.ts';
 import { limits } from '../../shared/config.ts';
 import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { noLosses } from '../../shared/records/ended_leases.ts';

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { keyValueOf } from '../../browse/keys.ts';
 import { EtcdWatchCompactedError, type WatchBatch, type WatchEvent } from '../../client/index.ts';
-import { keyValueOf } from '../../shared/browse/keys.ts';
 import { type ClientCommand, type Commands, parse } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';

@@ -1,11 +1,6 @@
-import type { Progress } from '../../shared/browse/changes.ts';
-import { Summary } from '../../shared/browse/summary.ts';
-import {
-  KeysChangedError,
-  type OnConflict,
-  type Parts,
-  Writer,
-} from '../../shared/browse/writer.ts';
+import type { Progress } from '../../browse/changes.ts';
+import { Summary } from '../../browse/summary.ts';
+import { KeysChangedError, type OnConflict, type Parts, Writer } from '../../browse/writer.ts';
 import type { Change } from '../../shared/records/record.ts';
 import { asFailure, Exit, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';

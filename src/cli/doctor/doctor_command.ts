@@ -1,5 +1,5 @@
+import { readBackups } from '../../browse/backups.ts';
 import { EtcdError, type messages } from '../../client/index.ts';
-import { readBackups } from '../../shared/browse/backups.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
 import { parseDuration } from '../../shared/lib/duration.ts';
 import { counted, durationText, sizeText } from '../client/go_text.ts';

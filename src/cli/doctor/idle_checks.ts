@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cost, describeReason, readCost } from '../../shared/browse/cost.ts';
+import { type Cost, describeReason, readCost } from '../../browse/cost.ts';
 import { sleepLimits } from '../../shared/config/sleep.ts';
 import { Failure } from '../failure.ts';
 import { msText } from './report.ts';

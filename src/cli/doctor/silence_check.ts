@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cost, readCost } from '../../shared/browse/cost.ts';
+import { type Cost, readCost } from '../../browse/cost.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { Failure } from '../failure.ts';
 import type { Task } from '../task.ts';

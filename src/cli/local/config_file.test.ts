@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { memberConfig } from '../../server/member/config/member_config.ts';
+import { memberConfig } from '../../server/settings/member_config.ts';
 import { readMemberCommandLine } from './member_options.ts';
 import { readCommandLine } from './start_options.ts';
 

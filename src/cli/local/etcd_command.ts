@@ -1,6 +1,6 @@
 import { settingsOf as gatewaySettings } from '../../server/gateway/gateway_config.ts';
-import { memberConfig } from '../../server/member/config/member_config.ts';
-import { NOT_OBEYED, VARIABLES_ONLY } from '../../server/member/config/unsupported_vars.ts';
+import { memberConfig } from '../../server/settings/member_config.ts';
+import { NOT_OBEYED, VARIABLES_ONLY } from '../../server/settings/unsupported_vars.ts';
 import {
   allFlags,
   type Command,

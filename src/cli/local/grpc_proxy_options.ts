@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { CLUSTER_FLAG, endpointUrls, readCluster } from '../../node/common/endpoint_flags.ts';
 import { DEFAULT_TLS, hasCertificate, type TlsSettings } from '../../node/tls/tls_settings.ts';
-import { TLS_FLAGS } from '../../server/member/config/flag_table.ts';
+import { TLS_FLAGS } from '../../server/settings/flag_table.ts';
 import { allFlags, type Command, CommandLine, Wanted } from '../../shared/lib/command.ts';
 import { readKeyPair, readTls } from './tls_flags.ts';
 

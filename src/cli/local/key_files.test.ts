@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { memberConfig } from '../../server/member/config/member_config.ts';
+import { memberConfig } from '../../server/settings/member_config.ts';
 import { readMemberCommandLine } from './member_options.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'edgetcd-keys-'));

@@ -19,8 +19,8 @@ import {
   PROCESS_FLAGS,
   SHARED_FLAGS,
   TLS_FLAGS,
-} from '../../server/member/config/flag_table.ts';
-import { memberConfig } from '../../server/member/config/member_config.ts';
+} from '../../server/settings/flag_table.ts';
+import { memberConfig } from '../../server/settings/member_config.ts';
 import { defaults } from '../../shared/config.ts';
 import {
   allFlags,

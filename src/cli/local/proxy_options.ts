@@ -15,8 +15,8 @@ import {
   PROCESS_FLAGS,
   SHARED_FLAGS,
   TLS_FLAGS,
-} from '../../server/member/config/flag_table.ts';
-import { checkVariables } from '../../server/member/config/unsupported_vars.ts';
+} from '../../server/settings/flag_table.ts';
+import { checkVariables } from '../../server/settings/unsupported_vars.ts';
 import {
   allFlags,
   type Command,

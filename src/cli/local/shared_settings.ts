@@ -5,7 +5,7 @@ import {
   PROCESS_FLAGS,
   SHARED_FLAGS,
   TLS_FLAGS,
-} from '../../server/member/config/flag_table.ts';
+} from '../../server/settings/flag_table.ts';
 import {
   allFlags,
   type Command,

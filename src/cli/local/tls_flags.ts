@@ -9,7 +9,7 @@ import {
   type MemberTls,
   type TlsSettings,
 } from '../../node/tls/tls_settings.ts';
-import { TLS_FLAGS } from '../../server/member/config/flag_table.ts';
+import { TLS_FLAGS } from '../../server/settings/flag_table.ts';
 import { allFlags, type CommandLine } from '../../shared/lib/command.ts';
 import { variableOf } from '../../shared/lib/flags.ts';
 

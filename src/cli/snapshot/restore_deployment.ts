@@ -32,8 +32,8 @@ interface Restore {
 }
 
 /**
- * Replaces the data of a running cluster: see member/server/in_place_restore.ts. Until all members
- * have the whole backup and have tried it, a failure leaves the cluster with its data.
+ * Replaces the data of a running cluster: see object/recovery/in_place_restore.ts. Until all
+ * members have the whole backup and have tried it, a failure leaves the cluster with its data.
  * @param signal cancels the restore. Once the members install the backup, it only ends the wait
  * for their health
  * @throws StartError

@@ -1,7 +1,7 @@
 import { type Signal, signal } from '@preact/signals';
+import { type Grant, ROOT } from '../../browse/access.ts';
+import { keysWith } from '../../browse/keys.ts';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
-import { type Grant, ROOT } from '../../shared/browse/access.ts';
-import { keysWith } from '../../shared/browse/keys.ts';
 import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { FIRST_READ_MS, problemOf, userName } from '../connection.ts';
 

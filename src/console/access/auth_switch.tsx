@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
+import { ROOT } from '../../browse/access.ts';
 import type { Etcd } from '../../client/index.ts';
-import { ROOT } from '../../shared/browse/access.ts';
 import { forgetLogin, identity, logIn } from '../connection.ts';
 import { ActionDialog, textIn } from '../ui/action_dialog.tsx';
 import type { Accounts } from './accounts.ts';

@@ -1,7 +1,7 @@
+import { scopeOf } from '../../browse/access.ts';
+import { SLASH } from '../../browse/folders.ts';
+import type { KeyRange } from '../../browse/keys.ts';
 import type { messages } from '../../client/index.ts';
-import { scopeOf } from '../../shared/browse/access.ts';
-import { SLASH } from '../../shared/browse/folders.ts';
-import type { KeyRange } from '../../shared/browse/keys.ts';
 import { Bytes } from '../ui/text.tsx';
 
 const VERBS = { READ: 'read', WRITE: 'write', READWRITE: 'read and write' } as const;

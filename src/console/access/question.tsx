@@ -1,8 +1,8 @@
 import { Check, X } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { type Access, decide, type Grant, ROOT } from '../../shared/browse/access.ts';
-import type { KeyRange } from '../../shared/browse/keys.ts';
+import { type Access, decide, type Grant, ROOT } from '../../browse/access.ts';
+import type { KeyRange } from '../../browse/keys.ts';
 import { Text } from '../ui/text.tsx';
 import type { Accounts } from './accounts.ts';
 import { PermissionText } from './permission_text.tsx';

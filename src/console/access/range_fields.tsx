@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { singleKey } from '../../shared/browse/access.ts';
-import { type KeyRange, keysWith } from '../../shared/browse/keys.ts';
+import { singleKey } from '../../browse/access.ts';
+import { type KeyRange, keysWith } from '../../browse/keys.ts';
 import { EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
 
 type Choice = 'key' | 'prefix' | 'all';

@@ -1,8 +1,8 @@
 import { ArrowLeft, Shield, Trash2, X } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { ROOT } from '../../browse/access.ts';
+import type { KeyRange } from '../../browse/keys.ts';
 import type { Etcd, messages } from '../../client/index.ts';
-import { ROOT } from '../../shared/browse/access.ts';
-import type { KeyRange } from '../../shared/browse/keys.ts';
 import { isEditing } from '../connection.ts';
 import { goTo, linkTo } from '../route.ts';
 import { ActionDialog, textIn } from '../ui/action_dialog.tsx';

@@ -1,7 +1,7 @@
 import { ArrowLeft, KeyRound, Trash2, User, X } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { ROOT } from '../../browse/access.ts';
 import type { Etcd } from '../../client/index.ts';
-import { ROOT } from '../../shared/browse/access.ts';
 import { identity, isEditing, logIn } from '../connection.ts';
 import { goTo, linkTo } from '../route.ts';
 import { ActionDialog, textIn } from '../ui/action_dialog.tsx';

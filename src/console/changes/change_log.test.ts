@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { HistoryRequest, ReadHistory } from '../../browse/history_page.ts';
 import type { messages } from '../../client/index.ts';
-import type { HistoryRequest, ReadHistory } from '../../shared/browse/history_page.ts';
 import { EMPTY_BYTES, textOf, utf8 } from '../../shared/lib/bytes.ts';
 import { ChangeLog, NOW } from './change_log.ts';
 

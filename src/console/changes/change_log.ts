@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { ReadHistory } from '../../shared/browse/history_page.ts';
+import type { ReadHistory } from '../../browse/history_page.ts';
 import { type ListedChange, listed } from './listed_change.ts';
 
 /** Changes beyond the selected one and the visible ones that are read ahead. */

@@ -1,7 +1,7 @@
 import { History } from 'lucide-preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { type Keys, keysWith } from '../../browse/keys.ts';
 import { hasClass } from '../../shared/api/errors/classify.ts';
-import { type Keys, keysWith } from '../../shared/browse/keys.ts';
 import { EMPTY_BYTES, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
 import { route } from '../route.ts';
 import { Breadcrumb } from '../ui/breadcrumb.tsx';

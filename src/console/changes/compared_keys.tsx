@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { Keys } from '../../shared/browse/keys.ts';
+import type { Keys } from '../../browse/keys.ts';
 import { Problem } from '../ui/screen.tsx';
 import { Bytes, counted, Text } from '../ui/text.tsx';
 import { VirtualList } from '../ui/virtual_list.tsx';

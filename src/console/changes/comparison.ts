@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
+import { sideBySide } from '../../browse/changes.ts';
+import { type Keys, keyAfter, keysAt } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
-import { sideBySide } from '../../shared/browse/changes.ts';
-import { type Keys, keyAfter, keysAt } from '../../shared/browse/keys.ts';
 import type { KeyInBoth } from '../../shared/records/record_reader.ts';
 import { differenceOf, type KeyDifference } from './listed_change.ts';
 

@@ -1,6 +1,6 @@
-import type { Progress } from '../../shared/browse/changes.ts';
-import type { Reversion, ReversionOptions } from '../../shared/browse/restore.ts';
-import { Summary } from '../../shared/browse/summary.ts';
+import type { Progress } from '../../browse/changes.ts';
+import type { Reversion, ReversionOptions } from '../../browse/restore.ts';
+import { Summary } from '../../browse/summary.ts';
 import { noLosses, notesOf } from '../../shared/records/ended_leases.ts';
 import type { Change } from '../../shared/records/record.ts';
 import { withoutPause } from '../activity.ts';

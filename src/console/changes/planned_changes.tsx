@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { KINDS, type Summary } from '../../shared/browse/summary.ts';
+import { KINDS, type Summary } from '../../browse/summary.ts';
 import { counted, number, plainText } from '../ui/text.tsx';
 import { Kind } from './compared_keys.tsx';
 import { Brief } from './difference.tsx';

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
-import type { Keys } from '../../shared/browse/keys.ts';
-import { restoreOf } from '../../shared/browse/restore.ts';
-import { type Span, Undo } from '../../shared/browse/undo.ts';
+import type { Keys } from '../../browse/keys.ts';
+import { restoreOf } from '../../browse/restore.ts';
+import { type Span, Undo } from '../../browse/undo.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Problem } from '../ui/screen.tsx';
 import { counted, number } from '../ui/text.tsx';

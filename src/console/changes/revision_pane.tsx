@@ -1,6 +1,6 @@
 import { RotateCcw, Undo2 } from 'lucide-preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Keys } from '../../shared/browse/keys.ts';
+import type { Keys } from '../../browse/keys.ts';
 import { isEditing } from '../connection.ts';
 import { number, Text } from '../ui/text.tsx';
 import { Time } from '../ui/time.tsx';

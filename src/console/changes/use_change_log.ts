@@ -1,7 +1,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { historyOf } from '../../browse/history.ts';
+import type { Keys } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
-import { historyOf } from '../../shared/browse/history.ts';
-import type { Keys } from '../../shared/browse/keys.ts';
 import { client, noteHeader, problemOf } from '../connection.ts';
 import { ChangeLog, KEPT_MAX } from './change_log.ts';
 

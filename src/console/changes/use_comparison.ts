@@ -1,5 +1,5 @@
 import { useCallback, useEffect, useState } from 'preact/hooks';
-import type { Keys } from '../../shared/browse/keys.ts';
+import type { Keys } from '../../browse/keys.ts';
 import { client, problemOf } from '../connection.ts';
 import { type Compared, Comparison } from './comparison.ts';
 

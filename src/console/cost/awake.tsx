@@ -1,6 +1,6 @@
 import { Moon, Zap } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { type Cost, describeReason } from '../../shared/browse/cost.ts';
+import { type Cost, describeReason } from '../../browse/cost.ts';
 import { linkTo } from '../route.ts';
 import { ago, counted } from '../ui/text.tsx';
 import { causesOf } from './causes.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readCost } from '../../shared/browse/cost.ts';
+import { readCost } from '../../browse/cost.ts';
 import { causesOf, dollars } from './causes.ts';
 
 it('adds what keeps several members awake', () => {

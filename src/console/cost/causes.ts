@@ -1,4 +1,4 @@
-import type { MemberCost } from '../../shared/browse/cost.ts';
+import type { MemberCost } from '../../browse/cost.ts';
 
 /** Something that keeps members awake. */
 export interface Cause {

@@ -1,6 +1,6 @@
 import { CircleDollarSign, RefreshCw } from 'lucide-preact';
-import { type Cost as Costs, PLAN_DOLLARS } from '../../shared/browse/cost.ts';
-import { type NamedCost, withNamed } from '../../shared/browse/named_cost.ts';
+import { type Cost as Costs, PLAN_DOLLARS } from '../../browse/cost.ts';
+import { type NamedCost, withNamed } from '../../browse/named_cost.ts';
 import { billing } from '../../shared/config/prices.ts';
 import { Empty, Problem, ScreenHead } from '../ui/screen.tsx';
 import { counted } from '../ui/text.tsx';

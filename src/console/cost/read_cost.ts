@@ -1,6 +1,6 @@
+import { type Cost, readCost } from '../../browse/cost.ts';
+import { type NamedCost, namedCost } from '../../browse/named_cost.ts';
 import type { Etcd } from '../../client/index.ts';
-import { type Cost, readCost } from '../../shared/browse/cost.ts';
-import { type NamedCost, namedCost } from '../../shared/browse/named_cost.ts';
 import { clusterName, FIRST_READ_MS, identity, serverUrl } from '../connection.ts';
 
 /** The cost of this cluster, and for the main cluster that of the named ones. */

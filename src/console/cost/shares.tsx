@@ -1,4 +1,4 @@
-import type { Cost, KindOfCost } from '../../shared/browse/cost.ts';
+import type { Cost, KindOfCost } from '../../browse/cost.ts';
 import { dollars } from './causes.ts';
 
 /** What Cloudflare bills, by the label `kind` of the metrics. */

@@ -1,5 +1,5 @@
-import { type Keys, keysWith } from '../../shared/browse/keys.ts';
-import { Undo } from '../../shared/browse/undo.ts';
+import { type Keys, keysWith } from '../../browse/keys.ts';
+import { Undo } from '../../browse/undo.ts';
 import { planOf } from '../changes/plan.ts';
 import { client, problemOf } from '../connection.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';

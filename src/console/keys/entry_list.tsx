@@ -1,5 +1,5 @@
 import { Clock3, File, Folder as FolderIcon } from 'lucide-preact';
-import type { Entry } from '../../shared/browse/folders.ts';
+import type { Entry } from '../../browse/folders.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import { goTo } from '../route.ts';
 import { Bytes, number } from '../ui/text.tsx';

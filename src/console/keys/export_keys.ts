@@ -1,6 +1,6 @@
-import { keyLine } from '../../shared/browse/key_lines.ts';
-import type { Keys } from '../../shared/browse/keys.ts';
-import { exportedRecords } from '../../shared/browse/records.ts';
+import { keyLine } from '../../browse/key_lines.ts';
+import type { Keys } from '../../browse/keys.ts';
+import { exportedRecords } from '../../browse/records.ts';
 import { noLosses, notesOf } from '../../shared/records/ended_leases.ts';
 import { withoutPause } from '../activity.ts';
 import { problemOf, usedClient } from '../connection.ts';

@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
+import { type Entry, entries, keyBehind, SLASH } from '../../browse/folders.ts';
+import { keysAt, keysWith, keyValueOf } from '../../browse/keys.ts';
 import { type Etcd, EtcdWatchCompactedError, type WatchEvent } from '../../client/index.ts';
-import { type Entry, entries, keyBehind, SLASH } from '../../shared/browse/folders.ts';
-import { keysAt, keysWith, keyValueOf } from '../../shared/browse/keys.ts';
 import { compareBytes, EMPTY_BYTES, mapKey } from '../../shared/lib/bytes.ts';
 import { isPartOfRecord } from '../../shared/records/record.ts';
 import { noteHeader, problemOf } from '../connection.ts';

@@ -1,6 +1,6 @@
 import { Download, History, Plus, Trash2, Upload } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import { keysWith } from '../../shared/browse/keys.ts';
+import { keysWith } from '../../browse/keys.ts';
 import { isEditing } from '../connection.ts';
 import { goTo, linkTo } from '../route.ts';
 import { lazy } from '../ui/lazy.tsx';

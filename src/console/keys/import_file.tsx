@@ -1,10 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
+import { type Planned, plan, planParts, previewParts } from '../../browse/import/plan.ts';
+import { type KeyFile, readKeyFile } from '../../browse/import/read_file.ts';
+import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/source.ts';
+import { Summary } from '../../browse/summary.ts';
+import { Writer } from '../../browse/writer.ts';
 import type { Etcd } from '../../client/index.ts';
-import { type Planned, plan, planParts, previewParts } from '../../shared/browse/import/plan.ts';
-import { type KeyFile, readKeyFile } from '../../shared/browse/import/read_file.ts';
-import { ImportError, type ImportOptions, OPTIONS } from '../../shared/browse/import/source.ts';
-import { Summary } from '../../shared/browse/summary.ts';
-import { Writer } from '../../shared/browse/writer.ts';
 import { notesOf } from '../../shared/records/ended_leases.ts';
 import { withoutPause } from '../activity.ts';
 import { SHOWN_MAX } from '../changes/plan.ts';

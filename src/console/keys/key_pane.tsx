@@ -1,8 +1,8 @@
 import { ArrowLeft, Download, FolderOpen, History, Pencil, Trash2 } from 'lucide-preact';
 import type { RefObject } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { readRecord } from '../../browse/records.ts';
 import type { messages } from '../../client/index.ts';
-import { readRecord } from '../../shared/browse/records.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
 import type { KeyRecord } from '../../shared/records/record.ts';
 import { isEditing } from '../connection.ts';

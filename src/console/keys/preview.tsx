@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { Entry } from '../../shared/browse/folders.ts';
+import type { Entry } from '../../browse/folders.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
 import { size, Text } from '../ui/text.tsx';
 import { useReading } from '../ui/use_data.ts';

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
+import { keysAt, keysWith } from '../../browse/keys.ts';
 import type { Etcd } from '../../client/index.ts';
-import { keysAt, keysWith } from '../../shared/browse/keys.ts';
 import { ownBytes, textOf } from '../../shared/lib/bytes.ts';
 import { looksLikePartOfRecord } from '../../shared/records/record.ts';
 import { withoutPause } from '../activity.ts';

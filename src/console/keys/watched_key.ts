@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
+import { keyValueOf } from '../../browse/keys.ts';
 import type { Etcd, messages } from '../../client/index.ts';
-import { keyValueOf } from '../../shared/browse/keys.ts';
 import { noteHeader, problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
 

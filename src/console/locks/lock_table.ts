@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
+import { keysWith, keyValueOf } from '../../browse/keys.ts';
 import { Code, type Etcd, EtcdError, EtcdWatchCompactedError } from '../../client/index.ts';
-import { keysWith, keyValueOf } from '../../shared/browse/keys.ts';
 import { concatBytes, EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
 import { noteHeader, problemOf } from '../connection.ts';
 import { LeaseBook, lockNameOf } from './lease_book.ts';

@@ -1,7 +1,7 @@
+import type { BackupReport } from '../../browse/backups.ts';
+import type { ReplicaState } from '../../browse/cost.ts';
 import type { messages } from '../../client/index.ts';
 import { locationInUrl } from '../../shared/api/placement/peer_url.ts';
-import type { BackupReport } from '../../shared/browse/backups.ts';
-import type { ReplicaState } from '../../shared/browse/cost.ts';
 
 /** `silent`: it does not respond. `hidden`: this server tells only its own status, as etcd does. */
 export type Status = messages.StatusResponse | 'silent' | 'hidden';

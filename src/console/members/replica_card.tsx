@@ -1,4 +1,4 @@
-import type { ReplicaState } from '../../shared/browse/cost.ts';
+import type { ReplicaState } from '../../browse/cost.ts';
 import { Fact } from '../ui/fact.tsx';
 import { number, Text } from '../ui/text.tsx';
 

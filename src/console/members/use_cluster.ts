@@ -1,7 +1,7 @@
 import { useCallback, useState } from 'preact/hooks';
+import { type BackupReport, readBackups } from '../../browse/backups.ts';
+import { type ReplicaState, readCost } from '../../browse/cost.ts';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
-import { type BackupReport, readBackups } from '../../shared/browse/backups.ts';
-import { type ReplicaState, readCost } from '../../shared/browse/cost.ts';
 import { problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
 import { type ClusterView, type Status, viewOf } from './cluster_view.ts';

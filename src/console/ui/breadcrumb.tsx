@@ -1,6 +1,6 @@
 import { House } from 'lucide-preact';
 import { Fragment } from 'preact';
-import { SLASH } from '../../shared/browse/folders.ts';
+import { SLASH } from '../../browse/folders.ts';
 import { linkTo } from '../route.ts';
 import type { ScreenName } from '../screens.ts';
 import { Bytes } from './text.tsx';

@@ -4,13 +4,13 @@ import type { Access } from '../../shared/api/clusters/access.ts';
 import type { FoundingMember } from '../../shared/api/clusters/definition.ts';
 import type { Push, PushReply } from '../../shared/api/feed.ts';
 import type { Prng } from '../../shared/lib/prng.ts';
+import type { MemberConfig } from '../settings/member_config.ts';
+import type { SignedTokens } from '../settings/signed_tokens.ts';
 import type { PeerTransport } from '../transport/peer_transport.ts';
-import type { SignedTokens } from './auth/signed_tokens.ts';
-import type { MemberConfig } from './config/member_config.ts';
 import type { ClusterIdentity } from './identity.ts';
-import type { PeerSet } from './membership/peer_set.ts';
+import type { NodeEnvironment } from './node_environment.ts';
+import type { PeerSet } from './peers/peer_set.ts';
 import type { PeerStats } from './platform/peer_stats.ts';
-import type { NodeEnvironment } from './raft_node/node_environment.ts';
 
 /**
  * Everything that the parts of a running member use besides each other: its configuration, clocks,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type MemberEnv, memberConfig } from './config/member_config.ts';
+import { type MemberEnv, memberConfig } from '../settings/member_config.ts';
 import { clusterIdentity, idFromUint64, idToUint64 } from './identity.ts';
 
 /** The identity that a deployment with these variables gives the member. */

@@ -1,9 +1,9 @@
 import { must } from '../../shared/lib/assert.ts';
 import { concatBytes, toHex, utf8 } from '../../shared/lib/bytes.ts';
 import type { MemberId } from '../raft/message.ts';
+import type { MemberConfig, Peer } from '../settings/member_config.ts';
 import type { MemberInfo } from '../state/member_table.ts';
 import type { MetaTable } from '../storage/meta_table.ts';
-import type { MemberConfig, Peer } from './config/member_config.ts';
 
 /** The ids of a cluster and its members, as of a member's first start. Its rows keep them. */
 export interface ClusterIdentity {

@@ -81,7 +81,7 @@ export interface CallContext {
   readonly isCounted?: boolean;
   /** Set by the member, if the request has arrived by a WebSocket. */
   readonly socketId?: number;
-  /** Set with it: see member/config/access_variables.ts. */
+  /** Set with it: see settings/access_variables.ts. */
   readonly accessDigest?: string;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';

@@ -21,7 +21,7 @@ export const sliceLimits = {
   slicesPerAlarm: 128,
   /** After an entry has taken this long, the timeouts of requests and leases wait for its end. */
   stallGraceMs: 500,
-  /** The changes that the operator's snapshot keeps in memory: see member/server/log_replay.ts. */
+  /** The changes that the operator's snapshot keeps in memory (object/recovery/log_replay.ts). */
   scratchBytesMax: 16 * 1024 * 1024,
   /**
    * A compaction finds this many versions before it removes them, or more if the member has the

@@ -14,7 +14,7 @@ export interface TaskRule {
 
 export type TaskName = keyof ReturnType<typeof taskRules>;
 
-/** All work of a member that has a time: see member/server/scheduler.ts. */
+/** All work of a member that has a time: see member/scheduler.ts. */
 export function taskRules() {
   const { sharedWakeMs, sweepMs } = limits;
   return {

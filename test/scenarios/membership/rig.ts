@@ -1,10 +1,10 @@
 import { create } from '@bufbuild/protobuf';
 import { idFromUint64 } from '../../../src/server/member/identity.ts';
-import { Node } from '../../../src/server/member/raft_node/node.ts';
 import type {
   NodeEnvironment,
   SnapshotSource,
-} from '../../../src/server/member/raft_node/node_environment.ts';
+} from '../../../src/server/member/node_environment.ts';
+import { Node } from '../../../src/server/member/raft_node/node.ts';
 import type { ProposalOutcome } from '../../../src/server/member/raft_node/proposals.ts';
 import type { MemberId, Message } from '../../../src/server/raft/message.ts';
 import type { MembershipChange } from '../../../src/server/state/member_commands.ts';

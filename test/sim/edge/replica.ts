@@ -1,7 +1,7 @@
-import type { MemberConfig } from '../../../src/server/member/config/member_config.ts';
-import type { ReplicaEnvironment } from '../../../src/server/member/replica/environment.ts';
 import type { Dispatcher } from '../../../src/server/member/rpc/dispatch.ts';
-import { ReplicaServer } from '../../../src/server/member/server/replica_server.ts';
+import type { ReplicaEnvironment } from '../../../src/server/replica/environment.ts';
+import { ReplicaServer } from '../../../src/server/replica/replica_server.ts';
+import type { MemberConfig } from '../../../src/server/settings/member_config.ts';
 import { EtcdError } from '../../../src/shared/api/errors/error.ts';
 import type {
   FeedOutcome,

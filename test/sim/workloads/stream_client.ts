@@ -1,6 +1,6 @@
 import type { DescMessage, DescMethod, MessageShape } from '@bufbuild/protobuf';
 import { toBinary } from '@bufbuild/protobuf';
-import type { ResponseSink, StreamSession } from '../../../src/server/member/rpc/service.ts';
+import type { ResponseSink, StreamSession } from '../../../src/server/member/requests/service.ts';
 import { ANONYMOUS, type CallContext } from '../../../src/shared/api/call.ts';
 import { EtcdError } from '../../../src/shared/api/errors/error.ts';
 import type { Event } from '../../../src/shared/api/gen/kv_pb.ts';

@@ -1,11 +1,8 @@
-import {
-  type MemberConfig,
-  memberConfig,
-} from '../../../src/server/member/config/member_config.ts';
 import type { MemberEnvironment } from '../../../src/server/member/environment.ts';
 import type { ClusterIdentity } from '../../../src/server/member/identity.ts';
-import { MemberDirectory } from '../../../src/server/member/membership/member_directory.ts';
+import { MemberDirectory } from '../../../src/server/member/peers/member_directory.ts';
 import { PeerStats } from '../../../src/server/member/platform/peer_stats.ts';
+import { type MemberConfig, memberConfig } from '../../../src/server/settings/member_config.ts';
 import type { MemberDisk } from '../../../src/server/storage/member_disk.ts';
 import type { FrameBody, FrameReply } from '../../../src/server/transport/frame.ts';
 import { type Prng, seededPrng } from '../../../src/shared/lib/prng.ts';

@@ -1,5 +1,5 @@
-import { memberConfig } from '../../../src/server/member/config/member_config.ts';
-import type { JoinEnvironment } from '../../../src/server/member/membership/join_environment.ts';
+import type { JoinEnvironment } from '../../../src/server/member/bootstrap/join_environment.ts';
+import { memberConfig } from '../../../src/server/settings/member_config.ts';
 import { MemoryTableStore } from '../../../src/server/state/store/memory_store.ts';
 import { MetaTable } from '../../../src/server/storage/meta_table.ts';
 import { Sql, type SqlValue } from '../../../src/server/storage/sql.ts';

@@ -1,7 +1,7 @@
-import type { MemberConfig } from '../../../src/server/member/config/member_config.ts';
 import { LeaseIds } from '../../../src/server/member/lease/lease_ids.ts';
-import { RunningMember } from '../../../src/server/member/rpc/running_member.ts';
-import { Scheduler } from '../../../src/server/member/server/scheduler.ts';
+import { RunningMember } from '../../../src/server/member/running_member.ts';
+import { Scheduler } from '../../../src/server/member/scheduler.ts';
+import type { MemberConfig } from '../../../src/server/settings/member_config.ts';
 import type { ApplyResult } from '../../../src/server/state/apply_result.ts';
 import type { Command } from '../../../src/shared/api/gen/command_pb.ts';
 import { must } from '../../../src/shared/lib/assert.ts';

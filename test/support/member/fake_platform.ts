@@ -1,8 +1,8 @@
-import { AccessVariables } from '../../../src/server/member/config/access_variables.ts';
 import type { OnResponse } from '../../../src/server/member/rpc/dispatch.ts';
 import { ClientSockets } from '../../../src/server/member/streams/client_sockets.ts';
 import { SessionRegistry } from '../../../src/server/member/streams/session_registry.ts';
 import { StreamRegistry } from '../../../src/server/member/streams/stream_registry.ts';
+import { AccessVariables } from '../../../src/server/settings/access_variables.ts';
 import { methodNumber } from '../../../src/shared/api/session/methods.ts';
 import {
   ClientFrameWriter,

@@ -1,11 +1,11 @@
-import type { ReplicaEnvironment } from '../../../src/server/member/replica/environment.ts';
-import { Feed } from '../../../src/server/member/replica/feed.ts';
-import { MemberSource } from '../../../src/server/member/replica/member_source.ts';
-import { Pusher } from '../../../src/server/member/replica/pusher.ts';
-import type { StreamSession } from '../../../src/server/member/rpc/service.ts';
-import { ReplicaServer } from '../../../src/server/member/server/replica_server.ts';
+import { Feed } from '../../../src/server/member/feed/feed.ts';
+import { MemberSource } from '../../../src/server/member/feed/member_source.ts';
+import { Pusher } from '../../../src/server/member/feed/pusher.ts';
+import type { StreamSession } from '../../../src/server/member/requests/service.ts';
 import { type Entry, EntryKind } from '../../../src/server/raft/message.ts';
 import type { PersistBatch } from '../../../src/server/raft/ready.ts';
+import type { ReplicaEnvironment } from '../../../src/server/replica/environment.ts';
+import { ReplicaServer } from '../../../src/server/replica/replica_server.ts';
 import { MemoryTableStore } from '../../../src/server/state/store/memory_store.ts';
 import type { MemberDisk } from '../../../src/server/storage/member_disk.ts';
 import { ANONYMOUS, type CallContext } from '../../../src/shared/api/call.ts';

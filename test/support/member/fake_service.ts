@@ -1,18 +1,18 @@
 import { create, type MessageShape } from '@bufbuild/protobuf';
-import type { MemberConfig } from '../../../src/server/member/config/member_config.ts';
 import { ActiveTime } from '../../../src/server/member/platform/active_time.ts';
 import type { Schedule } from '../../../src/server/member/platform/timers.ts';
+import {
+  type ResponseSink,
+  type StreamRoute,
+  stream,
+} from '../../../src/server/member/requests/service.ts';
 import {
   Dispatcher,
   type Host,
   type Unavailable,
 } from '../../../src/server/member/rpc/dispatch.ts';
 import { routesOf } from '../../../src/server/member/rpc/routes.ts';
-import {
-  type ResponseSink,
-  type StreamRoute,
-  stream,
-} from '../../../src/server/member/rpc/service.ts';
+import type { MemberConfig } from '../../../src/server/settings/member_config.ts';
 import type { CallContext } from '../../../src/shared/api/call.ts';
 import type { Code, EtcdError } from '../../../src/shared/api/errors/error.ts';
 import {

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { Lessor } from '../../../src/server/member/lease/lessor.ts';
-import { Scheduler, type SchedulerOptions } from '../../../src/server/member/server/scheduler.ts';
+import { Scheduler, type SchedulerOptions } from '../../../src/server/member/scheduler.ts';
 import type { StateMachine } from '../../../src/server/state/state_machine.ts';
 import { encodeCommand } from '../../../src/shared/api/command.ts';
 import {

@@ -5,10 +5,10 @@ import { auth as commands, Guarded } from '../../../../test/support/state/auth.t
 import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
+import { SignedTokens } from '../../settings/signed_tokens.ts';
+import { Login } from '../requests/login.ts';
 import { Authentication } from './authentication.ts';
-import { Login } from './login.ts';
 import { Passwords } from './passwords.ts';
-import { SignedTokens } from './signed_tokens.ts';
 
 const CONTEXT: CallContext = { token: null, timeoutMs: null, requireLeader: false };
 const NOW = 1_700_000_000_000;

@@ -7,9 +7,9 @@ import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import type { SignedTokens } from '../../settings/signed_tokens.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { Authenticator } from './authenticator.ts';
-import type { SignedTokens } from './signed_tokens.ts';
 
 const ruleOf = (service: string, name: string) =>
   must(methodNamed(`${service}/${name}`), name).rule;

@@ -1,9 +1,9 @@
 import { isPeerUrl } from '../../../shared/api/placement/peer_url.ts';
 import { limits } from '../../../shared/config.ts';
 import { SettingsError } from '../../../shared/lib/env_reader.ts';
-import type { Peer } from '../config/cluster_config.ts';
-import { requireSecret } from '../config/member_config.ts';
-import type { JoinEnvironment } from '../membership/join_environment.ts';
+import type { Peer } from '../../settings/cluster_config.ts';
+import { requireSecret } from '../../settings/member_config.ts';
+import type { JoinEnvironment } from './join_environment.ts';
 import { type Registration, type Registry, Unreachable } from './registry.ts';
 
 /** The content of a registry. */

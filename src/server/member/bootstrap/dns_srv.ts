@@ -1,8 +1,8 @@
 import { limits } from '../../../shared/config.ts';
 import { SettingsError } from '../../../shared/lib/env_reader.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import type { Bootstrap } from '../config/bootstrap_config.ts';
-import type { Peer } from '../config/cluster_config.ts';
+import type { Bootstrap } from '../../settings/bootstrap_config.ts';
+import type { Peer } from '../../settings/cluster_config.ts';
 import type { Resolver, SrvRecord } from './resolver.ts';
 
 export type SrvBootstrap = Extract<Bootstrap, { kind: 'srv' }>;

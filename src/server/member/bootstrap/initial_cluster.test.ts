@@ -3,7 +3,7 @@ import {
   fakeJoinEnvironment,
   fakeMetaTable,
 } from '../../../../test/support/member/fake_join_environment.ts';
-import { type MemberEnv, memberConfig } from '../config/member_config.ts';
+import { type MemberEnv, memberConfig } from '../../settings/member_config.ts';
 import { clusterIdentity, initialMembers } from '../identity.ts';
 import { resolveInitialCluster } from './initial_cluster.ts';
 import type { Resolver } from './resolver.ts';

@@ -1,11 +1,11 @@
+import type { Bootstrap } from '../../settings/bootstrap_config.ts';
+import type { ClusterConfig } from '../../settings/cluster_config.ts';
+import type { MemberConfig } from '../../settings/member_config.ts';
 import type { MetaTable } from '../../storage/meta_table.ts';
-import type { Bootstrap } from '../config/bootstrap_config.ts';
-import type { ClusterConfig } from '../config/cluster_config.ts';
-import type { MemberConfig } from '../config/member_config.ts';
 import { memberId } from '../identity.ts';
-import type { JoinEnvironment } from '../membership/join_environment.ts';
 import { foundersByDiscovery } from './discovery.ts';
 import { foundersByDns, type SrvBootstrap } from './dns_srv.ts';
+import type { JoinEnvironment } from './join_environment.ts';
 import type { Registry } from './registry.ts';
 import { DnsOverHttps } from './resolver.ts';
 import { V2Registry } from './v2_registry.ts';

@@ -4,10 +4,10 @@ import {
   fakeMetaTable,
 } from '../../../../test/support/member/fake_join_environment.ts';
 import { builtModule } from '../../../../test/support/testing/build.ts';
-import { type MemberEnv, memberConfig } from '../config/member_config.ts';
+import { type MemberEnv, memberConfig } from '../../settings/member_config.ts';
 import { clusterIdentity } from '../identity.ts';
-import type { JoinEnvironment } from '../membership/join_environment.ts';
 import { resolveInitialCluster } from './initial_cluster.ts';
+import type { JoinEnvironment } from './join_environment.ts';
 
 /** Members find each other in the keys of another edgetcd cluster. */
 

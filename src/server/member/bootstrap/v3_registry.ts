@@ -11,7 +11,7 @@ import { limits } from '../../../shared/config.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import { SettingsError } from '../../../shared/lib/env_reader.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import type { V3Discovery } from '../config/bootstrap_config.ts';
+import type { V3Discovery } from '../../settings/bootstrap_config.ts';
 import { boundedText, type Fetch, fieldOf } from './http_body.ts';
 import { type Registration, type Registry, Unreachable } from './registry.ts';
 

@@ -1,6 +1,6 @@
 import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
-import type { MemberDisk } from '../raft_node/node_environment.ts';
+import type { MemberDisk } from '../node_environment.ts';
 import { countedMs } from './lease_clock.ts';
 
 const NONE = new Uint8Array();

@@ -4,9 +4,9 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import type { Consensus } from '../raft_node/consensus.ts';
-import type { LeaderClient } from '../raft_node/leader_client.ts';
 import type { Node } from '../raft_node/node.ts';
+import type { Consensus } from '../requests/consensus.ts';
+import type { LeaderClient } from '../requests/leader_client.ts';
 import type { Lessor } from './lessor.ts';
 
 interface Waiter {

@@ -13,7 +13,7 @@ import { intBetween, type Prng, seededPrng } from '../../../shared/lib/prng.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
 import { MemoryTableStore } from '../../state/store/memory_store.ts';
 import type { Node } from '../raft_node/node.ts';
-import { Scheduler } from '../server/scheduler.ts';
+import { Scheduler } from '../scheduler.ts';
 import { Lessor } from './lessor.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Rig } from '../../../../test/support/member/lessor_rig.ts';
 import { limits } from '../../../shared/config.ts';
-import { Scheduler } from '../server/scheduler.ts';
+import { Scheduler } from '../scheduler.ts';
 import { Lessor } from './lessor.ts';
 
 describe('in a sleeping cluster', () => {

@@ -2,7 +2,7 @@ import { limits } from '../../../shared/config.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { Lease } from '../../state/lease.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
-import type { MemberDisk } from '../raft_node/node_environment.ts';
+import type { MemberDisk } from '../node_environment.ts';
 
 /** With more leases below the known TTL, one pass over all leases replaces them. */
 const SHORTER_MAX = 16;

@@ -6,8 +6,11 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import type { CompactionRequest } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import {
+  type AutoCompactionPlan,
+  autoCompactionPlan,
+} from '../../settings/auto_compaction_plan.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
-import { type AutoCompactionPlan, autoCompactionPlan } from '../config/auto_compaction_plan.ts';
 import type { Node } from '../raft_node/node.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
 import { AutoCompactor } from './auto_compaction.ts';

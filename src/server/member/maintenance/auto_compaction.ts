@@ -1,5 +1,5 @@
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
-import type { AutoCompactionPlan } from '../config/auto_compaction_plan.ts';
+import type { AutoCompactionPlan } from '../../settings/auto_compaction_plan.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';

@@ -1,4 +1,4 @@
-import type { AutoCompactionPlan } from '../config/auto_compaction_plan.ts';
+import type { AutoCompactionPlan } from '../../settings/auto_compaction_plan.ts';
 
 const HOUR_MS = 3_600_000;
 const REVISION_MODE_INTERVAL_MS = 5 * 60_000;

@@ -11,7 +11,7 @@ import {
   LeaseGrantRequestSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
-import { quotaPlan } from '../config/quota_plan.ts';
+import { quotaPlan } from '../../settings/quota_plan.ts';
 import { KeyExpirer } from '../raft_node/key_expirer.ts';
 import { CompactionTask } from './compaction_task.ts';
 import { costBytes, Quota } from './quota.ts';

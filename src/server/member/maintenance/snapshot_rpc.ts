@@ -89,7 +89,7 @@ export function openSnapshotFile(
   return opened;
 }
 
-/** The client's stream: see `ResponseSink` in rpc/service.ts. */
+/** The client's stream: see `ResponseSink` in requests/service.ts. */
 interface SnapshotSink {
   readonly bufferedBytes: number;
   send(message: SnapshotResponse): void;

@@ -11,8 +11,8 @@ import type { SoftState } from '../../raft/ready.ts';
 import type { MemberInfo, Membership } from '../../state/member_table.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
+import { type DirectoryEntry, hintsOf, type MemberDirectory } from '../peers/member_directory.ts';
 import type { Node } from '../raft_node/node.ts';
-import { type DirectoryEntry, hintsOf, type MemberDirectory } from './member_directory.ts';
 
 /** How many election timeouts a removed leader waits for a successor before it leaves. */
 const SUCCESSOR_ELECTIONS_MAX = 2;

@@ -5,8 +5,8 @@ import {
   fakeMetaTable,
 } from '../../../../test/support/member/fake_join_environment.ts';
 import { MemberListResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
+import type { Peer } from '../../settings/member_config.ts';
 import { decodeFrame, encodeReply, type FrameReply } from '../../transport/frame.ts';
-import type { Peer } from '../config/member_config.ts';
 import { idFromUint64 } from '../identity.ts';
 import { findOwnMemberId } from './find_member_id.ts';
 

@@ -3,11 +3,11 @@ import { MemberListResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
+import type { Peer } from '../../settings/member_config.ts';
 import { decodeReply, encodeFrame, type PeerIdentity } from '../../transport/frame.ts';
 import type { PeerLink } from '../../transport/peer_link.ts';
-import type { Peer } from '../config/member_config.ts';
+import type { JoinEnvironment } from '../bootstrap/join_environment.ts';
 import { type ClusterIdentity, idFromUint64 } from '../identity.ts';
-import type { JoinEnvironment } from './join_environment.ts';
 
 /** How long to wait before the next request for the member lists. */
 export const MEMBER_LIST_RETRY_MS = 500;

@@ -2,16 +2,16 @@ import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { nameInUrl, objectUrl, replacedInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { limits } from '../../../shared/config.ts';
 import type { MemberId } from '../../raft/message.ts';
+import type { Peer } from '../../settings/member_config.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
-import type { Peer } from '../config/member_config.ts';
+import type { JoinEnvironment } from '../bootstrap/join_environment.ts';
 import { loadIdentity } from '../identity.ts';
+import { hintsOf, type MemberDirectory } from '../peers/member_directory.ts';
+import { REMOVED } from '../peers/peer_identity.ts';
 import { hasDatabase } from '../platform/object_name.ts';
 import { type MemberList, requestMembers } from './find_member_id.ts';
-import type { JoinEnvironment } from './join_environment.ts';
-import { hintsOf, type MemberDirectory } from './member_directory.ts';
-import { REMOVED } from './peer_identity.ts';
 
 /** The row of a removed member with its {@link ForwardingAddress}. */
 export const FORWARDING_ROW = 'forwarding';

@@ -2,8 +2,8 @@ import { create, toBinary } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 import { fakeJoinEnvironment } from '../../../../test/support/member/fake_join_environment.ts';
 import { MemberListResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
+import { memberConfig } from '../../settings/member_config.ts';
 import { decodeFrame, encodeReply, type FrameReply } from '../../transport/frame.ts';
-import { memberConfig } from '../config/member_config.ts';
 import { type ClusterIdentity, idToUint64 } from '../identity.ts';
 import { ClusterJoin, type JoinedMember } from './join.ts';
 

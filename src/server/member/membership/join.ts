@@ -1,12 +1,12 @@
 import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
+import type { Peer } from '../../settings/member_config.ts';
 import type { FrameReply, PeerIdentity } from '../../transport/frame.ts';
 import { resolveInitialCluster } from '../bootstrap/initial_cluster.ts';
-import type { Peer } from '../config/member_config.ts';
+import type { JoinEnvironment } from '../bootstrap/join_environment.ts';
 import { type ClusterIdentity, clusterIdentity, loadIdentity, saveIdentity } from '../identity.ts';
+import { PeerSet } from '../peers/peer_set.ts';
 import { newDatabaseId } from '../platform/platform.ts';
 import { findOwnMemberId, MEMBER_LIST_RETRY_MS, MemberIdSearch } from './find_member_id.ts';
-import type { JoinEnvironment } from './join_environment.ts';
-import { PeerSet } from './peer_set.ts';
 import { Readmission, readmittedIdentity } from './readmission.ts';
 import { registerWithPeers } from './register_with_peers.ts';
 

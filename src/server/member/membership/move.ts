@@ -19,11 +19,11 @@ import type { MembershipChange } from '../../state/member_commands.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
 import type { Part } from '../part.ts';
+import type { DirectoryEntry } from '../peers/member_directory.ts';
 import type { Node } from '../raft_node/node.ts';
 import { prepareAddition } from './addition.ts';
 import type { ClusterMembership } from './cluster_membership.ts';
 import type { LeadershipTransfer } from './leadership_transfer.ts';
-import type { DirectoryEntry } from './member_directory.ts';
 import { checkRemove, isActive } from './reconfig_check.ts';
 
 type Step = MoveStep<DirectoryEntry>;

@@ -1,12 +1,13 @@
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { StorageLossError } from '../../raft/storage_loss.ts';
+import type { Peer } from '../../settings/member_config.ts';
 import { recordedMembers } from '../../state/member_commands.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Durability } from '../../storage/sql_disk.ts';
 import { dropTables } from '../../storage/wipe.ts';
-import type { Peer } from '../config/member_config.ts';
+import type { JoinEnvironment } from '../bootstrap/join_environment.ts';
 import {
   type ClusterIdentity,
   idFromUint64,
@@ -14,14 +15,13 @@ import {
   loadIdentity,
   OWN_IDENTITY_ROW,
 } from '../identity.ts';
+import { REMOVED } from '../peers/peer_identity.ts';
 import { clearFalseDamage, recordedDamage } from '../platform/database_damage.ts';
 import { DEFINITION_ROW, recordName } from '../platform/object_name.ts';
 import { newDatabaseId } from '../platform/platform.ts';
 import { USAGE_ROW } from '../platform/usage_row.ts';
 import { MemberIdSearch } from './find_member_id.ts';
 import { FORWARDING_ROW, Forwarding, wasReplaced } from './forwarding.ts';
-import type { JoinEnvironment } from './join_environment.ts';
-import { REMOVED } from './peer_identity.ts';
 
 /**
  * Rows of a member that may not take part: that it was removed, what it has lost, and the identity

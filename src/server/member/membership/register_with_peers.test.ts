@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { fakeJoinEnvironment } from '../../../../test/support/member/fake_join_environment.ts';
 import { decodeFrame, encodeReply, type FrameReply } from '../../transport/frame.ts';
 import { PeerTransport } from '../../transport/peer_transport.ts';
-import { MemberDirectory } from './member_directory.ts';
+import { MemberDirectory } from '../peers/member_directory.ts';
 import { registerWithPeers } from './register_with_peers.ts';
 
 type Reply = FrameReply['status'] | 'silent';

@@ -2,9 +2,9 @@ import type { MemberId } from '../../raft/message.ts';
 import { majoritySize } from '../../raft/quorum.ts';
 import type { FrameReply } from '../../transport/frame.ts';
 import { PeerRefusal } from '../../transport/peer_link.ts';
+import type { JoinEnvironment } from '../bootstrap/join_environment.ts';
 import type { ClusterIdentity } from '../identity.ts';
-import type { JoinEnvironment } from './join_environment.ts';
-import type { PeerSet } from './peer_set.ts';
+import type { PeerSet } from '../peers/peer_set.ts';
 
 /** How long to wait before the next request to the peers that did not respond. */
 const RETRY_MS = 250;

@@ -6,7 +6,6 @@ import { decodeVersion } from '../../state/mvcc/version_codec.ts';
 import type { TableStore } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
-import type { Node } from '../raft_node/node.ts';
 
 const DAMAGED = 'damaged';
 
@@ -16,7 +15,10 @@ export function isDatabaseLocked(error: unknown): boolean {
 }
 
 /** Stops the member after a read has found the failure. @returns the error for that client */
-export function stopMember(node: Pick<Node, 'guard'> | null, error: unknown): EtcdError {
+export function stopMember(
+  node: { guard(work: () => void): void } | null,
+  error: unknown,
+): EtcdError {
   node?.guard(() => {
     throw error;
   });

@@ -1,5 +1,5 @@
 import type { LogLevel } from '../../../shared/lib/log_level.ts';
-import type { MemberConfig } from '../config/member_config.ts';
+import type { MemberConfig } from '../../settings/member_config.ts';
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 

@@ -3,8 +3,8 @@ import { writeInitialState } from '../../state/member_commands.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { LoadedLog, MemberDisk } from '../../storage/member_disk.ts';
 import { idToUint64 } from '../identity.ts';
+import type { NodeEnvironment } from '../node_environment.ts';
 import { confStateOf } from './conf_state.ts';
-import type { NodeEnvironment } from './node_environment.ts';
 import { type NodeOptions, raftOptions } from './node_options.ts';
 
 /**

@@ -6,8 +6,8 @@ import { seededPrng } from '../../../shared/lib/prng.ts';
 import type { ConfState, SnapshotMeta } from '../../raft/message.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { MemoryTableStore } from '../../state/store/memory_store.ts';
+import type { MemberDisk } from '../node_environment.ts';
 import { Checkpoints } from './checkpoints.ts';
-import type { MemberDisk } from './node_environment.ts';
 
 const confState: ConfState = {
   voters: ['a'],

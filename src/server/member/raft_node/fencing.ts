@@ -2,7 +2,7 @@ import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import type { Message } from '../../raft/message.ts';
 import type { Ready } from '../../raft/ready.ts';
-import type { MemberDisk } from './node_environment.ts';
+import type { MemberDisk } from '../node_environment.ts';
 
 /**
  * Whether the output relies on something that no row of this turn proves: that this instance is

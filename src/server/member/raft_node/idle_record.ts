@@ -1,6 +1,6 @@
 import { restartLimits } from '../../../shared/config/restart.ts';
 import type { SoftState } from '../../raft/ready.ts';
-import type { MemberDisk } from './node_environment.ts';
+import type { MemberDisk } from '../node_environment.ts';
 
 /**
  * Writes two facts to rows of their own once nothing has been applied for a while. Under load

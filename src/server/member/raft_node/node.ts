@@ -10,6 +10,7 @@ import { StorageLossError } from '../../raft/storage_loss.ts';
 import type { ApplyResult, ProposalId } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
+import type { NodeEnvironment } from '../node_environment.ts';
 import { Applier } from './applier.ts';
 import { createRaft, loadLog } from './boot.ts';
 import { Checkpoints } from './checkpoints.ts';
@@ -17,7 +18,6 @@ import { beforeEpoch, mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch
 import { Fence } from './fencing.ts';
 import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
-import type { NodeEnvironment } from './node_environment.ts';
 import type { NodeOptions, NodeStatus } from './node_options.ts';
 import { type PeerRequest, PendingPeerRequests } from './peer_requests.ts';
 import { PendingRequests } from './pending_requests.ts';

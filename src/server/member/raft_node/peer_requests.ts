@@ -1,6 +1,6 @@
 import type { Input } from '../../raft/input.ts';
 import type { MemberId, Message } from '../../raft/message.ts';
-import type { PeerSender } from './node_environment.ts';
+import type { PeerSender } from '../node_environment.ts';
 
 /**
  * What a pending request waits for: the turn that processes it, the commit of its proposals, or a

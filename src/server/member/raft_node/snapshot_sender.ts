@@ -1,6 +1,6 @@
 import type { ConfState, MemberId } from '../../raft/message.ts';
 import type { OpenSnapshot } from '../../state/state_machine.ts';
-import type { NodeEnvironment } from './node_environment.ts';
+import type { NodeEnvironment } from '../node_environment.ts';
 
 /** Sends snapshots to peers, each transfer under a unique id. */
 export class SnapshotSender {

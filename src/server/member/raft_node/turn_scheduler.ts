@@ -1,4 +1,4 @@
-import type { NodeEnvironment } from './node_environment.ts';
+import type { NodeEnvironment } from '../node_environment.ts';
 
 /**
  * Decides when a turn of the node runs. Everything that arrives before is queued, and one turn

@@ -15,8 +15,8 @@ import {
   validateUserAdd,
 } from '../../state/auth/validate_auth.ts';
 import { isPasswordHash } from '../auth/passwords.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Route, unary } from './service.ts';
+import { type Route, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /** etcd's Auth service. */
 export function authService(member: RunningMember): Route[] {

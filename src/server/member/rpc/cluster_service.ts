@@ -26,8 +26,8 @@ import {
   checkRemove,
   transferTarget,
 } from '../membership/reconfig_check.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Route, unary } from './service.ts';
+import { type Route, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /** How often a member checks whether it has applied a change that the leader has made. */
 const APPLIED_POLL_MS = 10;

@@ -15,12 +15,12 @@ import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import { awaitElection } from '../raft_node/wake_election.ts';
+import type { Call, Route, StreamRoute } from '../requests/service.ts';
+import type { StateReader } from '../state_reader.ts';
 import { summaryOf } from './call_summary.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
 import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
-import type { Call, Route, StreamRoute } from './service.ts';
-import type { StateReader } from './state_reader.ts';
 
 /** A member or a replica with its methods, by full gRPC name. */
 export interface ServingMember extends StateReader {
@@ -97,7 +97,7 @@ export type OnResponse<Out> = (
  *  2. the size and the form of the request;
  *  3. what a learner may serve;
  *  4. the admission of the deployment, the token, and the rule of the method;
- *  5. in the method: permissions for keys, and for writes the quota (raft_node/raft_requests.ts);
+ *  5. in the method: permissions for keys, and for writes the quota (requests/raft_requests.ts);
  *  6. the memory for the response.
  *
  * A write with an idempotency key that fails after 4 gets the result of an earlier attempt, if the

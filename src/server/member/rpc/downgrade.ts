@@ -15,7 +15,7 @@ import { downgradedLevel, reportedVersion } from '../../state/cluster_version.ts
 import { versionCommand } from '../../state/level_change.ts';
 import { otherMembers } from '../maintenance/own_commands.ts';
 import { levelsOf } from '../maintenance/version_monitor.ts';
-import type { RunningMember } from './running_member.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /** etcd's format: major, minor, and an optional patch with a suffix, both of which are ignored. */
 const VERSION = /^(\d+)\.(\d+)(?:\.\d+(?:[-+][\w.+-]*)?)?$/;

@@ -6,9 +6,9 @@ import { hasPrefix, keyAfter, prefixRange } from '../../state/mvcc/key_range.ts'
 import { END_OF_KEYS } from '../../watch/interval_tree.ts';
 import type { Part, Task } from '../part.ts';
 import { isExpiryStopped } from '../raft_node/key_expirer.ts';
-import type { RunningMember } from './running_member.ts';
+import type { RunningMember } from '../running_member.ts';
 
-/** See server/scheduler.ts. */
+/** See member/scheduler.ts. */
 interface Schedule {
   periodEndMs(atMs: number, periodMs: number): number;
   reschedule(task: Task): void;

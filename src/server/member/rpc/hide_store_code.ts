@@ -1,5 +1,5 @@
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
-import type { Route } from './service.ts';
+import type { Route } from '../requests/service.ts';
 
 /** Codes of errors that come from the call itself, not from the store. */
 const KEPT: readonly Code[] = [Code.canceled, Code.deadlineExceeded, Code.resourceExhausted];

@@ -22,9 +22,9 @@ import {
   validateRange,
   validateTxn,
 } from '../../state/validate.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Call, frequent, type Route, unary } from './service.ts';
-import type { StateReader } from './state_reader.ts';
+import { type Call, frequent, type Route, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
+import type { StateReader } from '../state_reader.ts';
 
 type KvResponse = Message & { header?: ResponseHeader | undefined };
 /** Every response of the KV service has a header. */

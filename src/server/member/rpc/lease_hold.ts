@@ -8,9 +8,14 @@ import type {
   LeaseGrantResponseSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
+import {
+  type ResponseSink,
+  type StreamRoute,
+  type StreamSession,
+  stream,
+} from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 import { grantLease } from './lease_service.ts';
-import type { RunningMember } from './running_member.ts';
-import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
 
 type Sink = ResponseSink<typeof LeaseGrantResponseSchema>;
 

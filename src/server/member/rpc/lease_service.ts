@@ -14,8 +14,8 @@ import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
 import { deadlineClockMs } from '../raft_node/key_expirer.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Route, type StreamRoute, stream, unary } from './service.ts';
+import { type Route, type StreamRoute, stream, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /**
  * The unary methods of etcd's Lease service. Only the leader knows the remaining TTL of a lease.

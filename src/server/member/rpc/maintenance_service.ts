@@ -9,9 +9,9 @@ import { isNoAlarm } from '../../state/validate.ts';
 import { idFromUint64 } from '../identity.ts';
 import { SnapshotStream } from '../maintenance/snapshot_rpc.ts';
 import { hashKeys, hashTables } from '../maintenance/state_hash.ts';
+import { type Route, type StreamRoute, stream, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 import { downgrade } from './downgrade.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Route, type StreamRoute, stream, unary } from './service.ts';
 import { alarmsOf, statusOf } from './status.ts';
 
 /** The unary methods of etcd's Maintenance service. */

@@ -4,8 +4,8 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
-import type { RunningMember } from './running_member.ts';
-import type { Route } from './service.ts';
+import type { Route } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 import { encodeStatus, STATUS_PATH } from './status.ts';
 
 /** Requests that a member makes for many clients at once, after it has checked each of them. */

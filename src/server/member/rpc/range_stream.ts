@@ -16,9 +16,14 @@ import { keyAfter } from '../../state/mvcc/key_range.ts';
 import { ResponseRoom } from '../../state/mvcc/response_room.ts';
 import type { Read } from '../../state/reads.ts';
 import { validateRangeStream } from '../../state/validate.ts';
+import {
+  type ResponseSink,
+  type StreamRoute,
+  type StreamSession,
+  stream,
+} from '../requests/service.ts';
+import type { StateReader } from '../state_reader.ts';
 import { read } from './kv_service.ts';
-import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
-import type { StateReader } from './state_reader.ts';
 
 type Sink = ResponseSink<typeof RangeStreamResponseSchema>;
 

@@ -4,8 +4,8 @@ import { isEnabled } from '../../../shared/config/features.ts';
 import { describeSeal } from '../../state/seal_commands.ts';
 import { validateReadLeases } from '../../state/validate.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
-import type { RunningMember } from './running_member.ts';
-import { type Route, unary } from './service.ts';
+import { type Route, unary } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /** Declares, removes and lists the prefixes that have read leases. */
 export function readLeaseService(member: RunningMember): Route {

@@ -1,3 +1,5 @@
+import type { Route, StreamRoute } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 import { authService } from './auth_service.ts';
 import { clusterService } from './cluster_service.ts';
 import { observeElection } from './concurrency/election_observe.ts';
@@ -10,8 +12,6 @@ import { leaseKeepAlive, leaseService } from './lease_service.ts';
 import { maintenanceService, snapshotService } from './maintenance_service.ts';
 import { rangeStream } from './range_stream.ts';
 import { readLeaseService } from './read_lease_service.ts';
-import type { RunningMember } from './running_member.ts';
-import type { Route, StreamRoute } from './service.ts';
 import { watchService } from './watch_service.ts';
 
 /** All unary methods by full gRPC name, such as `etcdserverpb.KV/Range`. */

@@ -3,7 +3,7 @@ import { builtModule } from '../../../../test/support/testing/build.ts';
 import type { Etcd, messages } from '../../../client/index.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import type { Cluster } from '../../../testing/index.ts';
-import type { RunningMember } from './running_member.ts';
+import type { RunningMember } from '../running_member.ts';
 import { statusOf } from './status.ts';
 
 const { createCluster } = await builtModule();

@@ -10,7 +10,7 @@ import {
 import { ETCD_VERSION } from '../../../shared/config/etcd_version.ts';
 import { reportedVersion } from '../../state/cluster_version.ts';
 import { idFromUint64, idToUint64 } from '../identity.ts';
-import type { RunningMember } from './running_member.ts';
+import type { RunningMember } from '../running_member.ts';
 
 /** The path of a peer's call for the status. A member serves it in every state. */
 export const STATUS_PATH = 'etcdserverpb.Maintenance/Status';

@@ -11,9 +11,9 @@ import type { WatchResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import { ResponseHeaders } from '../raft_node/response_headers.ts';
-import type { RunningMember } from './running_member.ts';
-import type { StreamSession } from './service.ts';
-import { ProgressNotifier } from './watch_progress.ts';
+import { ProgressNotifier } from '../reads/watch_progress.ts';
+import type { StreamSession } from '../requests/service.ts';
+import type { RunningMember } from '../running_member.ts';
 import { watchService } from './watch_service.ts';
 
 const CONTEXT: CallContext = { token: 'token', timeoutMs: null, requireLeader: false };

@@ -10,9 +10,14 @@ import { limits } from '../../../shared/config.ts';
 import { codeName } from '../../../shared/metrics/calls.ts';
 import type { SavedStream } from '../../watch/stream_state.ts';
 import { type StreamOptions, WatchStream, type WatchTransport } from '../../watch/watch_stream.ts';
-import { type ResponseSink, type StreamRoute, type StreamSession, stream } from './service.ts';
-import type { StateReader } from './state_reader.ts';
-import type { OpenWatchStream } from './watch_progress.ts';
+import type { OpenWatchStream } from '../reads/watch_progress.ts';
+import {
+  type ResponseSink,
+  type StreamRoute,
+  type StreamSession,
+  stream,
+} from '../requests/service.ts';
+import type { StateReader } from '../state_reader.ts';
 
 /** The sink of a watch stream can also send a response in parts. */
 type Sink = ResponseSink<typeof WatchResponseSchema> & WatchTransport;

@@ -9,7 +9,7 @@ import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
-import { AccessVariables } from '../config/access_variables.ts';
+import { AccessVariables } from '../../settings/access_variables.ts';
 import { ClientSockets } from './client_sockets.ts';
 import { SessionRegistry } from './session_registry.ts';
 import { StreamRegistry } from './stream_registry.ts';

@@ -2,7 +2,7 @@ import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { SESSION_PATH } from '../../../shared/api/session/methods.ts';
 import type { StreamCall } from '../../../shared/api/stream_call.ts';
 import { limits } from '../../../shared/config.ts';
-import type { AccessVariables } from '../config/access_variables.ts';
+import type { AccessVariables } from '../../settings/access_variables.ts';
 import type { SocketPings } from '../environment.ts';
 import type { Schedule } from '../platform/timers.ts';
 import {

@@ -1,5 +1,5 @@
 import { poolLimits } from '../../../shared/config/reads/replica_pool.ts';
-import type { StateReader } from '../rpc/state_reader.ts';
+import type { StateReader } from '../state_reader.ts';
 
 /**
  * How long the client of a replica waits after it has lost its connection. A deploy closes all

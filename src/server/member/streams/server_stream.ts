@@ -7,8 +7,8 @@ import type { Method } from '../../../shared/api/methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
 import type { Schedule } from '../platform/timers.ts';
+import type { ResponseSink, StreamRoute, StreamSession } from '../requests/service.ts';
 import { type Dispatcher, JSON_CODEC, measured, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
-import type { ResponseSink, StreamRoute, StreamSession } from '../rpc/service.ts';
 import type { StreamSink } from './stream_sink.ts';
 
 /** With a longer delay, setTimeout fires at once. */

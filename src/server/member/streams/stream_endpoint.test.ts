@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { StreamingMember, schedule } from '../../../../test/support/member/fake_service.ts';
 import { limits } from '../../../shared/config.ts';
-import { AccessVariables } from '../config/access_variables.ts';
+import { AccessVariables } from '../../settings/access_variables.ts';
 import { StreamEndpoint } from './stream_endpoint.ts';
 
 /** A socket of an earlier instance, with a watch that this instance continues. */

@@ -5,7 +5,7 @@ import { EARLY_HEAD, encodeHints, type StreamCall } from '../../../shared/api/st
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
-import type { AccessVariables } from '../config/access_variables.ts';
+import type { AccessVariables } from '../../settings/access_variables.ts';
 import type { SocketPings } from '../environment.ts';
 import type { Schedule } from '../platform/timers.ts';
 import { type Dispatcher, type Unavailable, unavailableReply } from '../rpc/dispatch.ts';

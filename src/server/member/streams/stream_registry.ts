@@ -3,8 +3,8 @@ import { type Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Method } from '../../../shared/api/methods.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Schedule } from '../platform/timers.ts';
+import type { StreamRoute } from '../requests/service.ts';
 import type { Dispatcher, ServingMember } from '../rpc/dispatch.ts';
-import type { StreamRoute } from '../rpc/service.ts';
 import { ServerStream, type StreamOwner } from './server_stream.ts';
 import type { StreamSink } from './stream_sink.ts';
 

@@ -5,7 +5,7 @@ import { Single } from '../../../../test/support/state/single.ts';
 import { V2AuthSwitchSchema, V2UserPutSchema } from '../../../shared/api/gen/command_pb.ts';
 import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
 import { limits } from '../../../shared/config.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import { V2Logins } from './basic_auth.ts';
 
 let member: Single;

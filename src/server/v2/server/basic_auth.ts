@@ -5,7 +5,7 @@ import { insufficientCredentials, V2Error } from '../../../shared/api/v2/v2_erro
 import { limits } from '../../../shared/config.ts';
 import { toHex, utf8 } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 
 const CLOSED =

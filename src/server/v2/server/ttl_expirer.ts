@@ -4,7 +4,7 @@ import { V2ExpireSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { Part } from '../../member/part.ts';
 import type { ProposalOutcome } from '../../member/raft_node/proposals.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 
 /**
  * Expires nodes of the v2 tree. Only the leader uses its clock. It proposes a command with the

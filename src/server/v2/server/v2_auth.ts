@@ -13,7 +13,7 @@ import {
 import { V2AuthError } from '../../../shared/api/v2/v2_auth_error.ts';
 import type { V2AdminRequest } from '../../../shared/api/v2/v2_call.ts';
 import { limits } from '../../../shared/config.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import type { V2Accounts, V2Role, V2User } from '../../state/v2/v2_users.ts';
 import type { V2Logins } from './basic_auth.ts';
 import { type JsonObject, objectOf, stringsOf } from './members_body.ts';

@@ -16,7 +16,7 @@ import {
 import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { EventLoopYield } from '../../member/platform/event_loop_yield.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { checkWritable } from '../../state/v2/node_commands.ts';
 import { KEYS_ROOT } from '../../state/v2/node_path.ts';

@@ -9,8 +9,8 @@ import { isPeerUrl, nameInUrl } from '../../../shared/api/placement/peer_url.ts'
 import type { V2AdminRequest } from '../../../shared/api/v2/v2_call.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { idFromUint64 } from '../../member/identity.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
-import type { Route } from '../../member/rpc/service.ts';
+import type { Route } from '../../member/requests/service.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import type { MemberInfo } from '../../state/member_table.ts';
 import { complaintAbout, objectOf, stringsOf } from './members_body.ts';
 import { clusterHeader, message, type V2Answer, v2Id, v2Json, v2Text } from './v2_reply.ts';

@@ -1,5 +1,5 @@
 import { rfc3339 } from '../../../shared/api/v2/v2_event.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import type { Role, SoftState } from '../../raft/ready.ts';
 import type { StoreStats } from './store_stats.ts';
 import { message, type V2Answer, v2Id, v2Json } from './v2_reply.ts';

@@ -4,7 +4,7 @@ import type { KeysWait } from '../../../shared/api/v2/v2_call.ts';
 import { insufficientCredentials } from '../../../shared/api/v2/v2_error.ts';
 import { encodeV2Event } from '../../../shared/api/v2/v2_event.ts';
 import { limits } from '../../../shared/config.ts';
-import type { RunningMember } from '../../member/rpc/running_member.ts';
+import type { RunningMember } from '../../member/running_member.ts';
 import type { PastEvent } from '../../state/v2/event_history.ts';
 import type { V2Logins } from './basic_auth.ts';
 import { DISCOVERY_USER } from './v2_discovery.ts';

@@ -1,6 +1,6 @@
 /**
  * The interface by which an operator restores a running deployment in place. Each step goes to one
- * member, and may be repeated; member/server/in_place_restore.ts has their order.
+ * member, and may be repeated; object/recovery/in_place_restore.ts has their order.
  */
 
 /** A member of the restored cluster, with the URL at which its peers reach it. */

@@ -10,10 +10,15 @@ import {
 import type { RangeResponse } from '../../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../../shared/config.ts';
 import { ownBytes } from '../../../../shared/lib/bytes.ts';
+import {
+  type ResponseSink,
+  type StreamRoute,
+  type StreamSession,
+  stream,
+} from '../../requests/service.ts';
+import type { RunningMember } from '../../running_member.ts';
 import { hideStoreCode } from '../hide_store_code.ts';
 import { range } from '../kv_service.ts';
-import type { RunningMember } from '../running_member.ts';
-import { type ResponseSink, type StreamRoute, type StreamSession, stream } from '../service.ts';
 import { ownerRange } from './lock_queue_txns.ts';
 
 /** etcd's Election.Observe: the current leader, then each new leader and each new value. */

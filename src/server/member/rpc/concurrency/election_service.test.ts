@@ -17,7 +17,7 @@ import {
 import { limits } from '../../../../shared/config.ts';
 import { must } from '../../../../shared/lib/assert.ts';
 import { textOf, utf8 } from '../../../../shared/lib/bytes.ts';
-import type { ResponseSink, Route } from '../service.ts';
+import type { ResponseSink, Route } from '../../requests/service.ts';
 import { observeElection } from './election_observe.ts';
 import { electionService } from './election_service.ts';
 import { LockQueue } from './lock_queue.ts';

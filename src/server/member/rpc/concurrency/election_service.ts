@@ -1,9 +1,9 @@
 import { EtcdError } from '../../../../shared/api/errors/error.ts';
 import { Election } from '../../../../shared/api/gen/election_pb.ts';
+import { type Route, unary } from '../../requests/service.ts';
+import type { RunningMember } from '../../running_member.ts';
 import { withoutCode } from '../hide_store_code.ts';
 import { range, writeTxn } from '../kv_service.ts';
-import type { RunningMember } from '../running_member.ts';
-import { type Route, unary } from '../service.ts';
 import type { LockQueue } from './lock_queue.ts';
 import { ownerRange, releaseTxn, valueTxn } from './lock_queue_txns.ts';
 

@@ -4,9 +4,9 @@ import { Code, EtcdError } from '../../../../shared/api/errors/error.ts';
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../../../shared/api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../../../shared/config.ts';
 import { equalBytes } from '../../../../shared/lib/bytes.ts';
+import type { RunningMember } from '../../running_member.ts';
 import { readTxn, writeTxn } from '../kv_service.ts';
 import { grantLease } from '../lease_service.ts';
-import type { RunningMember } from '../running_member.ts';
 import { Claims } from './lock_claims.ts';
 import {
   abandonTxn,

@@ -14,7 +14,7 @@ import {
 import { limits } from '../../../../shared/config.ts';
 import { must } from '../../../../shared/lib/assert.ts';
 import { textOf, utf8 } from '../../../../shared/lib/bytes.ts';
-import type { Route } from '../service.ts';
+import type { Route } from '../../requests/service.ts';
 import { LockQueue } from './lock_queue.ts';
 import { lockService } from './lock_service.ts';
 

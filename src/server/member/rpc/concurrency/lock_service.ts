@@ -4,9 +4,9 @@ import { Lock } from '../../../../shared/api/gen/lock_pb.ts';
 import { DeleteRangeRequestSchema } from '../../../../shared/api/gen/rpc_pb.ts';
 import { EMPTY_BYTES } from '../../../../shared/lib/bytes.ts';
 import { validateDeleteRange } from '../../../state/validate.ts';
+import { type Route, unary } from '../../requests/service.ts';
+import type { RunningMember } from '../../running_member.ts';
 import { withoutCode } from '../hide_store_code.ts';
-import type { RunningMember } from '../running_member.ts';
-import { type Route, unary } from '../service.ts';
 import type { LockQueue } from './lock_queue.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { CallContext } from '../../../../shared/api/call.ts';
 import { EtcdError } from '../../../../shared/api/errors/error.ts';
 import { limits } from '../../../../shared/config.ts';
-import type { RunningMember } from '../running_member.ts';
+import type { RunningMember } from '../../running_member.ts';
 
 /** The conditions that end the wait of a call early. */
 export interface WaitLimits {

@@ -1,0 +1,22 @@
+import type { messages } from '../client/index.ts';
+
+/** The changes of keys, newest first. */
+
+export interface HistoryRequest {
+  /** The oldest revision to read; 0: the oldest that is kept. */
+  readonly minRevision: number;
+  /** The newest revision to read. */
+  readonly maxRevision: number;
+}
+
+export interface HistoryPage {
+  /** All changes of the keys from `maxRevision` down to the one after `nextRevision`. */
+  readonly changes: readonly messages.KeyChange[];
+  /** The next page begins here; 0: this was the last one. */
+  readonly nextRevision: number;
+  /** The revision of the last compaction; 0: none. */
+  readonly compactRevision: number;
+}
+
+/** Reads a page, which may have few changes or none although more follow. */
+export type ReadHistory = (request: HistoryRequest, signal: AbortSignal) => Promise<HistoryPage>;

@@ -1,0 +1,86 @@
+import type { Etcd, KeyValue, messages } from '../client/index.ts';
+import { endOfPrefix } from '../client/key_space.ts';
+import { importLimits } from '../shared/config/import.ts';
+import { concatBytes } from '../shared/lib/bytes.ts';
+import { PageSize } from './page_size.ts';
+
+/** The keys of a request: `rangeEnd` is absent for a single key. */
+export interface Keys {
+  readonly key: Uint8Array;
+  readonly rangeEnd?: Uint8Array | undefined;
+}
+
+/** The keys of a request or of a permission; an empty end: a single key. */
+export interface KeyRange extends Keys {
+  readonly rangeEnd: Uint8Array;
+}
+
+/** All keys that begin with these bytes. Without any, all keys. */
+export function keysWith(prefix: Uint8Array): KeyRange {
+  return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: endOfPrefix(prefix) };
+}
+
+/** The key of an event in the form that responses have. */
+export function keyValueOf(kv: KeyValue): messages.KeyValue {
+  const { keyBytes: key, valueBytes: value, createRevision, modRevision, version, lease } = kv;
+  const deadline = kv.expiresAt !== undefined && { deadlineMs: kv.expiresAt };
+  return { key, value, createRevision, modRevision, version, lease, ...deadline };
+}
+
+/** The smallest key above this one. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  return concatBytes([key, Uint8Array.of(0)]);
+}
+
+/** A user may have the right to these keys only. */
+export async function currentRevision(etcd: Etcd, keys: Keys): Promise<number> {
+  const request = { ...keys, limit: 1, keysOnly: true, withoutCount: true };
+  return (await etcd.call('/v3/kv/range', request)).header?.revision ?? 0;
+}
+
+export const PAGE_KEYS = 500;
+/** Keys without values are small. */
+export const PAGE_NAMES_MAX = 4_000;
+
+/** A range, and what to read of its keys. */
+type Reading = Keys & { readonly keysOnly?: boolean; readonly withDeadlines?: boolean };
+
+/** All keys of a range at one revision. @param revision 0: the current one */
+export async function* keysAt(
+  etcd: Etcd,
+  reading: Reading,
+  revision = 0,
+): AsyncGenerator<messages.KeyValue, void, void> {
+  for await (const page of pagesAt(etcd, reading, revision)) yield* page;
+}
+
+/** The same, as the responses have them. */
+export async function* pagesAt(
+  etcd: Etcd,
+  { key, rangeEnd, keysOnly = false, withDeadlines = false }: Reading,
+  revision = 0,
+): AsyncGenerator<readonly messages.KeyValue[], void, void> {
+  const size = new PageSize(keysOnly ? PAGE_NAMES_MAX : PAGE_KEYS);
+  let [from, fitting] = [key, PAGE_KEYS];
+  for (let at = revision; ; ) {
+    const request = {
+      key: from,
+      rangeEnd,
+      revision: at,
+      keysOnly,
+      withDeadlines,
+      withoutCount: true,
+    };
+    const { header, kvs, more } = await size.read((limit) =>
+      etcd.call('/v3/kv/range', { ...request, limit: Math.min(limit, fitting) }),
+    );
+    yield kvs;
+    const last = kvs.at(-1);
+    if (!more || last === undefined) return;
+    // All pages show the revision of the first one.
+    if (at === 0) at = header?.revision ?? 0;
+    from = keyAfter(last.key);
+    const bytes = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
+    fitting = Math.ceil((kvs.length * importLimits.pageBytes) / bytes);
+  }
+}

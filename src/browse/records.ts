@@ -1,0 +1,97 @@
+import { Code, type Etcd, EtcdError } from '../client/index.ts';
+import { mapKey } from '../shared/lib/bytes.ts';
+import { type Losses, withKnownEnds } from '../shared/records/ended_leases.ts';
+import { deadlineOf, hasLease, type KeyRecord } from '../shared/records/record.ts';
+import {
+  type Found,
+  type Range,
+  RecordReader,
+  type Source,
+} from '../shared/records/record_reader.ts';
+import { currentRevision, type Keys, pagesAt } from './keys.ts';
+import { PageSize } from './page_size.ts';
+
+/** Reads records through a client. */
+
+const READS_AT_ONCE = 100;
+
+/** For one piece of work: it remembers what the user may not read, which takes many requests. */
+export function sourceOf(etcd: Etcd): Source {
+  const size = new PageSize(READS_AT_ONCE);
+  const denied = new Set<string>();
+  const nameOf = ({ key, rangeEnd = key }: Range) => `${mapKey(key)}\u0100${mapKey(rangeEnd)}`;
+  return {
+    async read(ranges, mayBeDenied) {
+      const found = new Map<Range, Found | undefined>();
+      const read = async (some: readonly Range[]): Promise<number> => {
+        try {
+          const success = some.map((requestRange) => ({ requestRange }));
+          const { responses } = await etcd.call('/v3/kv/txn', { success });
+          for (const [at, range] of some.entries()) found.set(range, responses[at]?.responseRange);
+        } catch (error) {
+          const isDenied = mayBeDenied && hasCode(error, Code.permissionDenied);
+          // The cluster may allow fewer operations than usual.
+          if (some.length > 1 && (isDenied || hasCode(error, Code.invalidArgument))) {
+            await Promise.all(halvesOf(some).map(read));
+          } else if (isDenied) for (const range of some) denied.add(nameOf(range));
+          else throw error;
+        }
+        return some.length;
+      };
+      const open =
+        mayBeDenied && denied.size > 0
+          ? ranges.filter((range) => !denied.has(nameOf(range)))
+          : ranges;
+      for (let at = 0; at < open.length; ) {
+        at += await size.read((count) => read(open.slice(at, at + count)));
+      }
+      return ranges.map((range) => found.get(range) ?? null);
+    },
+    hasLease: async (ID) => (await etcd.call('/v3/lease/timetolive', { ID })).TTL >= 0,
+  };
+}
+
+export function hasCode(error: unknown, code: Code): error is EtcdError {
+  return error instanceof EtcdError && error.code === code;
+}
+
+export function halvesOf<T>(all: readonly T[]): T[][] {
+  return [all.slice(0, all.length >> 1), all.slice(all.length >> 1)];
+}
+
+/** null if the key does not exist. */
+export async function readRecord(etcd: Etcd, key: Uint8Array): Promise<KeyRecord | null> {
+  const { kvs, header } = await etcd.call('/v3/kv/range', { key, withDeadlines: true });
+  return (await new RecordReader(sourceOf(etcd), header?.revision ?? 0).describe(kvs))[0] ?? null;
+}
+
+/** The records of a range at a revision, for a copy that cannot have their leases. */
+export async function* recordPages(
+  etcd: Etcd,
+  keys: Keys,
+  { revision, isPast }: { readonly revision: number; readonly isPast: boolean },
+  losses: Losses,
+): AsyncGenerator<KeyRecord[], void, void> {
+  const source = sourceOf(etcd);
+  const reader = new RecordReader(source, revision);
+  for await (const page of pagesAt(etcd, { ...keys, withDeadlines: true }, revision)) {
+    const known = await withKnownEnds(source, await reader.recordsOf(page), losses, isPast);
+    const records = known.filter((record) => record !== null);
+    losses.withoutLease += records.filter(hasLease).length;
+    yield records;
+  }
+}
+
+/** @param revision 0: the current one, less the keys that expire meanwhile */
+export async function* exportedRecords(
+  etcd: Etcd,
+  keys: Keys,
+  losses: Losses,
+  revision = 0,
+): AsyncGenerator<KeyRecord, void, void> {
+  const isPast = revision > 0;
+  const at = { revision: isPast ? revision : await currentRevision(etcd, keys), isPast };
+  for await (const page of recordPages(etcd, keys, at, losses)) {
+    yield* page.filter((record) => isPast || (deadlineOf(record) ?? Infinity) > Date.now());
+  }
+}

@@ -1,0 +1,109 @@
+import type { CallContext } from '../../../shared/api/call.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
+import type { AuthLogin } from '../../../shared/api/gen/command_pb.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { equalSecrets } from '../../../shared/lib/constant_time.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
+import type { User } from '../../state/auth/auth_records.ts';
+import { ROOT } from '../../state/auth/permissions.ts';
+import { type Authentication, isOldRevision } from '../auth/authentication.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import type { Node } from '../raft_node/node.ts';
+import type { Consensus } from './consensus.ts';
+
+/** How often a login is tried if the user changes during the password check. */
+const ATTEMPTS_MAX = 3;
+
+/** Logs users in: checks their passwords and issues tokens. */
+export class Login {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #authentication: Authentication;
+  readonly #consensus: Consensus;
+  #hasWarned = false;
+
+  constructor(
+    environment: MemberEnvironment,
+    node: Node,
+    authentication: Authentication,
+    consensus: Consensus,
+  ) {
+    this.#environment = environment;
+    this.#node = node;
+    this.#authentication = authentication;
+    this.#consensus = consensus;
+  }
+
+  /** Returns a token for a user with the right password. @throws EtcdError */
+  async logIn(name: string, password: string, context: CallContext): Promise<string> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#logIn(name, password, context);
+      } catch (error) {
+        if (!isOldRevision(error) || attempt === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  async #logIn(name: string, password: string, context: CallContext): Promise<string> {
+    // The user may have been created through another member a moment ago. Like a get, this
+    // lets the cluster sleep on: a wrong password and a signed token then write nothing.
+    await this.#consensus.linearizable(context, 'login', true);
+    const { auth } = this.#node.machine;
+    if (!auth.enabled) throw EtcdError.of('authNotEnabled');
+    const { revision } = auth;
+    const user = auth.user(name);
+    if (user?.noPassword) throw EtcdError.of('noPasswordUser');
+    const { passwords } = this.#authentication;
+    const isCorrect = await passwords.matches(password, user?.passwordHash ?? null);
+    if (name === ROOT) this.#checkRootSecret(password, isCorrect);
+    if (user === null || !isCorrect) throw EtcdError.of('authFailed');
+    const upgradedHash = await this.#upgraded(user, password);
+    const { signedTokens } = this.#environment;
+    if (signedTokens === null) return this.#issue(user, upgradedHash, context);
+    if (upgradedHash !== '') await this.#record(user, { upgradedHash }, context);
+    return signedTokens.sign(name, revision, this.#environment.wallClockMs());
+  }
+
+  /** A login shows for free whether root still has the password of the secret. */
+  #checkRootSecret(password: string, isCorrect: boolean): void {
+    const { rootPassword } = this.#environment.config.auth;
+    if (rootPassword === null || this.#hasWarned) return;
+    if (equalSecrets(password, rootPassword) === isCorrect) return;
+    this.#hasWarned = true;
+    this.#environment.log(
+      'warn',
+      'ETCD_ROOT_PASSWORD has no effect, because root already has another password: change that ' +
+        'with `edgetcd user passwd root --user root`, or delete the secret',
+    );
+  }
+
+  async #upgraded(user: User, password: string): Promise<string> {
+    const { passwords } = this.#authentication;
+    return passwords.isOutdated(user.passwordHash) ? passwords.hash(password) : '';
+  }
+
+  async #issue(user: User, upgradedHash: string, context: CallContext): Promise<string> {
+    const { simple } = this.#authentication.access;
+    const letters = simple.draw();
+    const tokenDigest = await simple.digest(letters);
+    const { index } = await this.#record(user, { upgradedHash, tokenDigest }, context);
+    return `${letters}.${index}`;
+  }
+
+  #record(
+    { name, passwordRevision }: User,
+    fields: { readonly upgradedHash: string; readonly tokenDigest?: Uint8Array },
+    context: CallContext,
+  ): Promise<ApplyResult> {
+    const value: AuthLogin = {
+      $typeName: 'edgetcd.AuthLogin',
+      name,
+      passwordRevision: BigInt(passwordRevision),
+      tokenDigest: EMPTY_BYTES,
+      ttlMs: BigInt(this.#environment.config.auth.tokens.ttlMs),
+      ...fields,
+    };
+    return this.#consensus.proposeOwn({ case: 'authLogin', value }, context);
+  }
+}

@@ -1,0 +1,38 @@
+import type { Activity, AwakeReason } from '../../../shared/metrics/activity.ts';
+import type { EtcdServer } from '../../member/etcd_server.ts';
+import type { StreamEndpoint } from '../../member/streams/stream_endpoint.ts';
+
+/** A request counts as recent for this long, also where the cluster sleeps earlier or never. */
+const RECENT_MS_MIN = 5_000;
+
+/**
+ * What keeps the member awake now: see docs/operation/metrics.md. A member knows the requests that
+ * it served itself; those of others arrive as messages of the leader.
+ */
+export function activityOf(
+  { node, requests, environment }: Pick<EtcdServer, 'node' | 'requests' | 'environment'>,
+  { lastingCount }: Pick<StreamEndpoint, 'lastingCount'>,
+): Activity {
+  const reasons: Partial<Record<AwakeReason, number>> = {};
+  if (lastingCount > 0) reasons.stream = lastingCount;
+  if (!node.isQuiescent) {
+    const { quiesceAfterMs } = environment.config;
+    const sinceMs = environment.nowMs() - Math.max(quiesceAfterMs, RECENT_MS_MIN);
+    for (const kind of ['write', 'read', 'keepalive', 'login'] as const) {
+      if (requests.lastMs[kind] >= sinceMs) reasons[kind] = 1;
+    }
+    const behind = membersBehind(node);
+    if (behind > 0) reasons.member_behind = behind;
+    if (quiesceAfterMs === 0) reasons.never_sleeps = 1;
+  }
+  return { isAwake: !node.isQuiescent || lastingCount > 0, reasons };
+}
+
+/** The members that a leader must bring up to date before the cluster can sleep. */
+function membersBehind({ status }: Pick<EtcdServer['node'], 'status'>): number {
+  const { id, role, lastIndex, progress } = status.raft;
+  if (role !== 'leader') return 0;
+  const peers = [...progress].filter(([peer]) => peer !== id);
+  // A peer that replicates is at most a message behind.
+  return peers.filter(([, { match, state }]) => match < lastIndex && state !== 'replicate').length;
+}

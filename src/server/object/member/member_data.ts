@@ -1,0 +1,123 @@
+import type {
+  RestoreStatus,
+  RestoreStep,
+  SnapshotReply,
+} from '../../../shared/api/backup/restore_step.ts';
+import { limits } from '../../../shared/config.ts';
+import { peerOf, recordedSuccessors } from '../../member/membership/forwarding.ts';
+import { wipeIfReadmitted, wipeIfRemoved } from '../../member/membership/readmission.ts';
+import type { MemberDirectory } from '../../member/peers/member_directory.ts';
+import { databaseClock } from '../../member/platform/database_clock.ts';
+import type { MemberBindings } from '../../settings/bindings.ts';
+import { type MemberConfig, memberConfig } from '../../settings/member_config.ts';
+import { openSignedTokens } from '../../settings/signed_tokens.ts';
+import { hasSmallDatabase } from '../../storage/database_probe.ts';
+import { DatabaseMigration, openDatabase } from '../platform/database.ts';
+import type { Instance, ObjectPlatform, OpenData } from '../platform/object_platform.ts';
+import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from '../recovery/in_place_restore.ts';
+import { rescueSnapshot } from '../recovery/rescue.ts';
+
+/** The member whose data this is. */
+interface Owner extends Pick<Instance, 'server' | 'fail'> {
+  /** The members as far as this one knows; null before it has joined. */
+  readonly directory: MemberDirectory | null;
+  readonly unavailable: { readonly reason: string } | null;
+}
+
+interface Opened {
+  readonly data: OpenData;
+  readonly restore: InPlaceRestore;
+}
+
+/** The settings and the database of a member: opens, migrates, saves and restores them. */
+export class MemberData {
+  readonly #platform: ObjectPlatform;
+  readonly #owner: Owner;
+  /** Null if the database cannot be opened. */
+  #opened: Opened | null = null;
+
+  constructor(platform: ObjectPlatform, owner: Owner) {
+    this.#platform = platform;
+    this.#owner = owner;
+  }
+
+  /**
+   * @returns the data to start with, or why this instance runs no member
+   * @throws Error if the settings are wrong or the database cannot be opened
+   */
+  async open(name: string, bindings: MemberBindings): Promise<OpenData | string> {
+    const configured = memberConfig(name, bindings);
+    const signedTokens = await openSignedTokens(configured.auth.tokens);
+    const given = { settings: configured, bindings, signedTokens };
+    return this.#platform.sql.sharingReads(() => this.#openDatabase(name, given));
+  }
+
+  #openDatabase(name: string, given: Omit<OpenData, 'disk'>): OpenData | string {
+    const { ctx, sql } = this.#platform;
+    const { storage } = ctx;
+    wipeIfReadmitted(sql, storage, name);
+    wipeIfRemoved(sql, storage, name);
+    const migration = new DatabaseMigration(sql, storage);
+    if (migration.isDue) {
+      migration.begin(ctx, (reason) => this.#owner.fail(reason));
+      return 'the member is starting: it migrates its data';
+    }
+    const settings = this.#withinPlan(given.settings);
+    const disk = openDatabase(sql, storage, name, settings.quotaBackendBytes);
+    const data = { ...given, settings, disk };
+    this.#opened = { data, restore: this.#openRestore(data) };
+    return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
+  }
+
+  async alarm(): Promise<void> {
+    await this.#opened?.restore.alarm();
+  }
+
+  /** Takes a step of a restore in place. @throws Error if the member has no database */
+  restoreInPlace(step: RestoreStep): Promise<RestoreStatus> {
+    return this.#open.restore.take(step);
+  }
+
+  /** The operator's snapshot. @throws Error if the member has no database */
+  snapshot(): Promise<SnapshotReply> {
+    const { disk, settings: config } = this.#open.data;
+    const { after: setTimer, nextSlice } = this.#platform;
+    return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer, nextSlice });
+  }
+
+  /** Lowers the default quota if the platform allows only a smaller database. @throws Error */
+  #withinPlan(config: MemberConfig): MemberConfig {
+    const { sql, ctx } = this.#platform;
+    const isDue = config.hasDefaultQuota && config.reclaimSpace === 'all';
+    if (!isDue || !hasSmallDatabase(sql, ctx.storage)) return config;
+    const isAlone = config.members.length === 1 && !config.joining;
+    const quotaBackendBytes = isAlone ? limits.freePlanQuotaBytes : limits.freePlanPeersQuotaBytes;
+    const quotaNotice = `the platform allows this database 1 GB, as on the Free plan: the quota is ${quotaBackendBytes} bytes until ETCD_QUOTA_BACKEND_BYTES is set`;
+    return { ...config, quotaBackendBytes, quotaNotice, isOnFreePlan: true };
+  }
+
+  get #open(): Opened {
+    if (this.#opened !== null) return this.#opened;
+    throw new Error(this.#owner.unavailable?.reason ?? 'the member is starting');
+  }
+
+  #openRestore({ settings: config, bindings, disk }: OpenData): InPlaceRestore {
+    const platform = this.#platform;
+    return new InPlaceRestore({
+      sql: platform.sql,
+      disk,
+      durability: platform.ctx.storage,
+      config,
+      bucket: bindings.BACKUPS ?? null,
+      clock: { databaseClockMs: databaseClock(platform.sql), setTimer: platform.after },
+      membership: () => {
+        // A restored cluster counts its entries anew, so any list of a member beats this one.
+        const successors = recordedSuccessors(platform.sql);
+        if (successors !== null) return { members: successors.map(peerOf), confIndex: -1 };
+        const { members, confIndex } = this.#owner.directory ?? { ...config, confIndex: -1 };
+        return { members: members.map(({ name, url }) => ({ name, url })), confIndex };
+      },
+      restart: (reason) => platform.restart(reason),
+    });
+  }
+}

@@ -1,0 +1,91 @@
+import { RELEASE } from '../../../shared/config/release.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
+import { isReachable, migrateStep, type Versioned } from '../../../shared/lib/migration.ts';
+import { schemaMismatch } from '../../../shared/lib/schema.ts';
+import { recordName } from '../../member/platform/object_name.ts';
+import { versionedState } from '../../state/migrations.ts';
+import { TABLES, type TableStore } from '../../state/store/table_store.ts';
+import { MetaTable } from '../../storage/meta_table.ts';
+import { versionedStorage } from '../../storage/migrations.ts';
+import type { Sql } from '../../storage/sql.ts';
+import { type Durability, SqlDisk } from '../../storage/sql_disk.ts';
+import { SqlTableStore } from '../../storage/sql_table_store.ts';
+
+/** Opens the member's database. @throws Error when its rows do not have the current version */
+export function openDatabase(
+  sql: Sql,
+  durability: Durability,
+  name: string,
+  quotaBytes: number,
+): SqlDisk {
+  const disk = new SqlDisk(sql, durability, TABLES, quotaBytes);
+  recordName(disk.meta, name);
+  return disk;
+}
+
+/** The parts with a version of their own. The state is read only once the storage is current. */
+export interface VersionedParts {
+  readonly storage: (sql: Sql, meta: MetaTable) => Versioned<Sql>;
+  readonly state: (store: TableStore) => Versioned<TableStore>;
+}
+
+const PARTS: VersionedParts = { storage: versionedStorage, state: versionedState };
+
+/**
+ * Migrates the rows of an earlier release to the current versions. Each step is a transaction that
+ * is durable before the next one begins: an interrupted migration resumes where it ended, and
+ * memory holds only one step.
+ */
+export class DatabaseMigration {
+  readonly #durability: Durability;
+  readonly #meta: MetaTable;
+  readonly #storage: Versioned<Sql>;
+  readonly #openState: () => Versioned<TableStore>;
+  #state: Versioned<TableStore> | null = null;
+
+  constructor(sql: Sql, durability: Durability, parts: VersionedParts = PARTS) {
+    const meta = new MetaTable(sql);
+    this.#durability = durability;
+    this.#meta = meta;
+    this.#storage = parts.storage(sql, meta);
+    this.#openState = () => parts.state(new SqlTableStore(sql, meta, TABLES));
+  }
+
+  /** @throws Error when the rows cannot be migrated to the current versions */
+  get isDue(): boolean {
+    return this.#isOlder(this.#storage) || this.#isOlder(this.#stateRows);
+  }
+
+  /**
+   * Migrates outside the start of the object, which the platform limits to 30 seconds, then ends
+   * this instance. The next one opens the migrated database.
+   */
+  begin(object: Pick<DurableObjectState, 'abort'>, reportFailure: (reason: string) => void): void {
+    const restart = () => object.abort('the data is migrated');
+    void this.run().then(restart, (error: unknown) => reportFailure(messageOf(error)));
+  }
+
+  /** Returns when all steps are durable. */
+  async run(): Promise<void> {
+    while (this.#step()) await this.#durability.sync();
+    this.#meta.set('release', RELEASE);
+    await this.#durability.sync();
+  }
+
+  #step(): boolean {
+    return this.#durability.transactionSync(
+      () => migrateStep(this.#storage) || migrateStep(this.#stateRows),
+    );
+  }
+
+  get #stateRows(): Versioned<TableStore> {
+    this.#state ??= this.#openState();
+    return this.#state;
+  }
+
+  #isOlder(versioned: Pick<Versioned<never>, 'record' | 'current' | 'migrations'>): boolean {
+    const { version } = versioned.record.read();
+    if (isReachable(version, versioned)) return version < versioned.current;
+    throw new Error(schemaMismatch(version, versioned.current, this.#meta.text('release')) ?? '');
+  }
+}

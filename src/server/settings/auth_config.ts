@@ -1,0 +1,57 @@
+import { defaults, limits } from '../../shared/config.ts';
+import { utf8 } from '../../shared/lib/bytes.ts';
+import type { EnvReader } from '../../shared/lib/env_reader.ts';
+import { type TokenConfig, tokenConfig } from './token_config.ts';
+
+/** The variables that control the clients' access. */
+export interface AuthEnv {
+  readonly ETCD_AUTH_TOKEN?: string;
+  readonly ETCD_AUTH_TOKEN_TTL?: string;
+  /** A secret. */
+  readonly ETCD_ROOT_PASSWORD?: string;
+  readonly ALLOW_NONE_AUTHENTICATION?: string;
+  /** A secret. */
+  readonly EDGETCD_CERTIFICATE_KEY?: string;
+}
+
+export interface AuthConfig {
+  readonly tokens: TokenConfig;
+  /** The initial password of root; null: authentication starts disabled. */
+  readonly rootPassword: string | null;
+  /** Whether the member serves clients while authentication is disabled. */
+  readonly open: boolean;
+  /**
+   * Verifies the names of client certificates (api/auth/certificate_token.ts); null: none counts.
+   */
+  readonly certificateKey: string | null;
+}
+
+/**
+ * @param variables all variables: ETCD_AUTH_TOKEN may refer to a key in any of them
+ * @throws SettingsError
+ */
+export function authConfig(
+  read: EnvReader<keyof AuthEnv>,
+  variables: { readonly [name: string]: unknown },
+  isNamed = false,
+): AuthConfig {
+  const ttlSeconds = read.number('ETCD_AUTH_TOKEN_TTL', defaults.authTokenTtlSeconds, 1);
+  return {
+    tokens: tokenConfig(read.text('ETCD_AUTH_TOKEN') ?? '', ttlSeconds, (name) => {
+      const value = variables[name];
+      return typeof value === 'string' ? value : undefined;
+    }),
+    rootPassword: rootPassword(read),
+    open: read.text('ALLOW_NONE_AUTHENTICATION') === 'yes',
+    // A named cluster has users of its own, which the deployment's certificates do not name.
+    certificateKey: isNamed ? null : read.text('EDGETCD_CERTIFICATE_KEY'),
+  };
+}
+
+function rootPassword(read: EnvReader<keyof AuthEnv>): string | null {
+  const password = read.text('ETCD_ROOT_PASSWORD');
+  if (password !== null && utf8(password).length > limits.authPasswordBytesMax) {
+    read.refuse(`ETCD_ROOT_PASSWORD must have at most ${limits.authPasswordBytesMax} bytes`);
+  }
+  return password;
+}
