@@ -22,13 +22,13 @@ import { renderObjects } from './objects/objects_table.ts';
 import { measureOnce } from './once/once.ts';
 import { help, type Options, readOptions, UsageError } from './options.ts';
 import { measureRegions } from './regions/regions.ts';
+import { type Report, renderFacts, renderReport } from './report.ts';
 import { renderFindings } from './scale/finding.ts';
 import { measureScale } from './scale/scale.ts';
 import { measureSessions } from './session/session_series.ts';
 import { measureSizes } from './size/size.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
-import { type Report, renderFacts, renderReport } from './table.ts';
 import { prepareTls } from './tls.ts';
 import { findWrk } from './wrk.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { divided } from '../bench/bounds/frame_socket.ts';
 import { prefixed } from '../bench/grpc/grpc_socket.ts';
+import { divided } from '../bench/objects/frame_socket.ts';
 import { compareLimits } from '../bench/objects/limits.ts';
 import type { ObjectsSummary } from '../bench/objects/objects_summary.ts';
 import { renderObjects } from '../bench/objects/objects_table.ts';

@@ -185,7 +185,8 @@ describe('imports', () => {
   });
 
   it('have no cycles, types included', () => {
-    expect(cycles(product.filter((path) => /\.tsx?$/.test(path)))).toEqual([]);
+    const paths = [...product, ...walk('bench')];
+    expect(cycles(paths.filter((path) => /\.tsx?$/.test(path)))).toEqual([]);
   });
 
   it('never lead from the product to tests', () => {

@@ -1,26 +1,16 @@
 import { must } from '../../src/shared/lib/assert.ts';
-import { type OwnSystem, startCluster } from '../cluster.ts';
+import { startCluster } from '../cluster.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { ClustersOptions } from '../options.ts';
-import type { BenchMember } from '../system.ts';
 import { type Row, renderRows } from '../table.ts';
 import { measureDatabases } from './databases.ts';
+import type { ClustersBench } from './environment.ts';
 import { measureFirstWrites } from './first_writes.ts';
 import { measureMonth } from './month.ts';
 import { SECURED } from './named_cluster.ts';
 import { measureNeighbours } from './neighbours.ts';
 import { pauseMs } from './use.ts';
 import { measureWakes } from './wakes.ts';
-
-/** The environment of the measurements of named clusters. */
-export interface ClustersBench {
-  readonly options: ClustersOptions;
-  readonly system: OwnSystem;
-  /** The member whose process has all named clusters. */
-  readonly member: BenchMember;
-  readonly signal: AbortSignal;
-  readonly progress: (text: string) => void;
-}
 
 /**
  * Measures many named clusters in one deployment. This may take hours, so each table is there as

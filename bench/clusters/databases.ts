@@ -6,7 +6,7 @@ import { DATABASES } from '../../src/node/supervisor/data_directory.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { Client } from '../scale/http.ts';
 import type { Row } from '../table.ts';
-import type { ClustersBench } from './clusters.ts';
+import type { ClustersBench } from './environment.ts';
 import { clusterPath, OPERATOR, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 

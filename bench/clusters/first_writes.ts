@@ -3,8 +3,8 @@ import { Latencies } from '../latencies.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import { readMemory } from '../scale/memory.ts';
 import type { Row } from '../table.ts';
-import type { ClustersBench } from './clusters.ts';
 import { databaseBytes } from './databases.ts';
+import type { ClustersBench } from './environment.ts';
 import { nameOf, OPERATOR, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 

@@ -1,6 +1,6 @@
 import { costBeyondIncluded, costOf, KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import type { Row } from '../table.ts';
-import type { ClustersBench } from './clusters.ts';
+import type { ClustersBench } from './environment.ts';
 import { type ClusterUsage, measureUse, usageBy } from './use.ts';
 
 /** The month of an edge app: one cluster in a hundred is used for ten minutes each day. */

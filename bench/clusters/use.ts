@@ -4,7 +4,7 @@ import { prices } from '../../src/shared/config/prices.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import { KINDS, type Usage } from '../../src/shared/metrics/usage.ts';
 import { Client } from '../scale/http.ts';
-import type { ClustersBench } from './clusters.ts';
+import type { ClustersBench } from './environment.ts';
 import { clusterPath, OPERATOR, readBack, writeFirst } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 

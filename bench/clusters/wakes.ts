@@ -2,7 +2,7 @@ import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { Latencies } from '../latencies.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import type { Row } from '../table.ts';
-import type { ClustersBench } from './clusters.ts';
+import type { ClustersBench } from './environment.ts';
 import { nameOf, OPERATOR, readBack } from './named_cluster.ts';
 import { untilAsleep } from './sleep.ts';
 

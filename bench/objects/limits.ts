@@ -1,4 +1,4 @@
-import type { ObjectBoundSummary } from '../bounds/object_bounds.ts';
+import type { ObjectBoundSummary } from './object_bounds.ts';
 import { type ObjectsSummary, type Ratios, ratio } from './objects_summary.ts';
 
 /** The runtime's own limit, relative to what the rival does in the same benchmark. */

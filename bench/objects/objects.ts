@@ -1,15 +1,16 @@
-import { ObjectBounds } from '../bounds/object_bounds.ts';
 import { cpuGrowth, readCpuSeconds } from '../cpu.ts';
 import { Latencies } from '../latencies.ts';
-import { type Bench, type Run, rotated } from '../measure.ts';
+import { type Bench, rotated } from '../measure.ts';
 import type { System } from '../system.ts';
 import { type DeletesResult, measureDeletes } from './deletes.ts';
 import { type DiskUse, measureDisk } from './disk.ts';
 import { compareLimits, type LimitSummary } from './limits.ts';
 import { compact, type Loaded, urlOf } from './loaded.ts';
+import { ObjectBounds } from './object_bounds.ts';
 import { ObjectsClient } from './objects_client.ts';
 import { type ObjectsSummary, summarizeObjects } from './objects_summary.ts';
 import { type ObjectKind, operations } from './population.ts';
+import type { ObjectsRun, ObjectsSeries } from './series.ts';
 import type { Via } from './transport.ts';
 
 const fillConnections = 32;
@@ -17,18 +18,6 @@ const fillConnections = 32;
 const warmUp = { kind: 'mix', connections: 16, seconds: 4, requests: Infinity } as const;
 /** The objects that the other runs need exist from the first to the last. */
 const kinds: readonly ObjectKind[] = [...operations.slice(0, -1), 'mix', 'delete'];
-
-/** All runs of one kind with one number of connections, by one API. */
-export interface ObjectsSeries {
-  readonly via: Via;
-  readonly kind: ObjectKind;
-  readonly connections: number;
-  readonly rounds: readonly (readonly ObjectsRun[])[];
-}
-
-export interface ObjectsRun extends Run {
-  readonly generatorShare: number;
-}
 
 export interface ObjectsReport {
   readonly results: readonly ObjectsSummary[];

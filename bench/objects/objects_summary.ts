@@ -1,7 +1,7 @@
 import { runsOf } from '../measure.ts';
 import { median, ratioOf, type SystemSummary, summarizeSystem } from '../summary.ts';
 import type { System } from '../system.ts';
-import type { ObjectsSeries } from './objects.ts';
+import type { ObjectsSeries } from './series.ts';
 
 /** Ours to the rival's; null: there is no rival, or no figure. */
 export type Ratios = Readonly<Record<'rate' | 'p99' | 'cpu', number | null>>;

@@ -4,11 +4,11 @@ import type { Kind } from '../options.ts';
 import { encodedKey, encodedValue } from '../requests.ts';
 import { median } from '../summary.ts';
 import type { System } from '../system.ts';
+import type { Scale } from './environment.ts';
 import { type Finding, memoryFindings } from './finding.ts';
 import { Client, inParallel } from './http.ts';
 import { readMemory } from './memory.ts';
 import { measureRestart } from './restart.ts';
-import type { Scale } from './scale.ts';
 
 const putsPerTxn = 128;
 const fillers = 8;

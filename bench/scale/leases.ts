@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, must } from '../../src/shared/lib/assert.ts';
+import type { Scale } from './environment.ts';
 import { type Finding, memoryFindings } from './finding.ts';
 import { Client, inParallel } from './http.ts';
 import { readMemory } from './memory.ts';
-import type { Scale } from './scale.ts';
 
 const connections = 64;
 /** Long enough that the leases exist until the end. */

@@ -3,10 +3,10 @@ import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { encodedKey } from '../requests.ts';
 import type { BenchMember } from '../system.ts';
+import type { Scale } from './environment.ts';
 import type { Finding } from './finding.ts';
 import { Client } from './http.ts';
 import { ageMs } from './memory.ts';
-import type { Scale } from './scale.ts';
 
 const patienceMs = 60_000;
 const pollMs = 5;

@@ -1,21 +1,11 @@
 import { startCluster } from '../cluster.ts';
 import type { LoadGenerator } from '../load.ts';
 import type { ScaleOptions, ScalePart } from '../options.ts';
-import type { System } from '../system.ts';
+import type { Scale } from './environment.ts';
 import type { Finding } from './finding.ts';
 import { measureKeys } from './keys.ts';
 import { measureLeases } from './leases.ts';
 import { measureDelivery, measureIdleWatchers } from './watchers.ts';
-
-/** The environment of a measurement at scale. */
-export interface Scale extends ScaleOptions {
-  readonly system: System;
-  /** The current process of a member, which changes with a restart. */
-  readonly processOf: (name: string) => number | null;
-  readonly generator: LoadGenerator;
-  readonly signal: AbortSignal;
-  readonly progress: (text: string) => void;
-}
 
 const measurements: Readonly<Record<ScalePart, (scale: Scale) => Promise<Finding[]>>> = {
   watchers: measureIdleWatchers,

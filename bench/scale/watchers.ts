@@ -1,9 +1,9 @@
 import { must } from '../../src/shared/lib/assert.ts';
 import { encodedKey } from '../requests.ts';
+import type { Scale } from './environment.ts';
 import { type Finding, memoryFindings } from './finding.ts';
 import { Client, inParallel } from './http.ts';
 import { readMemory } from './memory.ts';
-import type { Scale } from './scale.ts';
 import { Tally } from './tally.ts';
 import { WatchStream } from './watch_stream.ts';
 

@@ -3,17 +3,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { grpcProxyLimits } from '../../src/shared/config/node/bridge.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import { intBetween, type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
+import { startProcesses } from '../bounds/processes.ts';
 import { cpuGrowth, readCpuSeconds } from '../cpu.ts';
 import { Latencies } from '../latencies.ts';
 import { sharesOf } from '../load.ts';
 import type { Tally } from '../loop.ts';
 import { type Bench, type Run, rotated } from '../measure.ts';
-import { ObjectText } from '../objects/object_text.ts';
-import { bytesMax, bytesMin, pageLimit } from '../objects/population.ts';
 import { type SystemSummary, summarizeSystem } from '../summary.ts';
 import type { System } from '../system.ts';
 import { divided, FrameSocket } from './frame_socket.ts';
-import { startProcesses } from './processes.ts';
+import { ObjectText } from './object_text.ts';
+import { bytesMax, bytesMin, pageLimit } from './population.ts';
 
 /**
  * The requests of a Kubernetes API server whose I/O is measured alone, without Raft, etcd's API and
@@ -107,7 +107,7 @@ export class ObjectBounds {
     const perSecond = tally.requests / ((performance.now() - startMs) / 1_000);
     const cpuSeconds = cpuGrowth(cpuBefore, readCpuSeconds(system));
     const isServed = tally.errors === 0 && tally.requests > 0;
-    assert(isServed, `bench/bounds/object_worker.mjs does not respond to "${spec.kind}"`);
+    assert(isServed, `bench/objects/object_worker.mjs does not respond to "${spec.kind}"`);
     return { system: 'ours', result: { perSecond, ...tally }, rows: new Map(), cpuSeconds };
   }
 }
