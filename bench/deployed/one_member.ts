@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
+import { launchMiniflare } from '../../test/support/miniflare.ts';
 import { leaderFirst, type System } from '../system.ts';
 
 /** The deployed shape with one member, under Miniflare. */
@@ -32,14 +32,12 @@ async function start(
 ): Promise<System> {
   const resourcePersistencePath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-'));
   const script = await bundleWorker(entry);
-  const miniflare = new Miniflare(
-    convertV4MiniflareOptions({
-      ...{ script, modules: true, compatibilityDate, resourcePersistencePath, cf: false, bindings },
-      durableObjects: { [binding]: { className, useSQLite: true } },
-      // Miniflare's own Worker in front would add the same cost to both sides.
-      unsafeDirectSockets: [{ host: HOST, port: 0 }],
-    }),
-  );
+  const miniflare = launchMiniflare({
+    ...{ script, modules: true, compatibilityDate, resourcePersistencePath, bindings },
+    durableObjects: { [binding]: { className, useSQLite: true } },
+    // Miniflare's own Worker in front would add the same cost to both sides.
+    unsafeDirectSockets: [{ host: HOST, port: 0 }],
+  });
   const { origin: url } = await miniflare.unsafeGetDirectURL();
   const stop = async () => {
     await miniflare.dispose();

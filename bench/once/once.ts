@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
+import { launchMiniflare } from '../../test/support/miniflare.ts';
 import { median } from '../summary.ts';
 import { fixed, renderRows, whole } from '../table.ts';
 
@@ -85,22 +85,20 @@ async function withDeployment<T>(
 ): Promise<T> {
   const resourcePersistencePath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-once-'));
   const names = Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`);
-  const miniflare = new Miniflare(
-    convertV4MiniflareOptions({
-      ...{ script, modules: true, compatibilityDate, resourcePersistencePath, cf: false },
-      bindings: {
-        ETCD_INITIAL_CLUSTER: names.join(),
-        ETCD_LOG_LEVEL: 'error',
-        EDGETCD_ACCESS_LOG: 'off',
-        ALLOW_NONE_AUTHENTICATION: 'yes',
-        EDGETCD_FEATURE_DELAY: '0',
-      },
-      durableObjects: {
-        MEMBER: { className: 'EtcdMember', useSQLite: true },
-        OWN: { className: 'OwnCounter', useSQLite: true },
-      },
-    }),
-  );
+  const miniflare = launchMiniflare({
+    ...{ script, modules: true, compatibilityDate, resourcePersistencePath },
+    bindings: {
+      ETCD_INITIAL_CLUSTER: names.join(),
+      ETCD_LOG_LEVEL: 'error',
+      EDGETCD_ACCESS_LOG: 'off',
+      ALLOW_NONE_AUTHENTICATION: 'yes',
+      EDGETCD_FEATURE_DELAY: '0',
+    },
+    durableObjects: {
+      MEMBER: { className: 'EtcdMember', useSQLite: true },
+      OWN: { className: 'OwnCounter', useSQLite: true },
+    },
+  });
   try {
     return await use(await miniflare.ready);
   } finally {

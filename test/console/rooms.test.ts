@@ -1,7 +1,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import type { Browser, Page } from 'playwright-core';
 import { parse } from 'smol-toml';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,6 +10,7 @@ import { workerBundle } from '../../src/node/worker_bundle.mjs';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { Workshop } from '../e2e/cluster.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { launchBrowser } from './site.ts';
 
 /** examples/rooms as it is deployed, with tokens that last three seconds. */
@@ -38,7 +39,7 @@ beforeAll(async () => {
     EDGETCD_OPERATOR_TOKEN: 'operator',
     ETCD_ROOT_PASSWORD: 'secret',
   };
-  const options = convertV4MiniflareOptions({
+  miniflare = launchMiniflare({
     name: 'rooms',
     modules: true,
     script: must(worker, 'one entry gives one file').text,
@@ -47,9 +48,7 @@ beforeAll(async () => {
     durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
     assets: { directory, routerConfig: { has_user_worker: true } },
     resourcePersistencePath: workshop.dataDir(),
-    cf: false,
   });
-  miniflare = new Miniflare(options);
   [{ origin }, browser] = await Promise.all([
     miniflare.ready,
     launchBrowser({ hasPageCache: true }),

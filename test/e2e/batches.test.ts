@@ -1,9 +1,10 @@
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 
 let miniflare: Miniflare;
 let url = '';
@@ -11,7 +12,7 @@ let url = '';
 beforeAll(async () => {
   const script = await bundleWorker(fileURLToPath(new URL('batches_worker.ts', import.meta.url)));
   const app = { ...(await bundledDeployment('app')), script, serviceBindings: { SELF: 'app' } };
-  miniflare = new Miniflare(convertV4MiniflareOptions({ workers: [app], port: 0, cf: false }));
+  miniflare = launchMiniflare({ workers: [app] });
   url = (await miniflare.ready).origin;
   using etcd = new Etcd({ endpoints: [url], timeoutMs: 30_000 });
   for (let i = 0; i < 10; i++) await etcd.put(`k${i}`, `${i}`);

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { expect, it } from 'vitest';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { eventually } from './cluster.ts';
 
 /** Puts a value, and gives up after `ms` unless it is zero. */
@@ -27,8 +27,8 @@ it('a gateway gives back the room that canceled requests held', async () => {
   const { compatibilityDate } = deployment;
   const caller = { name: 'caller', modules: true, script: CALLER, compatibilityDate };
   const workers = [{ ...caller, serviceBindings: { ETCD: 'edgetcd' } }, deployment];
-  const options = { workers, resourcePersistencePath: directory, port: 0, cf: false };
-  const miniflare = new Miniflare(convertV4MiniflareOptions(options as never));
+  const options = { workers, resourcePersistencePath: directory };
+  const miniflare = launchMiniflare(options as never);
   const { origin } = await miniflare.ready;
   const put = async (size: number, ms = 0) =>
     (await fetch(`${origin}/?size=${size}&ms=${ms}`)).status;

@@ -1,17 +1,17 @@
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { runEdgetcd } from './edgetcd.ts';
 
 const script = await bundleWorker(fileURLToPath(new URL('doctor_worker.ts', import.meta.url)));
 const deployment = { ...(await bundledDeployment('edgetcd')), script };
 
 async function withDeployment(use: (url: string, etcd: Etcd) => Promise<void>): Promise<void> {
-  const options = { workers: [deployment], port: 0, cf: false };
-  const miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  const options = { workers: [deployment] };
+  const miniflare = launchMiniflare(options);
   try {
     const { origin } = await miniflare.ready;
     using etcd = new Etcd({ endpoints: [origin], timeoutMs: 30_000 });

@@ -2,11 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { compatibilityDate } from '../../src/node/supervisor/workerd_config.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { eventually } from './cluster.ts';
 import { hello, operation, RawSession } from './raw_session.ts';
 import { openTextSocket } from './text_socket.ts';
@@ -25,7 +26,7 @@ describe('a sleeping cluster', () => {
   let miniflare: Miniflare;
 
   beforeAll(async () => {
-    const options = convertV4MiniflareOptions({
+    miniflare = launchMiniflare({
       name: 'edgetcd',
       modules: true,
       script: await bundleWorker(workerEntry),
@@ -41,11 +42,8 @@ describe('a sleeping cluster', () => {
       durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
       resourcePersistencePath: directory,
       host: HOST,
-      port: 0,
       unsafeDirectSockets: [{ host: HOST, port: PORT }],
-      cf: false,
     });
-    miniflare = new Miniflare(options);
     await miniflare.ready;
   });
 

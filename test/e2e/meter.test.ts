@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { billing } from '../../src/shared/config/prices.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -30,8 +30,8 @@ async function measure(etcd: Etcd, pass: (ms: number) => Promise<void>) {
 }
 
 it("the meter of a test cluster agrees with workerd's", async () => {
-  const options = { ...(await bundledDeployment('edgetcd')), port: 0, cf: false };
-  const miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  const options = { ...(await bundledDeployment('edgetcd')) };
+  const miniflare = launchMiniflare(options);
   onTestFinished(() => miniflare.dispose());
   const etcd = new Etcd({ endpoints: (await miniflare.ready).origin, timeoutMs: 30_000 });
   onTestFinished(() => etcd.close());

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { eventually, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
 
@@ -25,10 +26,8 @@ async function deploy(variables: object = {}): Promise<void> {
     ETCD_LOCATION_HINTS: 'm1=weur,m2=weur,m3=weur',
     ...variables,
   };
-  const options = { ...deployment, bindings, port: 0, cf: false };
-  miniflare = new Miniflare(
-    convertV4MiniflareOptions({ ...options, resourcePersistencePath: directory }),
-  );
+  const options = { ...deployment, bindings };
+  miniflare = launchMiniflare({ ...options, resourcePersistencePath: directory });
   origin = (await miniflare.ready).origin;
 }
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Conditions } from '../../src/cli/conditions/conditions.ts';
 import { type Bill, SOCKET_MESSAGE } from '../../src/cli/conditions/meter.ts';
@@ -13,6 +13,7 @@ import { conditionsModule } from '../../src/node/tools.ts';
 import { LIMITS_QUERY } from '../../src/shared/api/limit_probes.ts';
 import { platformLimits } from '../../src/shared/config/platform.ts';
 import { quietBindings } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { Workshop } from './cluster.ts';
 import { openWebSocket } from './web_socket.ts';
 
@@ -66,13 +67,11 @@ afterEach(() => miniflare?.dispose());
 afterAll(() => workshop.clear());
 
 async function start(conditions: Partial<Conditions>, variables = {}): Promise<string> {
-  miniflare = new Miniflare(
-    convertV4MiniflareOptions({
-      ...{ modules: true, script, compatibilityDate, cf: false },
-      bindings: { ...quietBindings, ...variables, EDGETCD_CONDITIONS: JSON.stringify(conditions) },
-      durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
-    }),
-  );
+  miniflare = launchMiniflare({
+    ...{ modules: true, script, compatibilityDate },
+    bindings: { ...quietBindings, ...variables, EDGETCD_CONDITIONS: JSON.stringify(conditions) },
+    durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+  });
   return (await miniflare.ready).origin;
 }
 

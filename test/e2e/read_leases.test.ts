@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import { restoreDeployment } from '../../src/cli/snapshot/restore_deployment.ts';
@@ -8,6 +8,7 @@ import { Console } from '../../src/node/common/console.ts';
 import { provenanceOf, READ } from '../../src/shared/api/freshness.ts';
 import { READ_LEASE_WAIT_MS_MAX } from '../../src/shared/config/reads/read_lease.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { Single } from '../support/state/single.ts';
 import { encode } from './client.ts';
 import { eventually } from './cluster.ts';
@@ -30,7 +31,7 @@ beforeAll(async () => {
     EDGETCD_FEATURE_DELAY: '0',
   };
   const options = { ...deployment, bindings, port: 0, cf: { continent: 'OC' } };
-  miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  miniflare = launchMiniflare(options);
   origin = (await miniflare.ready).origin;
 });
 afterAll(() => miniflare.dispose());

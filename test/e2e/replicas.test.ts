@@ -1,4 +1,4 @@
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { readCost } from '../../src/browse/cost.ts';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
@@ -6,6 +6,7 @@ import { restoreDeployment } from '../../src/cli/snapshot/restore_deployment.ts'
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { Console } from '../../src/node/common/console.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { Single } from '../support/state/single.ts';
 import { eventually } from './cluster.ts';
 import { openWebSocket } from './web_socket.ts';
@@ -30,9 +31,7 @@ beforeAll(async () => {
     EDGETCD_REPLICAS: 'oc',
     ETCD_ROOT_PASSWORD: PASSWORD,
   };
-  miniflare = new Miniflare(
-    convertV4MiniflareOptions({ ...deployment, bindings, port: 0, cf: false }),
-  );
+  miniflare = launchMiniflare({ ...deployment, bindings });
   origin = (await miniflare.ready).origin;
   const login = { method: 'POST', body: JSON.stringify({ name: 'root', password: PASSWORD }) };
   const isOn = async () => (await fetch(`${origin}/v3/auth/authenticate`, login)).ok;

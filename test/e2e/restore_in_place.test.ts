@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterEach, describe, expect, it } from 'vitest';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import { openSnapshot } from '../../src/cli/snapshot/open_snapshot.ts';
@@ -9,6 +8,7 @@ import { snapshotBytes } from '../../src/cli/snapshot/snapshot_bytes.ts';
 import { Console } from '../../src/node/common/console.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { call, currentRevision, encode, get, put } from './client.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
@@ -106,15 +106,12 @@ describe('a restore in place', () => {
     const deployment = await bundledDeployment('edgetcd');
     const bindings = { EDGETCD_OPERATOR_TOKEN: TOKEN, EDGETCD_BACKUP_INTERVAL: '1s' };
     const start = async () => {
-      const options = convertV4MiniflareOptions({
+      const miniflare = launchMiniflare({
         ...deployment,
         bindings: { ...deployment.bindings, ...bindings },
         r2Buckets: ['BACKUPS'],
         resourcePersistencePath: directory,
-        port: 0,
-        cf: false,
       });
-      const miniflare = new Miniflare(options);
       return { miniflare, url: (await miniflare.ready).origin };
     };
     const { miniflare, url } = await start();

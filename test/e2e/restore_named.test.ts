@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import { openSnapshot } from '../../src/cli/snapshot/open_snapshot.ts';
@@ -15,6 +15,7 @@ import { SnapshotWriter } from '../../src/server/state/snapshot.ts';
 import { RESTORED_REVISION_MAX } from '../../src/shared/config/restore.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { Single } from '../support/state/single.ts';
 import { encode } from './client.ts';
 import { eventually, Workshop } from './cluster.ts';
@@ -37,8 +38,8 @@ beforeAll(async () => {
     ETCD_ROOT_PASSWORD: PASSWORD,
     EDGETCD_BACKUP_INTERVAL: '1s',
   };
-  const options = { ...deployment, bindings, r2Buckets: ['BACKUPS'], port: 0, cf: false };
-  miniflare = new Miniflare(convertV4MiniflareOptions(options));
+  const options = { ...deployment, bindings, r2Buckets: ['BACKUPS'] };
+  miniflare = launchMiniflare(options);
   origin = (await miniflare.ready).origin;
 });
 afterAll(async () => {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { parse } from 'smol-toml';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { blocksOf, read } from './markdown.ts';
 
 interface Configuration {
@@ -67,9 +67,7 @@ export function inProduction({ project, script, toml, page, source }: Site) {
     bindings: SHARED_SECRETS,
     serviceBindings,
   };
-  const miniflare = new Miniflare(
-    convertV4MiniflareOptions({ workers: [store, bound], cf: false }),
-  );
+  const miniflare = launchMiniflare({ workers: [store, bound] });
   return {
     fetch: (url: string) => miniflare.dispatchFetch(url),
     text: async (url: string) => (await miniflare.dispatchFetch(url)).text(),

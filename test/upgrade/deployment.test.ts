@@ -1,4 +1,4 @@
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
@@ -12,6 +12,7 @@ import { isHealthy } from '../e2e/real_etcd.ts';
 import { openWebSocket } from '../e2e/web_socket.ts';
 import { clientSuite } from '../support/client/suite.ts';
 import { quietBindings } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { bundlePrevious, PREVIOUS_ETCD_VERSION } from './release.ts';
 
 const releases = {
@@ -41,29 +42,25 @@ describe.each<readonly [Release, Release]>([
       },
     };
     const MEMBER = { className: 'EtcdMember', useSQLite: true };
-    miniflare = new Miniflare(
-      convertV4MiniflareOptions({
-        workers: [
-          {
-            ...worker,
-            name: 'gateway',
-            script: await releases[gateway](),
-            durableObjects: { MEMBER: { ...MEMBER, scriptName: 'members' } },
-            unsafeDirectSockets: [{ host: HOST, port }],
-          },
-          {
-            ...worker,
-            name: 'members',
-            script: await releases[members](),
-            durableObjects: { MEMBER },
-            unsafeDirectSockets: [{ host: HOST, port: 0 }],
-          },
-        ],
-        host: HOST,
-        port: 0,
-        cf: false,
-      }),
-    );
+    miniflare = launchMiniflare({
+      workers: [
+        {
+          ...worker,
+          name: 'gateway',
+          script: await releases[gateway](),
+          durableObjects: { MEMBER: { ...MEMBER, scriptName: 'members' } },
+          unsafeDirectSockets: [{ host: HOST, port }],
+        },
+        {
+          ...worker,
+          name: 'members',
+          script: await releases[members](),
+          durableObjects: { MEMBER },
+          unsafeDirectSockets: [{ host: HOST, port: 0 }],
+        },
+      ],
+      host: HOST,
+    });
     await miniflare.ready;
     await eventually('the members serve', 30_000, () => isHealthy(url));
   });

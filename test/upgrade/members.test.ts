@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import type { Miniflare } from 'miniflare';
 import { afterEach, expect, it } from 'vitest';
 import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { freePort, HOST } from '../../src/node/supervisor/ports.ts';
@@ -10,6 +10,7 @@ import { call } from '../e2e/client.ts';
 import { eventually, Workshop } from '../e2e/cluster.ts';
 import { isHealthy } from '../e2e/real_etcd.ts';
 import { quietBindings } from '../support/deployment.ts';
+import { type LaunchOptions, launchMiniflare, redeploy } from '../support/miniflare.ts';
 import { Clients } from './clients.ts';
 import { bundlePrevious, PREVIOUS_FEATURE_LEVEL } from './release.ts';
 
@@ -61,26 +62,23 @@ it('members of one deployment work together while some still run the previous re
     },
   ];
   const resourcePersistencePath = workshop.dataDir();
-  const optionsFor = (upgraded: readonly string[]) =>
-    convertV4MiniflareOptions({
-      name: 'edgetcd',
-      modules,
-      compatibilityDate,
-      bindings: {
-        ...quietBindings,
-        CURRENT: upgraded.map((name) => `edgetcd/${name}`).join(),
-        ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-        ETCD_CORRUPT_CHECK_TIME: '1s',
-      },
-      durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
-      resourcePersistencePath,
-      unsafeDirectSockets: [{ host: HOST, port }],
-      host: HOST,
-      port: 0,
-      cf: false,
-    });
+  const optionsFor = (upgraded: readonly string[]): LaunchOptions => ({
+    name: 'edgetcd',
+    modules,
+    compatibilityDate,
+    bindings: {
+      ...quietBindings,
+      CURRENT: upgraded.map((name) => `edgetcd/${name}`).join(),
+      ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+      ETCD_CORRUPT_CHECK_TIME: '1s',
+    },
+    durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+    resourcePersistencePath,
+    unsafeDirectSockets: [{ host: HOST, port }],
+    host: HOST,
+  });
 
-  miniflare = new Miniflare(optionsFor([]));
+  miniflare = launchMiniflare(optionsFor([]));
   await miniflare.ready;
   await eventually('the members serve', 30_000, () => isHealthy(url));
   const reachLevel = (level: number) =>
@@ -92,7 +90,7 @@ it('members of one deployment work together while some still run the previous re
   for (const upgraded of [['m1'], ['m1', 'm2'], ['m1', 'm2', 'm3']]) {
     await sleep(MIXED_MS);
     await reachLevel(PREVIOUS_FEATURE_LEVEL);
-    await miniflare.setOptions(optionsFor(upgraded));
+    await redeploy(miniflare, optionsFor(upgraded));
     await eventually('the members serve again', 30_000, () => isHealthy(url));
   }
   await reachLevel(FEATURE_LEVEL);

@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
 import { DEPLOY_PATH } from '../../src/cli/conditions/with_conditions.ts';
@@ -13,6 +12,7 @@ import { conditionsModule } from '../../src/node/tools.ts';
 import { ETCD_VERSION } from '../../src/shared/config/etcd_version.ts';
 import { Workshop } from '../e2e/cluster.ts';
 import { quietBindings } from '../support/deployment.ts';
+import { launchMiniflare } from '../support/miniflare.ts';
 import { NEXT_RELEASE } from '../system/shapes/releases.ts';
 import { bundlePrevious, PREVIOUS_ETCD_VERSION } from './release.ts';
 
@@ -25,19 +25,17 @@ it('every cluster serves after a rollback, also one that the new release has cre
 
   /** Runs a release with the default delay, and counts in each cluster. */
   const count = async (script: string, paths: readonly string[]) => {
-    const miniflare = new Miniflare(
-      convertV4MiniflareOptions({
-        ...{ name: 'edgetcd', modules: true, script, compatibilityDate, cf: false },
-        bindings: {
-          ...quietBindings,
-          EDGETCD_FEATURE_DELAY: '',
-          EDGETCD_CLUSTERS: 'open',
-          ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
-        },
-        durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
-        resourcePersistencePath,
-      }),
-    );
+    const miniflare = launchMiniflare({
+      ...{ name: 'edgetcd', modules: true, script, compatibilityDate },
+      bindings: {
+        ...quietBindings,
+        EDGETCD_FEATURE_DELAY: '',
+        EDGETCD_CLUSTERS: 'open',
+        ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+      },
+      durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+      resourcePersistencePath,
+    });
     try {
       const { origin } = await miniflare.ready;
       const counts = paths.map(async (path) => {
@@ -78,24 +76,21 @@ async function bundleBoth(): Promise<string> {
 }
 
 it('a watch keeps its hibernating socket across an upgrade and a rollback', async () => {
-  const miniflare = new Miniflare(
-    convertV4MiniflareOptions({
-      ...{
-        name: 'edgetcd',
-        modules: true,
-        script: await bundleBoth(),
-        compatibilityDate,
-        cf: false,
-      },
-      bindings: {
-        ...quietBindings,
-        EDGETCD_CONDITIONS: '{}',
-        EDGETCD_FEATURE_DELAY: '',
-        ETCD_INITIAL_CLUSTER: 'm1=do://m1',
-      },
-      durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
-    }),
-  );
+  const miniflare = launchMiniflare({
+    ...{
+      name: 'edgetcd',
+      modules: true,
+      script: await bundleBoth(),
+      compatibilityDate,
+    },
+    bindings: {
+      ...quietBindings,
+      EDGETCD_CONDITIONS: '{}',
+      EDGETCD_FEATURE_DELAY: '',
+      ETCD_INITIAL_CLUSTER: 'm1=do://m1',
+    },
+    durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+  });
   onTestFinished(() => miniflare.dispose());
   const { origin } = await miniflare.ready;
   using etcd = new Etcd({ endpoints: [origin] });

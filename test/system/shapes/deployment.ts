@@ -72,10 +72,8 @@ export class Deployment extends Shape {
         EDGETCD_CONDITIONS: JSON.stringify({ ...CONDITIONS, seed: plan.seed }),
       },
     };
-    const program = plan.holdsClock
-      ? ['--import', 'tsx', beside('held_clock_main.ts')]
-      : [beside('miniflare_main.mjs')];
-    const main = [...program, JSON.stringify(settings)];
+    const program = beside(plan.holdsClock ? 'held_clock_main.ts' : 'miniflare_main.mjs');
+    const main = ['--import', 'tsx', program, JSON.stringify(settings)];
     // The heap of an isolate on Cloudflare. V8 ends the process if the members need more.
     this.keepRunning('miniflare', main, { MINIFLARE_WORKERD_V8_FLAGS: '--max-heap-size=128' });
     if (!plan.hasGrpc) return;

@@ -1,11 +1,12 @@
 // Runs a bundled Worker under Miniflare, in a process of its own that the test can kill.
+
 import { readFileSync } from 'node:fs';
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { launchMiniflare } from '../../support/miniflare.ts';
 
 const { script, port, directory, hasBucket, bindings, ...compatibility } = JSON.parse(
   process.argv[2],
 );
-const options = convertV4MiniflareOptions({
+await launchMiniflare({
   name: 'edgetcd',
   modules: true,
   script: readFileSync(script, 'utf8'),
@@ -16,11 +17,9 @@ const options = convertV4MiniflareOptions({
   resourcePersistencePath: directory,
   host: '127.0.0.1',
   port,
-  cf: false,
   // Miniflare would hide a crash of the runtime by starting it again.
   unsafeHandleRuntimeRestart: () => {
     console.error('the runtime has crashed');
     process.exit(1);
   },
-});
-await new Miniflare(options).ready;
+}).ready;
