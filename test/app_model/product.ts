@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { pathToFileURL } from 'node:url';
@@ -6,7 +7,7 @@ import { releaseOf } from '../support/testing/site.ts';
 
 const MODULES = [
   ...['client/index', 'client/adapters/kv', 'client/adapters/keyv', 'cli/run', 'cli/terminal'],
-  ...['shared/browse/mirror', 'shared/config/features'],
+  'shared/config/features',
   ...['node/backend/backend_export', 'node/backend/backend_import'],
 ];
 
@@ -24,7 +25,9 @@ export type Product = Awaited<ReturnType<typeof loadProduct>>;
 
 /** The Worker, the client, the adapters and the tools of a checkout. */
 export async function loadProduct(checkout: string) {
-  const urls = MODULES.map((name) => pathToFileURL(resolve(checkout, `src/${name}.ts`)).href);
+  const browse = existsSync(resolve(checkout, 'src/browse')) ? 'browse' : 'shared/browse';
+  const names = [...MODULES, `${browse}/mirror`];
+  const urls = names.map((name) => pathToFileURL(resolve(checkout, `src/${name}.ts`)).href);
   const loaded = await Promise.all(urls.map((url) => import(/* @vite-ignore */ url)));
   const modules: Modules = Object.assign({}, ...loaded);
   async function command(line: string, input = '') {
