@@ -1,5 +1,6 @@
 import { peerLinkLimits, timeoutsForWhole } from '../../shared/config/peer_link.ts';
 import {
+  DEPTH_HEADER,
   type Fetcher,
   type LinkOptions,
   PEER_PATH,
@@ -28,9 +29,16 @@ function errorOf(status: number, url: string): Error {
 /**
  * A peer in the same deployment, an object of the same namespace. Each request needs a new stub:
  * one that has seen a reset repeats that error forever.
+ * @param depth that of a call which the object makes now
  */
-export function durableObjectLink(stub: () => Fetcher, options: LinkOptions): PeerLink {
-  return link(stub, `http://member${PEER_PATH}`, {}, options);
+export function durableObjectLink(
+  stub: () => Fetcher,
+  options: LinkOptions,
+  depth = () => 1,
+): PeerLink {
+  const headers = () => ({ [DEPTH_HEADER]: `${depth()}` });
+  const isSteady = () => options.isSteady() || depth() >= peerLinkLimits.socketDepth;
+  return link(stub, `http://member${PEER_PATH}`, headers, { ...options, isSteady });
 }
 
 /** A peer in another deployment, by URL, with the secret that all members share. */
@@ -40,20 +48,20 @@ export function httpLink(
   secret: string,
   options: LinkOptions,
 ): PeerLink {
-  const headers = { authorization: `Bearer ${secret}` };
+  const headers = () => ({ authorization: `Bearer ${secret}` });
   return link(() => fetcher, `${url.replace(/\/+$/, '')}${PEER_PATH}`, headers, options);
 }
 
 function link(
   fetcher: () => Fetcher,
   url: string,
-  headers: Record<string, string>,
+  headers: () => Record<string, string>,
   options: LinkOptions,
 ): PeerLink {
   const single: PeerLink = {
-    request: (body) => post(fetcher(), url, headers, body, options),
+    request: (body) => post(fetcher(), url, headers(), body, options),
   };
-  return new WebSocketLink(() => upgrade(fetcher(), url, headers, options), single, options);
+  return new WebSocketLink(() => upgrade(fetcher(), url, headers(), options), single, options);
 }
 
 async function post(

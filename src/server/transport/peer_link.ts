@@ -28,6 +28,8 @@ export interface LinkOptions {
 }
 
 export const PEER_PATH = '/raft';
+/** The number of calls between objects that have led to this one. */
+export const DEPTH_HEADER = 'x-edgetcd-depth';
 
 /** The peer does not want this member. Only an operator can change that. */
 export class PeerRefusal extends Error {

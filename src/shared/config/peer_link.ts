@@ -3,6 +3,11 @@ export const peerLinkLimits = {
   /** The requests to a peer that open no socket: enough for a page view of five calls. */
   loneRequestsMax: 20,
   /**
+   * Members that call each other deepen each other's calls, and the platform allows 16. A socket
+   * ends that chain, which grows further until each link has one.
+   */
+  socketDepth: 6,
+  /**
    * A socket with more unanswered bytes than this has a backlog, and heartbeats take another one.
    * These bytes delay a heartbeat by 130 ms at 2 Mbit/s. Members expect any link to carry them in
    * an election timeout, and wait that much longer before they send data again.

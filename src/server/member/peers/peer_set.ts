@@ -24,6 +24,7 @@ export function connectPeer(
   { MEMBER: namespace, PEERS }: { readonly MEMBER: PeerNamespace; readonly PEERS?: Fetcher },
   after: LinkOptions['after'],
   mayUsePieces = () => false,
+  depth?: () => number,
 ): PeerLink {
   const timeoutMs = settings.electionTimeoutMs;
   const isSteady = steadyTraffic(() => Date.now(), timeoutMs / 2);
@@ -39,6 +40,7 @@ export function connectPeer(
     return durableObjectLink(
       () => objects.getByName(`${settings.cluster}/${name}`, options),
       linkOptions,
+      depth,
     );
   }
   // The root of a named cluster may be a stranger, who must not direct requests of the deployment.

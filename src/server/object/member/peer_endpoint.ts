@@ -1,5 +1,6 @@
 import { tryDecodeFrame } from '../../member/peer_handler.ts';
 import { encodeReply } from '../../transport/frame.ts';
+import { DEPTH_HEADER } from '../../transport/peer_link.ts';
 import { serveSocket } from '../../transport/peer_socket.ts';
 import type { MemberLifecycle } from './member_lifecycle.ts';
 
@@ -12,6 +13,7 @@ export class PeerEndpoint {
   }
 
   async fetch(request: Request): Promise<Response> {
+    this.#lifecycle.platform.depth.received(Number(request.headers.get(DEPTH_HEADER)) || 0);
     if (request.headers.get('upgrade') === 'websocket') return this.#upgrade();
     if (request.method !== 'POST') return new Response('Method Not Allowed\n', { status: 405 });
     const body = new Uint8Array(await request.arrayBuffer());

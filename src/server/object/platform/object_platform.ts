@@ -157,7 +157,8 @@ export class ObjectPlatform {
       resolver: boundResolver(bindings.RESOLVER && this.#timed(bindings.RESOLVER)),
       fetch: this.#timed(globalThis),
       discoveryFetch: bindings.DISCOVERY && this.#timed(bindings.DISCOVERY),
-      connect: (peer) => connectPeer(peer, settings, bindings, after, mayUsePieces),
+      connect: (peer) =>
+        connectPeer(peer, settings, bindings, after, mayUsePieces, () => this.depth.current),
       nowMs: this.nowMs,
       sleep: (ms) => this.#timers.sleep(ms),
       sync: this.sync,
