@@ -4,7 +4,7 @@ import { header, Servers } from '../../test/support/client/fake_servers.ts';
 const ID = '9007199254740993';
 const kvs = [
   { key: btoa('a'), value: btoa('1'), create_revision: '2', mod_revision: '3', version: '2' },
-  { key: btoa('\xff'), value: btoa('\xfe'), lease: ID },
+  { key: btoa('\xff'), value: btoa('\xfe'), lease: ID, deadline_ms: '1800000000000' },
 ];
 const events = [{ kv: { ...kvs[0], mod_revision: '6' } }];
 const watched = [{ created: true }, { events }].map((each) => ({ result: { header, ...each } }));
@@ -23,6 +23,12 @@ it('gives keys as text, and other bytes in base64', async () => {
     { key: 'a', value: '1', createRevision: 2, modRevision: 3, version: 2, lease: '0' },
     expect.objectContaining({ key: null, keyBase64: '/w==', valueBase64: '/g==', lease: ID }),
   ]);
+});
+
+it('gives the deadline of a key that has one', async () => {
+  const [lasting, expiring] = (await sent(etcd.getAll().withDeadlines().kvs())) as object[];
+  expect(lasting).not.toHaveProperty('expiresAt');
+  expect(expiring).toHaveProperty('expiresAt', 1_800_000_000_000);
 });
 
 it("gives the ids in etcd's messages as text, also in a part of a message", async () => {

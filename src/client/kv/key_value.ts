@@ -16,6 +16,8 @@ export interface KeyValueJson extends Pick<KeyValue, 'createRevision' | 'modRevi
   readonly valueBase64?: string;
   /** The id of the lease in decimal digits, as `leaseById` takes it; "0" without a lease. */
   readonly lease: string;
+  /** Present if the key has a deadline, and the read had `withDeadlines()`. */
+  readonly expiresAt?: number;
 }
 
 /** One version of a key. */
@@ -83,6 +85,7 @@ export class KeyValue {
       modRevision,
       version,
       lease: String(lease),
+      ...(this.expiresAt !== undefined && { expiresAt: this.expiresAt }),
     };
   }
 }
