@@ -86,13 +86,14 @@ export async function writeAll<T extends Change>(
     if (failure === null || error instanceof KeysChangedError) throw error;
     const { next, written } = writer;
     const rest = next && failure.exit === Exit.unknown ? ', and perhaps those of that request' : '';
+    const advice = failure.exit === Exit.interrupted ? 'Repeat' : 'Remove the cause and repeat';
     const lines = [
       failure.message,
       ...(next
         ? [`The request that begins with the key ${quoted(next.key)}${placeOf(next)} was next.`]
         : []),
       `${written.toLocaleString('en')} of ${counted(all, 'key')} are written${rest}.`,
-      'Remove the cause and repeat the command: it continues with the keys that still differ.',
+      `${advice} the command: it continues with the keys that still differ.`,
     ];
     throw new Failure(lines.join('\n'), failure.exit);
   } finally {
