@@ -204,6 +204,9 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
       return response.ok && must((await response.json()) as { visits: number }, 'JSON').visits > 0;
     });
     await server.stop('SIGINT');
+    const stored = readdirSync(join(directory, '.wrangler/state/v3'));
+    expect(stored).toContain('do');
+    expect(stored).not.toContain('observability');
   });
 });
 

@@ -24,6 +24,12 @@ export const WRANGLER_FLAGS: readonly Flag[] = [
 
 export const WRANGLER_NOTES = ["All other flags are wrangler's own."];
 
+const WRANGLER_DEFAULTS = {
+  WRANGLER_SEND_METRICS: 'false',
+  // Local traces store a span for each SQL statement of each member, and grow without a limit.
+  X_LOCAL_OBSERVABILITY: 'false',
+};
+
 /**
  * Runs a command of wrangler on the Worker of this project, or outside of one on edgetcd alone.
  * @returns the exit code
@@ -32,7 +38,7 @@ export async function runWrangler(name: string, args: readonly string[]): Promis
   const directory = await toolDirectory('wrangler');
   const program = join(directory, 'node_modules', 'wrangler', 'bin', 'wrangler.js');
   return runProgram(process.execPath, [program, name, ...args, ...placeOf(name, args)], {
-    env: { WRANGLER_SEND_METRICS: 'false', ...process.env },
+    env: { ...WRANGLER_DEFAULTS, ...process.env },
   });
 }
 
