@@ -3,6 +3,7 @@ import { assert } from '../../src/shared/lib/assert.ts';
 import { encodedKey, encodedValue } from '../requests.ts';
 import { Client, inParallel } from '../scale/http.ts';
 import { type Row, renderRows } from '../table.ts';
+import { metricOf } from './member_instances.ts';
 import { inMiB, MemoryMeter } from './memory_meter.ts';
 import { memberNames, startIsolate } from './shared_isolate.ts';
 
@@ -30,18 +31,17 @@ export async function measureDeadlines(
   const isolate = await startIsolate(signal, timeouts);
   const meter = new MemoryMeter(isolate);
   const client = new Client(isolate.url, connections);
-  const metric = async (name: string) => {
-    const lines = (await (await fetch(`${isolate.url}/metrics`, { signal })).text()).split('\n');
-    const found = lines.filter((line) => line.startsWith(name));
-    return found.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+  const meanOf = async (name: string) => {
+    const all = await Promise.all(memberNames.map((each) => metricOf(isolate.url, each, name)));
+    return all.reduce((sum, each) => sum + each) / all.length;
   };
+  const rowsWritten = () => meanOf('edgetcd_storage_rows_written_total');
   const rows: Row[] = [['phase', 'seconds', 'rows a key at a member', 'peak MiB', '']];
   const phase = async (name: string, keys: number, work: () => Promise<unknown>) => {
-    const [before, startMs] = [await metric('edgetcd_storage_rows_written'), performance.now()];
+    const [before, startMs] = [await rowsWritten(), performance.now()];
     const note = await work();
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-    const written = (await metric('edgetcd_storage_rows_written')) - before;
-    const perKey = (written / keys / memberNames.length).toFixed(2);
+    const perKey = (((await rowsWritten()) - before) / keys).toFixed(2);
     const row = [name, seconds, perKey, inMiB(meter.takePeak().total)];
     rows.push([...row, typeof note === 'string' ? note : '']);
     progress(rows.at(-1)?.join(', ') ?? '');
@@ -76,7 +76,7 @@ export async function measureDeadlines(
     const termBefore = await term();
     await phase('their expiry', count, async () => {
       const latencies: number[] = [];
-      while (latencies.length % 100 !== 0 || (await metric('edgetcd_deadlines')) > singlePuts) {
+      while (latencies.length % 100 !== 0 || (await meanOf('edgetcd_deadlines')) > singlePuts) {
         const startMs = performance.now();
         await get();
         latencies.push(performance.now() - startMs);

@@ -1,10 +1,14 @@
-import { assert } from '../../src/shared/lib/assert.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { sample } from '../rows.ts';
 import type { MemberName } from './shared_isolate.ts';
 
-/** When the current instance of the member started, in seconds since 1970. */
-export async function startOf(url: string, member: MemberName): Promise<number> {
+/** A scrape describes one member, and without the header that may be another one each time. */
+export async function metricOf(url: string, member: MemberName, name: string): Promise<number> {
   const response = await fetch(`${url}/metrics`, { headers: { 'x-etcd-endpoint': member } });
-  const value = /^process_start_time_seconds (\S+)$/m.exec(await response.text())?.[1];
-  assert(value !== undefined, `${member} has no metrics: ${response.status}`);
-  return Number(value);
+  return must(sample(await response.text(), name), `${member} has ${name}: ${response.status}`);
+}
+
+/** When the current instance of the member started, in seconds since 1970. */
+export function startOf(url: string, member: MemberName): Promise<number> {
+  return metricOf(url, member, 'process_start_time_seconds');
 }
