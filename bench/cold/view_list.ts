@@ -14,7 +14,10 @@ export const VIEWS = {
     for (const key of 'abc') await put(etcd, key);
   },
   'put under a lock': (etcd) => etcd.lock('job').do(() => put(etcd)),
-} satisfies Record<string, (etcd: Etcd) => PromiseLike<unknown>>;
+  // Last, because the expiry of its tokens would wake the cluster during a later series.
+  'login, get': (etcd, password) =>
+    etcd.call('/v3/auth/authenticate', { name: 'root', password }).then(() => get(etcd)),
+} satisfies Record<string, (etcd: Etcd, rootPassword: string) => PromiseLike<unknown>>;
 
 export type ViewName = keyof typeof VIEWS;
 
@@ -26,4 +29,5 @@ export const PLAIN_VIEWS: Readonly<Record<ViewName, readonly string[]>> = {
   'put, get': ['put a', 'range a'],
   'three puts': ['put a', 'put b', 'put c'],
   'put under a lock': ['put job', 'put a', 'deleterange job'],
+  'login, get': ['range a'],
 };

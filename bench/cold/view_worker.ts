@@ -23,7 +23,7 @@ const fetch: typeof gateway.fetch = async (request, env, given) => {
   const query = new URL(request.url).searchParams;
   const context = given as ExecutionContext;
   const etcd = new Etcd({ binding: gateway.binding(env, { role: 'root', request, context }) });
-  await VIEWS[query.get('view') as ViewName](etcd);
+  await VIEWS[query.get('view') as ViewName](etcd, `${env.ETCD_ROOT_PASSWORD}`);
   if (query.has('compact')) {
     const { header } = await etcd.call('/v3/maintenance/status', {});
     await etcd.call('/v3/kv/compaction', { revision: header?.revision ?? 0, physical: true });
