@@ -113,7 +113,7 @@ class App {
     await this.#tailMs();
     const all: Sample[][] = [];
     for (const name of NAMES) {
-      const isRead = name === 'get';
+      const isRead = name === 'get' || name === 'login, get';
       for (let i = 0; isRead && i < UNFLUSHED_PUTS; i++) await this.#sample('put', false);
       const series: Sample[] = [];
       for (let i = 1; i <= SERIES; i++)
