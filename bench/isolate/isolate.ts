@@ -17,6 +17,9 @@ import {
 } from './phases.ts';
 import { type MemberName, memberNames, startIsolate } from './shared_isolate.ts';
 
+/** Well within the ten seconds after which the runtime evicts an idle object. */
+const scrapeMs = 3_000;
+
 /**
  * Runs three members in one isolate, and holds its heap and buffers to the platform's 128 MB. Each
  * phase keeps what the earlier ones have created.
@@ -43,6 +46,8 @@ export async function measureIsolate(
   };
   const tally = new Tally();
   let streams: WatchStream[] = [];
+  // Followers sleep during a long read. An eviction would free their memory and look like a crash.
+  const scrapes = setInterval(() => startsOf(isolate.url).catch(() => undefined), scrapeMs);
   try {
     const starts = await startsOf(isolate.url);
     let returned: MemberName | null = null;
@@ -66,6 +71,7 @@ export async function measureIsolate(
     }
     return `MiB of one isolate with three members: the peak, and what was in use\n\n${renderRows(rows)}`;
   } finally {
+    clearInterval(scrapes);
     for (const stream of streams) stream.close();
     meter.stop();
     await isolate.stop();
