@@ -221,6 +221,10 @@ class InstanceStore implements TableStore {
     return bytes;
   }
 
+  roomBytes(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+
   stagePut(table: TableName, rows: readonly Row[]): void {
     this.#put(table, rows, true);
   }

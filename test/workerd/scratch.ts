@@ -26,7 +26,7 @@ export class Scratch {
   }
 
   log(snapshotIndex = 0, segmentBytes = SEGMENT_BYTES): LogTable {
-    return new LogTable(this.sql, this.meta, snapshotIndex, segmentBytes);
+    return new LogTable(this.sql, this.meta, snapshotIndex, () => segmentBytes);
   }
 
   store(): SqlTableStore {

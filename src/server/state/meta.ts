@@ -8,6 +8,7 @@ import {
   LARGE_VALUES_VERSION,
   STATE_SCHEMA_VERSION,
   UNFINISHED_VERSION,
+  UNINDEXED_VERSION,
 } from './schema.ts';
 import type { TableStore } from './store/table_store.ts';
 
@@ -62,6 +63,13 @@ export interface Meta {
   /** Whether rows may refer to the table value. */
   readonly hasLargeValues: boolean;
   readonly unfinished: UnfinishedEntry | null;
+  /** The table dead may lack the deletions up to this revision; -1 if it has all. */
+  readonly unindexedRevision: number;
+}
+
+/** Whether a revision that can still be read needs a tombstone that only history has. */
+export function isUnindexed(meta: Pick<Meta, 'unindexedRevision' | 'compactRevision'>): boolean {
+  return meta.unindexedRevision > meta.compactRevision;
 }
 
 export function readMeta(store: TableStore): Meta {
@@ -85,12 +93,14 @@ export function emptyMeta(): Meta {
     keyCount: 0,
     hasLargeValues: false,
     unfinished: null,
+    unindexedRevision: -1,
   };
 }
 
 export function encodeMeta(meta: Meta): Uint8Array {
   const writer = new BinaryWriter(256);
   if (meta.unfinished) writeUnfinished(writer.varint(UNFINISHED_VERSION), meta.unfinished);
+  if (isUnindexed(meta)) writer.varint(UNINDEXED_VERSION).varint(meta.unindexedRevision);
   writer
     .varint(meta.hasLargeValues ? LARGE_VALUES_VERSION : STATE_SCHEMA_VERSION)
     .varint(meta.appliedIndex)
@@ -113,7 +123,9 @@ export function decodeMeta(row: Uint8Array): Meta {
   const reader = new BinaryReader(row);
   const first = reader.varint();
   const unfinished = first === UNFINISHED_VERSION ? readUnfinished(reader) : null;
-  const version = unfinished ? reader.varint() : first;
+  const second = unfinished ? reader.varint() : first;
+  const unindexedRevision = second === UNINDEXED_VERSION ? reader.varint() : -1;
+  const version = second === UNINDEXED_VERSION ? reader.varint() : second;
   const mismatch = schemaMismatch(version, knownVersion(version));
   if (mismatch !== null) throw new Error(mismatch);
   const appliedIndex = reader.varint();
@@ -140,6 +152,7 @@ export function decodeMeta(row: Uint8Array): Meta {
     keyCount,
     hasLargeValues: version === LARGE_VALUES_VERSION,
     unfinished,
+    unindexedRevision,
   };
 }
 

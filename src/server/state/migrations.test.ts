@@ -104,8 +104,8 @@ describe('a state migration', () => {
     );
     expect(new BinaryReader(must(store.get('meta', META_KEY), 'a row')).varint()).toBe(4);
     expect(store.get('meta', utf8('migration'))).toBeNull();
-    versionedState(store).record.write(5, null);
-    expect(() => readMeta(store)).toThrow(/a later release \(schema version 5, this one knows 2\)/);
+    versionedState(store).record.write(6, null);
+    expect(() => readMeta(store)).toThrow(/a later release \(schema version 6, this one knows 2\)/);
   });
 
   it('requires all intermediate steps, and none for current rows', () => {

@@ -2,11 +2,11 @@ import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import { textOf, utf8 } from '../../shared/lib/bytes.ts';
 import type { Migration, Versioned, VersionRecord } from '../../shared/lib/migration.ts';
 import { META_KEY } from './meta.ts';
-import { knownVersion, STATE_SCHEMA_VERSION } from './schema.ts';
+import { knownVersion, STATE_SCHEMA_VERSION, UNFINISHED_VERSION } from './schema.ts';
 import type { TableStore } from './store/table_store.ts';
 
 /**
- * In the order of versions. The first migration will produce version 5. Versions 2 to 4 are all
+ * In the order of versions. The first migration will produce version 6. Versions 2 to 5 are all
  * current: see schema.ts.
  */
 export const STATE_MIGRATIONS: readonly Migration<TableStore>[] = [];
@@ -21,6 +21,11 @@ export function versionedState(
   current = knownVersion(versionIn(store) ?? STATE_SCHEMA_VERSION),
 ): Versioned<TableStore> {
   return { database: store, record: recordIn(store, current), migrations, current };
+}
+
+/** Whether the rows have a part of an entry. It decodes nothing else, which may be damaged. */
+export function isTornIn(store: TableStore): boolean {
+  return versionIn(store) === UNFINISHED_VERSION;
 }
 
 /** Null for an empty store. */

@@ -2,7 +2,7 @@ import { type SnapshotPlace, type SnapshotRow, SnapshotWriter } from './snapshot
 import type { Budget } from './store/budget.ts';
 import type { OpenSnapshot } from './views.ts';
 
-/** The member has installed a snapshot while this one was being read. */
+/** The member has installed a snapshot, or run out of room, while this one was being read. */
 export class SnapshotClosedError extends Error {
   override readonly name = 'SnapshotClosedError';
 
@@ -16,20 +16,22 @@ export function openSnapshot(
   place: SnapshotPlace,
   rows: Iterator<SnapshotRow>,
   budget: Budget,
-  closed: () => void,
+  source: Pick<OpenSnapshot, 'isCanceled' | 'close'>,
+  version: number,
 ): OpenSnapshot {
-  const writer = new SnapshotWriter(place, rows);
+  const writer = new SnapshotWriter(place, rows, version);
   let isOpen = true;
   return {
     ...place,
+    isCanceled: source.isCanceled,
     next: () => {
-      if (!isOpen) throw new SnapshotClosedError();
+      if (!isOpen || source.isCanceled()) throw new SnapshotClosedError();
       budget.renew();
       return writer.next();
     },
     close: () => {
       isOpen = false;
-      closed();
+      source.close();
     },
   };
 }

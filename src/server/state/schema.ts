@@ -19,8 +19,15 @@ export const LARGE_VALUES_VERSION = 3;
  */
 export const UNFINISHED_VERSION = 4;
 
-/** The version in which this release keeps rows of the given one: it knows all three. */
+/**
+ * A full member has dropped tombstones from the table dead (mvcc/past/tombstone_search.ts), without
+ * which an earlier release would misread the past. A compaction beyond them returns to the other
+ * versions. Until then, snapshots have this one too.
+ */
+export const UNINDEXED_VERSION = 5;
+
+/** The version in which this release keeps rows of the given one: it knows all four. */
 export function knownVersion(version: number): number {
-  const isKnown = version === LARGE_VALUES_VERSION || version === UNFINISHED_VERSION;
+  const isKnown = version >= STATE_SCHEMA_VERSION && version <= UNINDEXED_VERSION;
   return isKnown ? version : STATE_SCHEMA_VERSION;
 }

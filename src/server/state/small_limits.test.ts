@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { cases } from '../../../test/support/cases.ts';
 import { Rig } from '../../../test/support/state/rig.ts';
 import { Single } from '../../../test/support/state/single.ts';
-import { life, live, sealedLife } from '../../../test/support/state/steps.ts';
+import { fullLife, life, live, sealedLife } from '../../../test/support/state/steps.ts';
 import type { Command } from '../../shared/api/gen/command_pb.ts';
 import {
   DeleteRangeRequestSchema,
@@ -42,6 +42,8 @@ vi.mock('../../shared/config.ts', async (original) => {
     scanPageBytes: 100,
     compactionBatchVersionsMin: 2,
     sliceRows: 4,
+    tombstoneSearchBytes: 500,
+    fullKeptBytes: 60,
     sliceObjects: 40,
   };
   return { ...config, limits };
@@ -73,6 +75,13 @@ describe('state machine with tiny limits compared with the model', () => {
     fc.assert(
       fc.property(fc.oneof(life, life, sealedLife), (steps) => live(new Rig(), steps)),
       { numRuns: cases(250), seed: 20_260_102 },
+    );
+  });
+
+  it('returns them without the tombstones that a full database has dropped', () => {
+    fc.assert(
+      fc.property(fullLife, (steps) => live(new Rig(), steps)),
+      { numRuns: cases(150), seed: 20_261_228 },
     );
   });
 

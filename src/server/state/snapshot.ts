@@ -3,7 +3,7 @@ import { assert } from '../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import { crc32c } from '../../shared/lib/crc32c.ts';
 import { schemaMismatch } from '../../shared/lib/schema.ts';
-import { STATE_SCHEMA_VERSION } from './schema.ts';
+import { STATE_SCHEMA_VERSION, UNINDEXED_VERSION } from './schema.ts';
 import { type Row, TABLES, type TableName, type TableStore } from './store/table_store.ts';
 
 /** The bytes are not a complete and valid snapshot. */
@@ -31,11 +31,13 @@ export type SnapshotRow = readonly [TableName, Row] | null;
 export class SnapshotWriter {
   readonly #place: SnapshotPlace;
   readonly #rows: Iterator<SnapshotRow>;
+  readonly #version: number;
   #state: 'header' | 'rows' | 'done' = 'header';
   #rowCount = 0;
   #checksum = 0;
 
-  constructor(place: SnapshotPlace, rows: Iterator<SnapshotRow>) {
+  constructor(place: SnapshotPlace, rows: Iterator<SnapshotRow>, version = STATE_SCHEMA_VERSION) {
+    this.#version = version;
     this.#place = place;
     this.#rows = rows;
   }
@@ -46,7 +48,7 @@ export class SnapshotWriter {
     const writer = new BinaryWriter(64 * 1024);
     if (this.#state === 'header') {
       const { index, term } = this.#place;
-      writer.varint(HEADER).varint(STATE_SCHEMA_VERSION).varint(index).varint(term);
+      writer.varint(HEADER).varint(this.#version).varint(index).varint(term);
       this.#state = 'rows';
     }
     while (writer.length < limits.snapshotChunkBytes) {
@@ -124,7 +126,7 @@ export class SnapshotReceiver {
       refuseIf((kind === HEADER) !== (this.#place === null), 'out of order');
       if (kind === HEADER) {
         const version = reader.varint();
-        const isReadable = this.#isReadable(version);
+        const isReadable = version === UNINDEXED_VERSION || this.#isReadable(version);
         refuseIf(!isReadable, schemaMismatch(version, STATE_SCHEMA_VERSION) ?? '');
         this.#place = { index: reader.varint(), term: reader.varint() };
         continue;

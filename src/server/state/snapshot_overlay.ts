@@ -1,3 +1,4 @@
+import { EtcdError } from '../../shared/api/errors/error.ts';
 import { limits } from '../../shared/config.ts';
 import { compareBytes, concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { ALL_KEYS, isInRange, keyAfter, prefixRange } from './mvcc/key_range.ts';
@@ -19,13 +20,17 @@ const KEPT_TABLES = ['kept', 'v2_kept', 'deadline_kept'] as const;
 interface Open {
   readonly number: number;
   hasKept: boolean;
+  isCanceled: boolean;
+  readonly onCancel: (() => void) | undefined;
   /** The rows that are still to be read. */
   readonly unread: Map<TableName, KeyRange>;
 }
 
 /** The rows of some tables as of the time when the snapshot was opened. */
 export interface SnapshotOverlay {
+  /** @throws EtcdError once it is canceled */
   rows(): Generator<SnapshotRow>;
+  isCanceled(): boolean;
   close(): void;
 }
 
@@ -38,21 +43,30 @@ export class SnapshotOverlays {
   readonly #store: GuardedStore;
   readonly #open = new Set<Open>();
   #number = 0;
+  /** What was kept since the last look at the room of the database. */
+  #keptBytes = 0;
 
   constructor(store: GuardedStore) {
     this.#store = store;
   }
 
   /** Opens a snapshot of the current rows. Everything must be flushed. */
-  open(tables: readonly TableName[], range = ALL_KEYS): SnapshotOverlay {
+  open(tables: readonly TableName[], range = ALL_KEYS, onCancel?: () => void): SnapshotOverlay {
     // An earlier instance may have left rows that no snapshot needs.
     this.#forgetKept();
     const unread = new Map(tables.map((table) => [table, range]));
-    const snapshot: Open = { number: ++this.#number, unread, hasKept: false };
+    const snapshot: Open = {
+      number: ++this.#number,
+      unread,
+      hasKept: false,
+      isCanceled: false,
+      onCancel,
+    };
     this.#open.add(snapshot);
     this.#store.beforeChange = (table, keys) => this.#keep(table, keys);
     return {
       rows: () => this.#rows(snapshot),
+      isCanceled: () => snapshot.isCanceled,
       close: () => {
         if (this.#open.delete(snapshot)) this.#forgetKept();
       },
@@ -64,9 +78,20 @@ export class SnapshotOverlays {
     this.#open.clear();
   }
 
+  /** Ends all snapshots and drops their saved rows, because commands need the room. */
+  cancel(): void {
+    for (const snapshot of this.#open) {
+      snapshot.isCanceled = true;
+      snapshot.onCancel?.();
+    }
+    this.#open.clear();
+    this.#forgetKept();
+  }
+
   #forgetKept(): void {
     if (this.#open.size > 0) return;
     this.#store.beforeChange = null;
+    this.#keptBytes = 0;
     for (const table of KEPT_TABLES) {
       if (this.#store.scan(table, ALL_KEYS, 1).length > 0) this.#store.clear(table);
     }
@@ -84,10 +109,18 @@ export class SnapshotOverlays {
         if (!isInRange(key, range) || store.get('kept', name) !== null) continue;
         const row = store.get(table, key);
         const value = row === null ? ABSENT : concatBytes([Uint8Array.of(PRESENT), row]);
+        if (!this.#mayKeep(name.length + value.length)) return this.cancel();
         store.put('kept', [{ key: name, value }]);
         snapshot.hasKept = true;
       }
     }
+  }
+
+  #mayKeep(bytes: number): boolean {
+    this.#keptBytes += bytes;
+    if (this.#keptBytes < limits.fullKeptBytes) return true;
+    this.#keptBytes = 0;
+    return this.#store.roomBytes() >= 0;
   }
 
   *#rows(snapshot: Open): Generator<SnapshotRow> {
@@ -99,6 +132,7 @@ export class SnapshotOverlays {
     const prefix = keptKey(number, table, EMPTY_BYTES);
     let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax);
     for (let range = unread.get(table); range !== undefined; range = unread.get(table)) {
+      if (snapshot.isCanceled) throw EtcdError.of('snapshotCanceled');
       const now = this.#store.scan(table, range, pageRows);
       const start = keptKey(number, table, range.start);
       const end = range.end ? keptKey(number, table, range.end) : prefixRange(prefix).end;

@@ -36,6 +36,7 @@ import type { MemberInfo, Membership } from './member_table.ts';
 import {
   type ChecksumAt,
   encodeMeta,
+  isUnindexed,
   META_KEY,
   type Meta,
   readMeta,
@@ -56,6 +57,7 @@ import { Pins } from './pins.ts';
 import type { ProposalDedup } from './proposal_dedup.ts';
 import { Reads } from './reads.ts';
 import { ReplayCost } from './replay_cost.ts';
+import { STATE_SCHEMA_VERSION, UNINDEXED_VERSION } from './schema.ts';
 import type { SealReader } from './seal.ts';
 import { SnapshotOverlays } from './snapshot_overlay.ts';
 import type { Budget } from './store/budget.ts';
@@ -305,7 +307,15 @@ export class StateMachine {
     if (this.#unflushedCommands > 0) this.#writeChanges();
   }
 
+  /** For a full database, before the first entry: drops the rows on which no result depends. */
+  dropSpareRows(): void {
+    this.#overlays.cancel();
+    if (this.#parts.mvcc.dropTombstones()) this.#writeMeta();
+  }
+
   #writeChanges(): void {
+    // An open snapshot would lack the dropped rows without saying so.
+    if (this.roomBytes < 0 && this.#parts.mvcc.dropTombstones()) this.#overlays.cancel();
     this.#parts.flush();
     this.#writeMeta();
     this.#unflushedCommands = 0;
@@ -516,12 +526,17 @@ export class StateMachine {
     return this.#sizeBytes + this.#parts.mvcc.unflushedBytes;
   }
 
+  /** What the database can take besides the unflushed changes; below zero it is full. */
+  get roomBytes(): number {
+    return this.#store.roomBytes() - this.#parts.mvcc.unflushedBytes;
+  }
+
   /**
    * A snapshot of the current state, read in chunks while commands and flushes continue. It flushes
    * first, because the chunks are read from rows.
    */
   openSnapshot(): OpenSnapshot {
-    const overlay = this.#openOverlay(this.#parts.unversionedTables);
+    const overlay = this.#openOverlay(this.#parts.unversionedTables, undefined, () => unpin());
     const place = { index: this.#appliedIndex, term: this.#appliedTerm };
     const meta = { ...this.#meta, progress: null, deadCursor: null, hasLargeValues: false };
     const { mvcc } = this.#parts;
@@ -529,10 +544,12 @@ export class StateMachine {
     const at = { revision: mvcc.revision, compactRevision: mvcc.compactRevision, knowsInfos };
     const rows = rowsAt(mvcc, this.#store, at, { key: META_KEY, value: encodeMeta(meta) }, overlay);
     const unpin = this.#pins.pin();
-    return openSnapshot(place, rows, this.budget, () => {
+    const close = () => {
       unpin();
       overlay.close();
-    });
+    };
+    const version = isUnindexed(meta) ? UNINDEXED_VERSION : STATE_SCHEMA_VERSION;
+    return openSnapshot(place, rows, this.budget, { ...overlay, close }, version);
   }
 
   /** A snapshot has replaced the rows. Readers that are still open must not touch the new ones. */
@@ -540,10 +557,10 @@ export class StateMachine {
     this.#overlays.abandon();
   }
 
-  #openOverlay(tables: readonly TableName[], range?: KeyRange) {
+  #openOverlay(tables: readonly TableName[], range?: KeyRange, onCancel?: () => void) {
     assert(!this.isTorn, 'a snapshot would have a part of an entry');
     this.flush();
-    return this.#overlays.open(tables, range);
+    return this.#overlays.open(tables, range, onCancel);
   }
 
   #misplaced(index: number, term: number): string {
@@ -565,6 +582,7 @@ export class StateMachine {
       keyCount: mvcc.keyCount,
       hasLargeValues: this.#parts.largeValues.exist,
       unfinished: this.#unfinished,
+      unindexedRevision: mvcc.unindexedRevision,
     };
   }
 

@@ -5,6 +5,8 @@ import type { SnapshotPlace } from './snapshot.ts';
 
 /** A consistent snapshot of the state, read while later commands run. */
 export interface OpenSnapshot extends SnapshotPlace {
+  /** Whether a full database has closed it. Ask before each chunk. */
+  isCanceled(): boolean;
   /** The next chunk, or null after the last. @throws SnapshotClosedError */
   next(): Uint8Array | null;
   /** Allows compaction to continue. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { limits } from '../../shared/config.ts';
 import { Database } from '../../testing/sql/database.ts';
-import { hasSmallDatabase } from './database_probe.ts';
+import { freePlanLimit } from './database_probe.ts';
 import { MetaTable } from './meta_table.ts';
 import { Sql, type SqlValue } from './sql.ts';
 
@@ -19,8 +19,8 @@ function platform(bytes: number, bytesMax: number, refusal = 'SQLITE_FULL') {
       return sizes.now();
     },
   });
-  const start = () =>
-    hasSmallDatabase(sql, { transactionSync: (body) => database.transaction(body) });
+  const start = (quota = 0) =>
+    freePlanLimit(sql, { transactionSync: (body) => database.transaction(body) }, quota) !== null;
   return { sql, sizes, start };
 }
 
@@ -36,6 +36,12 @@ it('finds the limit at one start, frees the space again, and remembers the refus
   sizes.peak = 0;
   expect(start()).toBe(true);
   expect(sizes.peak).toBeLessThan(990_100_000);
+});
+
+it('forgets the refusal when the operator sets another quota', () => {
+  const { sql, start } = platform(990_000_000, 1e10);
+  new MetaTable(sql).set('probeFailures', 1_000);
+  expect([start(), start(5e9)]).toEqual([true, false]);
 });
 
 it('does not probe again until the database has grown', () => {
@@ -97,6 +103,6 @@ it.runIf(sqlite)('leaves the transaction of the event intact when SQLite refuses
       database.exec('ROLLBACK TO probe');
     }
   };
-  expect(hasSmallDatabase(sql, { transactionSync })).toBe(true);
+  expect(freePlanLimit(sql, { transactionSync }, 0)).toBe(990_000_000);
   expect(() => database.exec('COMMIT')).not.toThrow();
 });

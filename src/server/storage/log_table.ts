@@ -27,7 +27,7 @@ interface Segment extends TableSize {
 export class LogTable {
   readonly #sql: Sql;
   readonly #meta: MetaTable;
-  readonly #segmentBytes: number;
+  readonly #segmentBytes: () => number;
   #segments: Segment[];
   /** The rows that the next instance would read to learn the size of the log. */
   #unsavedRows = 0;
@@ -35,7 +35,7 @@ export class LogTable {
   /** The batch that was read last: a peer that catches up continues there. */
   #cached: LogBatch | null = null;
 
-  constructor(sql: Sql, meta: MetaTable, snapshotIndex: number, segmentBytes: number) {
+  constructor(sql: Sql, meta: MetaTable, snapshotIndex: number, segmentBytes: () => number) {
     this.#segmentBytes = segmentBytes;
     this.#sql = sql;
     this.#meta = meta;
@@ -114,6 +114,16 @@ export class LogTable {
     }
   }
 
+  /** After {@link compact}, deletes the rows before that of `index` too. Each of them is billed. */
+  trim(index: number): void {
+    const [segment] = this.#segments;
+    const kept = segment && this.#rowAt(segment.number, index);
+    if (!kept) return;
+    this.#sql.run(`DELETE FROM log_${segment.number} WHERE first <= ?`, kept.firstIndex - 1);
+    this.#measure(Object.assign(segment, emptySegment(segment.number, kept.firstIndex)));
+    this.#saveSegments();
+  }
+
   /** Drops all entries, because a snapshot at `index` has replaced them. */
   reset(index: number): void {
     for (const segment of this.#segments) this.#drop(segment);
@@ -141,7 +151,7 @@ export class LogTable {
   /** The last segment, or a new one if that is full. */
   #segmentFor(first: number): Segment {
     const last = this.#segments.at(-1);
-    if (last && last.rows < limits.logSegmentRows && last.bytes < this.#segmentBytes) {
+    if (last && last.rows < limits.logSegmentRows && last.bytes < this.#segmentBytes()) {
       return last;
     }
     const segment = emptySegment((last?.number ?? 0) + 1, first);

@@ -92,7 +92,8 @@ export interface MemberDisk extends LogReader {
   compact(meta: SnapshotMeta): void;
   /**
    * The index up to which to compact the log so that it takes at most `bytesMax`, or comes as close
-   * as it can with an index up to `upTo`. 0 if that would free nothing.
+   * as it can with an index up to `upTo`. 0 if that would free nothing. A full database leaves the
+   * log less.
    */
   logOverflow(bytesMax: number, upTo: number): number;
   /** The member falls asleep: saves what spares its next instance reading the log. */

@@ -9,7 +9,7 @@ const SIZE_ROW = 'reserveBytes';
 /**
  * Space that a large database holds back. The platform may refuse writes before the quota does, as
  * on the Free plan, and it ends the instance for that. But deleting and compacting keys need new
- * rows first. So a lower quota, which stops other writes, also releases this space.
+ * rows first. So the member releases this space once it knows the limit, and stops other writes.
  */
 export class Reserve {
   readonly #sql: Sql;
@@ -26,8 +26,12 @@ export class Reserve {
     return this.#bytes;
   }
 
-  /** Adds one row, if the database is large and the reserve is not complete. */
+  /** Adds some rows, if the database is large and the reserve is not complete. */
   grow(): void {
+    for (let rows = 0; rows < limits.reserveRowsPerStep; rows++) this.#addRow();
+  }
+
+  #addRow(): void {
     const sql = this.#sql;
     const before = sql.databaseBytes;
     if (before < limits.reserveFromBytes || this.#bytes >= limits.reserveBytes) return;

@@ -1,6 +1,7 @@
 import { logBudget } from '../../shared/config/disk.ts';
+import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
-import type { Entry, SnapshotMeta } from '../raft/message.ts';
+import type { ConfState, Entry, SnapshotMeta } from '../raft/message.ts';
 import type { HardState, PersistBatch } from '../raft/ready.ts';
 import type { TableName } from '../state/store/table_store.ts';
 import { LogTable } from './log_table.ts';
@@ -41,8 +42,17 @@ export class SqlDisk implements MemberDisk {
   readonly #durability: Durability;
   #snapshot: SnapshotMeta;
 
-  /** @param tables the tables of the state machine, opaque to the storage */
-  constructor(sql: Sql, durability: Durability, tables: readonly TableName[], quotaBytes: number) {
+  /**
+   * @param tables the tables of the state machine, opaque to the storage
+   * @param bytesMax the size at which the platform refuses rows
+   */
+  constructor(
+    sql: Sql,
+    durability: Durability,
+    tables: readonly TableName[],
+    quotaBytes: number,
+    bytesMax?: number,
+  ) {
     this.#quotaBytes = quotaBytes;
     this.#durability = durability;
     this.meta = new MetaTable(sql);
@@ -53,11 +63,14 @@ export class SqlDisk implements MemberDisk {
       this.meta,
       tables,
       () => this.#log.bytes + this.#reserve.bytes,
+      bytesMax,
     );
     const { segmentBytes } = logBudget(quotaBytes);
-    this.#log = new LogTable(sql, this.meta, this.#snapshot.index, segmentBytes);
+    this.#log = new LogTable(sql, this.meta, this.#snapshot.index, () =>
+      this.state.roomBytes() < 0 ? Math.min(segmentBytes, limits.fullSegmentBytes) : segmentBytes,
+    );
     this.#reserve = new Reserve(sql, this.meta);
-    if (this.#reserve.bytes > 0 && this.#isOverQuota) this.#reserve.release();
+    if (this.#reserve.bytes > 0 && this.#isFull) this.#reserve.release();
   }
 
   load(): LoadedLog {
@@ -107,6 +120,11 @@ export class SqlDisk implements MemberDisk {
     else this.#durability.transactionSync(() => this.#writeAll(batch));
   }
 
+  /** For work outside a member, whose failure does not end the instance. */
+  transaction(work: () => void): void {
+    this.#durability.transactionSync(work);
+  }
+
   #writeAll({ hardState, snapshot, entries, commit }: PersistBatch): void {
     if (hardState) this.meta.set('hardState', JSON.stringify(hardState));
     if (snapshot) this.#install(snapshot.meta);
@@ -121,11 +139,27 @@ export class SqlDisk implements MemberDisk {
   compact(meta: SnapshotMeta): void {
     this.#saveSnapshot(meta);
     this.#log.compact(meta.index);
-    if (!this.#isOverQuota) this.#reserve.grow();
+    if (!this.#isFull && this.state.roomBytes() > limits.reserveBytes) this.#reserve.grow();
+  }
+
+  /**
+   * Before the core has loaded the log: drops applied entries if the database is full. It keeps
+   * those that fit, because a follower may have no room for a snapshot.
+   * @param confState the configuration from `confIndex` on
+   */
+  shortenLog(appliedIndex: number, confIndex: number, confState: ConfState): void {
+    const overflow = this.logOverflow(Number.POSITIVE_INFINITY, appliedIndex);
+    for (const index of [overflow && Math.max(overflow, confIndex), appliedIndex]) {
+      if (this.state.roomBytes() >= 0 || this.#log.bytes <= 2 * limits.fullSegmentBytes) return;
+      if (index <= this.#snapshot.index) continue;
+      this.compact({ index, term: this.term(index), confState });
+      this.#log.trim(index);
+    }
   }
 
   logOverflow(bytesMax: number, upTo: number): number {
-    return this.#log.overflow(bytesMax, upTo);
+    const fitting = this.#log.bytes + this.state.roomBytes();
+    return this.#log.overflow(Math.min(bytesMax, fitting), upTo);
   }
 
   saveLogSize(): void {
@@ -156,8 +190,8 @@ export class SqlDisk implements MemberDisk {
     );
   }
 
-  get #isOverQuota(): boolean {
-    return this.state.sizeBytes() >= this.#quotaBytes;
+  get #isFull(): boolean {
+    return this.state.sizeBytes() >= this.#quotaBytes || this.state.roomBytes() < 0;
   }
 
   #install(meta: SnapshotMeta): void {

@@ -1,4 +1,6 @@
+import { limits } from '../../shared/config.ts';
 import type { Counted, KeyRange, Row, TableName, TableStore } from '../state/store/table_store.ts';
+import { headroomOf } from './database_probe.ts';
 import { keyFormOf } from './key_form.ts';
 import type { MetaTable } from './meta_table.ts';
 import { blobOf, type Sql, tableNames } from './sql.ts';
@@ -19,6 +21,9 @@ export class SqlTableStore implements TableStore {
   readonly #tables: readonly TableName[];
   readonly #otherBytes: () => number;
   readonly #prefix: string;
+  readonly #bytesMax: number;
+  /** As last measured; 0 when rows have been written since. */
+  #roomBytes = 0;
   #generation: number;
   /** The size of the live tables while there are scratch tables, which must not count. */
   #bytesBeforeScratch: number | null = null;
@@ -28,14 +33,19 @@ export class SqlTableStore implements TableStore {
   #live: Map<TableName, Queries>;
   #staged: Map<TableName, Queries>;
 
-  /** @param otherBytes the rest of the database, see {@link sizeBytes} */
+  /**
+   * @param otherBytes the rest of the database, see {@link sizeBytes}
+   * @param bytesMax the size at which the platform refuses rows
+   */
   constructor(
     sql: Sql,
     meta: MetaTable,
     tables: readonly TableName[],
     otherBytes = () => 0,
+    bytesMax = Number.POSITIVE_INFINITY,
     prefix = PREFIX,
   ) {
+    this.#bytesMax = bytesMax;
     this.#prefix = prefix;
     this.#tables = tables;
     this.#sql = sql;
@@ -54,7 +64,8 @@ export class SqlTableStore implements TableStore {
   openScratch(): TableStore {
     if (this.#bytesBeforeScratch !== null) throw new Error('the member saves another snapshot');
     this.#bytesBeforeScratch = this.sizeBytes();
-    return new SqlTableStore(this.#sql, this.#meta, this.#tables, undefined, SCRATCH_PREFIX);
+    const [sql, meta] = [this.#sql, this.#meta];
+    return new SqlTableStore(sql, meta, this.#tables, undefined, this.#bytesMax, SCRATCH_PREFIX);
   }
 
   dropScratch(): void {
@@ -143,6 +154,13 @@ export class SqlTableStore implements TableStore {
     return Math.max(0, this.#sql.databaseBytes - this.#otherBytes() - this.#stagedBytes);
   }
 
+  /** Each write asks, so far from the limit the answer leaves out the log since the last flush. */
+  roomBytes(): number {
+    if (this.#roomBytes > FAR_HEADROOMS * limits.headroomBytes) return this.#roomBytes;
+    this.#roomBytes = this.#bytesMax - headroomOf(this.#bytesMax) - this.#sql.databaseBytes;
+    return this.#roomBytes;
+  }
+
   stagePut(table: TableName, rows: readonly Row[]): void {
     const before = this.#sql.databaseBytes;
     this.#insert(this.#staged, this.#generation + 1, table, rows);
@@ -185,6 +203,7 @@ export class SqlTableStore implements TableStore {
     rows: readonly Row[],
   ): void {
     if (rows.length === 0) return;
+    this.#roomBytes = 0;
     let queries = tables.get(table);
     if (queries === undefined) {
       queries = queriesOf(this.#prefix, table, generation);
@@ -227,6 +246,8 @@ export class SqlTableStore implements TableStore {
 const PLACES = 64;
 /** So many rows cost less one by one than 64 bindings. */
 const FEW = 2;
+/** The log's budget is no larger than so many headrooms, and beyond it the member flushes. */
+const FAR_HEADROOMS = 8;
 const LABEL_ROW = 'stageLabel';
 const PREFIX = 'state_';
 const SCRATCH_PREFIX = 'state_scratch_';

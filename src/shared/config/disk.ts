@@ -90,12 +90,13 @@ export const diskLimits = {
    */
   replayRowsMax: 160,
   /**
-   * The reserve of a database (storage/reserve.ts): room for a few flushes. It grows by a row with
-   * each compaction of the log, and is complete well before the 1 GB of the Free plan.
+   * The reserve of a database (storage/reserve.ts): room for a few flushes. It grows by some rows
+   * with each compaction of the log, and is complete well before the 1 GB of the Free plan.
    */
   reserveFromBytes: 256 * MiB,
   reserveBytes: 24 * MiB,
   reserveRowBytes: 1.5 * MiB,
+  reserveRowsPerStep: 4,
   /** The pause before a member starts again after the storage has refused its start. */
   storageRetryMs: 1_000,
 } as const;

@@ -12,6 +12,23 @@ export const spaceLimits = {
   reclaimSlackBytes: 16_384,
   /** A refused write raises no alarm while this share of the quota is free for smaller ones. */
   alarmFreeShare: 1 / 8,
+  /** What the platform allows a database. A member on the Free plan measures the exact size. */
+  freePlanBytes: 1_000_000_000,
+  paidPlanBytes: 10_000_000_000,
+  /**
+   * The last bytes of a database, or this share of a small one, are for the work that empties it.
+   * They hold several flushes and the log behind them.
+   */
+  headroomBytes: 32 * MiB,
+  headroomShareMax: 1 / 8,
+  /** Once so much of the headroom is used, a deletion waits until earlier ones are compacted. */
+  deletionHeadroomBytes: 20 * MiB,
+  /** A segment of the log within the headroom. Only whole segments free space. */
+  fullSegmentBytes: 1 * MiB,
+  /** Open snapshots may keep so much there, which lets them survive the ends of a few leases. */
+  fullKeptBytes: 1 * MiB,
+  /** The tombstones that a read of the past finds in one pass over history, in memory. */
+  tombstoneSearchBytes: 4 * MiB,
   /** Between these sizes, a database may be at the 1 GB of the Free plan, by either definition. */
   probeFromBytes: 900_000_000,
   probeToBytes: 1040 * MiB,

@@ -75,6 +75,8 @@ const EVERY_KEY = create(RangeRequestSchema, {
 
 /** A state machine on a disk that can crash, compared with the model. */
 export class Rig {
+  /** Whether the database uses its headroom. */
+  isFull = false;
   #store = new MemoryTableStore();
   #machine: StateMachine;
   #model = new Model();
@@ -96,6 +98,7 @@ export class Rig {
   }
 
   #open(store: MemoryTableStore): StateMachine {
+    store.roomBytes = () => (this.isFull ? -1 : Number.POSITIVE_INFINITY);
     const previousWanted = () => this.#previousWanted();
     return new StateMachine(store, { memory: limits, needsPrevKv: previousWanted });
   }
@@ -229,6 +232,7 @@ export class Rig {
 
   /** Opens, transfers or installs a snapshot, with commands in between. */
   snapshot(step: 'open' | 'chunk' | 'install'): void {
+    if (this.#sending?.snapshot.isCanceled()) this.#endSnapshot();
     if (step === 'open' && this.#sending === null) {
       const target = new MemoryTableStore();
       const snapshot = this.#machine.openSnapshot();

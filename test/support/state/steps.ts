@@ -6,7 +6,7 @@ import { LeaseGrantRequestSchema } from '../../../src/shared/api/gen/rpc_pb.ts';
 import { utf8 } from '../../../src/shared/lib/bytes.ts';
 import { commandRequest, rangeRequest } from './requests.ts';
 import type { Rig } from './rig.ts';
-import { ops, put, range, txn } from './single.ts';
+import { deleteRange, ops, put, range, txn } from './single.ts';
 
 /** One event in the life of a member. */
 export type Step = (rig: Rig) => void;
@@ -59,6 +59,30 @@ export const life: fc.Arbitrary<Step[]> = fc.array(
   ),
   { minLength: 1, maxLength: 80, size: 'max' },
 );
+
+const filling = fc.boolean().map(
+  (isFull): Step =>
+    (rig) => {
+      rig.isFull = isFull;
+      rig.flush();
+    },
+);
+
+/** Random commands rarely delete several keys and create them again. */
+const churn = fc.subarray(['a', 'aa', 'b', 'c', 'd', 'e']).map(
+  (keys): Step =>
+    (rig) => {
+      rig.command({ case: 'deleteRange', value: deleteRange(keys[1] ?? 'a', 'z') });
+      if (keys.length % 2 === 0) rig.flush();
+      for (const key of keys) rig.command({ case: 'put', value: put(key, `${rig.revision}`) });
+    },
+);
+
+/** The same in a database that is often full. */
+export const fullLife = fc.array(fc.oneof(command, churn, filling, read, upkeep, upkeep), {
+  maxLength: 50,
+  size: 'max',
+});
 
 const prefixes = fc.subarray(['', 'a', 'aa', 'b', 'c'].map(utf8), { maxLength: 2 });
 

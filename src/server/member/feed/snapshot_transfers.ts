@@ -37,6 +37,7 @@ export class SnapshotTransfers {
       return { kind: 'unavailable', reason: 'the parent applies a long entry' };
     }
     const transferId = id ?? this.#begin();
+    if (this.#open.get(transferId)?.snapshot.isCanceled()) this.#close(transferId);
     const transfer = this.#open.get(transferId);
     // After an installation, the snapshot would continue with the rows of the new state.
     if (transfer?.machine !== this.#node.machine || transfer.nextSequence !== sequence) {

@@ -126,6 +126,7 @@ export class BackupTask implements Part {
     try {
       for (;;) {
         if (this.#node.machine !== machine) throw new Error('a snapshot has replaced the state');
+        if (snapshot.isCanceled()) throw new Error('the database had no room to keep the state');
         const piece = this.#node.guard(() => file.next());
         if (piece === null) throw new Error('the member has stopped');
         await upload.write(piece.blob);

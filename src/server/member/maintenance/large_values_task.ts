@@ -11,6 +11,7 @@ export class LargeValuesTask {
   readonly #environment: ReaderEnvironment;
   readonly #node: ReaderNode;
   #isRunning = false;
+  #lacksRoom = false;
 
   constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
@@ -18,7 +19,8 @@ export class LargeValuesTask {
   }
 
   applied({ command: { request } }: ApplyResult): void {
-    if (request.case === 'clusterVersionSet' || request.case === 'downgradeInfoSet') this.run();
+    const setsLevel = request.case === 'clusterVersionSet' || request.case === 'downgradeInfoSet';
+    if (setsLevel || this.#lacksRoom) this.run();
   }
 
   restored(): void {
@@ -28,8 +30,11 @@ export class LargeValuesTask {
   /** Starts or continues, if values are to be moved. */
   run(): void {
     if (this.#isRunning || !this.#isDue) return;
-    this.#isRunning = true;
     const { machine } = this.#node;
+    // The move to their own table frees space in the end, so it may use the headroom.
+    this.#lacksRoom = machine.roomBytes < (this.#wanted ? -limits.deletionHeadroomBytes : 0);
+    if (this.#lacksRoom) return;
+    this.#isRunning = true;
     const moved = this.#node.guard(() => {
       machine.moveLargeValues(this.#wanted);
       return true;
@@ -44,6 +49,7 @@ export class LargeValuesTask {
   /** Why the previous release cannot open the data yet, if a downgrade is announced; else null. */
   get obstacle(): string | null {
     if (this.#wanted || !this.#isDue) return null;
+    if (this.#lacksRoom) return 'the database has no room for the previous format: delete keys';
     return 'waiting until the data is converted for the previous release';
   }
 

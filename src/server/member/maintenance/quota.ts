@@ -8,6 +8,7 @@ import {
   type PutRequest,
   type TxnRequest,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { hasOperation } from '../../../shared/api/txn_operations.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -70,6 +71,11 @@ function costOfAll(ops: TxnRequest['success']): number {
   return cost;
 }
 
+function isDeletion(request: Command['request']): boolean {
+  if (request.case === 'txn') return hasOperation(request.value, 'requestDeleteRange');
+  return request.case === 'deleteRange';
+}
+
 /** Called once: without an error when the member may propose the command, at once. */
 type Admission = (error: EtcdError | null) => void;
 
@@ -109,6 +115,7 @@ export class Quota {
   readonly #reclaims: boolean;
   /** Later writes wait behind these, so that those of one client stay in order. */
   readonly #waiting: KeptWrites;
+  #lastDeletions = { revision: 0, bytes: 0 };
   #raising: Promise<void> | null = null;
   #reclaim: Reclaim | null = null;
   /** The attempt that has just ended. */
@@ -133,7 +140,8 @@ export class Quota {
   admits(request: Command['request']): boolean {
     if (this.#waiting.count > 0) return false;
     const cost = costBytes(request);
-    return cost === 0 || (!this.isDisarmable && this.#fits(cost, this.#overdraftBytes));
+    if (cost === 0) return !this.#awaitsCompaction(request);
+    return !this.isDisarmable && this.#fits(cost, this.#overdraftBytes);
   }
 
   /** Whether NOSPACE is active, and this member would disarm it if it had room. */
@@ -143,6 +151,8 @@ export class Quota {
 
   /** Makes room for a command that is not admitted, or raises the alarm and rejects it. */
   awaitRoom(request: CommandRequest, check: PermissionCheck, done: Admission): void {
+    const compacts = this.#reclaims && !this.#environment.config.keepsHistory;
+    if (!compacts && this.#awaitsCompaction(request)) return done(this.#uncompacted);
     if (!this.#reclaims) return this.#refuse(request, EtcdError.of('noSpace'), done);
     const { electionTimeoutMs, quotaBackendBytes } = this.#environment.config;
     // No compaction could help, so the cluster keeps its history.
@@ -159,12 +169,13 @@ export class Quota {
   }
 
   /** A command has been applied without an error. */
-  applied({ command: { request }, error }: ApplyResult): void {
+  applied({ command: { request }, error, changes }: ApplyResult): void {
     const { soft, machine } = this.#node;
     if (error || soft.role !== 'leader') return;
     // An entry of an earlier term may be followed by a compaction that has made room.
     const isOwn = machine.appliedTerm === soft.term;
-    const isOver = isOwn && this.#roomBytes <= 0 && costBytes(request) > 0;
+    const fillsHeadroom = changes.length > 0 && machine.roomBytes < 0;
+    const isOver = isOwn && (fillsHeadroom || (costBytes(request) > 0 && this.#roomBytes <= 0));
     if (isOver && !this.#reclaims) return void this.#raise();
     // The member that has just raised the alarm has found no room.
     const isRaising = isOwn && request.case === 'alarm';
@@ -180,7 +191,25 @@ export class Quota {
 
   /** Whether there is room for so many bytes, and the writes in flight have not taken it. */
   #fits(cost: number, overdraftBytes = 0): boolean {
-    return Math.max(cost, this.#node.pendingBytes) < this.#roomBytes + overdraftBytes;
+    const { pendingBytes, machine } = this.#node;
+    const roomBytes = Math.min(this.#quotaRoomBytes + overdraftBytes, machine.roomBytes);
+    return Math.max(cost, pendingBytes) < roomBytes;
+  }
+
+  /**
+   * Scattered keys free no page until they are compacted, so their deletions could use up the
+   * headroom. A key with a lease or a deadline also frees its row there, and may always end.
+   */
+  #awaitsCompaction(request: Command['request']): boolean {
+    const { pendingBytes, machine } = this.#node;
+    // The keys of a request go to the log and to history.
+    const hasRoom = machine.roomBytes + limits.deletionHeadroomBytes > 2 * pendingBytes;
+    return !hasRoom && isDeletion(request) && (pendingBytes > 0 || !this.#isCompacted);
+  }
+
+  get #isCompacted(): boolean {
+    const { revision, compactRevision, compactionPending } = this.#node.machine;
+    return revision === compactRevision && !compactionPending;
   }
 
   #wait(
@@ -197,12 +226,14 @@ export class Quota {
       if (error || this.admits(request)) return done(error);
       if (ended?.result instanceof EtcdError) return done(ended.result);
       // An attempt that began before the command may have missed a deletion, or a new permission.
-      const isCurrent = ended !== null && ended.reclaim !== earlier && cost > 0;
+      const needsRoom = cost > 0 || this.#awaitsCompaction(request);
+      const isCurrent = ended !== null && ended.reclaim !== earlier && needsRoom;
       const denial = isCurrent ? this.#denial(check) : null;
       if (denial !== null) return done(denial);
       // An attempt for a larger write may have kept the history that makes room for this one.
       const isFinal = isCurrent && ended.result === 'full' && cost >= ended.reclaim.cost;
-      if (!isFinal || cost < this.#roomBytes) this.#wait(request, check, deadlineMs, done);
+      if (!isFinal || cost === 0 || cost < this.#roomBytes)
+        this.#wait(request, check, deadlineMs, done);
       else if (this.#isNearlyFull) this.#refuse(request, this.#full, done);
       else done(this.#full);
     };
@@ -248,7 +279,9 @@ export class Quota {
   /** @throws EtcdError */
   async #makeRoom(cost: number, check: PermissionCheck | null): Promise<Result> {
     const [environment, node] = [this.#environment, this.#node];
-    await this.#keyExpirer.sweep();
+    // In a full database, a mass expiry needs the compaction to run beside it.
+    const swept = this.#keyExpirer.sweep();
+    if (node.machine.roomBytes >= 0) await swept;
     // A member that lags has missed permissions, deletions, or a compaction that has made room.
     const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
     await new Promise<void>((resolve, reject) =>
@@ -284,15 +317,27 @@ export class Quota {
   }
 
   get #full(): EtcdError {
-    const { quotaBackendBytes, isOnFreePlan, keepsHistory } = this.#environment.config;
+    const { quotaBackendBytes, hasDefaultQuota, isOnFreePlan, keepsHistory } =
+      this.#environment.config;
     const setting = this.#setting;
     const [content, freeing] = keepsHistory
       ? ['ETCD_AUTO_COMPACTION_RETENTION=0 keeps all history, which', 'compact']
       : ['live data', 'delete keys'];
-    const raising = isOnFreePlan ? `leave the Free plan and set ${setting}` : `raise ${setting}`;
+    const upgrading = `leave the Free plan and ${hasDefaultQuota ? 'set' : 'change'} ${setting}`;
+    const raising = isOnFreePlan ? upgrading : `raise ${setting}`;
     const verb = this.#isNearlyFull ? 'fills' : 'leaves no room for this request in';
-    const cause = `${content} ${verb} the quota of ${quotaBackendBytes} bytes`;
-    return EtcdError.of('noSpace').withDetail(`${cause}; ${freeing}, or ${raising}`);
+    const isQuota = this.#quotaRoomBytes <= this.#node.machine.roomBytes;
+    const limit = isQuota ? `the quota of ${quotaBackendBytes} bytes` : "the platform's database";
+    const remedy = isQuota || isOnFreePlan ? `${freeing}, or ${raising}` : freeing;
+    const command = isOnFreePlan && !keepsHistory ? '; to delete: edgetcd del PREFIX --prefix' : '';
+    return EtcdError.of('noSpace').withDetail(`${content} ${verb} ${limit}; ${remedy}${command}`);
+  }
+
+  get #uncompacted(): EtcdError {
+    const { revision, compactRevision } = this.#node.machine;
+    if (revision === compactRevision) return EtcdError.of('reclaimingSpace');
+    const remedy = `run edgetcd compaction ${revision} --physical, and delete again`;
+    return EtcdError.of('noSpace').withDetail(`the database has no room for tombstones; ${remedy}`);
   }
 
   get #isNearlyFull(): boolean {
@@ -305,12 +350,28 @@ export class Quota {
   }
 
   get #roomBytes(): number {
+    return Math.min(this.#quotaRoomBytes, this.#node.machine.roomBytes);
+  }
+
+  get #quotaRoomBytes(): number {
     const { sizeBytes, largeValues, isCompactionHeld } = this.#node.machine;
     // The alarm would outlast the size that a snapshot has only until its large values are moved.
     const isShrinking = largeValues.areSeparate && largeValues.areMoving;
     const held = isCompactionHeld ? limits.heldSizeFactor : 1;
     const factor = isShrinking ? limits.unmovedSizeFactor : held;
-    return factor * this.#environment.config.quotaBackendBytes - sizeBytes;
+    const { quotaBackendBytes } = this.#environment.config;
+    const roomBytes = factor * quotaBackendBytes - sizeBytes;
+    const isStuck = roomBytes < limits.alarmFreeShare * quotaBackendBytes && this.#isCompacted;
+    return isStuck ? roomBytes + this.#lastDeletionBytes : roomBytes;
+  }
+
+  /** Only the next write lets a compaction remove these, so they must not keep it out. */
+  get #lastDeletionBytes(): number {
+    const { revision, sizes } = this.#node.machine;
+    if (this.#lastDeletions.revision !== revision) {
+      this.#lastDeletions = { revision, bytes: this.#node.guard(() => sizes.lastDeletions()) ?? 0 };
+    }
+    return this.#lastDeletions.bytes;
   }
 
   async #raise(): Promise<void> {

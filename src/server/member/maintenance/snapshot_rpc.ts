@@ -137,6 +137,7 @@ export class SnapshotStream {
     while (!this.#over && sink.bufferedBytes < limits.streamHighWaterBytes) {
       // A snapshot from the leader has replaced the rows that this one reads.
       if (this.#node.machine !== this.#machine) return this.#end(EtcdError.of('stateReplaced'));
+      if (this.#snapshot.isCanceled()) return this.#end(EtcdError.of('snapshotCanceled'));
       const piece = this.#node.guard(() => this.#file.next());
       if (piece === null) return this.#end(EtcdError.of('stopped'));
       this.#send(piece.blob, piece.isLast);

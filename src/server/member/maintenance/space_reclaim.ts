@@ -27,7 +27,8 @@ export async function reclaimSpace(
     const count = revision - Math.max(1, node.machine.compactRevision);
     if (hasRoom() || keepsHistory || count <= 0) return;
     // The platform has refused rows, and even deletions need some.
-    const isForced = isOnFreePlan && node.machine.sizeBytes >= quotaBackendBytes;
+    const { sizeBytes, roomBytes } = node.machine;
+    const isForced = roomBytes < 0 || (isOnFreePlan && sizeBytes >= quotaBackendBytes);
     const mayHelp = isForced || (await mayFree(environment, node, missingBytes));
     if (!mayHelp || hasRoom()) return;
     const target = revision - Math.floor((count * limits.reclaimKeptShare) / 2 ** pass);

@@ -12,11 +12,12 @@ interface Reader<T> {
   /** Processes a slice. Returns the result, or null while more is left. */
   next(): T | null;
   close(): void;
+  isCanceled?(): boolean;
 }
 
 /**
  * Reads the state in slices, so that requests and turns run in between. It starts again if an
- * installed snapshot replaces the state. @throws EtcdError
+ * installed snapshot replaces the state, or a full database ends the reader. @throws EtcdError
  */
 async function inSlices<T>(
   environment: Timers,
@@ -27,7 +28,7 @@ async function inSlices<T>(
     const { machine } = node;
     const reader = open(machine);
     try {
-      while (node.machine === machine) {
+      while (node.machine === machine && !reader.isCanceled?.()) {
         const slice = node.guard(() => ({ result: reader.next() }));
         if (slice === null) throw EtcdError.of('stopped');
         if (slice.result !== null) return slice.result;
@@ -67,6 +68,7 @@ export async function hashTables(
         return null;
       },
       close: () => snapshot.close(),
+      isCanceled: snapshot.isCanceled,
     };
   });
 }

@@ -3,15 +3,13 @@ import type {
   RestoreStep,
   SnapshotReply,
 } from '../../../shared/api/backup/restore_step.ts';
-import { limits } from '../../../shared/config.ts';
 import { peerOf, recordedSuccessors } from '../../member/membership/forwarding.ts';
 import { wipeIfReadmitted, wipeIfRemoved } from '../../member/membership/readmission.ts';
 import type { MemberDirectory } from '../../member/peers/member_directory.ts';
 import { databaseClock } from '../../member/platform/database_clock.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
-import { type MemberConfig, memberConfig } from '../../settings/member_config.ts';
+import { memberConfig } from '../../settings/member_config.ts';
 import { openSignedTokens } from '../../settings/signed_tokens.ts';
-import { hasSmallDatabase } from '../../storage/database_probe.ts';
 import { DatabaseMigration, openDatabase } from '../platform/database.ts';
 import type { Instance, ObjectPlatform, OpenData } from '../platform/object_platform.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from '../recovery/in_place_restore.ts';
@@ -62,8 +60,7 @@ export class MemberData {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
       return 'the member is starting: it migrates its data';
     }
-    const settings = this.#withinPlan(given.settings);
-    const disk = openDatabase(sql, storage, name, settings.quotaBackendBytes);
+    const { disk, settings } = openDatabase(sql, storage, name, given.settings);
     const data = { ...given, settings, disk };
     this.#opened = { data, restore: this.#openRestore(data) };
     return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
@@ -83,17 +80,6 @@ export class MemberData {
     const { disk, settings: config } = this.#open.data;
     const { after: setTimer, nextSlice } = this.#platform;
     return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer, nextSlice });
-  }
-
-  /** Lowers the default quota if the platform allows only a smaller database. @throws Error */
-  #withinPlan(config: MemberConfig): MemberConfig {
-    const { sql, ctx } = this.#platform;
-    const isDue = config.hasDefaultQuota && config.reclaimSpace === 'all';
-    if (!isDue || !hasSmallDatabase(sql, ctx.storage)) return config;
-    const isAlone = config.members.length === 1 && !config.joining;
-    const quotaBackendBytes = isAlone ? limits.freePlanQuotaBytes : limits.freePlanPeersQuotaBytes;
-    const quotaNotice = `the platform allows this database 1 GB, as on the Free plan: the quota is ${quotaBackendBytes} bytes until ETCD_QUOTA_BACKEND_BYTES is set`;
-    return { ...config, quotaBackendBytes, quotaNotice, isOnFreePlan: true };
   }
 
   get #open(): Opened {

@@ -3,6 +3,7 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import { isReachable, migrateStep, type Versioned } from '../../../shared/lib/migration.ts';
 import { schemaMismatch } from '../../../shared/lib/schema.ts';
 import { recordName } from '../../member/platform/object_name.ts';
+import type { MemberConfig } from '../../settings/member_config.ts';
 import { versionedState } from '../../state/migrations.ts';
 import { TABLES, type TableStore } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
@@ -10,17 +11,23 @@ import { versionedStorage } from '../../storage/migrations.ts';
 import type { Sql } from '../../storage/sql.ts';
 import { type Durability, SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
+import { findLimit, makeRoomToStart } from './full_database.ts';
 
-/** Opens the member's database. @throws Error when its rows do not have the current version */
+/**
+ * Opens the database of a member or a replica, and fits the settings to its limit.
+ * @throws Error when its rows do not have the current version
+ */
 export function openDatabase(
   sql: Sql,
   durability: Durability,
   name: string,
-  quotaBytes: number,
-): SqlDisk {
-  const disk = new SqlDisk(sql, durability, TABLES, quotaBytes);
+  configured: MemberConfig,
+): { disk: SqlDisk; settings: MemberConfig } {
+  const { bytesMax, config } = findLimit(sql, durability, configured);
+  const disk = new SqlDisk(sql, durability, TABLES, config.quotaBackendBytes, bytesMax);
+  makeRoomToStart(disk);
   recordName(disk.meta, name);
-  return disk;
+  return { disk, settings: config };
 }
 
 /** The parts with a version of their own. The state is read only once the storage is current. */

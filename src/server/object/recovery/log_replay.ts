@@ -26,14 +26,16 @@ export class LogReplay {
     this.#disk = disk;
   }
 
-  /** @returns the state after that entry, or before the first one that cannot be applied */
+  /** @returns the state after that entry, or before the first one that fails or has no room */
   *upTo(lastIndex: number): Sliced<StateMachine> {
     for (let [endIndex, isLarge] = [lastIndex, false]; ; ) {
       const store = isLarge ? yield* this.#copy() : new ScratchStore(this.#disk.state);
       const machine = new StateMachine(store, OPTIONS);
       try {
         if (yield* this.#apply(machine, store, endIndex)) return machine;
-        isLarge = true;
+        // The changes may take half of the state's size again.
+        isLarge = this.#disk.state.roomBytes() > 1.5 * this.#disk.state.sizeBytes();
+        if (!isLarge) endIndex = Math.min(machine.appliedIndex, endIndex - 1);
       } catch (error) {
         if (error instanceof StorageError) throw error;
         // The machine may have a part of the entry, so another one begins again.
@@ -77,6 +79,25 @@ export class LogReplay {
       source.budget.renew();
     }
     return copy;
+  }
+}
+
+/**
+ * Applies the rest of an entry of which the rows have a part. It is committed, so it needs no copy
+ * of the state, for which a full database has no room. After a defect the state stays torn.
+ */
+export function* finishEntry(disk: SqlDisk): Sliced<void> {
+  const machine = new StateMachine(disk.state, OPTIONS);
+  if (!machine.isTorn) return;
+  const [entry] = entriesAfter(disk, machine.appliedIndex, machine.appliedIndex + 1);
+  while (entry !== undefined && machine.isTorn) {
+    try {
+      disk.transaction(() => machine.apply(entry));
+    } catch (error) {
+      if (error instanceof StorageError) throw error;
+      return;
+    }
+    yield;
   }
 }
 

@@ -13,7 +13,7 @@ import type { MemberConfig } from '../../settings/member_config.ts';
 import { META_KEY } from '../../state/meta.ts';
 import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
-import { LogReplay } from './log_replay.ts';
+import { finishEntry, LogReplay } from './log_replay.ts';
 
 type Hash = ReturnType<typeof sha256.create>;
 
@@ -67,18 +67,19 @@ function confirmedServer(env: RescueEnvironment): Promise<EtcdServer | null> {
 
 function appliedState({ environment, node }: EtcdServer, hash: Hash): Source {
   const { machine, snapshot, file } = openSnapshotFile(environment, node, hash);
-  return { file, isIntact: () => node.machine === machine, close: () => snapshot.close() };
+  const isIntact = () => node.machine === machine && !snapshot.isCanceled();
+  return { file, isIntact, close: () => snapshot.close() };
 }
 
 async function wholeLog(env: RescueEnvironment, hash: Hash): Promise<Source> {
   const { disk } = env;
+  await finishInPlace(env);
   const node = env.server()?.node;
   await node?.whenWhole(node.status.raft.commit).catch(() => {});
   const { lastIndex, commit, hardState } = disk.load();
-  // Every change of the state's rows also writes this one. The pin holds compaction back.
-  const metaRow = () => disk.state.get('meta', META_KEY) ?? EMPTY_BYTES;
-  const [before, unpin, replay] = [metaRow(), node?.machine.pin(), new LogReplay(disk)];
-  const isIntact = () => equalBytes(metaRow(), before);
+  // The pin holds compaction back.
+  const [before, unpin, replay] = [metaRow(disk), node?.machine.pin(), new LogReplay(disk)];
+  const isIntact = () => equalBytes(metaRow(disk), before);
   const close = () => {
     unpin?.();
     replay.close();
@@ -102,6 +103,21 @@ async function wholeLog(env: RescueEnvironment, hash: Hash): Promise<Source> {
   } catch (error) {
     close();
     throw error;
+  }
+}
+
+/** Every change of the state's rows also writes this one. */
+function metaRow({ state }: SqlDisk): Uint8Array {
+  return state.get('meta', META_KEY) ?? EMPTY_BYTES;
+}
+
+/** Finishes a begun entry for a member that does not run. One that starts meanwhile takes over. */
+async function finishInPlace(env: RescueEnvironment): Promise<void> {
+  const slices = finishEntry(env.disk);
+  while (env.server() === null && !slices.next().done) {
+    const before = metaRow(env.disk);
+    await new Promise<void>((resolve) => env.nextSlice(resolve));
+    if (env.server() === null && !equalBytes(metaRow(env.disk), before)) throw new Error(ENDED);
   }
 }
 

@@ -11,6 +11,7 @@ import { BinaryReader } from '../../../shared/lib/binary.ts';
 import { equalBytes } from '../../../shared/lib/bytes.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { Leases } from '../lease.ts';
+import { isUnindexed } from '../meta.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { previousOf } from './event.ts';
 import { isInRange, keyRangeOf } from './key_range.ts';
@@ -169,7 +170,9 @@ function visits(
   const from = { revision, sub: LAST_SUB };
   const range = keyRangeOf(key, rangeEnd);
   if (afterKey.length > 0) return visitRest(mvcc, range, revision, afterKey);
-  return rangeEnd.length === 0 ? visitKey(mvcc, range, from) : visitRange(mvcc, range, from);
+  // Without its tombstone, nothing leads from a key to the versions before its deletion.
+  const hasLinks = rangeEnd.length === 0 && !isUnindexed(mvcc);
+  return hasLinks ? visitKey(mvcc, range, from) : visitRange(mvcc, range, from);
 }
 
 /**

@@ -4,7 +4,7 @@ import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES, mapKey } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { GuardedStore } from '../store/guarded_store.ts';
-import type { Row } from '../store/table_store.ts';
+import { ALL_ROWS, type Row } from '../store/table_store.ts';
 import { HistoryRow } from './history_row.ts';
 import type { HistoryVersion } from './history_version.ts';
 import { keyAfter } from './key_range.ts';
@@ -266,6 +266,16 @@ export class History {
     this.#rows = last.length < limits.historyRowBytes / 4 ? [last] : [];
     this.#pending = [];
     this.#pendingBytes = 0;
+  }
+
+  /** About the size of a large deletion at the revision, which must be flushed. */
+  deletionBytes(revision: number): number {
+    const start = historyKey({ revision, sub: 1 });
+    const range = { start, end: historyKey({ revision: revision + 1, sub: 0 }) };
+    const [row] = this.#store.scan('history', range, 1);
+    if (!row || !recordsOf(row.value).every((record) => decodeRecord(record).deleted)) return 0;
+    const { count } = this.#store.countFirst('history', range, ALL_ROWS);
+    return count * Math.max(row.value.length, limits.historyRowBytes);
   }
 
   /** Compaction has rewritten rows; nothing is pending. */

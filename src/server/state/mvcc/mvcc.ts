@@ -1,6 +1,6 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
-import { compareBytes, mapKey } from '../../../shared/lib/bytes.ts';
+import { mapKey } from '../../../shared/lib/bytes.ts';
 import type { Meta } from '../meta.ts';
 import type { StateMachineOptions } from '../options.ts';
 import type { Budget } from '../store/budget.ts';
@@ -17,13 +17,19 @@ import { ALL_KEYS } from './key_range.ts';
 import { type KeyVersion, revisionOf, tombstone } from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
 import { PageCounts } from './page_counts.ts';
+import { mergeByKey } from './past/version_batches.ts';
 import { ResponseRoom } from './response_room.ts';
 import { RevisionInfos } from './revision_info.ts';
 import { VERSION_CODEC } from './version_codec.ts';
 
 type MvccMeta = Pick<
   Meta,
-  'revision' | 'compactRevision' | 'compactedRevision' | 'keyCount' | 'unfinished'
+  | 'revision'
+  | 'compactRevision'
+  | 'compactedRevision'
+  | 'keyCount'
+  | 'unfinished'
+  | 'unindexedRevision'
 >;
 
 /** The newest and the oldest revision that a request may read. */
@@ -74,6 +80,7 @@ export class Mvcc {
   /** Whether any tombstone may exist. If not, a put of a new key need not look for one. */
   #someDead: boolean;
   #compactedRevision: number;
+  #unindexedRevision: number;
 
   constructor(
     store: GuardedStore,
@@ -106,6 +113,7 @@ export class Mvcc {
     this.#revision = meta.revision;
     this.#compactRevision = meta.compactRevision;
     this.#compactedRevision = meta.compactedRevision;
+    this.#unindexedRevision = meta.unindexedRevision;
     this.counts = new KeyCounts(meta.keyCount, this.currentRevision);
     this.pageCounts = new PageCounts(this.counts);
     this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
@@ -133,6 +141,22 @@ export class Mvcc {
   /** This member has removed the rows up to this compact revision. Reads never depend on it. */
   get compactedRevision(): number {
     return this.#compactedRevision;
+  }
+
+  /** A read below it must look for tombstones in history: see tombstone_search.ts. */
+  get unindexedRevision(): number {
+    return this.#unindexedRevision;
+  }
+
+  /**
+   * Empties the table dead, which only indexes the deletions in history. Without it, a deletion
+   * frees about as much in the table kv as it adds to history. @returns whether it had rows
+   */
+  dropTombstones(): boolean {
+    if (!this.#someDead) return false;
+    this.#someDead = false;
+    this.#unindexedRevision = this.currentRevision;
+    return this.tombstones.clear();
   }
 
   /** For one request. A transaction has one for all its operations. */
@@ -327,26 +351,10 @@ export class Mvcc {
     if (by !== 0) this.counts.grow(this.#revision + 1, name, by);
   }
 
-  /** Merges the tables kv and dead in key order. A key is in exactly one of them. */
-  *newestOfAll(range: KeyRange, reverse = false, wanted?: number): Generator<KeyVersion> {
-    if (!this.#someDead) {
-      yield* this.kv.scan(range, reverse, wanted);
-      return;
-    }
-    const sign = reverse ? -1 : 1;
-    const dead = this.tombstones.scan(range, reverse);
-    let next = dead.next();
-    for (const version of this.kv.scan(range, reverse, wanted)) {
-      while (!next.done && sign * compareBytes(next.value.key, version.key) < 0) {
-        yield next.value;
-        next = dead.next();
-      }
-      yield version;
-    }
-    while (!next.done) {
-      yield next.value;
-      next = dead.next();
-    }
+  /** Merges the tables kv and dead in key order. No key is in both. */
+  newestOfAll(range: KeyRange, reverse = false, wanted?: number): Generator<KeyVersion> {
+    const live = this.kv.scan(range, reverse, wanted);
+    return this.#someDead ? mergeByKey(this.tombstones.scan(range, reverse), live, reverse) : live;
   }
 }
 

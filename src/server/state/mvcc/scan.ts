@@ -1,11 +1,13 @@
+import { equalBytes } from '../../../shared/lib/bytes.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { keyAfter } from './key_range.ts';
 import type { KeyVersion } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { CutPage } from './page_counts.ts';
-import { visitPastVersions } from './past_versions.ts';
-import { batchesOf } from './version_batches.ts';
+import { visitPastVersions } from './past/past_versions.ts';
+import { TombstoneSearch } from './past/tombstone_search.ts';
+import { batchesOf, mergeByKey } from './past/version_batches.ts';
 
 /**
  * Reads of a range at a fixed revision, in slices. Commands may run in a pause, so each slice opens
@@ -29,14 +31,30 @@ type Visit = (version: KeyVersion) => boolean;
 
 /** Visits the version that each key had at the revision, in key order. */
 export function* scanVersions(mvcc: Mvcc, scan: Scan, visit: Visit): Sliced<void> {
+  let search: TombstoneSearch | null = null;
   for (let rest = scan; ; ) {
-    const isPresent = scan.revision >= mvcc.currentRevision && !scan.withTombstones;
-    const last = isPresent ? scanPresent(mvcc, rest, visit) : yield* scanPast(mvcc, rest, visit);
+    if (search === null && lacksTombstones(mvcc, rest)) {
+      search = new TombstoneSearch(mvcc, rest.range, scan.revision, scan.reverse);
+    }
+    let last: Uint8Array | null;
+    if (scan.revision >= mvcc.currentRevision && !scan.withTombstones) {
+      last = scanPresent(mvcc, rest, visit);
+    } else last = yield* scanPast(mvcc, rest, visit, search);
     if (last === null) return;
+    if (search?.lastKey && equalBytes(last, search.lastKey)) search = null;
     const { start, end } = rest.range;
     rest = { ...scan, range: scan.reverse ? { start, end: last } : { start: keyAfter(last), end } };
     if (mvcc.budget.isSpent) yield;
   }
+}
+
+/** Whether the scan may need a tombstone that only history has. */
+function lacksTombstones(mvcc: Mvcc, { range, revision }: Scan): boolean {
+  if (revision >= mvcc.unindexedRevision) return false;
+  const isOneKey = range.end !== null && equalBytes(range.end, keyAfter(range.start));
+  const live = isOneKey ? mvcc.summary(range.start) : null;
+  if (live !== null && live.createRevision <= revision) return false;
+  return mvcc.counts.mayHaveDeleted(revision, range);
 }
 
 /** @returns the key behind which the scan continues; null at its end */
@@ -49,18 +67,27 @@ function scanPresent(mvcc: Mvcc, scan: Scan, visit: Visit): Uint8Array | null {
   return null;
 }
 
-function* scanPast(mvcc: Mvcc, scan: Scan, visit: Visit): Sliced<Uint8Array | null> {
-  const { range, revision, reverse, wanted, withTombstones, onlyCounts } = scan;
-  const newest =
+function* scanPast(
+  mvcc: Mvcc,
+  scan: Scan,
+  visit: Visit,
+  search: TombstoneSearch | null,
+): Sliced<Uint8Array | null> {
+  const { revision, reverse, wanted, withTombstones, onlyCounts } = scan;
+  const found = search && (yield* search.find(scan.range));
+  const { range } = search ?? scan;
+  const indexed =
     withTombstones || mvcc.counts.mayHaveDeleted(revision, range)
       ? mvcc.newestOfAll(range, reverse, wanted)
       : mvcc.kv.scan(range, reverse, wanted);
+  const newest = found ? mergeByKey(found.values(), indexed, reverse) : indexed;
   // A live key has existed since its creation, however often it has changed.
   const willDo = ({ deleted, createRevision, modRevision }: KeyVersion) =>
     (onlyCounts && !deleted ? createRevision : modRevision) <= revision;
   const visitLive: Visit = (version) => (version.deleted && !withTombstones) || visit(version);
+  const end = search?.lastKey ?? null;
   for (const batch of batchesOf(newest, wanted)) {
-    const last = batch.at(-1)?.key ?? null;
+    const last = batch.at(-1)?.key ?? end;
     const visiting = visitPastVersions(mvcc, batch, revision, willDo, visitLive);
     const first = visiting.next();
     if (!first.done) {
@@ -71,7 +98,7 @@ function* scanPast(mvcc: Mvcc, scan: Scan, visit: Visit): Sliced<Uint8Array | nu
     mvcc.budget.chargeObjects(batch.length);
     if (mvcc.budget.isSpent) return last;
   }
-  return null;
+  return end;
 }
 
 /** The live version of one key at a revision. */

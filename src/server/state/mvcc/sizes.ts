@@ -37,6 +37,11 @@ export class Sizes {
     return { bytes, next: start, isLast: true };
   }
 
+  /** The deletions at the compact revision, which stay until a later one is compacted. */
+  lastDeletions(): number {
+    return this.#mvcc.history.deletionBytes(this.#mvcc.compactRevision);
+  }
+
   /** The most that a compaction frees by passing the changes from this one on. */
   reclaimable(from: Revision): SizeSlice<Revision> {
     const { history } = this.#mvcc;

@@ -3,7 +3,7 @@ import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryWriter, MalformedError } from '../../../shared/lib/binary.ts';
 import { bytesOfMapKey, mapKey, ownBytes } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
-import { isEmptyRange, isInRange, keyAfter } from '../mvcc/key_range.ts';
+import { ALL_KEYS, isEmptyRange, isInRange, keyAfter } from '../mvcc/key_range.ts';
 import { lowerBound } from './binary_search.ts';
 import { Doorkeeper } from './doorkeeper.ts';
 import {
@@ -206,6 +206,19 @@ export class BufferedTable<T> {
     }
     if (rows.length > 0) this.#store.put(this.#table, rows);
     if (gone.length > 0) this.#store.delete(this.#table, gone);
+    this.#forgetChanges();
+  }
+
+  /** Drops all rows and changes of a table without a cache. @returns whether it had rows */
+  clear(): boolean {
+    assert(this.#undoLog.length === 0, 'a table is cleared inside a command');
+    const hadRows = this.#store.scan(this.#table, ALL_KEYS, 1).length > 0;
+    if (hadRows) this.#store.clear(this.#table);
+    this.#forgetChanges();
+    return hadRows;
+  }
+
+  #forgetChanges(): void {
     this.#slots.flushed();
     this.#dirty = [];
     this.#order = null;

@@ -76,6 +76,10 @@ export class GuardedStore implements TableStore {
     return guard(() => this.#store.sizeBytes());
   }
 
+  roomBytes(): number {
+    return guard(() => this.#store.roomBytes());
+  }
+
   stagePut(table: TableName, rows: readonly Row[]): void {
     guard(() => this.#store.stagePut(table, rows));
   }

@@ -89,6 +89,10 @@ export class MemoryTableStore implements TableStore {
     return bytes;
   }
 
+  roomBytes(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+
   stagePut(table: TableName, rows: readonly Row[]): void {
     this.#insert(this.#staged, table, rows);
   }

@@ -63,6 +63,10 @@ export class ScratchStore implements TableStore {
     return this.#base.sizeBytes();
   }
 
+  roomBytes(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+
   stagePut(): void {
     this.stageClear();
   }

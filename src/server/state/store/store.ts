@@ -130,11 +130,12 @@ export class Store {
     this.undoLog.rollback();
   }
 
+  /** History comes last, so that a deletion frees its pages before it takes others. */
   flush(): void {
-    this.mvcc.flush();
     this.v2.flush();
     this.idempotency.flush();
     for (const table of this.plainTables) table.flush();
+    this.mvcc.flush();
   }
 
   /** The user in the history. A subject must not pass for a user of the cluster. */

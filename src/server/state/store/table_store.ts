@@ -73,6 +73,11 @@ export interface TableStore {
   clear(table: TableName): void;
   /** The bytes in use, for quota and status. */
   sizeBytes(): number;
+  /**
+   * What the database can take before it is full. Below zero it uses its headroom, which is for the
+   * work that empties it. No result may depend on this.
+   */
+  roomBytes(): number;
 
   /** The staging tables receive a snapshot while the live ones stay in use. */
   stagePut(table: TableName, rows: readonly Row[]): void;

@@ -262,6 +262,10 @@ export const ERRORS = {
     Code.unavailable,
     'etcdserver: the member was sent a snapshot itself meanwhile; ask again',
   ],
+  snapshotCanceled: [
+    Code.unavailable,
+    "etcdserver: the member's database is full, and had no room to keep the state of this read; ask again",
+  ],
   replyTooLarge: [Code.resourceExhausted, 'etcdserver: the answer is too large'],
 
   // Sessions.

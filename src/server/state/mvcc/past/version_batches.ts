@@ -1,5 +1,6 @@
-import { limits } from '../../../shared/config.ts';
-import { type KeyVersion, sizeOf } from './key_version.ts';
+import { limits } from '../../../../shared/config.ts';
+import { compareBytes } from '../../../../shared/lib/bytes.ts';
+import { type KeyVersion, sizeOf } from '../key_version.ts';
 
 /** Keys in the first group whose reader wants an unknown number, or more than it said. */
 const FEW = 8;
@@ -24,4 +25,24 @@ export function* batchesOf(versions: Iterable<KeyVersion>, wanted = FEW): Genera
     isFirst = false;
   }
   yield batch;
+}
+
+/** Merges two lists in key order. A tombstone replaces the other list's version of its key. */
+export function* mergeByKey(
+  tombstones: Iterator<KeyVersion>,
+  others: Iterable<KeyVersion>,
+  reverse = false,
+): Generator<KeyVersion> {
+  const sign = reverse ? -1 : 1;
+  let next = tombstones.next();
+  for (const version of others) {
+    let order = 1;
+    for (; !next.done; next = tombstones.next()) {
+      order = sign * compareBytes(next.value.key, version.key);
+      if (order >= 0) break;
+      yield next.value;
+    }
+    if (order !== 0) yield version;
+  }
+  for (; !next.done; next = tombstones.next()) yield next.value;
 }

@@ -1,10 +1,10 @@
-import { limits } from '../../../shared/config.ts';
-import { assert, must } from '../../../shared/lib/assert.ts';
-import { BinaryReader } from '../../../shared/lib/binary.ts';
-import { mapKey } from '../../../shared/lib/bytes.ts';
-import type { Sliced } from '../../../shared/lib/sliced.ts';
-import { compareRevisions, detached, type KeyVersion, type Revision } from './key_version.ts';
-import type { Mvcc } from './mvcc.ts';
+import { limits } from '../../../../shared/config.ts';
+import { assert, must } from '../../../../shared/lib/assert.ts';
+import { BinaryReader } from '../../../../shared/lib/binary.ts';
+import { mapKey } from '../../../../shared/lib/bytes.ts';
+import type { Sliced } from '../../../../shared/lib/sliced.ts';
+import { compareRevisions, detached, type KeyVersion, type Revision } from '../key_version.ts';
+import type { Mvcc } from '../mvcc.ts';
 
 /** Most chains end within so many rows, and a search from the other side would only add to them. */
 const HEAD_START_ROWS = 4;
