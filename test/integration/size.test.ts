@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { INTERNAL } from '../../src/shared/api/auth/caller.ts';
 import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
+import { budgetCheck } from '../support/event_budget.ts';
 import { installed, range } from '../support/state/single.ts';
 import { useSmallSlices } from '../support/state/work.ts';
 import { useDefect } from '../support/testing/defect.ts';
@@ -223,6 +224,69 @@ describe('a deletion in slices', () => {
     const before = range('k/', 'k0', { revision: BigInt(revision) });
     expect(machine.range(before, INTERNAL).kvs).toHaveLength(KEYS);
     expect(site.objects[0]?.database.tableNames().join()).not.toContain('scratch');
+  });
+});
+
+describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => {
+  async function deleting() {
+    const rig = await filled(members, { ttl: 3_600 });
+    for (const ID of [7, 8]) await rig.post('lease/grant', { ID, TTL: 60 });
+    await rig.post('kv/put', { key_utf8: 'other', lease: 7 });
+    await rig.post('kv/put', { key_utf8: 'soon', ttl_ms: 500 });
+    Object.assign(budgetCheck.limits, { slicePauseMsMin: 100 });
+    rig.site.deploy({});
+    for (const ID of [7, 8]) await rig.post('lease/keepalive', { ID });
+    await rig.beginDeletion();
+    await rig.site.clock.advance(600);
+    return rig;
+  }
+
+  it.each([false, true])(
+    'other keys and leases are served; after a deploy: %s',
+    async (deploys) => {
+      const { site, revision, post, send, isTorn, count } = await deleting();
+      send('kv/put', { key_utf8: 'behind' }).catch(() => {});
+      if (deploys) site.deploy({});
+      const other = { key_utf8: 'other', prefix: true };
+      for (const path of ['kv/range', 'kv/range?max_staleness=100']) {
+        expect(await post(path, other)).toMatchObject({
+          header: { revision: `${revision + 2}` },
+          count: '1',
+        });
+      }
+      expect((await post('kv/txn', { success: [{ request_range: other }] })).succeeded).toBe(true);
+      expect((await post('lease/keepalive', { ID: 7 })).result.TTL).toBe('60');
+      expect(isTorn()).toBe(true);
+      expect(await count()).toBe(0);
+    },
+  );
+
+  it('a revoked lease and an overdue key wait, and hold up no other lease', async () => {
+    const { site, hurry, post, send, isTorn } = await deleting();
+    send('lease/revoke', { ID: 8 }).catch(() => {});
+    await site.clock.advance(200);
+    const waiting = [send('lease/keepalive', { ID: 8 }), send('kv/range', { key_utf8: 'soon' })];
+    expect((await post('lease/keepalive', { ID: 7 })).result.TTL).toBe('60');
+    expect(isTorn()).toBe(true);
+    const [renewal, read]: Json = await hurry(
+      Promise.all(waiting.map(async (each) => (await each).json())),
+    );
+    expect([renewal.result.ID, renewal.result.TTL]).toEqual(['8', undefined]);
+    expect(Object.keys(read)).toEqual(['header']);
+  });
+});
+
+describe('a mass expiry', () => {
+  it.each(['kv/range', 'kv/deleterange'])('pauses between its commands for %s', async (path) => {
+    const { site, post, send, hurry, revision } = await filled({}, { ttl: 60 });
+    await site.clock.advance(70_000);
+    site.clock.lateMsMax = 0;
+    const covering = send(path, ALL).then((response) => response.json());
+    await site.clock.advance(5);
+    const during = Number((await post('kv/range', { key_utf8: 'other' })).header.revision);
+    const { header, ...rest }: Json = await hurry(covering);
+    expect(rest).toEqual({});
+    expect(during - revision).toBeLessThan((header.revision - revision) / 2);
   });
 });
 

@@ -68,6 +68,7 @@ export const SERVICE_HUNTS: Hunts = {
   ],
   resets: ['lease-checkpoint-ignored', 'keepalive-passes-checkpoint'],
   watches: [
+    'early-read-ignores-peers',
     'watch-progress-early',
     'watch-starved',
     'slices-ahead-of-timers',

@@ -105,8 +105,20 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/member/lease/lease_renewal.ts',
-        find: '    await this.#confirm();',
-        replace: '    if (!MUTATED) await this.#confirm();',
+        find: '    await this.#confirm(ids);',
+        replace: '    if (!MUTATED) await this.#confirm(ids);',
+      },
+    ],
+  },
+  {
+    name: 'early-read-ignores-peers',
+    origin: 'a read that passes an entry because their keys differ',
+    effect: 'a slow member reports an older revision than a fast one has reported',
+    edits: [
+      {
+        file: 'src/server/member/raft_node/early_reads.ts',
+        find: 'if (peers.length === 0)',
+        replace: 'if (MUTATED || peers.length === 0)',
       },
     ],
   },

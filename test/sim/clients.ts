@@ -151,7 +151,13 @@ export class Clients {
         else this.#world.coverage.add('readsRefused');
         done(error);
       };
-      instance.node.barrier(timeoutMs, confirmed, true);
+      // The checker knows no deadlines, so even a read of the long entry's keys may pass.
+      instance.node.barrier(
+        timeoutMs,
+        confirmed,
+        true,
+        instance.earlyReads?.read(() => true),
+      );
     };
     instance.serve('reads', null, ask, () => done(EtcdError.of('stopped')));
   }

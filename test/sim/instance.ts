@@ -93,6 +93,10 @@ export class Instance
     return this.#running !== null;
   }
 
+  get earlyReads(): EtcdServer['earlyReads'] | undefined {
+    return this.#running?.runtime?.earlyReads;
+  }
+
   /** Only in runs with complete members. */
   get runtime(): EtcdServer {
     return must(this.#running?.runtime, 'there is only a node here');

@@ -13,6 +13,7 @@ import { SpaceCompactor } from './maintenance/space_compaction.ts';
 import { ClusterMembership } from './membership/cluster_membership.ts';
 import { LeadershipTransfer } from './membership/leadership_transfer.ts';
 import type { Part } from './part.ts';
+import { EarlyReads } from './raft_node/early_reads.ts';
 import { KeyExpirer } from './raft_node/key_expirer.ts';
 import type { Node } from './raft_node/node.ts';
 import { QuorumCheck } from './raft_node/quorum_check.ts';
@@ -28,6 +29,7 @@ import { StateReader } from './state_reader.ts';
 export class RunningMember extends StateReader {
   declare readonly environment: MemberEnvironment;
   declare readonly node: Node;
+  override readonly earlyReads: EarlyReads;
   readonly leaseIds: LeaseIds;
   readonly lessor: Lessor;
   readonly leaseRenewer: LeaseRenewer;
@@ -51,6 +53,7 @@ export class RunningMember extends StateReader {
   constructor(environment: MemberEnvironment, leaseIds: LeaseIds, node: Node) {
     super(environment, node);
     this.leaseIds = leaseIds;
+    this.earlyReads = new EarlyReads(environment, node);
     this.earlierRevisions = new EarlierRevisions(environment, node);
     this.lessor = new Lessor(environment, node);
     this.leadershipTransfer = new LeadershipTransfer(environment, node);
@@ -85,6 +88,7 @@ export class RunningMember extends StateReader {
       this.lessor,
       this.consensus,
       this.leaderClient,
+      this.earlyReads,
     );
     this.heldLeases = new HeldLeases(environment, node, this.leaseRenewer);
   }

@@ -12,6 +12,7 @@ import { CompactionTask } from './maintenance/compaction_task.ts';
 import { LargeValuesTask } from './maintenance/large_values_task.ts';
 import type { ClusterMembership } from './membership/cluster_membership.ts';
 import type { Part } from './part.ts';
+import type { EarlyReads } from './raft_node/early_reads.ts';
 import { deadlineClockMs, isExpiryStopped, type KeyExpirer } from './raft_node/key_expirer.ts';
 import type { QuorumCheck } from './raft_node/quorum_check.ts';
 import type { ReaderEnvironment, ReaderNode } from './raft_node/reader_node.ts';
@@ -38,6 +39,8 @@ export abstract class StateReader {
   readonly source: Source = 'member';
   /** Whatever serves a request of a client counts it here. Null: there is no limit. */
   readonly requestLimit: RequestLimit | null;
+  /** Null at a replica, which sends its readers to a member during a long entry. */
+  readonly earlyReads: EarlyReads | null = null;
   abstract readonly authentication: Pick<Authentication, 'access'>;
   abstract readonly requests: Pick<RaftRequests, 'readBarrier'> &
     Partial<Pick<RaftRequests, 'recall'>>;
@@ -115,7 +118,11 @@ export abstract class StateReader {
   ): void {
     const confirmed = (late: EtcdError | null) =>
       late ? done(late) : this.keyExpirer.beforeRead(request, context.timeoutMs, done);
-    this.requests.readBarrier(context, confirmed, 'read', true);
+    const floor = context.freshness?.minRevision?.revision ?? 0;
+    const mayPass = this.earlyReads?.read(
+      () => floor <= this.machine.revision && this.machine.isBesideEntry(request),
+    );
+    this.requests.readBarrier(context, confirmed, 'read', true, mayPass);
   }
 
   /** {@link beforeRead} as a promise. @throws EtcdError */
@@ -129,9 +136,10 @@ export abstract class StateReader {
   meetsOverdue(request: KeyRequest): boolean {
     const { machine, environment } = this;
     // The deadline of a key that the read would still see may be gone.
-    if (machine.isTorn) return true;
+    if (machine.isTorn && !machine.isBesideEntry(request)) return true;
     if (machine.deadlines.count === 0 || isExpiryStopped(machine)) return false;
-    return machine.overdueFor(request, deadlineClockMs(environment)).length > 0;
+    const first = machine.overdueForRead(request, deadlineClockMs(environment)).next();
+    return !first.done || first.value.length > 0;
   }
 
   /**

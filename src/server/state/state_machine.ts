@@ -12,6 +12,7 @@ import type {
 import type { Feature } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
+import type { Sliced } from '../../shared/lib/sliced.ts';
 import type { ApplyResult, ProposalId } from './apply_result.ts';
 import type { AuthReader } from './auth/auth_store.ts';
 import type { Authorizer } from './auth/authorizer.ts';
@@ -19,7 +20,14 @@ import type { TokenReader } from './auth/tokens.ts';
 import type { VersionInfo } from './cluster_version.ts';
 import { type CommandResult, execute } from './commands.ts';
 import type { DeadlineReader } from './deadlines/deadline_index.ts';
-import { type KeyRequest, type KeySet, overdueFor, overdueIn } from './deadlines/overdue.ts';
+import {
+  type KeyRequest,
+  type KeySet,
+  overdueFor,
+  overdueForRead,
+  overdueIn,
+} from './deadlines/overdue.ts';
+import { isBeside } from './deadlines/targets.ts';
 import {
   type CommittedEntry,
   decodeEntry,
@@ -145,6 +153,16 @@ export class StateMachine {
     return this.#unfinished !== null;
   }
 
+  /** Whether the request only reads keys that this entry does not name. */
+  isBesideEntry(request: KeyRequest): boolean {
+    return this.#long !== null && isBeside(request, this.#long.command.request);
+  }
+
+  /** Null if the bytes of the entry are no command. */
+  commandOf(data: Uint8Array): Command | null {
+    return decodeEntry(data, this.#origins.newest, this.#parts.version);
+  }
+
   /** The state up to this entry is in rows, whatever has caused the flush. */
   get flushedIndex(): number {
     return this.#appliedIndex - this.#unflushedCommands;
@@ -203,7 +221,7 @@ export class StateMachine {
     this.budget.renew();
     if (this.#long !== null) return this.#continue(entry, this.#long, onSlice);
     if (data.length === 0) return this.#pass(entry);
-    const command = decodeEntry(data, this.#origins.newest, this.#parts.version);
+    const command = this.commandOf(data);
     const origin = command === null ? NO_ORIGIN : originOf(command);
     // A leader proposes a configuration change only once, with a sequence of its own.
     if (command !== null && !confChange && !this.#origins.isNew(origin)) return this.#pass(entry);
@@ -439,6 +457,11 @@ export class StateMachine {
   /** The ids of the overdue keys that the request would meet: see {@link overdueFor}. */
   overdueFor(request: KeyRequest, nowMs: number): readonly bigint[] {
     return overdueFor(this.#parts, request, nowMs);
+  }
+
+  /** The same for a read outside the log: see {@link overdueForRead}. */
+  overdueForRead(request: KeyRequest, nowMs: number): Sliced<readonly bigint[]> {
+    return overdueForRead(this.#parts, request, nowMs);
   }
 
   /** The same for a set of keys. */

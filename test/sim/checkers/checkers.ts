@@ -107,6 +107,7 @@ export class Checkers implements Observer {
     const status = instance.node.status.raft;
     this.#log.stepped(instance, view, status);
     this.state.stepped(instance, view);
+    this.freshness.applied(instance.node.machine.appliedIndex);
     this.configurations.stepped(instance, status);
     this.#rolesChanged(instance, view, status);
     this.#contact.stepped(instance, view, status);

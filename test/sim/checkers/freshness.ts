@@ -29,7 +29,7 @@ export interface SentRead {
 
 /**
  * F1 to F7, checked on the responses that clients receive. A write counts from when the first
- * member has committed it, which is before any client can know of it. The rules are written again
+ * member has applied it, which is before any client can know of it. The rules are written again
  * here, and do not use `mayAnswer`.
  */
 export class FreshnessChecker {
@@ -37,7 +37,7 @@ export class FreshnessChecker {
   readonly #log: CommittedLog;
   readonly #rates: { readonly slowest: number; readonly fastest: number };
   /** By index, less one. */
-  readonly #committedUs = [0];
+  readonly #appliedUs = [0];
   #seal: ModelSeal = NO_PREFIXES;
   #closingUs = 0;
 
@@ -45,10 +45,12 @@ export class FreshnessChecker {
     this.#world = world;
     this.#log = log;
     this.#rates = clockRatesOf(world.plan);
-    log.onCommit(() => {
-      this.#committedUs.push(world.nowUs);
-      this.#sealChanged(log.model.seal);
-    });
+    log.onCommit(() => this.#sealChanged(log.model.seal));
+  }
+
+  /** A member has applied the entries up to this index. */
+  applied(index: number): void {
+    while (this.#appliedUs.length < index) this.#appliedUs.push(this.#world.nowUs);
   }
 
   answered(read: SentRead, response: RangeResponse, provenance: Provenance | undefined): void {
@@ -93,7 +95,7 @@ export class FreshnessChecker {
   #checkState(read: SentRead, response: RangeResponse, from: number, rule: string, story: string) {
     const revision = Number(response.header?.revision);
     const { revision: due } = this.#log.momentAt(from);
-    holds(revision >= due, rule, () => `${story}, but ${due} was committed before`);
+    holds(revision >= due, rule, () => `${story}, but ${due} was applied before`);
     const indexes = this.#since(from).filter((at) => this.#log.momentAt(at).revision === revision);
     const [first] = indexes;
     holds(first !== undefined, 'R7', () => `${story}, a revision that is not committed`);
@@ -134,13 +136,13 @@ export class FreshnessChecker {
     return readRefusal(rights, callerOf(user, rights), request.key, request.rangeEnd) === null;
   }
 
-  /** The last entry that was committed before this time. */
+  /** The last entry that a member applied before this time. */
   #indexAt(us: number): number {
     return (
       1 +
       Math.max(
         0,
-        this.#committedUs.findLastIndex((committedUs) => committedUs < us),
+        this.#appliedUs.findLastIndex((appliedUs) => appliedUs < us),
       )
     );
   }

@@ -94,6 +94,7 @@ export class OperationChecker implements OperationObserver {
     this.#shown.answers(instance);
     const { machine } = instance.node;
     const index = machine.appliedIndex;
+    if (begun !== null && machine.isTorn) this.#world.coverage.add('readsInsideAnEntry');
     const outcome = instance.uncharged(() => answerOf(() => machine.range(request, caller)));
     this.#world.coverage.add(floor === null ? 'serializableReads' : 'linearizableReads');
     if (floor !== null) this.#floor = Math.max(this.#floor, index);

@@ -84,13 +84,10 @@ export class LeaseCheckpoints {
     const waiters = ids.map((id) => this.#adding.get(id)).find(Boolean);
     if (waiters) return new Promise<void>((resolve) => waiters.push(resolve));
     const nowMs = this.#environment.wallClockMs();
-    const needsOne = (lease: Lease) => isLong(lease) && !areHeld;
-    const passed = this.#leases(ids).filter((lease) => {
-      const { checkpointMs = needsOne(lease) ? NONE : Infinity } = lease;
-      return checkpointMs < nowMs + ttlMsOf(lease) + limits.leaseClockSkewMs;
-    });
+    const passed = this.#leases(ids).filter((lease) => passesCheckpoint(lease, nowMs, areHeld));
     if (passed.length === 0) return null;
-    const atMs = (lease: Lease) => (needsOne(lease) ? checkpointOf(lease, nowMs) : NONE);
+    const atMs = (lease: Lease) =>
+      needsCheckpoint(lease, areHeld) ? checkpointOf(lease, nowMs) : NONE;
     return new Promise<void>((resolve, reject) =>
       this.#propose(passed, atMs, 0, (error) => (error ? reject(error) : resolve())),
     );
@@ -178,6 +175,16 @@ export class LeaseCheckpoints {
 
 export function ttlMsOf({ ttlSeconds }: Pick<Lease, 'ttlSeconds'>): number {
   return 1000 * Math.min(Number(ttlSeconds), limits.leaseTtlSecondsMax);
+}
+
+/** Whether a renewal at this time must first move, add or remove the lease's checkpoint. */
+export function passesCheckpoint(lease: Lease, nowMs: number, isHeld: boolean): boolean {
+  const { checkpointMs = needsCheckpoint(lease, isHeld) ? NONE : Infinity } = lease;
+  return checkpointMs < nowMs + ttlMsOf(lease) + limits.leaseClockSkewMs;
+}
+
+function needsCheckpoint(lease: Lease, isHeld: boolean): boolean {
+  return isLong(lease) && !isHeld;
 }
 
 function isLong(lease: Pick<Lease, 'ttlSeconds'>): boolean {

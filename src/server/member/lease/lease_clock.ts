@@ -24,7 +24,7 @@ export class LeaseClock {
   /** The cluster sleeps until this time of the lease clock. */
   #wakeAtMs = 0;
 
-  /** @param isStalled a long entry keeps the member from answering keepalives */
+  /** @param isStalled a long entry holds up the keepalives that need a write */
   constructor(nowMs: () => number, isStalled = () => false) {
     this.#isStalled = isStalled;
     this.#nowMs = nowMs;

@@ -4,9 +4,11 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import type { EarlyReads } from '../raft_node/early_reads.ts';
 import type { Node } from '../raft_node/node.ts';
 import type { Consensus } from '../requests/consensus.ts';
 import type { LeaderClient } from '../requests/leader_client.ts';
+import { passesCheckpoint } from './lease_checkpoints.ts';
 import type { Lessor } from './lessor.ts';
 
 interface Waiter {
@@ -28,6 +30,7 @@ export class LeaseRenewer {
   readonly #lessor: Lessor;
   readonly #consensus: Consensus;
   readonly #leaderClient: LeaderClient;
+  readonly #earlyReads: EarlyReads;
   #queued: Waiter[] = [];
   #pending = 0;
 
@@ -37,12 +40,14 @@ export class LeaseRenewer {
     lessor: Lessor,
     consensus: Consensus,
     leaderClient: LeaderClient,
+    earlyReads: EarlyReads,
   ) {
     this.#environment = environment;
     this.#node = node;
     this.#lessor = lessor;
     this.#consensus = consensus;
     this.#leaderClient = leaderClient;
+    this.#earlyReads = earlyReads;
   }
 
   /**
@@ -69,7 +74,7 @@ export class LeaseRenewer {
     };
     checkLeads();
     for (const id of ids) lessor.holdForRenewal(id);
-    await this.#confirm();
+    await this.#confirm(ids);
     checkLeads();
     // The log has a deadline, so each renewal would cost a row. The leader times a lease instead.
     const leaseIds = ids.filter((id) => this.#node.machine.deadlines.get(id) !== null);
@@ -96,13 +101,20 @@ export class LeaseRenewer {
   #send(): void {
     const queued = this.#queued;
     this.#queued = [];
-    const node = this.#node;
-    // A deadline needs a write, which the state may refuse. That must not fail other renewals.
-    const ofDeadlines = new Set(
-      node.guard(() => queued.filter(({ id }) => node.machine.deadlines.get(id) !== null)),
-    );
-    this.#sendFrames(queued.filter((waiter) => !ofDeadlines.has(waiter)));
-    this.#sendFrames([...ofDeadlines]);
+    const kinds = this.#node.guard(() => queued.map((waiter) => this.#kindOf(waiter)));
+    if (kinds === null) return this.#sendFrames(queued);
+    for (const kind of new Set(kinds)) this.#sendFrames(queued.filter((_, i) => kinds[i] === kind));
+  }
+
+  /** Renewals that share a frame also share its errors and its delay. */
+  #kindOf({ id, isHeld }: Waiter): 'plain' | 'mayFail' | 'mayWait' {
+    const { machine } = this.#node;
+    // A deadline needs a write, which the state may refuse.
+    if (machine.deadlines.get(id) !== null) return 'mayFail';
+    if (!machine.isMidEntry) return 'plain';
+    const lease = machine.lease(id);
+    const writes = lease && passesCheckpoint(lease, this.#environment.wallClockMs(), isHeld);
+    return writes || this.#earlyReads.holdsUp(id) ? 'mayWait' : 'plain';
   }
 
   #sendFrames(queued: readonly Waiter[]): void {
@@ -132,7 +144,7 @@ export class LeaseRenewer {
     const noLeaderMs = startMs + this.#leaderTimeoutMs;
     for (;;) {
       try {
-        if (this.#node.isQuiescent) await this.#confirm();
+        if (this.#node.isQuiescent) await this.#confirm(ids);
         return await (this.#lessor.leading
           ? this.renewAsLeader(ids, areHeld)
           : this.#askLeader(ids, areHeld));
@@ -156,9 +168,10 @@ export class LeaseRenewer {
     return limits.streamLeaderLossElections * this.#environment.config.electionTimeoutMs;
   }
 
-  #confirm(): Promise<void> {
+  #confirm(ids: readonly bigint[]): Promise<void> {
     const timeoutMs = this.#leaderTimeoutMs;
-    return this.#consensus.linearizable({ ...ANONYMOUS, timeoutMs }, 'keepalive');
+    const mayPass = this.#earlyReads.keepAlive(ids);
+    return this.#consensus.linearizable({ ...ANONYMOUS, timeoutMs }, 'keepalive', false, mayPass);
   }
 
   async #askLeader(ids: readonly bigint[], areHeld: boolean): Promise<readonly bigint[]> {

@@ -1,6 +1,7 @@
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ChecksumAt } from '../../state/meta.ts';
+import { callPeer } from '../../transport/call_peer.ts';
 import type { PeerTransport } from '../../transport/peer_transport.ts';
 
 /** The path of the leader's call for a checksum: see corruption_checker.ts. */
@@ -64,13 +65,5 @@ export async function requestChecksum(
   peer: MemberId,
   request: ChecksumRequest,
 ): Promise<StateChecksum> {
-  const reply = await links.request(peer, {
-    kind: 'call',
-    path: CHECKSUM_PATH,
-    request: encodeChecksumRequest(request),
-    caller: { username: '', authRevision: 0 },
-  });
-  if (reply.call === null) throw new Error(reply.reason || 'it did not respond');
-  if ('code' in reply.call) throw new Error(reply.call.message);
-  return decodeChecksum(reply.call.response);
+  return decodeChecksum(await callPeer(links, peer, CHECKSUM_PATH, encodeChecksumRequest(request)));
 }

@@ -4,6 +4,7 @@ import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
+import { callPeer } from '../../transport/call_peer.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -114,11 +115,10 @@ export class VersionMonitor implements Part {
  * respond, or has a release that does not tell.
  */
 export async function levelsOf({ links }: MemberEnvironment, member: MemberId) {
-  const caller = { username: '', authRevision: 0 };
-  const body = { path: FEATURE_LEVEL_PATH, request: new Uint8Array(0), caller } as const;
-  const reply = await links.request(member, { kind: 'call', ...body }).catch(() => null);
-  const result = reply?.call ?? null;
-  if (result === null || !('response' in result)) return { accepted: 0, known: 0 };
-  const reader = new BinaryReader(result.response);
+  const reply = await callPeer(links, member, FEATURE_LEVEL_PATH, new Uint8Array(0)).catch(
+    () => null,
+  );
+  if (reply === null) return { accepted: 0, known: 0 };
+  const reader = new BinaryReader(reply);
   return { accepted: reader.varint(), known: reader.done ? 0 : reader.varint() };
 }

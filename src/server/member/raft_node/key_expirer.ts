@@ -1,7 +1,7 @@
 import { type Caller, INTERNAL } from '../../../shared/api/auth/caller.ts';
 import { type CommandRequest, setsDeadline } from '../../../shared/api/command.ts';
 import { isCorrupt } from '../../../shared/api/corrupt_alarm.ts';
-import type { EtcdError } from '../../../shared/api/errors/error.ts';
+import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { type KeyRequest, OVERDUE } from '../../state/deadlines/overdue.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -50,11 +50,24 @@ export class KeyExpirer {
     if (this.#node.machine.deadlines.count === 0) return done(null);
     const timeMs = deadlineClockMs(this.#environment);
     const endMs = this.#endMs(timeoutMs);
+    const tornIndex = this.#node.machine.isTorn ? this.#node.machine.appliedIndex : null;
     const attempt: Done = (error) => {
-      const ids = this.#node.machine.overdueFor(request, timeMs);
-      if (ids.length === 0 || isExpiryStopped(this.#node.machine)) done(null);
-      else if (error) done(error);
-      else this.expire(ids, timeMs, attempt, endMs);
+      const { machine } = this.#node;
+      if (isExpiryStopped(machine)) return done(null);
+      const search = machine.overdueForRead(request, timeMs);
+      const step = (): void => {
+        if (this.#node.machine !== machine) return attempt(error);
+        // A long entry that has begun meanwhile removes deadlines before their keys are gone.
+        const isHidden =
+          machine.isTorn && machine.appliedIndex !== tornIndex && !machine.isBesideEntry(request);
+        const ids = isHidden ? null : search.next().value;
+        if (ids?.length === 0) done(null);
+        else if (error) done(error);
+        else if (ids) this.expire(ids, timeMs, attempt, endMs);
+        else if (this.#environment.nowMs() >= endMs) done(EtcdError.of('timeout'));
+        else this.#afterPause(step, done);
+      };
+      step();
     };
     attempt(null);
   }
@@ -88,9 +101,13 @@ export class KeyExpirer {
 
   /**
    * Proposes the expiry of overdue keys, or waits for a command in flight that has them.
-   * @param done without an error, the caller must check which keys are left
+   * @param next without an error, the caller must check which keys are left
    */
-  expire(ids: readonly bigint[], timeMs: number, done: Done, endMs = this.#endMs(null)): void {
+  expire(ids: readonly bigint[], timeMs: number, next: Done, endMs = this.#endMs(null)): void {
+    // More keys are probably left, and a lone member would delete them all in one event.
+    const isFull = ids.length >= limits.expiriesPerCommand;
+    const done: Done = (error) =>
+      isFull && !error ? this.#afterPause(() => next(null), next) : next(error);
     const leaseIds = ids.filter((id) => (this.#inFlight.get(id)?.endMs ?? Infinity) > endMs);
     if (leaseIds.length === 0) return void this.#inFlight.get(ids[0] ?? 0n)?.waiters.push(done);
     const expiry: Expiry = { endMs, waiters: [] };
@@ -121,6 +138,12 @@ export class KeyExpirer {
       this.#sweeping = null;
     });
     return this.#sweeping;
+  }
+
+  #afterPause(work: () => void, stopped: Done): void {
+    this.#environment.nextSlice(() => {
+      if (this.#node.guard(work) === null) stopped(EtcdError.of('stopped'));
+    });
   }
 
   #endMs(timeoutMs: number | null): number {

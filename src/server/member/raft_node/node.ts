@@ -20,6 +20,7 @@ import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
 import type { NodeOptions, NodeStatus } from './node_options.ts';
 import { type PeerRequest, PendingPeerRequests } from './peer_requests.ts';
+import type { MayPass } from './pending_reads.ts';
 import { PendingRequests } from './pending_requests.ts';
 import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
@@ -74,6 +75,8 @@ export class Node {
   readonly #fence: Fence;
   readonly #snapshots: SnapshotSender;
   readonly #sleepRecord: SleepRecord;
+  /** The {@link shownIndex} of earlier instances. */
+  readonly #earlierShownIndex: number;
   /** Null once the instance has written it. */
   #unwrittenEpoch: number | null;
   /** A read that waits for its turn needs the cluster awake. */
@@ -106,6 +109,8 @@ export class Node {
     this.#requests = new PendingRequests(options, loaded.epoch);
     this.#raft = createRaft(options, environment, loaded, () => this.machine);
     this.#isQuiescent = this.#raft.isQuiescent;
+    // The end of a long entry is in the rows before any client learns of it.
+    this.#earlierShownIndex = this.machine.isTorn ? 0 : this.#raft.status.lastIndex;
   }
 
   start(): void {
@@ -118,6 +123,11 @@ export class Node {
 
   get machine(): StateMachine {
     return this.#applier.machine;
+  }
+
+  /** No instance of this member has shown a client the effect of a later entry. */
+  get shownIndex(): number {
+    return Math.max(this.#earlierShownIndex, this.machine.appliedIndex);
   }
 
   /** Every read index of this instance is a proof of freshness. */
@@ -224,11 +234,16 @@ export class Node {
    * Linearizability: calls back once all writes that completed before the call are applied here.
    * @param mayStayAsleep the caller needs neither a leader nor its tasks
    */
-  barrier(timeoutMs: number, done: (error: EtcdError | null) => void, mayStayAsleep = false): void {
+  barrier(
+    timeoutMs: number,
+    done: (error: EtcdError | null) => void,
+    mayStayAsleep = false,
+    mayPass?: MayPass,
+  ): void {
     if (this.#stopped) return done(EtcdError.of('stopped'));
     if (!mayStayAsleep) this.#mustWake = true;
     const nowMs = this.#nowMs;
-    this.#requests.read(this.#deadlineClockMs(nowMs) + timeoutMs, done);
+    this.#requests.read(this.#deadlineClockMs(nowMs) + timeoutMs, done, mayPass);
     const dueMs = this.#requests.readsDueMs ?? Infinity;
     // Otherwise a read index request is in flight, whose response schedules the next one earlier.
     if (dueMs <= nowMs) this.#scheduler.schedule(this.#requests.areConcurrent);

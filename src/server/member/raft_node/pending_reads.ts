@@ -1,7 +1,11 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 
+/** Whether a confirmed read may be served now, before a long entry: see early_reads.ts. */
+export type MayPass = (readIndex: number) => boolean;
+
 interface Waiter {
+  readonly mayPass?: MayPass | undefined;
   readonly deadlineMs: number;
   readonly done: (error: EtcdError | null) => void;
 }
@@ -57,7 +61,7 @@ export class PendingReads {
     return this.#inFlight.size === 0 ? 0 : this.#startedMs + limits.readGatherMs;
   }
 
-  add(deadlineMs: number, done: (error: EtcdError | null) => void): void {
+  add(deadlineMs: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
     if (this.#count >= limits.pendingReadsMax) {
       done(EtcdError.of('tooManyReads'));
       return;
@@ -66,7 +70,7 @@ export class PendingReads {
     if (this.#count === 1 || deadlineMs < (this.#nextDeadlineMs ?? Infinity)) {
       this.#nextDeadlineMs = deadlineMs;
     }
-    this.#waiting.push({ deadlineMs, done });
+    this.#waiting.push({ deadlineMs, done, mayPass });
   }
 
   /** Waits for an index that is already known, so it needs no leader. */
@@ -112,6 +116,17 @@ export class PendingReads {
     if (ready.length === 0) return;
     this.#confirmed = this.#confirmed.filter(({ index }) => index > appliedIndex);
     for (const { waiters } of ready) this.#answer(waiters, null);
+  }
+
+  /** Completes the confirmed reads that need not wait for the long entry. */
+  pass(): void {
+    const passing: Waiter[] = [];
+    this.#confirmed = this.#confirmed.flatMap(({ index, waiters: all }) => {
+      const waiters: Waiter[] = [];
+      for (const waiter of all) (waiter.mayPass?.(index) ? passing : waiters).push(waiter);
+      return waiters.length > 0 ? [{ index, waiters }] : [];
+    });
+    this.#answer(passing, null);
   }
 
   expire(nowMs: number, error: () => EtcdError): void {

@@ -9,7 +9,7 @@ import { isMembershipChange, type MembershipChange } from '../../state/member_co
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { NodeOptions } from './node_options.ts';
 import { PendingConfChanges } from './pending_conf_changes.ts';
-import { PendingReads, type ReadStatus } from './pending_reads.ts';
+import { type MayPass, PendingReads, type ReadStatus } from './pending_reads.ts';
 import { Proofs } from './proofs.ts';
 import {
   type CommandParts,
@@ -111,8 +111,8 @@ export class PendingRequests {
     this.#confChanges.add(request, timeMs, deadlineMs, done);
   }
 
-  read(deadlineMs: number, done: (error: EtcdError | null) => void): void {
-    this.#reads.add(deadlineMs, done);
+  read(deadlineMs: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
+    this.#reads.add(deadlineMs, done, mayPass);
   }
 
   readAt(index: number, done: (error: EtcdError | null) => void): void {
@@ -202,6 +202,7 @@ export class PendingRequests {
     for (const { id } of ready.readFailures) this.#reads.failed(id);
     // A reader may need more than keys.
     if (!machine.isTorn) this.#reads.applied(appliedIndex);
+    if (machine.isMidEntry) this.#reads.pass();
     this.#proposals.reached(appliedIndex);
     if (machine.appliedTerm < this.#holdUntilTerm) return;
     this.#holdUntilMs = 0;

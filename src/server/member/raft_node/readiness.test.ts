@@ -23,6 +23,7 @@ class Rig {
       get status() {
         return status();
       },
+      machine: { isTorn: false },
       guard: (work: () => void) => work(),
       barrier: (_timeoutMs: number, done: (error: EtcdError | null) => void) => {
         this.#confirm = done;
@@ -33,7 +34,9 @@ class Rig {
       },
     };
     this.#environment = new FakeEnvironment({ quiesceAfterMs });
-    this.readiness = new Readiness(this.#environment, node as unknown as Node);
+    this.readiness = new Readiness(this.#environment, node as unknown as Node, {
+      read: () => () => false,
+    });
     this.call();
   }
 

@@ -1,6 +1,8 @@
 import { restartLimits } from '../../../shared/config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
+import type { EarlyReads } from './early_reads.ts';
 import type { Node } from './node.ts';
+import type { MayPass } from './pending_reads.ts';
 
 const NO_LEADER =
   'the member has restarted and finds no leader, without which it cannot tell ' +
@@ -17,7 +19,8 @@ const BEHIND = 'the member has restarted and is catching up with the leader';
  *    This also covers changes of users while the member was down;
  *  - or, without a leader, until the whole log as of the start is known to be committed, and is
  *    applied. A cluster that sleeps needs no leader first: each member recorded its commit index
- *    before it fell asleep (idle_record.ts).
+ *    before it fell asleep (idle_record.ts);
+ *  - or, in the middle of a long entry, until a read may pass it (early_reads.ts).
  */
 export class Readiness {
   readonly #environment: MemberEnvironment;
@@ -32,13 +35,14 @@ export class Readiness {
   #heldChars = 0;
 
   /** Must be created before the node starts. */
-  constructor(environment: MemberEnvironment, node: Node) {
+  constructor(environment: MemberEnvironment, node: Node, earlyReads: Pick<EarlyReads, 'read'>) {
     this.#environment = environment;
     this.#node = node;
     this.#shownIndex = node.status.raft.lastIndex;
     // A cluster that never sleeps always has heartbeats of its leader.
     if (environment.config.quiesceAfterMs > 0 && this.#isLogCommitted) this.#readyWhenApplied();
     else this.#askLeader();
+    if (node.machine.isTorn) this.#readyAfterBarrier(earlyReads.read(() => true));
   }
 
   get isReady(): boolean {
@@ -76,10 +80,13 @@ export class Readiness {
   }
 
   #askLeader(): void {
-    this.#node.barrier(Number.POSITIVE_INFINITY, (error) => {
-      if (error === null) this.#readySoon();
-    });
+    this.#readyAfterBarrier();
     this.#waitForLeader();
+  }
+
+  #readyAfterBarrier(mayPass?: MayPass): void {
+    const done = (error: unknown) => error === null && this.#readySoon();
+    this.#node.barrier(Number.POSITIVE_INFINITY, done, false, mayPass);
   }
 
   #waitForLeader(): void {

@@ -4,6 +4,7 @@ import type { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
+import type { MayPass } from '../raft_node/pending_reads.ts';
 import type { ProposalCallback, RaftRequests, ReadKind } from './raft_requests.ts';
 
 /** Writes and linearizable reads with promises, on top of the callbacks of {@link RaftRequests}. */
@@ -43,13 +44,19 @@ export class Consensus {
   }
 
   /** On return the local state contains every write completed before the call. @throws EtcdError */
-  linearizable(context: CallContext, kind?: ReadKind, mayStayAsleep = false): Promise<void> {
+  linearizable(
+    context: CallContext,
+    kind?: ReadKind,
+    mayStayAsleep = false,
+    mayPass?: MayPass,
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#requests.readBarrier(
         context,
         (error) => (error ? reject(error) : resolve()),
         kind,
         mayStayAsleep,
+        mayPass,
       );
     });
   }

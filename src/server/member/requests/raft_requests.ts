@@ -34,6 +34,7 @@ import { awaitVersion } from '../maintenance/await_version.ts';
 import type { Quota } from '../maintenance/quota.ts';
 import type { KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { Node } from '../raft_node/node.ts';
+import type { MayPass } from '../raft_node/pending_reads.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
 import { hasLostLeader } from '../raft_node/wake_election.ts';
 import type { SealKeeper } from '../read_lease/seal_keeper.ts';
@@ -171,11 +172,12 @@ export class RaftRequests {
     done: (error: EtcdError | null) => void,
     kind: ReadKind = 'read',
     mayStayAsleep = false,
+    mayPass?: MayPass,
   ): void {
     this.#checkLeader(context);
     this.lastMs[kind] = this.#environment.nowMs();
     const end = (error: EtcdError | null) => done(error && this.#timedOut(context, error));
-    this.#node.barrier(this.#timeoutMs(context), end, mayStayAsleep);
+    this.#node.barrier(this.#timeoutMs(context), end, mayStayAsleep, mayPass);
   }
 
   /**

@@ -3,6 +3,7 @@ import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
+import { encodeShownIndex, SHOWN_INDEX_PATH } from '../raft_node/early_reads.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
 import type { Route } from '../requests/service.ts';
 import type { RunningMember } from '../running_member.ts';
@@ -35,6 +36,7 @@ export class PeerCalls {
       const served = maintenance.answerPeer(path, request);
       if (served) return { response: served };
       if (path === STATUS_PATH) return { response: encodeStatus(this.#member) };
+      if (path === SHOWN_INDEX_PATH) return { response: encodeShownIndex(this.#member.node) };
       const method = methodNamed(path);
       const isKnown = method?.forwarded || OWN.has(path);
       const route = isKnown ? this.#routes.get(path) : undefined;

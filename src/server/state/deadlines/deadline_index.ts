@@ -32,7 +32,10 @@ interface Page {
   readonly deadlines: readonly Deadline[];
 }
 
-export type DeadlineReader = Pick<DeadlineIndex, 'count' | 'firstMs' | 'get' | 'upTo'>;
+export type DeadlineReader = Pick<
+  DeadlineIndex,
+  'count' | 'firstMs' | 'get' | 'upTo' | 'lateCount'
+>;
 
 /**
  * The deadlines of keys, in the order of time. A key has the id of its deadline as its lease, and
@@ -50,6 +53,9 @@ export class DeadlineIndex {
   #isLowestKnown = false;
   /** Most commands need the same page as the one before. */
   #recent: Page | null = null;
+  /** The latest time for which {@link lateCount} was asked. */
+  #searchedMs = 0;
+  #lateCount = 0;
 
   constructor(store: TableStore, undoLog: UndoLog) {
     this.table = new BufferedTable(store, 'deadline', BYTES_CODEC, undoLog);
@@ -78,14 +84,21 @@ export class DeadlineIndex {
   }
 
   /** The deadlines up to the time, the earliest first. The index must not change meanwhile. */
-  *upTo(timeMs: number): Generator<Deadline> {
+  *upTo(timeMs: number, fromId = 0n): Generator<Deadline> {
     if (this.count === 0 || this.firstMs > timeMs) return;
-    for (const row of this.table.scan({ start: pageKey(this.#lowestId), end: TOTALS_KEY })) {
+    const start = pageKey(fromId > this.#lowestId ? fromId : this.#lowestId);
+    for (const row of this.table.scan({ start, end: TOTALS_KEY })) {
       for (const deadline of decodePage(row)) {
         if (deadline.atMs > timeMs) return;
-        yield deadline;
+        if (deadline.id >= fromId) yield deadline;
       }
     }
+  }
+
+  /** A number that from now on changes whenever a deadline up to this time is added. */
+  lateCount(timeMs: number): number {
+    this.#searchedMs = Math.max(this.#searchedMs, timeMs);
+    return this.#lateCount;
   }
 
   /**
@@ -100,6 +113,7 @@ export class DeadlineIndex {
     if (isTaken(id) || page.deadlines.some((each) => each.id === id)) {
       return this.add(key, atMs + 1, ttlSeconds, isTaken);
     }
+    if (atMs <= this.#searchedMs) this.#lateCount++;
     const at = page.deadlines.findLastIndex((each) => each.id < id) + 1;
     this.#write(page, page.deadlines.toSpliced(at, 0, { id, atMs, ttlSeconds, key }));
     this.#setTotals({ count: count + 1, sequence: sequence + 1 });

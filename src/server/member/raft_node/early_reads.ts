@@ -1,0 +1,109 @@
+import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import { callPeer } from '../../transport/call_peer.ts';
+import type { MemberEnvironment } from '../environment.ts';
+import { idFromUint64 } from '../identity.ts';
+import type { Node } from './node.ts';
+import type { MayPass } from './pending_reads.ts';
+import { UnappliedEntries } from './unapplied_entries.ts';
+
+/** The call by which a member asks for a peer's `shownIndex`. Earlier releases refuse it. */
+export const SHOWN_INDEX_PATH = 'edgetcd.Member/ShownIndex';
+
+export function encodeShownIndex({ shownIndex }: Node): Uint8Array {
+  return new BinaryWriter().varint(shownIndex).finish();
+}
+
+/**
+ * Decides which reads and keepalives the member serves during a long entry, from the state before
+ * it. docs/internals/storage.md has the argument.
+ */
+export class EarlyReads {
+  readonly #environment: MemberEnvironment;
+  readonly #node: Node;
+  readonly #unapplied: UnappliedEntries;
+  /** Counts the rounds of calls to the peers. */
+  #round = 0;
+  /** The last round that all members of the state at that index have answered. */
+  #answered = { round: 0, appliedIndex: 0 };
+  #nextRoundMs = 0;
+  /** The highest index that a peer has reported. */
+  #peersShownIndex = 0;
+
+  constructor(environment: MemberEnvironment, node: Node) {
+    this.#environment = environment;
+    this.#node = node;
+    this.#unapplied = new UnappliedEntries(environment, node);
+  }
+
+  /**
+   * For a read that arrives now. It may pass if no member has shown a later state to any client.
+   * @param isUnaffected whether the state before the long entry can serve it
+   */
+  read(isUnaffected: () => boolean): MayPass {
+    const arrivalRound = this.#round;
+    // The round runs beside that of the read index, because each step waits for a slice.
+    if (this.#node.machine.isMidEntry && isUnaffected()) this.#askPeers();
+    return (readIndex) => {
+      if (this.#isBehind || !isUnaffected()) return false;
+      if (!this.#unapplied.scanTo(readIndex) || this.#unapplied.hasConfChange) return false;
+      if (!this.#isAnsweredAfter(arrivalRound)) this.#askPeers();
+      return this.#isAnsweredAfter(arrivalRound);
+    };
+  }
+
+  /** A keepalive reports no keys, so it needs only its lease to stay as it is. */
+  keepAlive(ids: readonly bigint[]): MayPass {
+    return (readIndex) => this.#unapplied.scanTo(readIndex) && ids.every((id) => this.#stays(id));
+  }
+
+  /** Whether the keepalive of this lease will probably wait for the long entry. */
+  holdsUp(id: bigint): boolean {
+    this.#unapplied.scanTo(Number.POSITIVE_INFINITY);
+    return !this.#stays(id);
+  }
+
+  #stays(id: bigint): boolean {
+    return !this.#unapplied.affectsLease(id) && this.#node.machine.lease(id) !== null;
+  }
+
+  get #isBehind(): boolean {
+    const { shownIndex, machine } = this.#node;
+    return Math.max(shownIndex, this.#peersShownIndex) > machine.appliedIndex;
+  }
+
+  #isAnsweredAfter(arrivalRound: number): boolean {
+    const { round, appliedIndex } = this.#answered;
+    return round > arrivalRound && appliedIndex === this.#node.machine.appliedIndex;
+  }
+
+  #askPeers(): void {
+    const environment = this.#environment;
+    if (this.#isBehind || environment.nowMs() < this.#nextRoundMs) return;
+    const { machine } = this.#node;
+    const asked = { round: ++this.#round, appliedIndex: machine.appliedIndex };
+    const peers = machine
+      .members()
+      .map(({ id }) => idFromUint64(id))
+      .filter((id) => id !== environment.identity.memberId);
+    if (peers.length === 0) {
+      this.#answered = asked;
+      return;
+    }
+    this.#nextRoundMs = Number.POSITIVE_INFINITY;
+    const calls = peers.map(async (id) => {
+      const reply = await callPeer(environment.links, id, SHOWN_INDEX_PATH, EMPTY_BYTES);
+      this.#peersShownIndex = Math.max(this.#peersShownIndex, new BinaryReader(reply).varint());
+    });
+    Promise.all(calls).then(
+      () => {
+        this.#answered = asked;
+        this.#nextRoundMs = 0;
+        this.#node.tick();
+      },
+      () => {
+        this.#nextRoundMs = environment.nowMs() + environment.config.heartbeatIntervalMs;
+      },
+    );
+  }
+}
