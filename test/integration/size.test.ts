@@ -2,7 +2,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { INTERNAL } from '../../src/shared/api/auth/caller.ts';
 import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
-import { budgetCheck } from '../support/event_budget.ts';
 import { installed, range } from '../support/state/single.ts';
 import { useSmallSlices } from '../support/state/work.ts';
 import { useDefect } from '../support/testing/defect.ts';
@@ -18,8 +17,8 @@ const ALL = { key_utf8: 'k/', prefix: true };
 type Json = any;
 
 /** A deployment with a root password, whose members have been evicted since they took the keys. */
-async function filled(variables = {}, fields = {}) {
-  useSmallSlices();
+async function filled(variables = {}, fields = {}, slicePauseMs?: number) {
+  useSmallSlices(slicePauseMs);
   const secrets = { ETCD_ROOT_PASSWORD: 'secret', EDGETCD_OPERATOR_TOKEN: OPERATOR };
   const site = new NamedClusterSite(
     { ...secrets, ETCD_AUTH_TOKEN_TTL: '86400', ...variables },
@@ -229,11 +228,10 @@ describe('a deletion in slices', () => {
 
 describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => {
   async function deleting() {
-    const rig = await filled(members, { ttl: 3_600 });
+    const rig = await filled(members, { ttl: 3_600 }, 100);
     for (const ID of [7, 8]) await rig.post('lease/grant', { ID, TTL: 60 });
     await rig.post('kv/put', { key_utf8: 'other', lease: 7 });
     await rig.post('kv/put', { key_utf8: 'soon', ttl_ms: 500 });
-    Object.assign(budgetCheck.limits, { slicePauseMsMin: 100 });
     rig.site.deploy({});
     for (const ID of [7, 8]) await rig.post('lease/keepalive', { ID });
     await rig.beginDeletion();
@@ -277,6 +275,12 @@ describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => 
 });
 
 describe('a mass expiry', () => {
+  it('does not time out a read that covers it', async () => {
+    const { site, post } = await filled({}, { ttl: 60 }, 500);
+    await site.clock.advance(70_000);
+    expect(Object.keys(await post('kv/range', ALL))).toEqual(['header']);
+  });
+
   it.each(['kv/range', 'kv/deleterange'])('pauses between its commands for %s', async (path) => {
     const { site, post, send, hurry, revision } = await filled({}, { ttl: 60 });
     await site.clock.advance(70_000);

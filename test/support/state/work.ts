@@ -8,9 +8,10 @@ import { mapKey } from '../../../src/shared/lib/bytes.ts';
 import { budgetCheck } from '../event_budget.ts';
 
 /** For the rest of the test, a store of a thousand keys needs as many slices as a large one. */
-export function useSmallSlices(): void {
+export function useSmallSlices(slicePauseMsMin: number = limits.slicePauseMsMin): void {
   const usual = { ...limits };
   budgetCheck.limits = {
+    slicePauseMsMin,
     overlayRowsMax: 64,
     scratchBytesMax: 50_000,
     snapshotChunkBytes: 4_000,

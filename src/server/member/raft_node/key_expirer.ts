@@ -49,11 +49,13 @@ export class KeyExpirer {
   beforeRead(request: KeyRequest, timeoutMs: number | null, done: Done): void {
     if (this.#node.machine.deadlines.count === 0) return done(null);
     const timeMs = deadlineClockMs(this.#environment);
-    const endMs = this.#endMs(timeoutMs);
+    const callerEndMs = this.#environment.nowMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
     const tornIndex = this.#node.machine.isTorn ? this.#node.machine.appliedIndex : null;
     const attempt: Done = (error) => {
       const { machine } = this.#node;
       if (isExpiryStopped(machine)) return done(null);
+      // The member's own timeout begins again as long as keys are being deleted.
+      const endMs = Math.min(callerEndMs, this.#endMs());
       const search = machine.overdueForRead(request, timeMs);
       const step = (): void => {
         if (this.#node.machine !== machine) return attempt(error);
@@ -103,7 +105,7 @@ export class KeyExpirer {
    * Proposes the expiry of overdue keys, or waits for a command in flight that has them.
    * @param next without an error, the caller must check which keys are left
    */
-  expire(ids: readonly bigint[], timeMs: number, next: Done, endMs = this.#endMs(null)): void {
+  expire(ids: readonly bigint[], timeMs: number, next: Done, endMs = this.#endMs()): void {
     // More keys are probably left, and a lone member would delete them all in one event.
     const isFull = ids.length >= limits.expiriesPerCommand;
     const done: Done = (error) =>
@@ -146,8 +148,8 @@ export class KeyExpirer {
     });
   }
 
-  #endMs(timeoutMs: number | null): number {
+  #endMs(): number {
     const ownMs = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
-    return this.#environment.nowMs() + Math.min(timeoutMs ?? ownMs, ownMs);
+    return this.#environment.nowMs() + ownMs;
   }
 }
