@@ -325,6 +325,8 @@ export const limits = {
    * 100,000.
    */
   leasesMax: 200_000,
+  /** What a lease with a checkpoint takes of the quota, in pages that are partly filled. */
+  leaseBytes: 64,
   /** Pending keepalives at one member: a client renews all its leases at once. */
   keepAlivesPendingMax: 50_000,
   /** Keepalives in one frame to the leader. */
@@ -336,6 +338,8 @@ export const limits = {
 } as const;
 
 export const defaults = {
+  /** A tenant of 1 MB then has 3,906 leases for guests, three for each stream of a member. */
+  guestLeasePercent: 25,
   ...backupDefaults,
   ...discoveryDefaults,
   clusterName: 'edgetcd',

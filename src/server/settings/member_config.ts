@@ -51,6 +51,7 @@ export interface MemberEnv extends ClusterEnv, MaintenanceEnv, AuthEnv {
   readonly ETCD_MAX_CONCURRENT_STREAMS?: string;
   readonly ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL?: string;
   readonly ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL?: string;
+  readonly EDGETCD_GUEST_LEASE_PERCENT?: string;
   readonly EDGETCD_QUIESCE_AFTER?: string;
   readonly EDGETCD_REPLICAS?: string;
   readonly EDGETCD_REPLICAS_MAX?: string;
@@ -91,6 +92,8 @@ export interface MemberConfig extends ClusterConfig, MaintenanceConfig {
   readonly requestsPerSecondMax: number;
   /** Open watches at the member. */
   readonly watchesMax: number;
+  /** See member/requests/guest_leases.ts. */
+  readonly guestLeasePercent: number;
   readonly auth: AuthConfig;
   /** The roles and users that a founder writes at its first start; null: none. */
   readonly initialAuth: InitialAuth | null;
@@ -230,6 +233,7 @@ function limitsOf(read: EnvReader<keyof MemberEnv>, memory: MemoryBudget) {
     txnOpsMax: read.number('ETCD_MAX_TXN_OPS', defaults.txnOpsMax, 1),
     requestBytesMax: read.number('ETCD_MAX_REQUEST_BYTES', defaults.requestBytesMax, 1),
     streamsMax: read.number('ETCD_MAX_CONCURRENT_STREAMS', memory.streamsMax, 1),
+    guestLeasePercent: read.number('EDGETCD_GUEST_LEASE_PERCENT', defaults.guestLeasePercent),
   };
   const atMost = (name: keyof MemberEnv, value: number, most: number, reason: string): void => {
     if (value > most) read.refuse(`${name} is at most ${most}, not ${value}: ${reason}`);
@@ -247,6 +251,7 @@ function limitsOf(read: EnvReader<keyof MemberEnv>, memory: MemoryBudget) {
     defaults.requestBytesMax,
     'a request must fit in a row of 2 MB',
   );
+  atMost('EDGETCD_GUEST_LEASE_PERCENT', values.guestLeasePercent, 100, 'it is a percentage');
   return values;
 }
 

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { Expiry } from '../../shared/api/deadline.ts';
+import { deadlineOf, type Expiry } from '../../shared/api/deadline.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import type { LeaseCheckpoint } from '../../shared/api/gen/command_pb.ts';
 import type { KeyValue } from '../../shared/api/gen/kv_pb.ts';
@@ -156,8 +156,8 @@ export class Leases {
    * Creates the deadline that a write asks for, or a lease where the index cannot take it.
    * @param timeMs of the command @returns the lease id for the key @throws EtcdError
    */
-  addExpiry(key: Uint8Array, { ttl, ttlMs = 0n, deadlineMs }: Expiry, timeMs: number): bigint {
-    const atMs = Number(deadlineMs) || timeMs + Number(ttlMs || ttl * 1000n);
+  addExpiry(key: Uint8Array, expiry: Expiry, timeMs: number): bigint {
+    const atMs = deadlineOf(expiry, timeMs);
     const ttlSeconds = secondsUntil(atMs, timeMs);
     if (this.#supports('deadlines') && atMs > 0 && atMs <= limits.deadlineMsMax) {
       return this.deadlines.add(key, atMs, ttlSeconds, (id) => this.get(id) !== null);

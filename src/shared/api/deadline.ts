@@ -11,6 +11,11 @@ export function hasDeadline({ ttl, ttlMs = 0n, deadlineMs }: Expiry): boolean {
   return ttl !== 0n || ttlMs !== 0n || deadlineMs !== 0n;
 }
 
+/** The deadline that a write at this time sets. */
+export function deadlineOf({ ttl, ttlMs = 0n, deadlineMs }: Expiry, timeMs: number): number {
+  return Number(deadlineMs) || timeMs + Number(ttlMs || ttl * 1000n);
+}
+
 /**
  * etcd and earlier releases ignore fields that they do not know, and would keep the key for ever.
  * They reject a put with these two fields as `lease is provided`. Beside a deadline the fields

@@ -38,6 +38,7 @@ import type { MayPass } from '../raft_node/pending_reads.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
 import { hasLostLeader } from '../raft_node/wake_election.ts';
 import type { SealKeeper } from '../read_lease/seal_keeper.ts';
+import { GuestLeases } from './guest_leases.ts';
 
 /** How often a call is proposed, if a change of users or roles is applied before it each time. */
 const AUTH_ATTEMPTS_MAX = 8;
@@ -62,6 +63,7 @@ export type ProposalCallback = (outcome: ProposalOutcome) => void;
 export class RaftRequests {
   /** When this member last had a request of each kind, which restarts the idle time. */
   readonly lastMs = { write: NEVER_MS, read: NEVER_MS, keepalive: NEVER_MS, login: NEVER_MS };
+  readonly guestLeases: GuestLeases;
   readonly #config: MemberConfig;
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
@@ -79,6 +81,7 @@ export class RaftRequests {
     sealKeeper: SealKeeper,
     keyExpirer: KeyExpirer,
   ) {
+    this.guestLeases = new GuestLeases(environment, node);
     this.#config = environment.config;
     this.#environment = environment;
     this.#node = node;
@@ -89,11 +92,12 @@ export class RaftRequests {
   }
 
   /** Replicates a command and applies it. @throws EtcdError when it is rejected at once */
-  propose(request: Proposed, context: CallContext, done: ProposalCallback): void {
+  propose(request: Proposed, context: CallContext, ended: ProposalCallback): void {
     this.#checkLeader(context);
     if (isLarger(request, this.#config.requestBytesMax)) throw EtcdError.of('requestTooLarge');
     const caller = this.#authentication.access.caller(context);
     if (this.#node.machine.auth.enabled && caller.username === '') throw EtcdError.of('userEmpty');
+    const done = this.#withinShare(request, context, ended);
     this.lastMs.write = this.#environment.nowMs();
     if (this.#quota.admits(request)) {
       return this.#proposeAs(caller, request, context, done, this.lastMs.write);
@@ -219,6 +223,17 @@ export class RaftRequests {
       const isOvertaken = outcome.error === STALE_TERM.error;
       done(isOvertaken ? { error: EtcdError.of('notCapable') } : outcome);
     });
+  }
+
+  /** Counts the leases of a guest's command until it ends. @throws EtcdError */
+  #withinShare(request: Proposed, context: CallContext, done: ProposalCallback): ProposalCallback {
+    const count = this.guestLeases.isGuest(context) ? this.guestLeases.countIn(request) : 0;
+    if (count === 0) return done;
+    const release = this.guestLeases.reserve(count);
+    return (outcome) => {
+      release();
+      done(outcome);
+    };
   }
 
   #digestsOf(key: IdempotencyKey, sent: SentRequest, context: CallContext): Idempotency {

@@ -1,5 +1,5 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import type { CallContext } from '../../../shared/api/call.ts';
+import { ANONYMOUS, type CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader } from '../../../shared/api/gen/command_pb.ts';
 import {
@@ -87,7 +87,7 @@ export function leaseKeepAlive(member: RunningMember): StreamRoute {
         if (open >= limits.streamRequestsMax) throw EtcdError.of('tooManyStreamRequests');
         member.machine.authorizer.checkLeaseKeys(member.caller(context), ID, 'write');
         open++;
-        responded = Promise.all([member.leaseRenewer.renew(ID), responded]).then(([TTL]) => {
+        responded = Promise.all([renew(member, ID, context), responded]).then(([TTL]) => {
           open--;
           sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
         });
@@ -98,6 +98,17 @@ export function leaseKeepAlive(member: RunningMember): StreamRoute {
       halfClosed: () => void responded.then(() => sink.end()).catch(() => {}),
       closed() {},
     };
+  });
+}
+
+function renew(member: RunningMember, id: bigint, context: CallContext): Promise<bigint> {
+  const { requests, leaseRenewer } = member;
+  if (!requests.guestLeases.isGuest(context) || member.machine.lease(id))
+    return leaseRenewer.renew(id);
+  // A keepalive turns a deadline into a lease, and a member that lags may not have it yet.
+  return member.consensus.linearizable(ANONYMOUS, 'keepalive').then(() => {
+    const release = member.machine.deadlines.get(id) && requests.guestLeases.reserve(1);
+    return leaseRenewer.renew(id).finally(release);
   });
 }
 

@@ -19,6 +19,9 @@ export const LIMIT_ERRORS = {
   ),
   memberOverloaded: tooMany("the platform's queue for this member is full; try again later"),
   tooManyLeases: tooMany('the cluster has its maximum of leases; revoke some, or give keys a ttl'),
+  tooManyGuestLeases: tooMany(
+    'guests have their share of leases; revoke some, or raise EDGETCD_GUEST_LEASE_PERCENT',
+  ),
   tooManyHeldLeases: tooMany('this member has its maximum of presence leases; use more clusters'),
   tooManyKeepAlives: tooMany('the queue of keepalives at this member is full; renew less often'),
   tooManyWaiters: tooMany('too many clients wait for locks and elections here; try again later'),
