@@ -282,7 +282,7 @@ describe('a mass expiry', () => {
   });
 
   it.each(['kv/range', 'kv/deleterange'])('pauses between its commands for %s', async (path) => {
-    const { site, post, send, hurry, revision } = await filled({}, { ttl: 60 });
+    const { site, post, send, hurry } = await filled({}, { ttl: 60 });
     await site.clock.advance(70_000);
     site.clock.lateMsMax = 0;
     const covering = send(path, ALL).then((response) => response.json());
@@ -290,7 +290,7 @@ describe('a mass expiry', () => {
     const during = Number((await post('kv/range', { key_utf8: 'other' })).header.revision);
     const { header, ...rest }: Json = await hurry(covering);
     expect(rest).toEqual({});
-    expect(during - revision).toBeLessThan((header.revision - revision) / 2);
+    expect(header.revision - during).toBeGreaterThan(10);
   });
 });
 

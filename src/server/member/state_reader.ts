@@ -138,7 +138,7 @@ export abstract class StateReader {
     // The deadline of a key that the read would still see may be gone.
     if (machine.isTorn && !machine.isBesideEntry(request)) return true;
     if (machine.deadlines.count === 0 || isExpiryStopped(machine)) return false;
-    const first = machine.overdueForRead(request, deadlineClockMs(environment)).next();
+    const first = machine.reads.overdueForRead(request, deadlineClockMs(environment)).next();
     return !first.done || first.value.length > 0;
   }
 

@@ -10,6 +10,13 @@ import type {
 import { limits } from '../../shared/config.ts';
 import { assert, must } from '../../shared/lib/assert.ts';
 import type { Sliced } from '../../shared/lib/sliced.ts';
+import {
+  type KeyRequest,
+  type KeySet,
+  overdueFor,
+  overdueForRead,
+  overdueIn,
+} from './deadlines/overdue.ts';
 import { attachedKey, attachmentRange, LEASE_RANGE, type Lease, leaseOfRow } from './lease.ts';
 import { listChanges } from './mvcc/changes.ts';
 import { hashKeys, type KvHash } from './mvcc/kv_hash.ts';
@@ -67,6 +74,21 @@ export class Reads {
     const revision = wanted > 0 ? wanted : mvcc.revision;
     mvcc.checkReadable(revision, mvcc.view);
     return hashKeys(mvcc, revision, mvcc.compactRevision);
+  }
+
+  /** The ids of the overdue keys that the request would meet: see {@link overdueFor}. */
+  overdueFor(request: KeyRequest, nowMs: number): readonly bigint[] {
+    return overdueFor(this.#parts, request, nowMs);
+  }
+
+  /** The same for a read outside the log: see {@link overdueForRead}. */
+  overdueForRead(request: KeyRequest, nowMs: number): Sliced<readonly bigint[]> {
+    return overdueForRead(this.#parts, request, nowMs);
+  }
+
+  /** The same for a set of keys. */
+  overdueIn(set: KeySet | null, nowMs: number): readonly bigint[] {
+    return overdueIn(this.#parts, set, nowMs);
   }
 
   lease(id: bigint): LeaseInfo | null {

@@ -12,7 +12,6 @@ import type {
 import type { Feature } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
-import type { Sliced } from '../../shared/lib/sliced.ts';
 import type { ApplyResult, ProposalId } from './apply_result.ts';
 import type { AuthReader } from './auth/auth_store.ts';
 import type { Authorizer } from './auth/authorizer.ts';
@@ -20,14 +19,7 @@ import type { TokenReader } from './auth/tokens.ts';
 import type { VersionInfo } from './cluster_version.ts';
 import { type CommandResult, execute } from './commands.ts';
 import type { DeadlineReader } from './deadlines/deadline_index.ts';
-import {
-  type KeyRequest,
-  type KeySet,
-  overdueFor,
-  overdueForRead,
-  overdueIn,
-} from './deadlines/overdue.ts';
-import { isBeside } from './deadlines/targets.ts';
+import { isBeside, type KeyRequest } from './deadlines/targets.ts';
 import {
   type CommittedEntry,
   decodeEntry,
@@ -452,21 +444,6 @@ export class StateMachine {
   /** The times at which keys expire. */
   get deadlines(): DeadlineReader {
     return this.#parts.deadlines;
-  }
-
-  /** The ids of the overdue keys that the request would meet: see {@link overdueFor}. */
-  overdueFor(request: KeyRequest, nowMs: number): readonly bigint[] {
-    return overdueFor(this.#parts, request, nowMs);
-  }
-
-  /** The same for a read outside the log: see {@link overdueForRead}. */
-  overdueForRead(request: KeyRequest, nowMs: number): Sliced<readonly bigint[]> {
-    return overdueForRead(this.#parts, request, nowMs);
-  }
-
-  /** The same for a set of keys. */
-  overdueIn(set: KeySet | null, nowMs: number): readonly bigint[] {
-    return overdueIn(this.#parts, set, nowMs);
   }
 
   /** Users and roles, and whether authentication is enabled. */

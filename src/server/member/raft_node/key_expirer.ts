@@ -56,7 +56,7 @@ export class KeyExpirer {
       if (isExpiryStopped(machine)) return done(null);
       // The member's own timeout begins again as long as keys are being deleted.
       const endMs = Math.min(callerEndMs, this.#endMs());
-      const search = machine.overdueForRead(request, timeMs);
+      const search = machine.reads.overdueForRead(request, timeMs);
       const step = (): void => {
         if (this.#node.machine !== machine) return attempt(error);
         // A long entry that has begun meanwhile removes deadlines before their keys are gone.
@@ -93,7 +93,7 @@ export class KeyExpirer {
       outcome.result?.error === OVERDUE ? attempt(null) : done(outcome);
     const attempt: Done = (error) => {
       if (error) return done({ error });
-      const ids = node.machine.overdueFor(request, timeMs);
+      const ids = node.machine.reads.overdueFor(request, timeMs);
       if (ids.length === limits.expiriesPerCommand) return this.expire(ids, timeMs, attempt, endMs);
       if (ids.length > 0) this.expire(ids, timeMs, () => {}, endMs);
       node.propose(request, endMs - environment.nowMs(), proposed, 0, caller, timeMs);
@@ -130,7 +130,7 @@ export class KeyExpirer {
       const [environment, node] = [this.#environment, this.#node];
       const timeMs = deadlineClockMs(environment);
       const step = () => {
-        const ids = node.guard(() => node.machine.overdueIn(null, timeMs));
+        const ids = node.guard(() => node.machine.reads.overdueIn(null, timeMs));
         if (!ids?.length) return resolve();
         const slice = ids.slice(0, limits.expiriesPerSlice);
         this.expire(slice, timeMs, (error) => (error ? resolve() : environment.nextSlice(step)));

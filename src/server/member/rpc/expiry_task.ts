@@ -61,7 +61,7 @@ export class ExpiryTask implements Part {
     this.#nextMs ??= this.#firstDueMs(watched, limits.expiriesPerCommand);
     if (nowMs < this.#nextMs) return;
     this.#nextMs = null;
-    const ids = watched === null ? [] : machine.overdueIn(watched, nowMs);
+    const ids = watched === null ? [] : machine.reads.overdueIn(watched, nowMs);
     if (ids.length > 0) keyExpirer.expire(ids, nowMs, () => {});
     const isLeader = this.#member.node.soft.role === 'leader';
     if (isLeader && this.#firstDueMs(null, limits.expiriesPerCommand) <= nowMs) {

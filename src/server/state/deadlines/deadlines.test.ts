@@ -43,7 +43,7 @@ const leaseOf = (key: string) => kvOf(key)?.lease ?? 0n;
 const listed = ({ deadlines }: StateMachine) =>
   [...deadlines.upTo(Infinity)].map(({ key, atMs }) => `${textOf(key)} ${atMs - START_MS}`);
 const overdue = (key: string, end = '') =>
-  member.machine.overdueFor({ case: 'requestRange', value: range(key, end) }, member.timeMs);
+  member.machine.reads.overdueFor({ case: 'requestRange', value: range(key, end) }, member.timeMs);
 const expire = (leaseIds: readonly bigint[]) =>
   member.apply({
     case: 'keysExpire',
@@ -206,7 +206,7 @@ describe('the index', () => {
         const draw = prng.next();
         member.timeMs += intBetween(prng, 0, 3);
         if (draw < 0.1) {
-          const ids = member.machine.overdueIn(null, member.timeMs);
+          const ids = member.machine.reads.overdueIn(null, member.timeMs);
           const due = [...model].filter(([, ms]) => START_MS + ms <= member.timeMs);
           expect(expire(ids).changes).toHaveLength(due.length);
           for (const [each] of due) model.delete(each);
@@ -229,7 +229,8 @@ describe('the index', () => {
       expect(listed(member.machine).sort()).toEqual(expected());
       open.snapshot.close();
       member.timeMs += 5_000;
-      while (member.machine.keyCount > 0) expire(member.machine.overdueIn(null, member.timeMs));
+      while (member.machine.keyCount > 0)
+        expire(member.machine.reads.overdueIn(null, member.timeMs));
       expect([rowCount(), member.store.count('deadline_kept', ALL_KEYS)]).toEqual([1, 0]);
     },
   );

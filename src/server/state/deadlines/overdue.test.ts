@@ -27,7 +27,7 @@ beforeEach(() => {
 
 const orders = (fields: Partial<RangeRequest> = {}) =>
   ({ case: 'requestRange', value: { ...range('orders/', 'orders0'), ...fields } }) as const;
-const search = (fields = {}) => member.machine.overdueForRead(orders(fields), member.timeMs);
+const search = (fields = {}) => member.machine.reads.overdueForRead(orders(fields), member.timeMs);
 
 function putOverdue(key: string, agoMs = 1): bigint | undefined {
   member.put(key, '', { deadlineMs: BigInt(member.timeMs - agoMs) });
@@ -64,7 +64,7 @@ it('a search notices an overdue key that is written behind it', () => {
 });
 
 it('a command has the answer of earlier releases', () => {
-  expect(member.machine.overdueFor(orders(PAGE), member.timeMs)).toHaveLength(
+  expect(member.machine.reads.overdueFor(orders(PAGE), member.timeMs)).toHaveLength(
     limits.expiriesPerCommand,
   );
 });
