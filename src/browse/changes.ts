@@ -1,28 +1,44 @@
-import type { messages } from '../client/index.ts';
+import type { Etcd, messages } from '../client/index.ts';
+import { importLimits } from '../shared/config/import.ts';
 import { compareBytes, equalBytes, mapKey } from '../shared/lib/bytes.ts';
-import { type Change, deadlineOf, differs, type Wanted } from '../shared/records/record.ts';
+import {
+  type Change,
+  deadlineOf,
+  differs,
+  type KeyRecord,
+  type Wanted,
+} from '../shared/records/record.ts';
 import { type KeyInBoth, RecordReader, type Source } from '../shared/records/record_reader.ts';
-import { PAGE_KEYS } from './keys.ts';
+import { type Keys, keysAt, PAGE_KEYS } from './keys.ts';
+import { sourceOf } from './records.ts';
 
 /** Differences between two states of keys. */
 
-/** What turns the first state into the second one, in the order of the keys. */
-export async function differences(
-  before: AsyncIterable<messages.KeyValue>,
-  after: AsyncIterable<messages.KeyValue>,
-): Promise<Change[]> {
-  const old = new Map<string, messages.KeyValue>();
-  for await (const kv of before) old.set(mapKey(kv.key), kv);
-  const found: [name: string, change: Change][] = [];
-  for await (const { key, value } of after) {
-    const name = mapKey(key);
-    const known = old.get(name) ?? null;
-    old.delete(name);
-    if (known !== null && equalBytes(known.value, value)) continue;
-    found.push([name, { key, before: known, after: value }]);
+/** The records of a range that were written between two revisions, in pages. */
+export async function* changedRecords(
+  etcd: Etcd,
+  keys: Keys,
+  [from, to]: readonly [number, number],
+  progress?: Progress,
+): AsyncGenerator<KeyInBoth<KeyRecord>[], void> {
+  const source = sourceOf(etcd);
+  const [earlier, later] = [new RecordReader(source, from), new RecordReader(source, to)];
+  const at = (revision: number) => keysAt(etcd, { ...keys, withDeadlines: true }, revision);
+  const page: KeyInBoth[] = [];
+  let [read, bytes] = [0, 0];
+  for await (const pair of sideBySide(at(from), at(to))) {
+    if (++read % PAGE_KEYS === 0) progress?.(read);
+    if (pair.before?.modRevision === pair.after?.modRevision) continue;
+    bytes += bytesOf(pair);
+    if (page.push(pair) < PAGE_KEYS && bytes < importLimits.pageBytes) continue;
+    yield await earlier.compare(later, page.splice(0));
+    bytes = 0;
   }
-  for (const [name, kv] of old) found.push([name, { key: kv.key, before: kv, after: null }]);
-  return found.sort(([a], [b]) => (a < b ? -1 : 1)).map(([, change]) => change);
+  yield await earlier.compare(later, page);
+}
+
+export function bytesOf({ before, after }: KeyInBoth): number {
+  return [before, after].reduce((sum, kv) => sum + (kv ? kv.key.length + kv.value.length : 0), 0);
 }
 
 /** Gets the number of keys that are done, after each request. What it throws ends the work. */
@@ -66,6 +82,33 @@ export async function changesTo<T extends Wanted>(
     progress?.(done);
   }
   return changes;
+}
+
+/** The changes whose key was written since it was read, each with the current version. */
+export async function outdated<T extends Change>(
+  source: Source,
+  changes: readonly T[],
+): Promise<Map<T, messages.KeyValue | null>> {
+  const keys = changes.map(({ key }) => key);
+  const current = await new RecordReader(source, 0).versions(keys, { keysOnly: true });
+  const all = changes.map((change, at) => [change, current[at] ?? null] as const);
+  return new Map(all.filter(([{ before }, kv]) => before?.modRevision !== kv?.modRevision));
+}
+
+/** Leaves out the changes whose key has what is wanted, as after an earlier run. */
+export async function stillWanted<T extends Change>(
+  source: Source,
+  changes: readonly T[],
+): Promise<T[]> {
+  const hasTtl = ({ expiry }: Change) => expiry !== undefined && 'ttlMs' in expiry;
+  // A time to live gives another deadline at each run.
+  const wanted = changes.map((change) => ({
+    ...change,
+    change,
+    ...(hasTtl(change) && { expiry: undefined }),
+  }));
+  const comparing = { isWhole: false, needsMetadata: () => true };
+  return (await changesTo(source, wanted, comparing)).map(({ change }) => change);
 }
 
 /** All keys of two states, which both come in the order of keys. It holds one key of each. */

@@ -18,7 +18,8 @@ export function historyOf(
   return async (request, signal) => {
     if (isReplayed) return replay(request, signal);
     try {
-      return await readPage(etcd, { ...keys, ...request }, largeRevision, signal);
+      const timed = { ...keys, ...request, withDeadlines: true };
+      return await readPage(etcd, timed, largeRevision, signal);
     } catch (error) {
       if (!hasCode(error, Code.unimplemented)) throw error;
       isReplayed = true;
@@ -36,7 +37,7 @@ async function readPage(
   const page = await etcd.call('/v3/kv/history', request, { signal });
   const changes: messages.KeyChange[] = [];
   for await (const part of partsOf(etcd, request, page, signal)) {
-    if (changes.push(...part) >= largeRevision) break;
+    if (changes.push(...part.changes) >= largeRevision) break;
   }
   const { nextRevision, compactRevision } = page;
   return { changes, nextRevision, compactRevision };
@@ -48,9 +49,9 @@ async function* partsOf(
   request: Keys & HistoryRequest,
   first: HistoryPage & { readonly more?: boolean },
   signal: AbortSignal,
-): AsyncGenerator<readonly messages.KeyChange[], void, void> {
+): AsyncGenerator<HistoryPage, void, void> {
   for (let part = first; ; ) {
-    yield part.changes;
+    yield part;
     if (!part.more) return;
     const { modRevision: revision = 0, key: afterKey } = part.changes.at(-1)?.kv ?? {};
     const one = { ...request, minRevision: revision, maxRevision: revision, afterKey };
@@ -64,7 +65,7 @@ export async function* changedKeys(
   keys: Keys,
   minRevision: number,
   last: number,
-): AsyncGenerator<readonly messages.KeyChange[], void, void> {
+): AsyncGenerator<HistoryPage, void, void> {
   const { signal } = new AbortController();
   for (let maxRevision = last; maxRevision >= minRevision; ) {
     const request = { ...keys, minRevision, maxRevision, keysOnly: true };

@@ -1,10 +1,10 @@
 import { mapKey, textOf, textOrNull } from '../shared/lib/bytes.ts';
-import { deadlineOf, type KeyRecord } from '../shared/records/record.ts';
+import { deadlineOf, type KeyRecord, type Stored } from '../shared/records/record.ts';
 
 /** Keys and values as lines of JSON: text as text, other bytes in base64. */
 
 /** The fields have the names and the units of Workers KV, but a time keeps its milliseconds. */
-export function keyLine(record: KeyRecord): string {
+export function keyLine(record: Stored & Partial<KeyRecord>): string {
   const { key, value, metadata: { json, namespaceBytes } = {} } = record;
   const expiresMs = deadlineOf(record);
   const metadata: unknown = json && JSON.parse(json);

@@ -34,8 +34,15 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 
 /** A user may have the right to these keys only. */
 export async function currentRevision(etcd: Etcd, keys: Keys): Promise<number> {
+  return (await currentHeader(etcd, keys))?.revision ?? 0;
+}
+
+export async function currentHeader(
+  etcd: Etcd,
+  keys: Keys,
+): Promise<messages.ResponseHeader | undefined> {
   const request = { ...keys, limit: 1, keysOnly: true, withoutCount: true };
-  return (await etcd.call('/v3/kv/range', request)).header?.revision ?? 0;
+  return (await etcd.call('/v3/kv/range', request)).header;
 }
 
 export const PAGE_KEYS = 500;

@@ -1,7 +1,7 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
 import { mapKey } from '../shared/lib/bytes.ts';
 import { type Losses, withKnownEnds } from '../shared/records/ended_leases.ts';
-import { deadlineOf, hasLease, type KeyRecord } from '../shared/records/record.ts';
+import { deadlineOf, hasLease, isPlace, type KeyRecord } from '../shared/records/record.ts';
 import {
   type Found,
   type Range,
@@ -14,10 +14,13 @@ import { PageSize } from './page_size.ts';
 /** Reads records through a client. */
 
 const READS_AT_ONCE = 100;
+/** Each of these is a request, and may take a connection. */
+const SINGLE_READS_AT_ONCE = 16;
 
 /** For one piece of work: it remembers what the user may not read, which takes many requests. */
 export function sourceOf(etcd: Etcd): Source {
   const size = new PageSize(READS_AT_ONCE);
+  const readRanges = rangeReader(etcd);
   const denied = new Set<string>();
   const nameOf = ({ key, rangeEnd = key }: Range) => `${mapKey(key)}\u0100${mapKey(rangeEnd)}`;
   return {
@@ -25,9 +28,8 @@ export function sourceOf(etcd: Etcd): Source {
       const found = new Map<Range, Found | undefined>();
       const read = async (some: readonly Range[]): Promise<number> => {
         try {
-          const success = some.map((requestRange) => ({ requestRange }));
-          const { responses } = await etcd.call('/v3/kv/txn', { success });
-          for (const [at, range] of some.entries()) found.set(range, responses[at]?.responseRange);
+          const responses = await readRanges(some);
+          for (const [at, range] of some.entries()) found.set(range, responses[at]);
         } catch (error) {
           const isDenied = mayBeDenied && hasCode(error, Code.permissionDenied);
           // The cluster may allow fewer operations than usual.
@@ -48,6 +50,27 @@ export function sourceOf(etcd: Etcd): Source {
       return ranges.map((range) => found.get(range) ?? null);
     },
     hasLease: async (ID) => (await etcd.call('/v3/lease/timetolive', { ID })).TTL >= 0,
+  };
+}
+
+/** Reads ranges in one transaction, or one by one where a read-only proxy refuses transactions. */
+function rangeReader(etcd: Etcd): (ranges: readonly Range[]) => Promise<(Found | undefined)[]> {
+  let isRefused = false;
+  return async (ranges) => {
+    try {
+      const success = ranges.map((requestRange) => ({ requestRange }));
+      const response = isRefused ? null : await etcd.call('/v3/kv/txn', { success });
+      if (response) return response.responses.map(({ responseRange }) => responseRange);
+    } catch (error) {
+      if (!(error instanceof EtcdError && error.httpStatus === 501)) throw error;
+      isRefused = true;
+    }
+    const found: Found[] = [];
+    while (found.length < ranges.length) {
+      const some = ranges.slice(found.length, found.length + SINGLE_READS_AT_ONCE);
+      found.push(...(await Promise.all(some.map((range) => etcd.call('/v3/kv/range', range)))));
+    }
+    return found;
   };
 }
 
@@ -92,6 +115,10 @@ export async function* exportedRecords(
   const isPast = revision > 0;
   const at = { revision: isPast ? revision : await currentRevision(etcd, keys), isPast };
   for await (const page of recordPages(etcd, keys, at, losses)) {
-    yield* page.filter((record) => isPast || (deadlineOf(record) ?? Infinity) > Date.now());
+    // Without its lease, an imported place would hold its lock for ever.
+    const data = page.filter((record) => !isPlace(record));
+    losses.places += page.length - data.length;
+    losses.withoutLease -= page.filter(isPlace).filter(hasLease).length;
+    yield* data.filter((record) => isPast || (deadlineOf(record) ?? Infinity) > Date.now());
   }
 }

@@ -1,4 +1,4 @@
-import type { Change } from '../shared/records/record.ts';
+import { type Change, sizeOf } from '../shared/records/record.ts';
 
 /** In the order in which a user must see them. */
 export const KINDS = ['delete', 'change', 'create'] as const;
@@ -13,14 +13,16 @@ export class Summary {
   readonly counts: Record<Kind, number> = { delete: 0, change: 0, create: 0 };
   /** The first changes of each kind. */
   readonly shown: Record<Kind, Change[]> = { delete: [], change: [], create: [] };
+  bytes = 0;
   readonly #shownMax: number;
 
   constructor(shownMax: number) {
     this.#shownMax = shownMax;
   }
 
-  add(changes: readonly Change[]): void {
+  add(changes: Iterable<Change>): void {
     for (const change of changes) {
+      this.bytes += sizeOf(change);
       const kind = kindOf(change);
       if (this.counts[kind]++ < this.#shownMax) this.shown[kind].push(change);
     }

@@ -1,6 +1,7 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
 import { isError } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import { limits } from '../shared/config.ts';
 import { type Losses, noLosses } from '../shared/records/ended_leases.ts';
 import {
   type Change,
@@ -12,8 +13,8 @@ import {
   reversed,
   sizeOf,
 } from '../shared/records/record.ts';
-import { RecordReader, type Source } from '../shared/records/record_reader.ts';
-import { changesTo } from './changes.ts';
+import type { Source } from '../shared/records/record_reader.ts';
+import { outdated } from './changes.ts';
 import { halvesOf, hasCode, sourceOf } from './records.ts';
 
 /** Another client has changed a key since it was read. The changes before it are written. */
@@ -32,14 +33,23 @@ export const BYTES_MAX = 512 * 1024;
 /** Changes in parts, so that they need not all be in memory. */
 export type Parts<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
 
-/** Gets a key that is skipped, because another client has changed it. */
-export type OnConflict = (key: Uint8Array) => void;
+/** Changes that belong together may take a whole request. The writer halves one that is refused. */
+export function fitsWhole(operations: number, bytes: number): boolean {
+  return operations <= OPERATIONS_MAX && bytes <= limits.requestBytesMax;
+}
 
-export interface WriterOptions {
+/** Writes the other keys of the transaction. */
+export async function skipConflicts<T>(changed: readonly T[], batch: readonly T[]): Promise<T[]> {
+  return batch.filter((change) => !changed.includes(change));
+}
+
+export interface WriterOptions<T extends Change = Change> {
   /** Gets the changes that take back what was written, also if only a part was. */
   readonly undo?: Change[] | undefined;
-  /** Without it, a conflict ends the work. */
-  readonly onConflict?: OnConflict | undefined;
+  /** Says what to write of a transaction in which keys have changed. Without it, the work ends. */
+  readonly onConflict?: (changed: readonly T[], batch: readonly T[]) => Promise<readonly T[]>;
+  /** Runs after each transaction. @returns how many of its changes it has taken back */
+  readonly onWritten?: (batch: readonly T[], revision: number) => Promise<number>;
   readonly losses?: Losses;
   /** Of a transaction with several changes. */
   readonly bytesMax?: number;
@@ -52,18 +62,18 @@ export class Writer<T extends Change = Change> {
   written = 0;
   /** Left out, because their deadline or their lease has ended. */
   expired = 0;
-  /** Of the last transaction. */
-  revision = 0;
+  /** Of the transactions. */
+  readonly revisions: number[] = [];
   /** The first change of the request that is in progress or next, if it is known. */
   next: T | undefined;
   readonly losses: Losses;
   readonly #etcd: Etcd;
   readonly #source: Source;
   readonly #all: number;
-  readonly #options: WriterOptions;
+  readonly #options: WriterOptions<T>;
 
   /** @param all how many changes there are at most */
-  constructor(etcd: Etcd, all: number, options: WriterOptions = {}) {
+  constructor(etcd: Etcd, all: number, options: WriterOptions<T> = {}) {
     this.#etcd = etcd;
     this.#source = sourceOf(etcd);
     this.#all = all;
@@ -90,7 +100,7 @@ export class Writer<T extends Change = Change> {
     }
   }
 
-  async #commit(batch: readonly Change[]): Promise<void> {
+  async #commit(batch: readonly T[]): Promise<void> {
     if (batch.length === 0) return;
     const response = await this.#send(batch).catch((error: unknown) => {
       // The limits of the cluster may be below the usual ones.
@@ -100,11 +110,12 @@ export class Writer<T extends Change = Change> {
     if (response === null) for (const half of halvesOf(batch)) await this.#commit(half);
     else if (!response.succeeded) await this.#commit(await this.#withoutConflicts(batch));
     else {
-      this.revision = response.header?.revision ?? 0;
-      this.#options.undo?.push(
-        ...batch.map((change) => reversed(change, this.revision, Date.now())),
-      );
+      const revision = response.header?.revision ?? 0;
+      this.revisions.push(revision);
+      this.#options.undo?.push(...batch.map((change) => reversed(change, revision, Date.now())));
       this.written += batch.length;
+      const takenBack = await this.#options.onWritten?.(batch, revision);
+      this.written -= takenBack ?? 0;
     }
   }
 
@@ -137,20 +148,14 @@ export class Writer<T extends Change = Change> {
   }
 
   /** @throws KeysChangedError */
-  async #withoutConflicts(batch: readonly Change[]): Promise<Change[]> {
+  async #withoutConflicts(batch: readonly T[]): Promise<readonly T[]> {
     const { onConflict } = this.#options;
     if (onConflict === undefined) throw new KeysChangedError(this.written, this.#all);
-    const keys = batch.map(({ key }) => key);
-    const current = await new RecordReader(this.#source, 0).versions(keys, { keysOnly: true });
-    const changed = batch.filter(
-      ({ before }, at) => before?.modRevision !== current[at]?.modRevision,
-    );
-    await reportConflicts(this.#source, changed, onConflict);
-    return batch.filter((change) => !changed.includes(change));
+    return onConflict([...(await outdated(this.#source, batch)).keys()], batch);
   }
 
   /** A deadline that has passed is still written over a key, because it ends the old value. */
-  async #withoutEnded(batch: readonly Change[]): Promise<readonly Change[]> {
+  async #withoutEnded(batch: readonly T[]): Promise<readonly T[]> {
     const leases = [...new Set(batch.flatMap(({ lease }) => lease || []))];
     const areAlive = await Promise.all(leases.map((id) => this.#source.hasLease(id)));
     const ended = leases.filter((_, at) => !areAlive[at]);
@@ -164,19 +169,6 @@ export class Writer<T extends Change = Change> {
   }
 }
 
-/** Reports keys that have changed, unless they have what is wanted, as after an earlier run. */
-export async function reportConflicts(
-  source: Source,
-  changed: readonly Change[],
-  onConflict: OnConflict,
-): Promise<void> {
-  const hasTtl = ({ expiry }: Change) => expiry !== undefined && 'ttlMs' in expiry;
-  // A time to live gives another deadline at each run.
-  const wanted = changed.map((each) => (hasTtl(each) ? { ...each, expiry: undefined } : each));
-  const comparing = { isWhole: false, needsMetadata: () => true };
-  for (const { key } of await changesTo(source, wanted, comparing)) onConflict(key);
-}
-
 /** Writes changes that are all in memory. @returns the last revision @throws KeysChangedError */
 export async function write(
   etcd: Etcd,
@@ -185,7 +177,7 @@ export async function write(
 ): Promise<number> {
   const writer = new Writer(etcd, changes.length, { undo });
   await writer.write([changes]);
-  return writer.revision;
+  return writer.revisions.at(-1) ?? 0;
 }
 
 /** On etcd and earlier releases, a value that fits into a put may not fit beside its comparison. */
@@ -196,11 +188,16 @@ function explained(error: unknown): unknown {
   return new EtcdError(code, `${message}: ${parts} must fit into ETCD_MAX_REQUEST_BYTES`);
 }
 
-function nextBatch(
-  changes: readonly Change[],
+function nextBatch<T extends Change>(
+  changes: readonly T[],
   from: number,
-  { bytesMax = BYTES_MAX, operationsMax = OPERATIONS_MAX }: WriterOptions,
-): readonly Change[] {
+  options: WriterOptions<T>,
+): readonly T[] {
+  const { bytesMax = BYTES_MAX, operationsMax = OPERATIONS_MAX } = options;
+  const sum = (of: (change: T) => number) => changes.reduce((all, each) => all + of(each), 0);
+  const mayBeWhole =
+    from === 0 && options.bytesMax === undefined && options.operationsMax === undefined;
+  if (mayBeWhole && fitsWhole(sum(operationCount), sum(sizeOf))) return changes;
   let [to, bytes, operations] = [from, 0, 0];
   for (; to < changes.length; to++) {
     const change = changes[to] as Change;

@@ -1,9 +1,7 @@
+import { shellWord } from '../shared/lib/shell_word.ts';
 import type { Task } from './task.ts';
 
-/** The text as one word of a shell's command line. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-}
+export { shellWord };
 
 /**
  * A command for the user to run next. It names the cluster of the current one, because variables

@@ -1,16 +1,32 @@
-import { KeysChangedError, type OnConflict, type Parts, Writer } from '../browse/writer.ts';
+import { stillWanted } from '../browse/changes.ts';
+import { sourceOf } from '../browse/records.ts';
+import {
+  KeysChangedError,
+  type Parts,
+  skipConflicts,
+  Writer,
+  type WriterOptions,
+} from '../browse/writer.ts';
 import { notesOf } from '../shared/records/ended_leases.ts';
 import type { Change } from '../shared/records/record.ts';
 import { withoutPause } from './activity.ts';
 import { problemOf, usedClient } from './connection.ts';
 import { notify } from './ui/notices.tsx';
-import { counted, plainText } from './ui/text.tsx';
+import { counted, number, plainText } from './ui/text.tsx';
+
+type Done = (written: number, expired: number) => string;
+
+/** `3 keys restored, 1 had expired` */
+export function doneAs(verb: string): Done {
+  return (written, expired) =>
+    `${counted(written, 'key')} ${verb}${expired > 0 ? `, ${number(expired)} had expired` : ''}`;
+}
 
 interface Writing<T extends Change> {
   readonly progress?: (writer: Writer<T>) => void;
   /** The changes, if they are checked on their way to the writer. */
   readonly parts?: Parts<T>;
-  readonly onConflict?: OnConflict;
+  readonly hooks?: WriterOptions<T>;
 }
 
 /**
@@ -20,8 +36,8 @@ interface Writing<T extends Change> {
  */
 export async function writeWithUndo<T extends Change>(
   changes: readonly T[],
-  done: string | ((written: number) => string),
-  { progress, parts = [changes], onConflict }: Writing<T> = {},
+  done: string | Done,
+  { progress, parts = [changes], hooks }: Writing<T> = {},
 ): Promise<string | null> {
   const undo: Change[] = [];
   const action = {
@@ -29,10 +45,10 @@ export async function writeWithUndo<T extends Change>(
     run: () => void takeBack(undo.toReversed()),
   };
   try {
-    const writer = new Writer<T>(usedClient(), changes.length, { undo, onConflict });
+    const writer = new Writer<T>(usedClient(), changes.length, { ...hooks, undo });
     progress?.(writer);
     await withoutPause(() => writer.write(parts, () => progress?.(writer)));
-    notify(typeof done === 'string' ? done : done(undo.length), action);
+    notify(typeof done === 'string' ? done : done(writer.written, writer.expired), action);
     for (const note of notesOf(writer.losses)) notify(note);
     return null;
   } catch (error) {
@@ -45,8 +61,11 @@ export async function writeWithUndo<T extends Change>(
 
 async function takeBack(undo: readonly Change[]): Promise<void> {
   const skipped: Uint8Array[] = [];
-  const done = (count: number) => `${counted(count, 'key')} as before`;
-  await writeOrNotify(undo, done, { onConflict: (key) => skipped.push(key) });
+  const onConflict = async (changed: readonly Change[], batch: readonly Change[]) => {
+    for (const { key } of await stillWanted(sourceOf(usedClient()), changed)) skipped.push(key);
+    return skipConflicts(changed, batch);
+  };
+  await writeOrNotify(undo, doneAs('as before'), { hooks: { onConflict } });
   notifySkipped(skipped);
 }
 
@@ -69,7 +88,7 @@ export function writeProblemOf(error: unknown): string {
 /** For writes without a place of their own for problems. */
 export async function writeOrNotify(
   changes: readonly Change[],
-  done: string | ((written: number) => string),
+  done: string | Done,
   writing?: Writing<Change>,
 ): Promise<void> {
   const problem = await writeWithUndo(changes, done, writing);

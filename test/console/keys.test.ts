@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
+import { runHere } from '../support/cli/run.ts';
 import { allowEditing, keyPane, Site, write } from './site.ts';
 
 let site: Site;
@@ -174,19 +175,52 @@ describe('keys', () => {
 
   it('deletes a folder and brings it back', async () => {
     const { etcd } = site;
-    for (let i = 0; i < 300; i++) await etcd.put(`trash/${i}`).value(`value ${i}`);
+    for (let i = 0; i < 128; i++) await etcd.put(`trash/${i}`).value(`value ${i}`);
     const page = await site.visit('#/keys?prefix=trash/');
     await allowEditing(page);
     await page.getByRole('button', { name: 'Delete folder' }).click();
     const dialog = page.getByRole('dialog');
-    await dialog.getByText('300 keys').waitFor();
+    await dialog.getByText('128 keys').waitFor();
     await dialog.getByRole('button', { name: 'Delete' }).click();
-    await page.getByText('300 keys deleted').waitFor();
+    await page.getByText('128 keys deleted').waitFor();
     expect(await etcd.getAll().prefix('trash/').count()).toBe(0);
     await page.getByRole('button', { name: 'Undo' }).click();
-    await page.getByText('300 keys restored').waitFor();
-    expect(await etcd.get('trash/299')).toBe('value 299');
-    expect(await etcd.getAll().prefix('trash/').count()).toBe(300);
+    await page.getByText('128 keys restored').waitFor();
+    expect(await etcd.get('trash/127')).toBe('value 127');
+    expect(await etcd.getAll().prefix('trash/').count()).toBe(128);
+  });
+
+  it('sends the user to the command for an undo of several transactions', async () => {
+    const { etcd } = site;
+    await Promise.all(Array.from({ length: 300 }, (_, i) => etcd.put(`heap/${i}`, 'v')));
+    const page = await site.visit('#/keys?prefix=heap/');
+    await allowEditing(page);
+    await page.getByRole('button', { name: 'Delete folder' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('button', { name: 'Delete' }).click();
+    await page.getByRole('button', { name: 'Undo' }).click();
+    await page.getByRole('button', { name: 'Undo this revision' }).click();
+    const command = await dialog.getByText(/^npx edgetcd undo/).innerText();
+    expect(await dialog.getByRole('button', { name: 'Revert' }).count()).toBe(0);
+    expect(await etcd.getAll().prefix('heap/').count()).toBe(0);
+    expect((await runHere(command.split(' ').slice(2))).code).toBe(0);
+    expect(await etcd.getAll().prefix('heap/').count()).toBe(300);
+  });
+
+  it('keeps metadata and deadline through an edit and its undo', async () => {
+    const kv = new EtcdKV(site.etcd.namespace('users/'));
+    await kv.put('ann', 'one', { expirationTtl: 3_000, metadata: { plan: 'pro' } });
+    const before = await kv.list();
+    const page = await site.visit('#/keys?prefix=users/&key=users/ann');
+    await allowEditing(page);
+    await page.getByRole('button', { name: 'Edit' }).click();
+    await write(page, 'two');
+    await page.getByRole('button', { name: 'Save', exact: true }).click();
+    await page.getByText('Saved', { exact: true }).waitFor();
+    expect([await kv.get('ann'), await kv.list()]).toEqual(['two', before]);
+    await page.getByRole('button', { name: 'Undo' }).click();
+    await page.getByText('1 key as before').waitFor();
+    expect([await kv.get('ann'), await kv.list()]).toEqual(['one', before]);
   });
 
   it('creates a key, and refuses if somebody else was first', async () => {

@@ -41,14 +41,14 @@ describe('each screen does its work', () => {
   it('Changes: shows the deletions of a restore first, and undoes one revision', async () => {
     const { etcd } = site;
     const order = (id: number) => `orders/${'tenant-0123456789/'.repeat(5)}${id}`;
-    await Promise.all(Array.from({ length: 150 }, (_, i) => etcd.put(order(1_000 + i), 'old')));
+    await Promise.all(Array.from({ length: 120 }, (_, i) => etcd.put(order(1_000 + i), 'old')));
     const { revision } = await etcd.delete().prefix('orders/');
     for (const id of [1_000, 2_001, 2_002]) await etcd.put(order(id), 'new');
     const open = async (at: number, name: string) => {
       const page = await site.visit(`#/changes?prefix=orders/&rev=${at}`);
       await allowEditing(page);
       await page.getByRole('button', { name }).click();
-      await page.getByText('Creates 149 keys').waitFor();
+      await page.getByText('Creates 119 keys').waitFor();
       return page.getByRole('dialog');
     };
     const restore = await open(revision - 1, 'Restore all');
@@ -57,10 +57,51 @@ describe('each screen does its work', () => {
     );
     const undo = await open(revision, 'Undo this revision');
     expect(await undo.innerText()).toMatch(/Skips 1 key that changed since.*1000/s);
-    await undo.getByRole('button', { name: 'Revert 149 keys' }).click();
+    await undo.getByRole('button', { name: 'Revert 119 keys' }).click();
     await undo.waitFor({ state: 'hidden' });
-    expect(await etcd.getAll().prefix('orders/').count()).toBe(152);
+    expect(await etcd.getAll().prefix('orders/').count()).toBe(122);
     expect(await etcd.get(order(1_000))).toBe('new');
+  });
+
+  it('Changes: warns of half a transfer, skips it whole, and leaves a lock alone', async () => {
+    const bank = site.etcd.namespace('bank/');
+    const set = (value: string, ...names: string[]) =>
+      bank
+        .txn()
+        .then(...names.map((name) => bank.put(name).value(value)))
+        .commit();
+    const from = (await set('good', 'a', 'b', 'c', 'd')).revision;
+    await set('bad', 'a', 'b');
+    const lock = await bank.lock('audit').ttl(600).acquire();
+    const { revision } = await set('bad', 'c', 'd');
+    await set('new', 'a');
+    const page = await site.visit(`#/changes?prefix=bank/&from=${from}&rev=${revision}`);
+    await allowEditing(page);
+    await page.getByRole('button', { name: 'Undo these revisions' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByText(`reverted only in part: ${from + 1}.`).waitFor();
+    await dialog.getByText('1 key held a place in a lock').waitFor();
+    await dialog.getByRole('checkbox').check();
+    await dialog.getByRole('button', { name: 'Revert 2 keys' }).click();
+    await dialog.waitFor({ state: 'hidden' });
+    expect(await bank.getAll().count()).toBe(5);
+    await lock.release();
+    expect(await bank.getAll().strings()).toEqual({ a: 'new', b: 'bad', c: 'good', d: 'good' });
+  });
+
+  it('Changes: tells an expiry from a deletion, and how far an undo reaches', async () => {
+    const { etcd } = site;
+    const { revision } = await etcd.put('holds/deleted', 'bob', { ttl: 600 });
+    await etcd.maintenance.compact(revision);
+    await etcd.delete().key('holds/deleted');
+    await etcd.put('holds/timed', 'ann', { ttl: 1 });
+    await expect.poll(() => etcd.get('holds/timed').exists(), { timeout: 20_000 }).toBe(false);
+    const page = await site.visit('#/changes?prefix=holds/');
+    await page.getByText('This key expired at its deadline').waitFor();
+    await page.getByText(`an undo reaches back to ${revision + 1}`).waitFor();
+    expect(await page.getByRole('option', { name: 'expired' }).allInnerTexts()).toEqual([
+      expect.stringContaining('holds/timed'),
+    ]);
   });
 
   it('Locks: names the holder and its token, and passes the lock on', async () => {

@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readRecord } from '../../browse/records.ts';
 import { write } from '../../browse/writer.ts';
 import { equalBytes } from '../../shared/lib/bytes.ts';
+import { editOf } from '../../shared/records/record.ts';
 import type { Commands } from '../command.ts';
 import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
 import { argumentBytes } from './go_text.ts';
+import { printUndo } from './write_changes.ts';
 
 /** File systems allow 255 bytes, and editors lengthen the name for their own files. */
 const FILE_NAME_MAX = 100;
@@ -17,7 +20,10 @@ export const commands: Commands = {
   edit: {
     about: 'Opens the value of a key in an editor, and saves it if nobody has changed the key.',
     usage: '<key> [flags]',
-    notes: ['The editor is $VISUAL, $EDITOR, or else vi or Notepad. The key keeps its lease.'],
+    notes: [
+      'The editor is $VISUAL, $EDITOR, or else vi or Notepad.',
+      'The key keeps its metadata, and its lease or its deadline.',
+    ],
     examples: ['edit config/page', 'EDITOR="code --wait" edgetcd edit config/page'],
     run: edit,
   },
@@ -28,7 +34,7 @@ async function edit(task: Task): Promise<void> {
   if (name === undefined || more.length > 0) throw badArguments('edit needs one key');
   const key = argumentBytes(name);
   const etcd = await task.etcd();
-  const [before = null] = (await etcd.call('/v3/kv/range', { key })).kvs;
+  const before = await readRecord(etcd, key);
   const old = before?.value ?? new Uint8Array(0);
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-edit-'));
   const file = join(directory, fileNameOf(name));
@@ -39,8 +45,9 @@ async function edit(task: Task): Promise<void> {
     if (equalBytes(old, after)) {
       task.err.line('nothing changed');
     } else {
-      const revision = await write(etcd, [{ key, before, after }]);
+      const revision = await write(etcd, [editOf(key, before, after)]);
       task.err.line(`saved at revision ${revision}`);
+      printUndo(task, [revision], { flags: [], args: [name] });
     }
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);

@@ -1,15 +1,15 @@
-import { differences } from '../../browse/changes.ts';
+import { changedRecords } from '../../browse/changes.ts';
 import { pagesOf } from '../../browse/history.ts';
-import type { HistoryPage } from '../../browse/history_page.ts';
+import { expiryOf, type HistoryPage, oldestUndoable } from '../../browse/history_page.ts';
 import { jsonField } from '../../browse/key_lines.ts';
-import { type Keys, keysAt } from '../../browse/keys.ts';
+import { currentRevision, type Keys } from '../../browse/keys.ts';
 import type { messages } from '../../client/index.ts';
 import type { Commands } from '../command.ts';
 import { badArguments } from '../failure.ts';
 import { type Parsed, wholeNumber } from '../parsed.ts';
 import type { ClientFlag } from '../spelling.ts';
 import type { Task } from '../task.ts';
-import { brief, printChanges } from './changes.ts';
+import { brief, printDifference } from './changes.ts';
 import { selectedKeys } from './key_requests.ts';
 
 export const KEYS: readonly ClientFlag[] = [
@@ -48,23 +48,27 @@ async function log(task: Task): Promise<void> {
   const minRevision = Math.max(1, wholeNumber(task, 'rev'));
   const pages: HistoryPage[] = [];
   for await (const page of pagesOf(etcd, keys, minRevision)) pages.push(page);
-  const begin = Math.max(...pages.map(({ compactRevision }) => compactRevision));
+  const begin = pages.reduce((most, page) => Math.max(most, page.compactRevision), 0);
+  const reach = `an undo reaches back to revision ${oldestUndoable(begin)}`;
   if (begin > minRevision) {
-    task.err.line(`earlier changes were compacted: the history begins at ${begin}`);
-  }
+    task.err.line(`earlier changes were compacted: the history begins at ${begin}, and ${reach}`);
+  } else if (begin > 0 || (task.err.isTerminal && pages.length > 0)) task.err.line(reach);
   const print = task.format === 'json' ? printJson : printChange;
   for (const { changes } of pages.reverse()) {
     for (const change of changes.toReversed()) print(task, change, keys);
   }
 }
 
-function printJson({ out }: Task, { type, kv, prevKv, timeMs, user }: messages.KeyChange): void {
+function printJson({ out }: Task, change: messages.KeyChange): void {
+  const { type, kv, prevKv, timeMs, user } = change;
+  const expiredMs = expiryOf(change);
   if (kv === undefined) return;
   const fields = {
     revision: kv.modRevision,
     ...(timeMs > 0 && { time: new Date(timeMs).toISOString() }),
     ...(user !== '' && { user }),
     type: type === 'PUT' ? 'put' : 'delete',
+    ...(expiredMs > 0 && { expired: new Date(expiredMs).toISOString() }),
     ...jsonField('key', kv.key),
     ...(type === 'PUT' && jsonField('value', kv.value)),
     ...(prevKv && jsonField('previous', prevKv.value)),
@@ -76,11 +80,13 @@ function printChange({ out }: Task, change: messages.KeyChange, { rangeEnd }: Ke
   const { type, kv, prevKv, timeMs, user } = change;
   if (kv === undefined) return;
   // A file is read at another time.
-  const date = out.isTerminal ? ago(timeMs) : new Date(timeMs).toISOString();
-  const head = [kv.modRevision, timeMs > 0 ? date : '', user].filter((part) => part !== '');
+  const date = (atMs: number) => (out.isTerminal ? ago(atMs) : new Date(atMs).toISOString());
+  const expiredMs = expiryOf(change);
+  const end = expiredMs > 0 ? `(expired ${date(expiredMs)})` : '(deleted)';
+  const head = [kv.modRevision, timeMs > 0 ? date(timeMs) : '', user].filter((part) => part !== '');
   const name = rangeEnd === undefined ? [] : [kv.key, '  '];
   const old = prevKv === undefined ? [] : [brief(prevKv.value), ' -> '];
-  const now = type === 'PUT' ? brief(kv.value) : '(deleted)';
+  const now = type === 'PUT' ? brief(kv.value) : end;
   out.line(`${head.join('  ')}  `, ...name, ...old, now);
 }
 
@@ -102,6 +108,9 @@ async function diff(task: Task): Promise<void> {
   if (from === undefined) throw badArguments('diff needs --rev with one or two revisions: 41..44');
   const keys = keysOf(task, 'diff');
   const etcd = await task.etcd();
-  const [before, after] = [from, to].map((revision) => keysAt(etcd, keys, Number(revision)));
-  if (before && after) printChanges(task.out, await differences(before, after));
+  const now = await currentRevision(etcd, keys);
+  for await (const pairs of changedRecords(etcd, keys, [Number(from) || now, Number(to) || now])) {
+    for (const pair of pairs) printDifference(task.out, pair);
+    await task.out.drained();
+  }
 }

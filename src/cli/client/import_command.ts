@@ -4,13 +4,21 @@ import { bytesIn, type KeyFile, readKeyFile } from '../../browse/import/read_fil
 import { ImportError, type ImportOptions, OPTIONS } from '../../browse/import/source.ts';
 import { importLimits } from '../../shared/config/import.ts';
 import { limits } from '../../shared/config.ts';
+import { textOf } from '../../shared/lib/bytes.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
 import { printChanges } from './changes.ts';
 import { argumentBytes, counted, sizeText } from './go_text.ts';
 import { openInput } from './import_input.ts';
-import { asks, confirm, newSummary, progressOf, writeAll } from './write_changes.ts';
+import {
+  asks,
+  confirm,
+  newSummary,
+  progressOf,
+  type Selection,
+  writeAll,
+} from './write_changes.ts';
 
 export const commands: Commands = {
   import: {
@@ -78,9 +86,28 @@ async function writeFile(task: Task, file: KeyFile): Promise<void> {
     await confirm(task, 'Write', summary);
   }
   const placeOf = ({ line }: Planned): string => ` in line ${line}`;
+  let prefix: Uint8Array | undefined;
+  const onWritten = async (batch: readonly Planned[]) => {
+    for (const { key } of batch) prefix = commonPrefix(prefix ?? key, key);
+    return 0;
+  };
   await writeAll(task, planned ? [planned] : planParts(etcd, file), planned?.length ?? count, {
     placeOf,
+    hooks: { onWritten },
+    selection: () => selectionOf(prefix),
+    rest: 'with the keys that still differ.',
   });
+}
+
+function commonPrefix(a: Uint8Array, b: Uint8Array): Uint8Array {
+  const end = a.findIndex((byte, at) => byte !== b[at]);
+  return end < 0 ? a : a.subarray(0, end);
+}
+
+/** The keys with as much of the prefix as a user can type. */
+function selectionOf(prefix: Uint8Array | undefined): Selection {
+  const [text] = prefix ? textOf(prefix).split(/[\p{C}\ufffd]/u) : [];
+  return text ? { flags: ['--prefix'], args: [text] } : { flags: [], args: [] };
 }
 
 function refusal({ message, choices }: ImportError): Failure {

@@ -1,28 +1,26 @@
-import { keysWith } from '../../browse/keys.ts';
-import { type Reversion, type ReversionOptions, restoreOf } from '../../browse/restore.ts';
-import { KINDS, kindOf } from '../../browse/summary.ts';
-import { Undo } from '../../browse/undo.ts';
+import { type Keys, keysWith } from '../../browse/keys.ts';
+import { planRestore } from '../../browse/revert/restore.ts';
+import { planUndo } from '../../browse/revert/undo.ts';
+import { parseSpans, spansText } from '../../browse/spans.ts';
 import { limits } from '../../shared/config.ts';
-import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
-import { noLosses } from '../../shared/records/ended_leases.ts';
-import type { Change } from '../../shared/records/record.ts';
+import { EMPTY_BYTES, toHex } from '../../shared/lib/bytes.ts';
 import type { Commands } from '../command.ts';
-import { badArguments, Exit, Failure } from '../failure.ts';
+import { badArguments } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';
 import type { ClientFlag } from '../spelling.ts';
-import { Spool } from '../spool.ts';
 import type { Task } from '../task.ts';
-import { printChanges, printLosses } from './changes.ts';
-import { counted, quoted } from './go_text.ts';
 import { KEYS, keysOf } from './history_commands.ts';
-import { asks, confirm, newSummary, progressOf, writeAll } from './write_changes.ts';
+import { runPlan } from './run_plan.ts';
+
+const RESUMES =
+  'It saves its plan before it writes. After an interruption, run the same command again.';
 
 const FLAGS: readonly ClientFlag[] = [
   ...KEYS,
   {
     flag: 'ttl',
     value: '<seconds>',
-    meaning: 'Also bring back keys whose lease has ended, for this time; 0: for good',
+    meaning: 'Also bring back keys that have expired, for this time; 0: for good',
   },
   { flag: 'dry-run', meaning: 'Only show what would change' },
   { flag: 'yes', short: 'y', meaning: 'Do not ask' },
@@ -36,17 +34,25 @@ export const commands: Commands = {
     notes: [
       'It deletes keys that did not exist then: undo keeps them. It skips and lists keys that change',
       'meanwhile. Without --rev, restore creates a cluster from a snapshot: see restore --help.',
+      RESUMES,
     ],
     examples: ['restore config/color --rev 41', 'restore --prefix config/ --rev 41 --dry-run'],
     run: restore,
   },
   undo: {
     about: 'Takes back the changes of one revision, or of several.',
-    usage: '<revision>[..<last>] [key] [range end] [flags]',
-    flags: FLAGS,
+    usage: '<revision>[..<last>][,...] [key] [range end] [flags]',
+    flags: [
+      ...FLAGS,
+      {
+        flag: 'whole-revisions',
+        meaning: 'Skip all keys of a revision if one of them has changed since',
+      },
+    ],
     notes: [
-      'It skips and lists keys that have changed since. Run it again after an interruption. Without',
-      'a key it needs the right to read all keys. The command log shows the revisions.',
+      'It skips and lists keys that have changed since. Without a key it needs the right to read all',
+      'keys. The command log shows the revisions.',
+      RESUMES,
     ],
     examples: ['undo 42 --dry-run', 'undo 42..57 --prefix orders/'],
     run: undo,
@@ -57,63 +63,35 @@ async function restore(task: Task): Promise<void> {
   const revision = wholeNumber(task, 'rev');
   if (revision < 1) throw badArguments('restore needs --rev with the revision to return to');
   const keys = keysOf(task, 'restore');
-  await revert(task, 'Restore', async (options) =>
-    restoreOf(await task.etcd(), keys, revision, options),
-  );
+  await runPlan(task, {
+    ...requestOf(task, `restore ${revision}`, keys, task.args),
+    verb: 'Restore',
+    isWhole: false,
+    plan: (etcd, options) => planRestore(etcd, keys, revision, options),
+  });
 }
 
 async function undo(task: Task): Promise<void> {
   const { line, rest, typed } = task;
   const [text = '', ...args] = task.args;
-  const [, from, to = from] = /^(\d{1,15})(?:\.\.(\d{1,15}))?$/.exec(text) ?? [];
-  const span = { first: Number(from), last: Number(to) };
-  if (!(span.first >= 1 && span.first <= span.last)) {
-    throw badArguments('undo begins with a revision, or with the first and the last: 42 or 42..57');
+  const spans = parseSpans(text);
+  if (spans === null) {
+    throw badArguments('undo begins with revisions in ascending order: 42, 42..57 or 42..57,60');
   }
   const isAll = args.length === 0 && !KEYS.some(({ flag }) => line.isOn(flag));
   const keys = isAll ? keysWith(EMPTY_BYTES) : keysOf({ line, args, rest, typed }, 'undo');
-  await revert(task, 'Revert', async (options) => new Undo(await task.etcd(), keys, span, options));
+  await runPlan(task, {
+    ...requestOf(task, `undo ${spansText(spans)}`, keys, args),
+    verb: 'Revert',
+    isWhole: line.isOn('whole-revisions'),
+    plan: (etcd, options) => planUndo(etcd, keys, spans, options),
+  });
 }
 
-/** Plans all changes, shows them, and then writes exactly those. @throws Failure */
-async function revert(
-  task: Task,
-  verb: string,
-  open: (options: ReversionOptions) => Promise<Reversion>,
-): Promise<void> {
-  const { out, err, line } = task;
-  const [losses, summary] = [noLosses(), newSummary()];
-  let conflicts = 0;
-  const onConflict = (key: Uint8Array): void => {
-    conflicts++;
-    err.line(`skipped, because it has changed since: ${quoted(key)}`);
-  };
-  const progress = progressOf(task, null, 'versions read');
-  const reversion = await open({ losses, onConflict, progress, ttlMs: ttlMsOf(task) });
-  using plan = new Spool<readonly Change[]>();
-  for await (const changes of reversion.changes()) {
-    summary.add(changes);
-    if (changes.length > 0) plan.push(changes);
-  }
-  printLosses(err, losses);
-  if (losses.ended > 0) err.line('note: --ttl brings back the keys that are left out');
-  if (line.isOn('dry-run')) {
-    for (const kind of KINDS.filter((each) => summary.counts[each] > 0)) {
-      for (const changes of plan) {
-        printChanges(
-          out,
-          changes.filter((change) => kindOf(change) === kind),
-        );
-        await out.drained();
-      }
-    }
-    return err.line(`this would ${summary.text}`);
-  }
-  if (asks(task)) await confirm(task, verb, summary);
-  await writeAll(task, reversion.checked(plan), summary.total, { onConflict });
-  if (conflicts === 0) return;
-  const skipped = `skipped ${counted(conflicts, 'key')} that changed meanwhile`;
-  throw new Failure(`${skipped}; all others are done`, Exit.changed);
+function requestOf(task: Task, name: string, { key, rangeEnd }: Keys, args: readonly string[]) {
+  const flags = KEYS.flatMap(({ flag }) => (task.line.isOn(flag) ? `--${flag}` : []));
+  const command = `${name} ${toHex(key)} ${toHex(rangeEnd ?? EMPTY_BYTES)}`;
+  return { command, selection: { flags, args }, ttlMs: ttlMsOf(task) };
 }
 
 /** @throws Failure */

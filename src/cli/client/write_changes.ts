@@ -1,11 +1,13 @@
 import type { Progress } from '../../browse/changes.ts';
+import { hullOf, spansOf, spansText } from '../../browse/spans.ts';
 import { Summary } from '../../browse/summary.ts';
-import { KeysChangedError, type OnConflict, type Parts, Writer } from '../../browse/writer.ts';
+import { KeysChangedError, type Parts, Writer, type WriterOptions } from '../../browse/writer.ts';
 import type { Change } from '../../shared/records/record.ts';
 import { asFailure, Exit, Failure } from '../failure.ts';
+import { commandFor } from '../shell_word.ts';
 import type { Task } from '../task.ts';
 import { hasTerminal, isConfirmed } from '../terminal.ts';
-import { printLosses, printSummary } from './changes.ts';
+import { printLosses, printNotes, printSummary } from './changes.ts';
 import { counted, quoted } from './go_text.ts';
 
 /** Writes many keys for a user: it asks first, shows progress, and says how far it has come. */
@@ -20,9 +22,15 @@ export function asks(task: Task): boolean {
 }
 
 /** @throws Failure unless the user agrees */
-export async function confirm(task: Task, verb: string, summary: Summary): Promise<void> {
+export async function confirm(
+  task: Task,
+  verb: string,
+  summary: Summary,
+  notes: readonly string[] = [],
+): Promise<void> {
   if (summary.total === 0) return;
   printSummary(task.err, summary);
+  printNotes(task.err, notes);
   const action = `${verb} ${counted(summary.total, 'key')} (${summary.text})`;
   if (await isConfirmed(task, `${task.target.urls}: ${action}?`)) return;
   throw new Failure('nothing was written');
@@ -46,12 +54,50 @@ function leftOut(count: number): string {
   return `; ${counted(count, 'key')} had expired and ${count === 1 ? 'was' : 'were'} left out`;
 }
 
+/** Some keys, as a command names them. A user may have the right to these keys only. */
+export interface Selection {
+  readonly flags: readonly string[];
+  readonly args: readonly string[];
+}
+
+/** A command line of Windows has 8,191 characters. */
+const SPANS_CHARACTERS_MAX = 7_000;
+
+/** Prints the command that takes back these revisions, and none of other clients between them. */
+export function printUndo(
+  task: Task,
+  revisions: Iterable<number>,
+  { flags, args }: Selection,
+): void {
+  const spans = spansOf(revisions);
+  if (spans.length === 0) return;
+  const isExact = spansText(spans).length <= SPANS_CHARACTERS_MAX;
+  const words = isExact ? [spansText(spans)] : [spansText([hullOf(spans)]), '--dry-run'];
+  task.err.line(`undo: ${commandFor(task, ['undo', ...words, ...flags], args)}`);
+  if (!isExact) printNotes(task.err, ['That span also has writes of other clients']);
+}
+
+/** ` at revisions 42..57` */
+function atRevisions(revisions: Iterable<number>): string {
+  const spans = spansOf(revisions);
+  if (spans.length === 0) return '';
+  const span = hullOf(spans);
+  const among = spans.length > 1 ? ', among writes of other clients' : '';
+  return ` at ${span.first === span.last ? 'revision' : 'revisions'} ${spansText([span])}${among}`;
+}
+
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-interface Writing<T> {
+interface Writing<T extends Change> {
   /** Says where a change comes from. */
   readonly placeOf?: (change: T) => string;
-  readonly onConflict?: OnConflict;
+  readonly hooks: WriterOptions<T>;
+  /** Includes all keys that are written so far. */
+  readonly selection: () => Selection;
+  /** Those of all runs of the command, if it knows them. */
+  readonly revisions?: Iterable<number>;
+  /** How a further run continues. */
+  readonly rest: string;
 }
 
 /**
@@ -63,10 +109,11 @@ export async function writeAll<T extends Change>(
   task: Task,
   parts: Parts<T>,
   all: number,
-  { placeOf = () => '', onConflict }: Writing<T>,
+  writing: Writing<T>,
 ): Promise<void> {
   const show = progressOf(task, all, 'written');
-  const writer = new Writer<T>(await task.etcd(), all, { onConflict });
+  const writer = new Writer<T>(await task.etcd(), all, writing.hooks);
+  const { placeOf = () => '', revisions = writer.revisions } = writing;
   let isInterrupted = false;
   // The request in progress ends first, so that the count is exact. A second signal does not wait.
   const interrupt = (): void => {
@@ -78,9 +125,8 @@ export async function writeAll<T extends Change>(
       if (isInterrupted && writer.done < all) throw new Failure('interrupted', Exit.interrupted);
       show(writer.written);
     });
-    const { expired, written, revision } = writer;
-    const last = revision === 0 ? '' : ` at revision ${revision}`;
-    task.err.line(`${counted(written, 'key')} written${last}${leftOut(expired)}`);
+    const { expired, written } = writer;
+    task.err.line(`${counted(written, 'key')} written${atRevisions(revisions)}${leftOut(expired)}`);
   } catch (error) {
     const failure = asFailure(error, task.hasWritten);
     if (failure === null || error instanceof KeysChangedError) throw error;
@@ -93,10 +139,11 @@ export async function writeAll<T extends Change>(
         ? [`The request that begins with the key ${quoted(next.key)}${placeOf(next)} was next.`]
         : []),
       `${written.toLocaleString('en')} of ${counted(all, 'key')} are written${rest}.`,
-      `${advice} the command: it continues with the keys that still differ.`,
+      `${advice} the command: it continues ${writing.rest}`,
     ];
     throw new Failure(lines.join('\n'), failure.exit);
   } finally {
+    printUndo(task, revisions, writing.selection());
     printLosses(task.err, writer.losses);
     for (const signal of SIGNALS) process.off(signal, interrupt);
   }

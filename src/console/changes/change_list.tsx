@@ -46,7 +46,7 @@ export function ChangeList({ log, selected, open, reached }: Props) {
 }
 
 function Row({ change }: { readonly change: ListedChange }) {
-  const { key, revision, timeMs, user } = change;
+  const { key, revision, timeMs, user, expiredMs = 0 } = change;
   return (
     <>
       <Kind of={change} />
@@ -54,7 +54,10 @@ function Row({ change }: { readonly change: ListedChange }) {
         <span class="name">
           <Bytes bytes={key} />
         </span>
-        <span class="muted">{timeMs > 0 && <Time atMs={timeMs} />}</span>
+        <span class="muted">
+          {expiredMs > 0 && 'expired '}
+          {timeMs > 0 && <Time atMs={expiredMs || timeMs} />}
+        </span>
         <Brief of={change} />
         <span class="muted">
           {user !== '' && <Text text={user} />}

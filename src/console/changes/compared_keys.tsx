@@ -90,10 +90,11 @@ function PastKey({ row: { key, before, after, isEqual } }: RowProps) {
   );
 }
 
-/** Whether a key was created, changed or deleted, by a sign and by a name. */
-export function Kind({ of: { before, after } }: { readonly of: KeyDifference }) {
+/** Whether a key was created, changed or deleted, or has expired, by a sign and by a name. */
+export function Kind({ of: { before, after, expiredMs } }: { readonly of: KeyDifference }) {
+  const gone = expiredMs ? 'expired' : 'deleted';
   const [kind, sign] =
-    after === null ? ['deleted', '−'] : before === null ? ['created', '+'] : ['changed', '~'];
+    after === null ? [gone, '−'] : before === null ? ['created', '+'] : ['changed', '~'];
   return (
     <span class={`kind ${kind}`} role="img" aria-label={kind} title={kind}>
       {sign}

@@ -1,3 +1,4 @@
+import { expiryOf } from '../../browse/history_page.ts';
 import type { messages } from '../../client/index.ts';
 import { EMPTY_BYTES, equalBytes, ownBytes } from '../../shared/lib/bytes.ts';
 
@@ -18,6 +19,8 @@ export interface KeyDifference {
   readonly after: Excerpt | null;
   /** Whether the whole values are equal. */
   readonly isEqual: boolean;
+  /** The deadline, if the key has expired. */
+  readonly expiredMs?: number;
 }
 
 /** A change as the list keeps it. */
@@ -50,11 +53,13 @@ export function differenceOf(
   };
 }
 
-export function listed({ type, kv, prevKv, timeMs, user }: messages.KeyChange): ListedChange {
+export function listed(change: messages.KeyChange): ListedChange {
+  const { type, kv, prevKv, timeMs, user } = change;
   const { key = EMPTY_BYTES, value = EMPTY_BYTES, modRevision = 0 } = kv ?? {};
   const after = type === 'PUT' ? value : null;
   return {
     ...differenceOf(key, prevKv?.value ?? null, after),
+    expiredMs: expiryOf(change),
     revision: modRevision,
     timeMs,
     user,

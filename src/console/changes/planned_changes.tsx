@@ -39,16 +39,18 @@ export function PlannedChanges({ summary: { shown, counts } }: { readonly summar
 export function SkippedKeys({
   keys,
   verb,
+  isWhole,
 }: {
   readonly keys: readonly Uint8Array[];
   readonly verb: string;
+  readonly isWhole: boolean;
 }) {
   if (keys.length === 0) return null;
   const shown = keys.slice(0, SHOWN_MAX);
   const shorten = shortener(shown);
   return (
     <KeyList
-      title={`${verb} ${counted(keys.length, 'key')} that changed since`}
+      title={`${verb} ${counted(keys.length, 'key')} ${isWhole ? 'of revisions with a conflict' : 'that changed since'}`}
       count={keys.length}
     >
       {shown.map((key) => (

@@ -1,16 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { Keys } from '../../browse/keys.ts';
-import { restoreOf } from '../../browse/restore.ts';
-import { type Span, Undo } from '../../browse/undo.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { Problem } from '../ui/screen.tsx';
 import { counted, number } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
-import { type Plan, planOf } from './plan.ts';
+import { type Past, type Preview, Recovery } from './plan.ts';
 import { PlannedChanges, SkippedKeys } from './planned_changes.tsx';
-
-/** The revision to which the keys return, or the revisions to undo. */
-export type Past = number | Span;
 
 interface Props {
   readonly keys: Keys;
@@ -21,17 +16,16 @@ interface Props {
 /** Shows what a restore or an undo would change, and then writes exactly that. */
 export function RestoreDialog({ keys, past, close }: Props) {
   const [status, setStatus] = useState('');
-  const { value: plan, problem, reload } = usePlan(keys, past, setStatus);
+  const [isWhole, setWhole] = useState(false);
+  const { value: plan, problem, reload } = usePreview({ keys, past }, isWhole, setStatus);
   const [failure, setFailure] = useState<string | null>(null);
-  const [result, setResult] = useState<Plan | null>(null);
+  const [result, setResult] = useState<Preview | null>(null);
   const { title, verb, done } = wordsOf(past);
   const total = plan?.summary.total ?? 0;
-  const write = async (shown: Plan): Promise<void> => {
+  const write = async (shown: Preview): Promise<void> => {
     const known = shown.skipped.length;
-    const failed = await shown.write(
-      (count) => `${counted(count, 'key')} ${done}`,
-      (count) => setStatus(`${number(count)} of ${counted(total, 'key')} written`),
-    );
+    setStatus('Writing…');
+    const failed = await shown.write(done);
     setFailure(failed);
     setStatus('');
     if (failed === null && shown.skipped.length === known) close();
@@ -45,19 +39,16 @@ export function RestoreDialog({ keys, past, close }: Props) {
   return (
     <Dialog title={title} close={close}>
       {reason !== null && <Problem text={reason} retry={lookAgain} />}
-      {result ? (
-        <SkippedKeys keys={result.skipped} verb="Skipped" />
-      ) : (
-        plan && <Preview plan={plan} />
-      )}
+      {result && <SkippedKeys keys={result.skipped} verb="Skipped" isWhole={isWhole} />}
+      {!result && plan && <Planned {...{ plan, isWhole, setWhole }} isBusy={status !== ''} />}
       <p class="muted" role="status">
         {status}
       </p>
       <div class="buttons">
         <button type="button" onClick={close}>
-          {result ? 'Close' : 'Cancel'}
+          {result || plan?.command ? 'Close' : 'Cancel'}
         </button>
-        {result === null && (
+        {result === null && !plan?.command && (
           <button
             type="button"
             class={plan?.summary.counts.delete ? 'danger' : 'primary'}
@@ -72,20 +63,23 @@ export function RestoreDialog({ keys, past, close }: Props) {
   );
 }
 
-function usePlan(keys: Keys, past: Past, show: (status: string) => void) {
-  return useData((etcd, signal) => {
-    show('Comparing with the current keys…');
-    return planOf(
-      (options) =>
-        typeof past === 'number'
-          ? restoreOf(etcd, keys, past, options)
-          : new Undo(etcd, keys, past, options),
-      (count) => {
+function usePreview(
+  { keys, past }: Omit<Props, 'close'>,
+  isWhole: boolean,
+  show: (status: string) => void,
+) {
+  const [recovery] = useState(() => new Recovery(keys, past));
+  return useData(
+    (etcd, signal) => {
+      show('Comparing with the current keys…');
+      const progress = (count: number): void => {
         signal.throwIfAborted();
         show(`${counted(count, 'version')} read…`);
-      },
-    ).finally(() => show(''));
-  });
+      };
+      return recovery.preview(etcd, isWhole, progress).finally(() => signal.aborted || show(''));
+    },
+    [isWhole],
+  );
 }
 
 function wordsOf(past: Past) {
@@ -98,15 +92,43 @@ function wordsOf(past: Past) {
   return { title: `Undo ${which}`, verb: 'Revert', done: 'reverted' };
 }
 
-function Preview({ plan: { summary, skipped, notes } }: { readonly plan: Plan }) {
+interface PlannedProps {
+  readonly plan: Preview;
+  readonly isBusy: boolean;
+  readonly isWhole: boolean;
+  readonly setWhole: (isWhole: boolean) => void;
+}
+
+function Planned({ plan, isBusy, isWhole, setWhole }: PlannedProps) {
+  const { summary, skipped, notes, isPartial, command } = plan;
   return (
     <>
       {summary.total === 0 && <p>There is nothing to write.</p>}
       <PlannedChanges summary={summary} />
-      <SkippedKeys keys={skipped} verb="Skips" />
+      <SkippedKeys keys={skipped} verb="Skips" isWhole={isWhole} />
       {notes.map((note) => (
         <p>{note}.</p>
       ))}
+      {(isPartial || isWhole) && (
+        <label class="inline">
+          <input
+            type="checkbox"
+            checked={isWhole}
+            disabled={isBusy}
+            onChange={() => setWhole(!isWhole)}
+          />{' '}
+          Skip a whole revision if one of its keys has changed
+        </label>
+      )}
+      {command !== null && (
+        <>
+          <p class="problem">
+            This takes several writes, and the page could not resume them after an interruption. Run
+            this command, which saves its plan first:
+          </p>
+          <pre class="variables command">{command}</pre>
+        </>
+      )}
     </>
   );
 }

@@ -1,5 +1,6 @@
 import { RotateCcw, Undo2 } from 'lucide-preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { oldestUndoable } from '../../browse/history_page.ts';
 import type { Keys } from '../../browse/keys.ts';
 import { isEditing } from '../connection.ts';
 import { number, Text } from '../ui/text.tsx';
@@ -7,7 +8,7 @@ import { Time } from '../ui/time.tsx';
 import { type ChangeLog, NOW } from './change_log.ts';
 import { ComparedKeys } from './compared_keys.tsx';
 import type { ListedChange } from './listed_change.ts';
-import type { Past } from './restore_dialog.tsx';
+import type { Past } from './plan.ts';
 import type { Place } from './use_place.ts';
 import { WhatChanged } from './what_changed.tsx';
 
@@ -91,7 +92,7 @@ function Actions({
   const span = { first: Math.min(...ends) + 1, last: Math.max(...ends) };
   return (
     <span class="restore">
-      {span.first > 1 && span.first <= span.last && (
+      {span.first >= oldestUndoable(log.compactRevision) && span.first <= span.last && (
         <button type="button" onClick={() => restore(keys, span)}>
           <Undo2 size={14} aria-hidden /> Undo {from > 0 ? 'these revisions' : 'this revision'}
         </button>

@@ -1,5 +1,6 @@
 import { ChevronLeft, ChevronRight } from 'lucide-preact';
 import { useMemo } from 'preact/hooks';
+import { oldestUndoable } from '../../browse/history_page.ts';
 import { ago, number } from '../ui/text.tsx';
 import { type ChangeLog, NOW } from './change_log.ts';
 import type { Place } from './use_place.ts';
@@ -51,8 +52,9 @@ export function Timeline({ log, place: { at, from }, select }: Props) {
           <span>
             {number(oldest)}
             {compactRevision > 0 ? ': the last compaction' : ': the beginning'}
+            {now > oldest && `; an undo reaches back to ${number(oldestUndoable(compactRevision))}`}
           </span>
-          <span>{number(now)}: now</span>
+          <span>{number(now)}:&nbsp;now</span>
         </div>
       </div>
       <button

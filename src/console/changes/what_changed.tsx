@@ -28,7 +28,7 @@ export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Prop
   const shown = changes.find(isChosen) ?? changes[0];
   const isResting = useRest(shown);
   if (shown === undefined) return null;
-  const { key, revision } = shown;
+  const { key, revision, expiredMs = 0 } = shown;
   return (
     <>
       <ChangedKeys changes={changes} shown={shown} choose={choose} />
@@ -50,6 +50,11 @@ export function WhatChanged({ changes, chosen, choose, restore, isSingle }: Prop
           </button>
         )}
       </div>
+      {expiredMs > 0 && (
+        <p class="muted">
+          This key expired at its deadline, {new Date(expiredMs).toLocaleString()}.
+        </p>
+      )}
       {isResting ? (
         <Difference
           key={`${revision} ${mapKey(key)}`}

@@ -1,7 +1,7 @@
-import { type Keys, keysWith } from '../../browse/keys.ts';
-import { Undo } from '../../browse/undo.ts';
-import { planOf } from '../changes/plan.ts';
+import { keysWith } from '../../browse/keys.ts';
+import { Recovery } from '../changes/plan.ts';
 import { client, problemOf } from '../connection.ts';
+import { goTo } from '../route.ts';
 import { ActionDialog } from '../ui/action_dialog.tsx';
 import { notify } from '../ui/notices.tsx';
 import { Bytes, counted } from '../ui/text.tsx';
@@ -32,7 +32,7 @@ export function DeleteFolder({ folder: { prefix, keyCount, attributeKeys }, clos
             ? null
             : {
                 label: 'Undo',
-                run: () => void bringBack(keys, header?.revision ?? 0),
+                run: () => void bringBack(prefix, header?.revision ?? 0),
               },
         );
         close();
@@ -55,13 +55,21 @@ export function DeleteFolder({ folder: { prefix, keyCount, attributeKeys }, clos
 }
 
 /** Undoes the deletion. If somebody has created one of its keys meanwhile, that one stays. */
-async function bringBack(keys: Keys, revision: number): Promise<void> {
+async function bringBack(prefix: Uint8Array, revision: number): Promise<void> {
   const etcd = client.value;
   if (etcd === null) return;
   try {
     const span = { first: revision, last: revision };
-    const plan = await planOf((options) => new Undo(etcd, keys, span, options));
-    const problem = await plan.write((count) => `${counted(count, 'key')} restored`);
+    const plan = await new Recovery(keysWith(prefix), span).preview(etcd);
+    if (plan.command !== null) {
+      notify(
+        'This undo needs the command line. "Undo this revision" shows the command.',
+        null,
+        true,
+      );
+      return goTo('changes', { prefix, rev: revision });
+    }
+    const problem = await plan.write('restored');
     if (problem !== null) notify(problem, null, true);
     for (const note of plan.notes) notify(note);
     notifySkipped(plan.skipped);

@@ -1,12 +1,15 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
+import { readRecord } from '../../browse/records.ts';
 import type { messages } from '../../client/index.ts';
 import { textOf, utf8 } from '../../shared/lib/bytes.ts';
+import { editOf } from '../../shared/records/record.ts';
+import { usedClient } from '../connection.ts';
 import type { TextEditor } from '../editor/editor.ts';
 import { TextPane } from '../editor/text_pane.tsx';
 import { brokenJson, indentJson, jsonFault } from '../ui/format.ts';
 import { notify } from '../ui/notices.tsx';
 import { number } from '../ui/text.tsx';
-import { writeWithUndo } from '../write_with_undo.ts';
+import { writeProblemOf, writeWithUndo } from '../write_with_undo.ts';
 import { draftOf, keepDraft } from './drafts.ts';
 
 interface Props {
@@ -98,6 +101,18 @@ function Ending({ editing: { text, fault, indent, discard, save }, canSave }: En
   );
 }
 
+/** @returns why the value was not saved, or null */
+async function saveValue(
+  key: Uint8Array,
+  base: messages.KeyValue | null,
+  text: string,
+): Promise<string | null> {
+  // The base may come from an event, which has no metadata.
+  const record = base && (await readRecord(usedClient(), key));
+  const before = revisionOf(record) === revisionOf(base) ? record : base;
+  return writeWithUndo([editOf(key, before, utf8(text))], 'Saved');
+}
+
 /** The text that the user types, and the version of the key on which it is based. */
 function useEditing({ name, current, close }: Props) {
   const draft = useMemo(() => draftOf(name), []);
@@ -116,8 +131,7 @@ function useEditing({ name, current, close }: Props) {
   const save = async (): Promise<void> => {
     keep(base);
     setBusy(true);
-    const change = { key: name, before: base, after: utf8(text.current) };
-    const problem = await writeWithUndo([change], 'Saved');
+    const problem = await saveValue(name, base, text.current).catch(writeProblemOf);
     setBusy(false);
     if (problem !== null) return notify(problem, null, true);
     keepDraft(name, null);

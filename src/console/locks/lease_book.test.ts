@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { EMPTY_BYTES, textOf, utf8 } from '../../shared/lib/bytes.ts';
-import { LeaseBook, lockNameOf } from './lease_book.ts';
+import { lockNameOf } from '../../shared/records/record.ts';
+import { LeaseBook } from './lease_book.ts';
 
 const NOW_MS = 1_000_000;
 

@@ -1,5 +1,6 @@
 import type { messages } from '../../client/index.ts';
-import { compareBytes, equalBytes, mapKey, utf8 } from '../../shared/lib/bytes.ts';
+import { compareBytes, equalBytes, mapKey } from '../../shared/lib/bytes.ts';
+import { lockNameOf } from '../../shared/records/record.ts';
 import type { LeaseTime } from '../ui/lease_time.tsx';
 
 /** A place in the queue for a lock or for the leadership of an election. */
@@ -33,16 +34,6 @@ export interface LeaseEnd {
   readonly abandoned: readonly Uint8Array[];
   /** The other keys. */
   readonly deleted: readonly Uint8Array[];
-}
-
-/**
- * The name of the lock whose queue the key belongs to: etcd's clients add the id of their lease.
- * @returns null if the key has another form
- */
-export function lockNameOf(key: Uint8Array, lease: bigint): Uint8Array | null {
-  const suffix = utf8(`/${lease.toString(16)}`);
-  const end = key.length - suffix.length;
-  return end >= 0 && equalBytes(key.subarray(end), suffix) ? key.subarray(0, end) : null;
 }
 
 /** Leases with their keys, and the locks among these, as far as they were read. */

@@ -2,8 +2,9 @@ import { signal } from '@preact/signals';
 import { keysWith, keyValueOf } from '../../browse/keys.ts';
 import { Code, type Etcd, EtcdError, EtcdWatchCompactedError } from '../../client/index.ts';
 import { concatBytes, EMPTY_BYTES, utf8 } from '../../shared/lib/bytes.ts';
+import { lockNameOf } from '../../shared/records/record.ts';
 import { noteHeader, problemOf } from '../connection.ts';
-import { LeaseBook, lockNameOf } from './lease_book.ts';
+import { LeaseBook } from './lease_book.ts';
 
 /** A cluster can have 200,000 leases, and the time of each is a request. */
 const LEASES_AT_ONCE = 500;

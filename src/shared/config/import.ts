@@ -17,4 +17,8 @@ export const importLimits = {
   pipedBytesMax: 16 * MiB,
   /** The keys and values in a page of an export. A response takes several times that in memory. */
   pageBytes: 4 * MiB,
+  /** A write takes at most so many times its size of the quota, with the history and free space. */
+  storedFactor: 3,
+  /** It also takes this much for each key: revisions, a deadline, and the headers of rows. */
+  storedKeyBytes: 200,
 } as const;

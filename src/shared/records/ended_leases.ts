@@ -12,10 +12,12 @@ export interface Losses {
   withoutLease: number;
   /** The destination has no deadlines, so they have got leases. */
   withoutDeadline: number;
+  /** Left out: they are places in a lock or an election. */
+  places: number;
 }
 
 export function noLosses(): Losses {
-  return { ended: 0, guessed: 0, withoutLease: 0, withoutDeadline: 0 };
+  return { ended: 0, guessed: 0, withoutLease: 0, withoutDeadline: 0, places: 0 };
 }
 
 const LEASES_AT_ONCE = 32;
@@ -66,15 +68,26 @@ function isOpen({ lease, deadlineMs, expiresMs }: KeyRecord): boolean {
 }
 
 /** What a user must know about a copy, as sentences. */
-export function notesOf({ ended, guessed, withoutLease, withoutDeadline }: Losses): string[] {
+export function notesOf({
+  ended,
+  guessed,
+  withoutLease,
+  withoutDeadline,
+  places,
+}: Losses): string[] {
   const unknown =
     'had a lease that has ended, or a deadline that an earlier release did not record';
-  const notes = [
+  return countedNotes([
     [ended, `${unknown}; such keys are left out`],
     [guessed, `${unknown}; such keys get the lease or the deadline that they have now`],
     [withoutLease, 'had a lease, which is not copied; such keys do not end by themselves'],
     [withoutDeadline, 'got a lease, because the server has no deadlines; such keys may end late'],
-  ] as const;
+    [places, 'held a place in a lock or an election; such keys are not data, and are skipped'],
+  ]);
+}
+
+/** A sentence for each count of keys that is not zero. */
+export function countedNotes(notes: readonly (readonly [count: number, text: string])[]): string[] {
   return notes.flatMap(([count, text]) =>
     count === 0 ? [] : `${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'} ${text}`,
   );

@@ -41,12 +41,37 @@ export interface Change extends Wanted {
 }
 
 /** In milliseconds since 1970. An ordinary lease has no such time. */
-export function deadlineOf({ expiresMs, deadlineMs }: KeyRecord): number | undefined {
+export function deadlineOf({ expiresMs, deadlineMs }: Partial<KeyRecord>): number | undefined {
   return expiresMs ?? (deadlineMs || undefined);
 }
 
 export function hasLease(record: KeyRecord): boolean {
   return record.lease !== 0n && deadlineOf(record) === undefined;
+}
+
+/**
+ * The name of the lock whose queue the key belongs to: etcd's clients add the id of their lease.
+ * @returns null if the key has another form
+ */
+export function lockNameOf(key: Uint8Array, lease: bigint): Uint8Array | null {
+  const suffix = utf8(`/${lease.toString(16)}`);
+  const end = key.length - suffix.length;
+  return end >= 0 && equalBytes(key.subarray(end), suffix) ? key.subarray(0, end) : null;
+}
+
+/** A place in a lock or an election is not data: only its owner may create or delete it. */
+export function isPlace(kv: KeyValue | null): boolean {
+  return kv !== null && kv.lease !== 0n && lockNameOf(kv.key, kv.lease) !== null;
+}
+
+/** The name of the record that a stored key is a part of, going by its name. */
+export function recordNameOf(key: Uint8Array): string {
+  return mapKey(ownerOf(key) ?? key);
+}
+
+/** Replaces the value of a key, which keeps its metadata, and its lease or its deadline. */
+export function editOf(key: Uint8Array, before: KeyRecord | null, after: Uint8Array): Change {
+  return { key, before, after, metadata: before?.metadata };
 }
 
 export function hasPassed(expiry: Expiry | undefined, nowMs: number): boolean {
@@ -85,7 +110,8 @@ export function reversed(change: Change, revision: number, nowMs: number): Chang
   const written = after && { key, value: after, ...counted, lease: change.lease ?? old, metadata };
   const hasKeptEnd = after !== null && expiry === undefined && change.lease === undefined;
   const end = hasKeptEnd && { lease: undefined, expiry: undefined };
-  return { ...copyOf(key, before, nowMs), ...end, before: written };
+  const now = written && { ...(hasKeptEnd && before), ...written };
+  return { ...copyOf(key, before, nowMs), ...end, before: now };
 }
 
 type Operation =
@@ -123,7 +149,8 @@ export function operationsOf(
     if (before?.metadata) remove(attributeKeyIn(key, before.metadata.namespaceBytes));
     if (after === null) remove(key);
     else put(key, after, end ?? { ignoreLease: before !== null });
-    const stored = after && metadata && attributesOf(metadata, own?.expiresMs ?? lateMs(expiry));
+    const expiresMs = end ? (own?.expiresMs ?? lateMs(expiry)) : before?.expiresMs;
+    const stored = after && metadata && attributesOf(metadata, expiresMs);
     if (stored) put(attributeKeyIn(key, metadata.namespaceBytes), stored, end ?? endOf(before));
   }
   return [...all.values()];

@@ -33,6 +33,7 @@ export interface Owned {
 
 /** Names are small, so one response takes this many. */
 const NAMES_MAX = 4_000;
+const NAMES_AT_ONCE = 500;
 const NAMES = { keysOnly: true, withoutCount: true } as const;
 const ZERO = Uint8Array.of(0);
 
@@ -40,6 +41,7 @@ const ZERO = Uint8Array.of(0);
 export class RecordReader {
   readonly #source: Source;
   readonly #revision: number;
+  #expected: string[] | null = null;
 
   /** @param revision 0: the current one */
   constructor(source: Source, revision: number) {
@@ -57,10 +59,23 @@ export class RecordReader {
     return (await this.#source.read(ranges, mayBeDenied)).map((found) => found?.kvs[0] ?? null);
   }
 
+  /**
+   * Names all keys that the reader will describe. It finds their namespaces now, which takes far
+   * fewer reads for sorted names than for scattered ones.
+   */
+  async expect(sorted: readonly string[]): Promise<void> {
+    const found = new Set<string>();
+    for (let at = 0; at < sorted.length; at += NAMES_AT_ONCE) {
+      for (const each of await this.#namespacesOf(sorted.slice(at, at + NAMES_AT_ONCE)))
+        found.add(each);
+    }
+    this.#expected = [...found];
+  }
+
   /** Adds their metadata to stored keys. */
   async describe<T extends KeyValue | null>(kvs: readonly T[]): Promise<(KeyRecord | T)[]> {
     const names = kvs.flatMap((kv) => (kv ? mapKey(kv.key) : [])).sort();
-    return this.#describeIn(kvs, await this.#namespacesOf(names));
+    return this.#describeIn(kvs, this.#expected ?? (await this.#namespacesOf(names)));
   }
 
   /** The records in a page of a range. */

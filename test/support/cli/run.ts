@@ -21,6 +21,9 @@ export interface RunOptions {
   readonly stdout?: Sink;
 }
 
+/** Keeps the plans of tests out of the user's home. */
+const STATE_HOME = join(tmpdir(), 'edgetcd-test-state');
+
 /** Runs the program in this process, without the variables and profiles of the user. */
 export async function runHere(
   args: readonly string[],
@@ -33,7 +36,7 @@ export async function runHere(
     stdout: stdout ?? sink(output),
     stderr: sink(errors),
     stdin: stdin as unknown as NodeJS.Process['stdin'],
-    env: { XDG_CONFIG_HOME: '/nonexistent', ...environment },
+    env: { XDG_CONFIG_HOME: '/nonexistent', XDG_STATE_HOME: STATE_HOME, ...environment },
   });
   const code = await run(args, streams);
   return { code, output: `${Buffer.concat(output)}`, errors: `${Buffer.concat(errors)}` };
