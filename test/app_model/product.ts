@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { pathToFileURL } from 'node:url';
@@ -30,7 +31,7 @@ export async function loadProduct(checkout: string) {
   const urls = names.map((name) => pathToFileURL(resolve(checkout, `src/${name}.ts`)).href);
   const loaded = await Promise.all(urls.map((url) => import(/* @vite-ignore */ url)));
   const modules: Modules = Object.assign({}, ...loaded);
-  async function command(line: string, input = '') {
+  async function command(line: string, input = '', stateHome = tmpdir()) {
     const texts = { output: '', errors: '' };
     const sink = (name: keyof typeof texts) => ({
       write(chunk: Uint8Array) {
@@ -39,7 +40,7 @@ export async function loadProduct(checkout: string) {
       },
     });
     const stdin = new PassThrough().end(input) as unknown as NodeJS.Process['stdin'];
-    const env = { XDG_CONFIG_HOME: '/nonexistent' };
+    const env = { XDG_CONFIG_HOME: '/nonexistent', XDG_STATE_HOME: stateHome };
     const streams = modules.streamsOf({
       stdout: sink('output'),
       stderr: sink('errors'),

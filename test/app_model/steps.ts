@@ -4,6 +4,7 @@ import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { messageOf } from '../../src/shared/lib/error.ts';
 import { restore, save, throughEtcdFormat } from '../support/testing/backups.ts';
 import { App, type Mode, NAMES, PREFIX, QUOTA_BYTES } from './app.ts';
+import { runBadDay } from './bad_day.ts';
 import { alive, hasChanged, isSame, withKeys } from './model.ts';
 import type { Product } from './product.ts';
 import { checkBackups, checkCompaction } from './upkeep.ts';
@@ -137,7 +138,7 @@ const EVENTS: Record<string, Step> = {
     for (const name of changed.filter((each) => !reverted.includes(each))) {
       const isMoot = [last.view, app.view].some((view) => isSame(view.get(name), wanted.get(name)));
       assert(
-        isMoot || errors.includes(`"${PREFIX}${name}"`) || errors.includes('note: '),
+        isMoot || errors.includes(`"${PREFIX}${name}"`) || errors.includes('did not record'),
         `undo lists ${name}`,
       );
     }
@@ -216,7 +217,7 @@ const EVENTS: Record<string, Step> = {
 
 const STEPS = 36;
 
-/** Runs the program of a seed in both modes. @returns its first fault, or null */
+/** Runs the program of a seed in both modes, and its bad day. @returns its first fault, or null */
 export async function runProgram(product: Product, seed: number): Promise<string | null> {
   const seen: string[][] = [];
   for (const mode of ['awake', 'sleeping'] satisfies Mode[]) {
@@ -225,7 +226,7 @@ export async function runProgram(product: Product, seed: number): Promise<string
     if (fault !== null) return `seed ${seed}, ${mode}, ${fault}`;
     seen.push(app.seen);
   }
-  return null;
+  return product.hasUndo ? runBadDay(product, seed) : null;
 }
 
 /** @param awake what the app must see @returns the fault, with the steps that led to it */
