@@ -9,11 +9,11 @@ import { isEditing } from '../connection.ts';
 import { linkTo, route } from '../route.ts';
 import { download, fileNameOf } from '../ui/download.ts';
 import { lazy } from '../ui/lazy.tsx';
+import { notify } from '../ui/notices.tsx';
 import { Problem } from '../ui/screen.tsx';
 import { Bytes } from '../ui/text.tsx';
 import { useData } from '../ui/use_data.ts';
 import { ValueView } from '../ui/value_view.tsx';
-import { writeOrNotify } from '../write_with_undo.ts';
 import { draftOf } from './drafts.ts';
 import { folderOf } from './folder.ts';
 import { KeyFacts } from './key_facts.tsx';
@@ -113,7 +113,12 @@ interface DeleteProps {
 
 function DeleteButton({ kv, described, done }: DeleteProps) {
   const change = { key: kv.key, before: described ?? kv, after: null };
-  const remove = (): void => void writeOrNotify([change], 'Key deleted').then(done);
+  // The first screen does not wait for the writer.
+  const remove = (): void =>
+    void import('../write_with_undo.ts').then(
+      ({ writeOrNotify }) => writeOrNotify([change], 'Key deleted').then(done),
+      () => notify('A part of the console did not load. Reload the page.', null, true),
+    );
   return (
     <button type="button" title="Delete the key" onClick={remove}>
       <Trash2 size={14} aria-label="Delete the key" />
