@@ -26,7 +26,7 @@ import { type Report, renderFacts, renderReport } from './report.ts';
 import { renderFindings } from './scale/finding.ts';
 import { measureScale } from './scale/scale.ts';
 import { measureSessions } from './session/session_series.ts';
-import { measureSizes } from './size/size.ts';
+import { measureFull, measureSizes } from './size/size.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
 import { prepareTls } from './tls.ts';
@@ -80,6 +80,7 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     const table = await measureDeadlines(options.deadlines, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${table}`);
   }
+  if (options.full !== null) return console.log(await measureFull(options.full, signal, progress));
   if (options.size !== null) {
     if (options.against !== null) throw new UsageError('--size compares only with etcd');
     console.log(`\n${renderFacts(facts)}\n`);

@@ -57,6 +57,8 @@ export interface Options {
   readonly isolate: IsolateOptions | null;
   /** The options of `--size`, which replaces the usual comparison; null: no `--size`. */
   readonly size: SizeOptions | null;
+  /** The size of the values of `--full`, which replaces it too; null: no `--full`. */
+  readonly full: number | null;
   /** The keys of `--deadlines`, which replaces the usual comparison; null: no `--deadlines`. */
   readonly deadlines: number | null;
   /** The options of `--clusters`, which replaces the usual comparison; null: no `--clusters`. */
@@ -213,6 +215,9 @@ npm run bench -- --size N[,N...]      takes N keys past the quota, then through 
 
   --members 1|3           in one isolate (default: 1)
 
+npm run bench -- --full N             fills the 1 GB of the Free plan with random keys and values of
+                                      N bytes, does what the error says, and writes again. Linux only
+
 npm run bench -- --deadlines N        lets N keys expire at once at three members in one isolate, and
                                       prints rows, memory and the latency of other gets
 
@@ -275,6 +280,7 @@ const flags = {
   'scale-keys': { type: 'string', default: '1000000' },
   isolate: { type: 'boolean', default: false },
   size: { type: 'string' },
+  full: { type: 'string' },
   members: { type: 'string', default: '1' },
   deadlines: { type: 'string' },
   clusters: { type: 'string' },
@@ -340,6 +346,7 @@ export function readOptions(argv: readonly string[]): Options | null {
     scale: values.scale ? scaleOptions(values) : null,
     isolate: values.isolate ? isolateOptions(values) : null,
     size: values.size === undefined ? null : sizeOptions(values.size, values.members),
+    full: values.full === undefined ? null : intIn(values.full, 0, 8_000, '--full'),
     deadlines:
       values.deadlines === undefined
         ? null

@@ -6,6 +6,8 @@ import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { describeExit, startWorkerd } from '../../src/node/supervisor/workerd.ts';
+import { compatibilityDate, compatibilityFlags } from '../../src/node/supervisor/workerd_config.ts';
+import { workerdProgram } from '../../src/node/supervisor/workerd_program.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import { findFirstPort } from '../system.ts';
 import { Inspector } from './inspector.ts';
@@ -27,11 +29,22 @@ export interface SharedIsolate {
   stop(): Promise<void>;
 }
 
-/** @param entry a module that serves instead of the Worker, and imports it as './worker.js' */
+const experimental = {
+  program: workerdProgram,
+  args: ['--experimental'],
+  compatibilityDate,
+  compatibilityFlags: [...compatibilityFlags, 'experimental'],
+};
+
+/**
+ * @param entry a module that serves instead of the Worker, and imports it as './worker.js'
+ * @param isExperimental the entry uses what workerd offers only to tests
+ */
 export async function startIsolate(
   signal: AbortSignal,
   variables: Readonly<Record<string, string>> = {},
   entry?: string,
+  isExperimental = false,
 ): Promise<SharedIsolate> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-isolate-'));
   const remove = () => rmSync(persistPath, { recursive: true, force: true });
@@ -41,6 +54,7 @@ export async function startIsolate(
   const running = await startWorkerd({
     script: await bundleWorker(workerEntry),
     ...(entry !== undefined && { entry }),
+    ...(isExperimental && { runtime: experimental }),
     bindings: {
       ALLOW_NONE_AUTHENTICATION: 'yes',
       EDGETCD_FEATURE_DELAY: '0',

@@ -12,6 +12,8 @@ export class EtcdMember extends Member {
       counters.aborts.push(reason);
       abort(reason);
     };
+    const pages = Math.floor(env.BENCH_DATABASE_BYTES / 4_096);
+    if (pages > 0) ctx.storage.sql.setMaxPageCountForTest(pages);
     countRows(ctx.storage.sql);
     counters.instances++;
     super(ctx, env);

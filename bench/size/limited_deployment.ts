@@ -7,7 +7,7 @@ import { memberNames, type SharedIsolate, startIsolate } from '../isolate/shared
 
 /** What the platform allows an event. */
 const eventCpuMsMax = 30_000;
-const secret = 'the-password-and-token-of-the-benchmark';
+export const secret = 'the-password-and-token-of-the-benchmark';
 export const patient = { transport: 'fetch', timeoutMs: 600_000 } as const;
 
 interface Counters {
@@ -35,12 +35,21 @@ export class LimitedDeployment {
   #eventCpuMs = 0;
   #eventError: Error | null = null;
 
-  /** @param quotaBytes null: the default */
-  static async start(members: number, quotaBytes: number | null, signal: AbortSignal) {
+  /**
+   * @param quotaBytes null: the default
+   * @param bytesMax SQLite refuses rows beyond this size; 0: never
+   */
+  static async start(
+    members: number,
+    quotaBytes: number | null,
+    signal: AbortSignal,
+    bytesMax = 0,
+  ) {
     const peers = memberNames.slice(0, members).map((name) => `${name}=do://${name}`);
     const variables = {
       ETCD_INITIAL_CLUSTER: peers.join(','),
       ETCD_QUOTA_BACKEND_BYTES: `${quotaBytes ?? ''}`,
+      BENCH_DATABASE_BYTES: `${bytesMax}`,
       ETCD_ROOT_PASSWORD: secret,
       EDGETCD_OPERATOR_TOKEN: secret,
       // A deployment's defaults instead of the launcher's.
@@ -50,7 +59,7 @@ export class LimitedDeployment {
       ETCD_ELECTION_TIMEOUT: '',
     };
     const entry = readFileSync(new URL('entry.mjs', import.meta.url), 'utf8');
-    return new LimitedDeployment(await startIsolate(signal, variables, entry));
+    return new LimitedDeployment(await startIsolate(signal, variables, entry, bytesMax > 0));
   }
 
   private constructor(isolate: SharedIsolate) {

@@ -26,6 +26,13 @@ export interface SizeRun {
   readonly signal: AbortSignal;
 }
 
+export interface Phase {
+  readonly name: string;
+  readonly work: (run: SizeRun) => Promise<string>;
+  /** The members restart on purpose. */
+  readonly restarts?: true;
+}
+
 /** Writes the keys and many small versions. @returns a revision with half of those before it */
 export async function load(data: DataSet, hasDeadlines: boolean): Promise<number> {
   await data.create(hasDeadlines);

@@ -2,11 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../src/shared/config.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import { inMiB } from '../isolate/memory_meter.ts';
 import type { SizeOptions } from '../options.ts';
 import { fixed, type Row, renderRows, whole } from '../table.ts';
 import { DataSet } from './data_set.ts';
+import { fullPhases } from './full_database.ts';
 import { LimitedDeployment } from './limited_deployment.ts';
 import {
   backUp,
@@ -14,6 +16,7 @@ import {
   compactionCpuMs,
   deleteKeys,
   load,
+  type Phase,
   passQuota,
   restore,
   rivalCpuMs,
@@ -25,13 +28,6 @@ import {
 const full = { keys: 2_000_000, quotaBytes: 2 * 1024 ** 3 };
 const progressMs = 15_000;
 const heading = ['phase', 'seconds', 'longest event, ms', 'peak MiB', 'MiB after it', 'result'];
-
-interface Phase {
-  readonly name: string;
-  readonly work: (run: SizeRun) => Promise<string>;
-  /** The members restart on purpose. */
-  readonly restarts?: true;
-}
 
 /**
  * Takes a large store through its life, under the platform's limits, and resets the members before
@@ -53,16 +49,36 @@ export async function* measureSizes(
     const deployment = await LimitedDeployment.start(members, quotaBytes, signal);
     const data = new DataSet(deployment.etcd, keys, signal);
     const run = { deployment, data, backupPath: join(directory, 'backup.db'), signal };
-    const rows: Row[] = [heading];
-    try {
-      progress(heading.join(' | '));
-      for (const phase of phasesOf(run, rivalMs)) rows.push(await measure(run, phase, progress));
-    } finally {
-      await deployment.stop();
-    }
+    const table = await measureAll(run, phasesOf(run, rivalMs), progress);
     const shape = members === 1 ? 'one member' : 'three members in one isolate';
-    yield `${keys} keys at ${shape}\n\n${renderRows(rows)}\n`;
+    yield `${keys} keys at ${shape}\n\n${table}\n`;
   }
+}
+
+/** Fills and empties one member whose SQLite has the limit of the Free plan. */
+export async function measureFull(
+  valueBytes: number,
+  signal: AbortSignal,
+  progress: (text: string) => void,
+): Promise<string> {
+  const deployment = await LimitedDeployment.start(1, null, signal, limits.freePlanBytes);
+  const run = { deployment, data: new DataSet(deployment.etcd, 0, signal), backupPath: '', signal };
+  return measureAll(run, fullPhases(valueBytes), progress);
+}
+
+async function measureAll(
+  run: SizeRun,
+  phases: readonly Phase[],
+  progress: (text: string) => void,
+): Promise<string> {
+  const rows: Row[] = [heading];
+  try {
+    progress(heading.join(' | '));
+    for (const phase of phases) rows.push(await measure(run, phase, progress));
+  } finally {
+    await run.deployment.stop();
+  }
+  return renderRows(rows);
 }
 
 function phasesOf({ deployment, data }: SizeRun, rivalMs: number | null): Phase[] {
