@@ -24,6 +24,9 @@ import { reclaimSpace } from './space_reclaim.ts';
 const KEY_OVERHEAD_BYTES = 256;
 const LEASE_BYTES = 64;
 
+/** The deletion of a gigabyte outlasts the default timeout of the command line. */
+const DELETE_COMMAND = 'edgetcd del PREFIX --prefix --command-timeout 10m';
+
 /** The space that a command may need, by etcd's rules. 0: the quota never rejects it. */
 export function costBytes(request: Command['request']): number {
   switch (request.case) {
@@ -329,7 +332,7 @@ export class Quota {
     const isQuota = this.#quotaRoomBytes <= this.#node.machine.roomBytes;
     const limit = isQuota ? `the quota of ${quotaBackendBytes} bytes` : "the platform's database";
     const remedy = isQuota || isOnFreePlan ? `${freeing}, or ${raising}` : freeing;
-    const command = isOnFreePlan && !keepsHistory ? '; to delete: edgetcd del PREFIX --prefix' : '';
+    const command = isOnFreePlan && !keepsHistory ? `; to delete: ${DELETE_COMMAND}` : '';
     return EtcdError.of('noSpace').withDetail(`${content} ${verb} ${limit}; ${remedy}${command}`);
   }
 
