@@ -13,6 +13,11 @@ export const NAMED_TESTS: readonly NamedTest[] = [
     title: 'a leader that stops before the checkpoint of a lease leaves no timer',
   },
   {
+    mutant: 'deletion-needs-room',
+    file: 'src/server/state/mvcc/past/tombstone_search.test.ts',
+    title: 'does not grow by a deletion, and has its own version until the compaction',
+  },
+  {
     mutant: 'no-takeover',
     file: 'test/integration/sleep.test.ts',
     title: 'a follower compacts for a leader that is lost in its sleep',

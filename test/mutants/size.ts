@@ -30,6 +30,13 @@ export const SIZE_MUTANTS: readonly Mutant[] = [
     'next !== null && run.mustPause && !MUTATED',
   ),
   mutant(
+    'deletion-needs-room',
+    'a full database keeps its table of tombstones',
+    'state/state_machine.ts',
+    'this.roomBytes < 0 &&',
+    'this.roomBytes < 0 && !MUTATED &&',
+  ),
+  mutant(
     'scan-in-one-event',
     'a range never pauses',
     'state/mvcc/scan.ts',

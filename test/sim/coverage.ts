@@ -14,6 +14,7 @@ export const COVERAGE_KINDS = [
   'crashes',
   'crashesInsideTurn',
   'eventsInsideAnEntry',
+  'eventsInAFullDatabase',
   'readsInsideAnEntry',
   'crashesLosingTransactions',
   'crashesOfWholeCluster',

@@ -14,6 +14,7 @@ import type { KnownLeader, ValueName } from '../../src/server/storage/member_dis
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { mapKey } from '../../src/shared/lib/bytes.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
+import { holds } from './violation.ts';
 
 /** The simulator's hooks into an instance's storage calls. */
 export interface DiskObserver {
@@ -31,6 +32,8 @@ export interface DiskObserver {
 
 /** The log frees space only in whole segments. */
 const SEGMENT_ENTRIES = 16;
+/** What a full database still takes: about one flush. */
+const HEADROOM_BYTES = 1_000;
 
 /** The database of a member, as one of its instances uses it. */
 export class InstanceDisk implements MemberDisk {
@@ -181,6 +184,7 @@ export function membersIn(image: DiskImage): Membership {
 class InstanceStore implements TableStore {
   readonly #live: DiskImage;
   readonly #change: (change: DiskChange) => void;
+  #keptBytes = 0;
 
   constructor(live: DiskImage, change: (change: DiskChange) => void) {
     this.#live = live;
@@ -205,6 +209,12 @@ class InstanceStore implements TableStore {
 
   put(table: TableName, rows: readonly Row[]): void {
     this.#put(table, rows, false);
+    // Simulated clients write past the quota, so the limit yields to all rows but these two kinds.
+    const isSpare =
+      table === 'dead' || (table === 'kept' && this.#keptWhenFull(rows) > HEADROOM_BYTES);
+    holds(!isSpare || this.roomBytes() > -HEADROOM_BYTES, 'V11', () => {
+      return `the table ${table} grows in a full database, where the next instance would fail too`;
+    });
   }
 
   delete(table: TableName, keys: readonly Uint8Array[]): void {
@@ -222,7 +232,7 @@ class InstanceStore implements TableStore {
   }
 
   roomBytes(): number {
-    return Number.POSITIVE_INFINITY;
+    return this.#live.fullBytes - this.sizeBytes();
   }
 
   stagePut(table: TableName, rows: readonly Row[]): void {
@@ -235,6 +245,14 @@ class InstanceStore implements TableStore {
 
   stageInstall(): void {
     this.#change({ type: 'stageInstall' });
+  }
+
+  /** The bytes that open snapshots have kept since the database last had room for some. */
+  #keptWhenFull(rows: readonly Row[]): number {
+    for (const { key, value } of rows) this.#keptBytes += key.length + value.length;
+    if (this.roomBytes() >= 0) this.#keptBytes = 0;
+    this.#keptBytes = Math.min(this.#keptBytes, this.#live.tables.kept.sizeBytes);
+    return this.#keptBytes;
   }
 
   #put(table: TableName, rows: readonly Row[], staged: boolean): void {

@@ -50,6 +50,8 @@ export class DiskImage {
   snapshot: SnapshotMeta = { index: 0, term: 0, confState: NO_CONFIGURATION };
   epoch = 0;
   commitHint = 0;
+  /** Beyond this size of its tables, the database uses its headroom. */
+  fullBytes = Number.POSITIVE_INFINITY;
   knownLeader: KnownLeader | null = null;
   values = new Map<ValueName, Uint8Array>();
   tables: Tables = emptyTables();
@@ -61,6 +63,7 @@ export class DiskImage {
     const copy = new DiskImage();
     copy.hardState = this.hardState;
     copy.snapshot = this.snapshot;
+    copy.fullBytes = this.fullBytes;
     copy.epoch = this.epoch;
     copy.commitHint = this.commitHint;
     copy.knownLeader = this.knownLeader;

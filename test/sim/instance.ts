@@ -168,6 +168,7 @@ export class Instance
     const slicesMax = EVENT_SLICES_MAX + FIXED_ROWS / limits.sliceRows;
     holds(slices <= slicesMax, 'P6', () => `an event of ${this.name} takes ${slices} slices`);
     if (isTorn) this.world.coverage.add('eventsInsideAnEntry');
+    if (this.disk.state.roomBytes() < 0) this.world.coverage.add('eventsInAFullDatabase');
     this.#observer.stepped(this);
   }
 

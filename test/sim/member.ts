@@ -58,6 +58,9 @@ export class Member extends SimulatedObject<Instance> implements InstanceMember 
     this.config = configOf(world.plan, `${CLUSTER}/${plan.id}`);
     this.identity = { ...identityOf(world.plan, plan.id), arrived: founders.length === 0 };
     this.#founders = founders;
+    // Members fill up at different times, on which no result may depend. Complete ones would raise
+    // NOSPACE, which the model lacks: test/integration/full_database.test.ts has those.
+    if (!isWhole(world.plan)) this.durable.fullBytes = this.number * world.plan.fullBytes;
     if (isWhole(world.plan) || founders.length === 0) return;
     const { key, value } = latestVersion();
     this.durable.tables.version.put(key, value);

@@ -69,6 +69,8 @@ export interface Plan {
   readonly snapshotCatchUpEntries: number;
   /** Of members without services; the others have that of the default quota. */
   readonly logBytesMax: number;
+  /** The size of its tables at which the database of the first member is full. */
+  readonly fullBytes: number;
   readonly faultsMs: number;
   readonly faultIntervalMs: number;
   readonly faultWeights: readonly (readonly [FaultKind, number])[];
@@ -167,6 +169,7 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     snapshotCatchUpEntries: pick(prng, [0, 1, 5, 20]),
     // In some runs the size of the log makes its compaction due before the number of entries.
     logBytesMax: seed % 5 === 0 ? 500 : Number.POSITIVE_INFINITY,
+    fullBytes: seed % 3 === 2 ? 200 + ((37 * seed) % 2_000) : Number.POSITIVE_INFINITY,
     faultsMs: electionTimeoutMs * intBetween(prng, 10, 24),
     faultIntervalMs: electionTimeoutMs * pick(prng, [0.5, 1, 2]),
     faultWeights: faultWeights(prng, members.length),

@@ -35,6 +35,8 @@ function smallLimits(prng: Prng): Partial<Limits> {
     historyRowBytes: pick(prng, [64, 300, 2_000]),
     largeVersionBytes: 12,
     largeValuesWriteBytes: 100,
+    fullKeptBytes: 100,
+    tombstoneSearchBytes: 1_500,
     movedRecordsPerStep: 4,
     kvCacheEntriesMax: pick(prng, [1, 4, 100]),
     historyCacheRowsMax: pick(prng, [1, 2, 32]),

@@ -30,11 +30,14 @@ export function bundlePrevious(entry = WORKER): Promise<string> {
 }
 
 /** Gives the work a checkout of the previous release. */
-export async function withPrevious<T>(work: (directory: string) => Promise<T>): Promise<T> {
+export async function withPrevious<T>(
+  work: (directory: string) => Promise<T>,
+  commit = PREVIOUS,
+): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-release-'));
   try {
     const maxBuffer = 64 * 1024 * 1024;
-    const source = execFileSync('git', ['archive', PREVIOUS, 'src', 'package.json'], {
+    const source = execFileSync('git', ['archive', commit, 'src', 'package.json'], {
       cwd: root,
       maxBuffer,
     });

@@ -27,7 +27,10 @@ export class MemberObject {
   readonly name: string;
   readonly #clock: ClusterClock;
   readonly #bindings: (caller: Isolate) => object;
-  readonly database = new Database(() => this.#clock.nowMs());
+  readonly database = new Database(
+    () => this.#clock.nowMs(),
+    () => this.end(),
+  );
   readonly #alarm: { atMs: number | null; set(atMs: number | null): void };
   readonly #sockets: AcceptedSockets = new Map();
   #cancelAlarm: () => void = () => {};

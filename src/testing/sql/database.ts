@@ -10,11 +10,19 @@ export class Database implements SqlBackend, Tables {
   readonly nowMs: () => number;
   readonly #tables = new Map<string, SqlTable>();
   readonly #statements = new Map<string, Statement>();
-  /** How to take back the changes of the current transaction, in their order. */
-  #undo: (() => void)[] | null = null;
+  /** The size beyond which a write fails with SQLITE_FULL. */
+  bytesMax = Number.POSITIVE_INFINITY;
+  /** How many events have failed at that size. */
+  failures = 0;
+  /** How to take back the changes of the transactions, or with a limit of the event, in order. */
+  readonly #undo: (() => void)[] = [];
+  #openTransactions = 0;
+  readonly #onFailure: () => void;
 
-  constructor(nowMs: () => number = Date.now) {
+  /** @param onFailure ends the instance whose event the database has rolled back */
+  constructor(nowMs: () => number = Date.now, onFailure = () => {}) {
     this.nowMs = nowMs;
+    this.#onFailure = onFailure;
   }
 
   get databaseSize(): number {
@@ -29,26 +37,29 @@ export class Database implements SqlBackend, Tables {
       statement = compile(query);
       this.#statements.set(query, statement);
     }
-    return cursorOf(statement(this, bindings));
+    const { length } = this.#undo;
+    const result = statement(this, bindings);
+    if (this.#undo.length === length || this.databaseSize <= this.bytesMax) return cursorOf(result);
+    // SQLite has no journal by which to take back a statement of one row alone.
+    if (this.#openTransactions === 0 || result.rowsWritten === 1) {
+      this.#rollBack(0);
+      this.failures++;
+      this.#onFailure();
+    }
+    throw new Error('database or disk is full: SQLITE_FULL');
   }
 
   /** Runs the function as a transaction, which may be part of another one. */
   transaction<T>(body: () => T): T {
-    const outer = this.#undo;
-    const undo: (() => void)[] = [];
-    const rollBack = (): void => {
-      for (const each of undo.reverse()) each();
-    };
-    this.#undo = undo;
+    const { length } = this.#undo;
+    this.#openTransactions++;
     try {
-      const result = body();
-      outer?.push(rollBack);
-      return result;
+      return body();
     } catch (error) {
-      rollBack();
+      this.#rollBack(length);
       throw error;
     } finally {
-      this.#undo = outer;
+      this.#openTransactions--;
     }
   }
 
@@ -74,13 +85,22 @@ export class Database implements SqlBackend, Tables {
   setTable(name: string, table: SqlTable | undefined): void {
     const old = this.#tables.get(name);
     this.#replace(name, table);
-    this.#undo?.push(() => this.#replace(name, old));
+    this.#record(() => this.#replace(name, old));
   }
 
   write(table: SqlTable, key: Key, value: SqlValue | undefined): void {
     const old = table.get(key);
     table.set(key, value);
-    this.#undo?.push(() => table.set(key, old));
+    this.#record(() => table.set(key, old));
+  }
+
+  #record(undo: () => void): void {
+    if (this.#openTransactions === 0 && this.bytesMax === Number.POSITIVE_INFINITY) return;
+    if (this.#undo.push(undo) === 1) void Promise.resolve().then(() => this.#undo.splice(0));
+  }
+
+  #rollBack(length: number): void {
+    for (const undo of this.#undo.splice(length).reverse()) undo();
   }
 
   #replace(name: string, table: SqlTable | undefined): void {

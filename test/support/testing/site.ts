@@ -38,7 +38,7 @@ export async function releaseOf(
   built.set(checkout, building);
   let code = await building;
   for (const [name, value] of Object.entries(limits)) {
-    const definition = new RegExp(`\\b${name}: ?\\d[^,]*`);
+    const definition = new RegExp(`\\b${name}: ?\\d[^,}]*`);
     assert(definition.test(code), `the Worker has the limit ${name}`);
     code = code.replace(definition, `${name}: ${value}`);
   }

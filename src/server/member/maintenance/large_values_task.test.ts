@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
-import { Single } from '../../../../test/support/state/single.ts';
+import { deleteRange, Single } from '../../../../test/support/state/single.ts';
 import {
   ClusterVersionSetSchema,
   DowngradeInfoSetSchema,
@@ -91,6 +91,20 @@ describe('large values', () => {
     expectVersion(3);
     start();
     expect(environment.timers).toEqual([]);
+  });
+
+  it('wait without a timer while the database has no room for the earlier format', async () => {
+    setLevel();
+    await environment.pass(1_000);
+    single.store.roomBytes = () => -1;
+    downgrade(true);
+    task.run();
+    expect([task.obstacle, environment.timers]).toEqual([expect.stringMatching(/delete keys/), []]);
+    expectVersion(3);
+    single.store.roomBytes = () => 1e9;
+    task.applied(node.commit({ case: 'deleteRange', value: deleteRange('none') }));
+    await environment.pass(1_000);
+    expectVersion(2);
   });
 
   it('wait while a snapshot is read', async () => {

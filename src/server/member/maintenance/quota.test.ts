@@ -120,4 +120,29 @@ describe('the backend quota', () => {
     expect(await refusal()).toEqual(NO_SPACE);
     expect(node.machine.alarms()).toEqual([]);
   });
+
+  it('admits a deletion into the last of the headroom only behind a compaction', async () => {
+    const { node, quota } = setUp(1e6);
+    node.single.put('key', '');
+    node.single.store.roomBytes = () => -limits.deletionHeadroomBytes;
+    const admitted = () =>
+      [request.put, request.delete, request.compact].map((each) => quota.admits(each));
+    expect(admitted()).toEqual([false, false, true]);
+    const refusal = await new Promise((done) => quota.awaitRoom(request.delete, () => {}, done));
+    expect(String(refusal)).toContain('edgetcd compaction 2 --physical');
+    node.single.compact(2);
+    while (node.machine.compactSlice());
+    expect(admitted()).toEqual([false, true, true]);
+  });
+
+  it('admits the write without which the last tombstones cannot be compacted', () => {
+    const { node, quota } = setUp(100_000);
+    for (let i = 0; i < 400; i++) node.single.put(`k${i}`.padEnd(800, 'x'), '');
+    node.single.delete('k', 'l');
+    node.single.compact(node.machine.revision);
+    while (node.machine.compactSlice());
+    expect(quota.admits(request.put)).toBe(true);
+    node.single.put('key', '');
+    expect(quota.admits(request.put)).toBe(false);
+  });
 });

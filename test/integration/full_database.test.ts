@@ -1,0 +1,107 @@
+import { describe, expect, it } from 'vitest';
+import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
+import type { PutBuilder } from '../../src/client/index.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
+import { cases } from '../support/cases.ts';
+import { releaseOf } from '../support/testing/site.ts';
+import { SmallPlan } from '../support/testing/small_plan.ts';
+
+const release = await releaseOf();
+const HOUR_SECONDS = 3_600;
+
+interface Way {
+  readonly shape?: (put: PutBuilder, lease: bigint) => PutBuilder;
+  readonly empty: (plan: SmallPlan, lease: bigint) => Promise<unknown>;
+}
+
+const leased: Way['shape'] = (put, lease) => put.lease(lease);
+const wait: Way['empty'] = ({ site }) => site.clock.advance(2_000 * HOUR_SECONDS);
+
+const WAYS: Record<string, Way> = {
+  'one deletion': { empty: ({ site, etcd }) => site.hurry(etcd.delete().prefix('k:')) },
+  'the clear() of an adapter': {
+    empty: ({ site, etcd }) =>
+      site.hurry(Object.assign(new KeyvEdgetcd(etcd), { namespace: 'k' }).clear()),
+  },
+  'deletions of single keys': {
+    async empty(plan) {
+      const { etcd, keys } = plan;
+      for (let at = 0; at < keys.length; at += 16) {
+        const some = keys.slice(at, at + 16).map((key) => etcd.delete().key(key));
+        await plan.persist(() =>
+          etcd
+            .txn()
+            .then(...some)
+            .commit(),
+        );
+      }
+    },
+  },
+  'a revocation beside an open snapshot': {
+    shape: leased,
+    async empty(plan, ID) {
+      const snapshot = await plan.openSnapshot();
+      await plan.site.hurry(plan.etcd.call('/v3/lease/revoke', { ID }));
+      await expect(plan.site.hurry(snapshot.arrayBuffer())).rejects.toThrow('ask again');
+    },
+  },
+  'the end of a lease': { shape: leased, empty: wait },
+  deadlines: { shape: (put) => put.ttl(HOUR_SECONDS), empty: wait },
+};
+
+describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, way) => {
+  const first = 101 * Object.keys(WAYS).indexOf(name);
+  it.each(Array.from({ length: cases(10) }, (_, i) => first + i))('seed %i', async (seed) => {
+    const prng = seededPrng(seed);
+    const variables = seed % 3 === 1 ? { ETCD_QUOTA_BACKEND_BYTES: '2000000000' } : {};
+    const plan = new SmallPlan(release, prng, seed % 2 === 0 ? 1 : 3, variables);
+    const { etcd, site } = plan;
+    const lease = await plan.persist(() => etcd.lease(HOUR_SECONDS, { keepalive: false }).grant());
+    const valueBytes = intBetween(prng, 0, 2) === 0 ? 1_000 : 0;
+    const advice = await plan.fill('k:', (put) => way.shape?.(put, lease) ?? put, valueBytes);
+    expect(advice).toContain('edgetcd del');
+    expect(await plan.count('k:')).toBe(plan.keys.length);
+    site.deploy(release);
+    await plan.count('k:');
+    const { failures } = plan;
+
+    await way.empty(plan, lease);
+    expect(await plan.count('k:')).toBe(0);
+    await plan.persist(() => etcd.put('again', ''));
+    expect([(await plan.rescued()).keyCount, plan.failures]).toEqual([2, failures]);
+  });
+});
+
+describe('a database at its limit', () => {
+  it('reads the past as before, and lets its operator compact', async () => {
+    const plan = new SmallPlan(release, seededPrng(1), 1, { EDGETCD_RECLAIM_SPACE: 'none' });
+    const { etcd, site, keys } = plan;
+    await plan.fill('k:');
+    const { revision } = await site.hurry(etcd.delete().prefix('k:'));
+    site.deploy(release);
+    const past = await plan.persist(() =>
+      etcd
+        .getAll()
+        .prefix('k:')
+        .revision(revision - 1)
+        .keys(),
+    );
+    expect(past).toEqual(keys.toSorted());
+    const { hash } = await site.hurry(
+      etcd.call('/v3/maintenance/hashkv', { revision: revision - 1 }),
+    );
+    expect((await plan.rescued()).hashKv(revision - 1).hash).toBe(hash);
+    await site.hurry(etcd.maintenance.compact(revision, { physical: true }));
+    const [alarm] = (await site.hurry(etcd.call('/v3/maintenance/alarm', {}))).alarms;
+    await site.hurry(etcd.call('/v3/maintenance/alarm', { ...alarm, action: 'DEACTIVATE' }));
+    expect((await site.hurry(etcd.put('again', ''))).revision).toBe(revision + 1);
+  });
+
+  it('finishes a deletion at a limit that no plan has', async () => {
+    const plan = new SmallPlan(release, seededPrng(2), 1, { ETCD_QUOTA_BACKEND_BYTES: '450000' });
+    await plan.fill('k:');
+    for (const database of plan.databases) database.bytesMax = database.databaseSize + 60_000;
+    await plan.persist(() => plan.etcd.delete().prefix('k:'));
+    expect([await plan.count('k:'), plan.failures]).toEqual([0, 1]);
+  });
+});

@@ -1,0 +1,138 @@
+import { onTestFinished, vi } from 'vitest';
+import type { Etcd, EtcdError, PutBuilder } from '../../../src/client/index.ts';
+import { SnapshotStream } from '../../../src/shared/api/backup/snapshot_stream.ts';
+import { assert } from '../../../src/shared/lib/assert.ts';
+import { intBetween, type Prng } from '../../../src/shared/lib/prng.ts';
+import { budgetCheck } from '../event_budget.ts';
+import { installed } from '../state/single.ts';
+import { OPERATOR_TOKEN, type Release, Site } from './site.ts';
+
+/** The Free plan, with a thousandth of its gigabyte and steps of work to match. */
+export const SMALL_PLAN = {
+  freePlanQuotaBytes: 600_000,
+  freePlanPeersQuotaBytes: 350_000,
+  probeFromBytes: 800_000,
+  probeToBytes: 1_600_000,
+  probeRoomBytes: 80_000,
+  probeBytes: 120_000,
+  reserveFromBytes: 100_000,
+  reserveBytes: 80_000,
+  reserveRowBytes: 8_000,
+  logSegmentRows: 8,
+  historyRowBytes: 2_000,
+  largeValuesWriteBytes: 8_000,
+  overlayRowsMax: 32,
+  scratchBytesMax: 50_000,
+  snapshotChunkBytes: 4_000,
+  expiriesPerCommand: 16,
+  expiriesPerSlice: 16,
+  sliceRows: 128,
+  sliceObjects: 1_024,
+  scanPageRowsMax: 16,
+};
+
+const SMALL_HEADROOM = {
+  headroomBytes: 100_000,
+  deletionHeadroomBytes: 40_000,
+  fullSegmentBytes: 8_000,
+  fullKeptBytes: 4_000,
+};
+
+/** A deployment with a root password, whose databases have a limit that the seed draws. */
+export class SmallPlan {
+  readonly site: Site;
+  readonly etcd: Etcd;
+  readonly databases;
+  /** The acknowledged keys. */
+  readonly keys: string[] = [];
+  readonly #prng: Prng;
+
+  constructor(release: Release, prng: Prng, members = 1, variables = {}) {
+    const bytesMax = 1_000 * intBetween(prng, 1_000, 1_500);
+    const usual = budgetCheck.limits;
+    budgetCheck.limits = { ...SMALL_PLAN, ...SMALL_HEADROOM, freePlanBytes: bytesMax };
+    // A member learns the limit by failing at it.
+    const errors = vi.spyOn(console, 'error').mockImplementation(() => {});
+    this.#prng = prng;
+    this.site = new Site(release, members, {
+      ETCD_ROOT_PASSWORD: 'secret',
+      ETCD_AUTH_TOKEN_TTL: '864000',
+      EDGETCD_FEATURE_DELAY: '0',
+      ...variables,
+    });
+    this.etcd = this.site.client({ auth: { username: 'root', password: 'secret' } });
+    this.databases = Array.from(
+      { length: members },
+      (_, i) => this.site.object(`m${i + 1}`).database,
+    );
+    for (const database of this.databases) database.bytesMax = bytesMax;
+    onTestFinished(async () => {
+      await this.site[Symbol.asyncDispose]();
+      budgetCheck.limits = usual;
+      errors.mockRestore();
+    });
+  }
+
+  /** How many instances the limit has ended. */
+  get failures(): number {
+    return this.databases.reduce((sum, { failures }) => sum + failures, 0);
+  }
+
+  /** Writes random keys until the cluster has no space. @returns its advice */
+  async fill(prefix: string, shape = (put: PutBuilder) => put, valueBytes = 0): Promise<string> {
+    const { etcd } = this;
+    const keyBytes = intBetween(this.#prng, 200, 400);
+    await this.persist(() => etcd.put('other', 'stays'));
+    for (;;) {
+      const keys = Array.from({ length: 8 }, () =>
+        `${prefix}${this.#prng.next()}`.padEnd(keyBytes, 'x'),
+      );
+      const puts = keys.map((key) => shape(etcd.put(key).value('v'.repeat(valueBytes))));
+      try {
+        await this.persist(() =>
+          etcd
+            .txn()
+            .then(...puts)
+            .commit(),
+        );
+      } catch (error) {
+        if (isFull(error)) return (error as EtcdError).message;
+        throw error;
+      }
+      this.keys.push(...keys);
+    }
+  }
+
+  /** Repeats a call while members restart or make room. V11: that ends. */
+  async persist<T>(call: () => PromiseLike<T>): Promise<T> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await this.site.hurry(call());
+      } catch (error) {
+        if (isFull(error)) throw error;
+        assert(attempt < 10, `V11: after ${this.failures} failures at the limit: ${error}`);
+        await this.site.clock.advance(1_000);
+      }
+    }
+  }
+
+  count(prefix: string): Promise<number> {
+    return this.persist(() => this.etcd.getAll().prefix(prefix).count());
+  }
+
+  openSnapshot(): Promise<Response> {
+    const headers = { authorization: `Bearer ${OPERATOR_TOKEN}`, 'x-etcd-endpoint': 'm1' };
+    return this.site.hurry(this.site.binding.fetch('http://etcd/snapshot', { headers }));
+  }
+
+  /** The state in the operator's snapshot. */
+  async rescued() {
+    const bytes = await this.site.hurry((await this.openSnapshot()).arrayBuffer());
+    const file = new SnapshotStream();
+    return installed([...file.push(new Uint8Array(bytes)), ...file.finish()]);
+  }
+}
+
+function isFull(error: unknown): boolean {
+  return String(error).includes('database space exceeded');
+}

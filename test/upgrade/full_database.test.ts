@@ -1,0 +1,53 @@
+import { describe, expect, it } from 'vitest';
+import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { releaseOf } from '../support/testing/site.ts';
+import { SMALL_PLAN, SmallPlan } from '../support/testing/small_plan.ts';
+import { withPrevious } from './release.ts';
+
+/** The last release in which a deletion needs room. */
+const earlier = await withPrevious(
+  (checkout) => releaseOf(checkout, undefined, SMALL_PLAN),
+  '9c83a93',
+);
+const current = await releaseOf();
+
+async function stopped(members: number): Promise<SmallPlan> {
+  const shortLog = { ETCD_SNAPSHOT_COUNT: '5', ETCD_SNAPSHOT_CATCHUP_ENTRIES: '5' };
+  const plan = new SmallPlan(earlier, seededPrng(1), members, shortLog);
+  const { etcd, site } = plan;
+  await plan.fill('k:');
+  const before = plan.databases.map(({ failures }) => failures);
+  etcd.delete().prefix('k:').then(String, String);
+  const hasStopped = () =>
+    plan.databases.filter(({ failures }, i) => failures > (before[i] ?? 0) + 1).length >
+    members / 2;
+  for (let ms = 0; !hasStopped(); ms += 10) {
+    expect(ms).toBeLessThan(120_000);
+    await site.clock.advance(10);
+  }
+  // Failed starts take the last bytes in the end.
+  for (const database of plan.databases) database.bytesMax = database.databaseSize;
+  return plan;
+}
+
+describe('a cluster that a deletion has stopped at the limit of its database', () => {
+  it.each([1, 3])('heals with %i members, and can be rolled back afterwards', async (members) => {
+    const plan = await stopped(members);
+    const { etcd, site, failures } = plan;
+    site.deploy(current);
+    expect(await plan.count('k:')).toBe(0);
+    await plan.persist(() => etcd.put('again', ''));
+    await site.clock.advance(30_000);
+    site.deploy(earlier);
+    expect([await plan.persist(() => etcd.get('other')), plan.failures]).toEqual([
+      'stays',
+      failures,
+    ]);
+  });
+
+  it('gives its operator the other keys without running', async () => {
+    const plan = await stopped(1);
+    plan.site.deploy(current, { EDGETCD_RESTORE: 'true' });
+    expect((await plan.rescued()).keyCount).toBe(1);
+  });
+});
