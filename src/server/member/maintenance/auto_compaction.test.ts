@@ -39,7 +39,7 @@ describe('ETCD_AUTO_COMPACTION_RETENTION', () => {
 /** A member with a simulated clock, which writes one revision a minute. */
 class Rig {
   readonly environment = new FakeEnvironment();
-  readonly plan: AutoCompactionPlan;
+  plan: AutoCompactionPlan;
   isLeader = true;
   failing = false;
   /** The revision, if the test writes itself. */
@@ -135,6 +135,18 @@ describe('a cluster that sleeps, with evicted members', () => {
     const [minute = 0, revision = 0] = rig.compacted.at(-1) ?? [];
     expect(minute).toBeGreaterThanOrEqual(60);
     expect(revision).toBeLessThanOrEqual(1 + (minute - 60) / 2 + 1);
+  });
+
+  it('keeps every version for a retention that was raised meanwhile', async () => {
+    const rig = new SleepyRig('1h');
+    for (let minute = 10; minute <= 90; minute += 10) await rig.writeAndSleep(1, minute);
+    rig.compacted.length = 0;
+    rig.plan = { mode: 'periodic', retentionMs: 10 * HOUR_MS };
+    rig.restart();
+    await rig.writeAndSleep(1, 600);
+    expect(rig.compacted).toEqual([]);
+    await rig.writeAndSleep(0, 900);
+    expect(rig.compacted.at(-1)?.[1]).toBe(rig.revision);
   });
 
   it('compacts by revision after each burst of writes', async () => {

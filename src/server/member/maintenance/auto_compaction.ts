@@ -20,6 +20,7 @@ export class AutoCompactor implements Part {
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #schedule: CompactionSchedule;
+  readonly #plan: string;
   #isCompacting = false;
 
   constructor(environment: MemberEnvironment, node: Node, plan: AutoCompactionPlan) {
@@ -27,7 +28,10 @@ export class AutoCompactor implements Part {
     this.#node = node;
     const nowMs = environment.nowMs();
     const bytes = environment.disk.loadValue('compactionSamples');
-    const saved = bytes && JSON.parse(textOf(bytes));
+    const row = bytes && JSON.parse(textOf(bytes));
+    this.#plan = JSON.stringify(plan);
+    // The ages of the samples follow from the retention under which they were taken.
+    const saved = row?.plan === this.#plan ? row : null;
     const ageMs = saved === null ? 0 : Math.max(0, environment.wallClockMs() - saved.atMs);
     this.#schedule = compactionSchedule(plan, nowMs - ageMs, node.machine.revision, saved);
   }
@@ -51,7 +55,11 @@ export class AutoCompactor implements Part {
     this.#sample();
     const environment = this.#environment;
     const schedule = this.#schedule.suspend(environment.nowMs(), this.#node.machine.revision);
-    const saved = JSON.stringify({ atMs: environment.wallClockMs(), ...schedule });
+    const saved = JSON.stringify({
+      atMs: environment.wallClockMs(),
+      plan: this.#plan,
+      ...schedule,
+    });
     environment.disk.saveValue('compactionSamples', utf8(saved));
   }
 
