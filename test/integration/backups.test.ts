@@ -101,7 +101,7 @@ describe('a scheduled backup', () => {
     expect([...names]).toEqual([...others, expect.stringContaining('-r2-')]);
   });
 
-  it.each([10001, 10043])('repeats a request after the error %i', async (code) => {
+  it.each([0, 10001, 10043])('repeats a request after the error %i', async (code) => {
     const { clock, send, names, bucket } = open({ EDGETCD_QUIESCE_AFTER: '0' });
     for (const method of ['list', 'put'] as const) {
       vi.spyOn(bucket, method).mockRejectedValueOnce(new Error(`${method}: try again (${code})`));
@@ -125,6 +125,16 @@ describe('a scheduled backup', () => {
       expect(await report()).toEqual({ isHealthy: true, text: expect.stringContaining('UTC') });
     },
   );
+
+  it('follows a write although the only member is reset before it falls asleep', async () => {
+    const { site, clock, send, names } = open();
+    await send('/v3/kv/put', KEY);
+    await clock.advance(60 * MINUTE_MS);
+    await send('/v3/kv/put', KEY);
+    site.deploy({});
+    await clock.advance(DAY_MS);
+    expect([...names].at(-1)).toContain('-r3-');
+  });
 
   it('that resets the member does not start again with it', async () => {
     const { site, clock, send, report, bucket } = open({ EDGETCD_QUIESCE_AFTER: '0' });

@@ -40,7 +40,7 @@ export class Scheduler implements Part {
   readonly #node: ScheduledNode;
   readonly #parts: readonly Part[];
   readonly #jobs: readonly Job[];
-  /** Those that a reset right after a write must not leave without an alarm. */
+  /** Those that cannot wait for the alarm of another task, if a reset follows a write. */
   readonly #urgentJobs: readonly Job[];
   readonly #options: Required<SchedulerOptions>;
   #isAsleep: boolean;
@@ -115,7 +115,9 @@ export class Scheduler implements Part {
     this.#isWatchdogStale = true;
     this.#afterTurn(() => {
       this.#isWatchdogStale = false;
-      this.#setWatchdog(this.#urgentJobs);
+      // A lone member may have no alarm yet, or only a distant one.
+      const ringsSoon = this.#watchdogAtMs <= this.#nowMs + limits.sharedWakeMs;
+      this.#setWatchdog(ringsSoon ? this.#urgentJobs : this.#jobs);
     });
   }
 

@@ -3,9 +3,10 @@ import { messageOf } from '../../lib/error.ts';
 
 /**
  * R2 puts its code at the end of the message. These ask for a retry: InternalError, IncompleteBody,
- * ServiceUnavailable, ClientDisconnect and TooManyRequests.
+ * ServiceUnavailable, ClientDisconnect and TooManyRequests. The runtime uses 0 for a response that
+ * has not come from R2 itself.
  */
-const TRANSIENT = /\((10001|10013|10043|10054|10058)\)$/;
+const TRANSIENT = /\((0|10001|10013|10043|10054|10058)\)$/;
 
 /** Makes a request to a bucket, and repeats it after a transient error. */
 export type Retry = <T>(request: () => Promise<T>) => Promise<T>;
