@@ -31,6 +31,8 @@ afterAll(() => void Object.assign(limits, usual));
 /** Work that is due after `DUE_MS`. No other task has any, whose wake would hide a missing one. */
 interface Work {
   readonly config?: Partial<MemberConfig>;
+  /** Settings under which the work would be due much sooner, and much later or never. */
+  readonly formerConfigs?: readonly Partial<MemberConfig>[];
   readonly commands: readonly ((leader: Instance) => CommandRequest)[];
   isDone(member: Instance): boolean;
 }
@@ -68,11 +70,18 @@ const WORK = {
   },
   compaction: {
     config: { autoCompaction: { mode: 'periodic', retentionMs: DUE_MS } },
+    formerConfigs: [
+      { autoCompaction: { mode: 'periodic', retentionMs: DUE_MS / 4 } },
+      { autoCompaction: { mode: 'periodic', retentionMs: 100 * DUE_MS } },
+      { autoCompaction: { mode: 'revision', retention: 1_000 } },
+      { autoCompaction: null },
+    ],
     commands: [() => put()],
     isDone: ({ node }) => node.machine.compactRevision === node.machine.revision,
   },
   keyComparison: {
     config: { corruptCheckMs: DUE_MS },
+    formerConfigs: [DUE_MS / 2, 100 * DUE_MS, 0].map((corruptCheckMs) => ({ corruptCheckMs })),
     commands: [() => put()],
     isDone({ disk, node }) {
       const row = new BinaryReader(disk.loadValue('keyComparison') ?? new Uint8Array(2));
@@ -125,37 +134,60 @@ it('checks every task that wakes a cluster', () => {
   }
 });
 
-describe.each(Object.entries<Work>(WORK))('%s', (name, { config, commands, isDone }) => {
+/** A cluster that has the work before it. */
+async function withWork({ commands, isDone }: Work, config: Work['config'], sleeps: boolean) {
+  const plan = {
+    electionTimeoutMs: 1_000,
+    heartbeatIntervalMs: 200,
+    quiesceAfterMs: sleeps ? 500 : 0,
+  };
+  const calm = new CalmCluster(3, plan, { autoCompaction: null, corruptCheckMs: 0, ...config });
+  const { cluster, world } = calm;
+  const isDoneAnywhere = () => cluster.members.some(({ current }) => current && isDone(current));
+  await calm.run(ELECTION_MS);
+  const leader = must(cluster.leaders[0], 'a leader');
+  leader.track(new Promise(() => {}));
+  for (const command of commands) {
+    leader.step('proposes', null, () => leader.node.propose(command(leader), DUE_MS, () => {}));
+    await calm.run(2_000);
+  }
+  expect([isDoneAnywhere(), leader.node.isQuiescent]).toEqual([false, sleeps]);
+  const isDoneWithin = async (ms: number) => {
+    await world.run(world.nowUs + 1_000 * ms, isDoneAnywhere);
+    return isDoneAnywhere();
+  };
+  return { calm, cluster, leader, isDoneWithin };
+}
+
+describe.each(Object.entries<Work>(WORK))('%s', (name, work) => {
+  // A new leader starts a TTL again, and etcd compacts only once in each retention.
+  const boundMs = () => 2 * (DUE_MS + taskRules()[name as TaskName].slackMs) + ELECTION_MS;
+
   it.each(['stays awake', 'is evicted', 'loses its leader'] as const)(
     `${name} is done if the cluster %s`,
     async (fate) => {
-      const plan = {
-        electionTimeoutMs: 1_000,
-        heartbeatIntervalMs: 200,
-        quiesceAfterMs: fate === 'stays awake' ? 0 : 500,
-      };
-      const calm = new CalmCluster(3, plan, {
-        autoCompaction: null,
-        corruptCheckMs: 0,
-        ...config,
-      });
-      const { cluster } = calm;
-      const isDoneAnywhere = () =>
-        cluster.members.some(({ current }) => current && isDone(current));
-      await calm.run(ELECTION_MS);
-      const leader = must(cluster.leaders[0], 'a leader');
-      leader.track(new Promise(() => {}));
-      for (const command of commands) {
-        leader.step('proposes', null, () => leader.node.propose(command(leader), DUE_MS, () => {}));
-        await calm.run(2_000);
-      }
-      expect([isDoneAnywhere(), leader.node.isQuiescent]).toEqual([false, fate !== 'stays awake']);
+      const sleeps = fate !== 'stays awake';
+      const { cluster, leader, isDoneWithin } = await withWork(work, work.config, sleeps);
       if (fate === 'loses its leader') cluster.find(leader.id)?.retire();
-      if (fate !== 'stays awake') for (const member of cluster.members) member.crash();
-      // A new leader starts a TTL again, and etcd compacts only once in each retention.
-      const boundMs = 2 * (DUE_MS + taskRules()[name as TaskName].slackMs) + ELECTION_MS;
-      await calm.world.run(calm.world.nowUs + 1_000 * boundMs, isDoneAnywhere);
-      expect(isDoneAnywhere()).toBe(true);
+      if (sleeps) for (const member of cluster.members) member.crash();
+      expect(await isDoneWithin(boundMs())).toBe(true);
     },
   );
+
+  describe.each(['asleep', 'awake'])('%s', (state) => {
+    it.each(work.formerConfigs ?? [{}])(
+      `${name} is done on time if the cluster is restarted with other settings than %j`,
+      async (former) => {
+        const { calm, cluster, isDoneWithin } = await withWork(work, former, state === 'asleep');
+        for (const member of cluster.members) {
+          member.crash();
+          Object.assign(member.config, { txnOpsMax: 7, ...work.config });
+        }
+        for (const member of cluster.members) member.start();
+        await calm.run(DUE_MS / 2);
+        expect(await isDoneWithin(0)).toBe(false);
+        expect(await isDoneWithin(boundMs())).toBe(true);
+      },
+    );
+  });
 });

@@ -56,6 +56,13 @@ export class Authenticator {
     if (this.#environment.named?.isIncomplete && !context.isInternal) {
       throw EtcdError.of('incompleteCopy');
     }
+    if (admission && admission.role !== 'root' && !isOpen && this.#isPasswordDue) {
+      // The role has a meaning only once the leader has enabled authentication.
+      return awaitVersion(this.#environment, this.#node, () => !this.#isPasswordDue).then(() => {
+        this.admissions.check(admission);
+        return this.authenticate(rule, context, isOpen);
+      });
+    }
     // An open stream holds its messages back meanwhile, so that its watches miss no entry.
     if (admission && isOpen) this.admissions.check(admission);
     const confirming = admission && !isOpen && this.admissions.confirm(context, false);
@@ -148,12 +155,14 @@ export class Authenticator {
     return this.#node.machine;
   }
 
+  /** The leader applies a new root password, and a cluster that sleeps has none. */
+  get #isPasswordDue(): boolean {
+    return this.#environment.config.auth.rootPassword !== null && !this.#machine.auth.everEnabled;
+  }
+
   /** A deployment on the public internet is closed until its operator enables authentication. */
   #closed(): EtcdError {
-    const { rootPassword } = this.#environment.config.auth;
-    // The leader applies a new root password, and a cluster that sleeps has none.
-    const isDue = rootPassword !== null && !this.#machine.auth.everEnabled;
-    if (isDue) this.#node.barrier(this.#timeoutMs, () => {});
+    if (this.#isPasswordDue) this.#node.barrier(this.#timeoutMs, () => {});
     return EtcdError.of('closed');
   }
 

@@ -115,6 +115,7 @@ export class Node {
 
   start(): void {
     this.#enqueue({ type: 'tick' });
+    if (this.#sleepRecord.hasOtherSettings) this.wake();
     if (mayDeferEpoch(this.#raft, this.machine)) return this.#scheduler.open();
     if (this.#raft.isAlone) this.#scheduler.open();
     this.#writeEpoch();

@@ -23,6 +23,11 @@ export class SleepRecord {
     this.#sleep = sleep;
   }
 
+  /** The alarm of this sleep does not cover the work that the new settings may ask for. */
+  get hasOtherSettings(): boolean {
+    return this.#sleep !== null && this.#sleep.settings !== this.#settings;
+  }
+
   /** False if a task is overdue, as after a late alarm, or if a deploy may have added one. */
   mayContinue(wallClockMs: number): boolean {
     const sleep = this.#sleep;
