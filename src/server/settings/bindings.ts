@@ -42,4 +42,6 @@ export interface MemberBindings extends MemberEnv, AccessEnv {
   readonly DISCOVERY?: Fetcher;
   /** Of a member of a named cluster. */
   readonly definition?: ClusterDefinition;
+  /** See `MemberConfig`. */
+  readonly deploymentLevel?: number;
 }

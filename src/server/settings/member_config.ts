@@ -101,9 +101,14 @@ export interface MemberConfig extends ClusterConfig, MaintenanceConfig {
   readonly replicas: ReplicaSettings;
   /** Null for a member of the deployment's own cluster. */
   readonly definition: ClusterDefinition | null;
+  /** For the first start in a deployment that is still at an earlier feature level: that level. */
+  readonly deploymentLevel?: number;
   /** Warnings for the operator, such as variables without effect. */
   readonly notes: readonly string[];
 }
+
+type Variables = MemberEnv &
+  Pick<MemberConfig, 'deploymentLevel'> & { readonly definition?: ClusterDefinition };
 
 const VERSION_INDEX_BYTES_MAX = 1024 ** 3;
 
@@ -111,11 +116,8 @@ const VERSION_INDEX_BYTES_MAX = 1024 ** 3;
 const ELECTION_TIMEOUT_MS_MAX = 50_000;
 
 /** @param objectName `<cluster>/<member>`, the name of the Durable Object. @throws SettingsError */
-export function memberConfig(
-  objectName: string,
-  variables: MemberEnv & { readonly definition?: ClusterDefinition },
-): MemberConfig {
-  const { definition, ...env } = variables;
+export function memberConfig(objectName: string, variables: Variables): MemberConfig {
+  const { definition, deploymentLevel, ...env } = variables;
   const read = new EnvReader<keyof MemberEnv>(env);
   const slash = objectName.lastIndexOf('/');
   const replica = replicaOf(objectName);
@@ -158,6 +160,7 @@ export function memberConfig(
     peerSecret,
     replicas,
     definition: definition ?? null,
+    ...(deploymentLevel !== undefined && { deploymentLevel }),
     quiesceAfterMs: quiesceAfter(settings, read),
     campaignsFirst: settings.members[0]?.name === name && !settings.joining,
     founderWaitMs: limits.founderWaitMs,

@@ -14,7 +14,8 @@ export function encodeLevel(level: number): Uint8Array {
 
 /**
  * A new deployment has no release to return to, so its default cluster and its directory begin with
- * all features. A named cluster may be created during a rollout, and follows the directory.
+ * all features. The later of these two follows the earlier one, which may be inside its delay.
+ * A named cluster may be created during a rollout, and follows the directory.
  * A restored cluster has at least the features of the previous release, whatever its backup had.
  * @param epoch of the instance that writes the first rows of the cluster
  * @returns the level with which this founder begins
@@ -24,7 +25,7 @@ export function recordFounding(environment: LevelEnvironment, epoch: number): nu
   const restored = firstLevel(environment);
   if (config.featureDelayMs > 0 && (config.definition === null || restored !== null)) {
     const isFirst = epoch === 1 && config.definition === null && config.hasDefaultFeatureDelay;
-    const least = isFirst ? FEATURE_LEVEL : levelBefore(FEATURE_LEVEL);
+    const least = isFirst ? (config.deploymentLevel ?? FEATURE_LEVEL) : levelBefore(FEATURE_LEVEL);
     disk.saveValue(FIRST_LEVEL_ROW, encodeLevel(Math.max(least, restored ?? 0)));
   }
   return initialLevel(environment);

@@ -59,6 +59,13 @@ export async function askDirectory(
   }
 }
 
+/** @param url the peer URL of a member of the deployment's own cluster */
+export function mayHaveDirectory(bindings: MemberBindings, url: string): boolean {
+  const { EDGETCD_CLUSTERS: access, EDGETCD_CLUSTERS_URL: host } = bindings;
+  // An app that embeds the gateway has named clusters without the variable.
+  return !host && (nameInUrl(url) !== '' || (access || 'off') !== 'off');
+}
+
 /**
  * The directory has a feature level of its own, and no client can reach it. It therefore follows
  * the downgrades of the deployment's own cluster.
@@ -68,10 +75,8 @@ export function directoryDowngrades(
   { cluster, name, self }: MemberConfig,
   sleep: (ms: number) => Promise<void>,
 ): Pick<MemberEnvironment, 'downgradeDirectory'> {
-  const { EDGETCD_CLUSTERS: access, EDGETCD_CLUSTERS_URL: host } = bindings;
-  // An app that embeds the gateway has named clusters without the variable.
-  const mayExist = nameInUrl(self.url) !== '' || (access || 'off') !== 'off';
-  if (!mayExist || host || roleOf(`${cluster}/${name}`).kind !== 'member') return {};
+  if (!mayHaveDirectory(bindings, self.url) || roleOf(`${cluster}/${name}`).kind !== 'member')
+    return {};
   const ask = (method: string, message: object) => {
     const request = { path: `/v3/maintenance/${method}`, body: JSON.stringify(message) };
     return askDirectory(bindings, cluster, request, sleep);

@@ -7,6 +7,7 @@ import { UsageHistory } from '../../../shared/metrics/usage.ts';
 import { recordedSuccessors } from '../../member/membership/forwarding.ts';
 import { recordedUsage } from '../../member/platform/usage_row.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
+import { describeLevel } from '../clusters/deployment_level.ts';
 import { NamedCluster } from '../clusters/named_cluster.ts';
 import type { ObjectPlatform } from '../platform/object_platform.ts';
 import { type ObjectStart, objectName } from '../platform/object_role.ts';
@@ -60,7 +61,9 @@ export class ClusterEndpoint {
     if (request.kind === 'describe') {
       const { usage } = this.#platform.meter;
       if (!this.#object.isOpen && this.named?.definition) usage.load();
-      return this.named?.describe(usage) ?? { outcome: 'absent' };
+      return (
+        this.named?.describe(usage) ?? describeLevel(this.#platform.sql, this.#lifecycle.data.state)
+      );
     }
     if (!this.#object.isOpen) await this.#object.open();
     return this.#cluster ? this.#change(this.#cluster, request) : { outcome: 'absent' };

@@ -66,6 +66,11 @@ export class MemberData {
     return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
   }
 
+  /** Null before the database is open. */
+  get state(): OpenData['disk']['state'] | null {
+    return this.#opened?.data.disk.state ?? null;
+  }
+
   async alarm(): Promise<void> {
     await this.#opened?.restore.alarm();
   }

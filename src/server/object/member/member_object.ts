@@ -20,12 +20,14 @@ import {
   type V2Call,
   type V2Reply,
 } from '../../../shared/api/v2/v2_call.ts';
+import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
 import { unavailableReply } from '../../member/rpc/dispatch.ts';
 import { unavailableStream } from '../../member/streams/stream_endpoint.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
 import { ownVariables } from '../clusters/cluster_variables.ts';
+import { askDeploymentLevel } from '../clusters/deployment_level.ts';
 import type { ObjectPlatform } from '../platform/object_platform.ts';
 import { ObjectRole, objectName } from '../platform/object_role.ts';
 import { ClusterEndpoint } from './cluster_endpoint.ts';
@@ -48,6 +50,9 @@ export class MemberObject extends ObjectRole {
   readonly #peers: PeerEndpoint;
   /** A step of a restore has opened the data, and no other event has needed the member since. */
   #held: Promise<void> | null = null;
+  /** The question of a new cluster to its deployment, and the variables that follow from it. */
+  #asking: Promise<void> | null = null;
+  #founding: Pick<MemberBindings, 'deploymentLevel'> | null = null;
 
   constructor(platform: ObjectPlatform, env: MemberBindings) {
     const lifecycle = new MemberLifecycle(platform, env);
@@ -66,6 +71,25 @@ export class MemberObject extends ObjectRole {
     this.#lifecycle.release();
   }
 
+  /** Asks before the start, which blocks all events, because the other object may ask this one. */
+  override open(): Promise<void> {
+    if (!this.isOpening) this.#asking ??= this.#askLevel();
+    return this.#asking?.then(() => super.open()) ?? super.open();
+  }
+
+  #askLevel(): Promise<void> | null {
+    // The start meets the same wrong setting or failing database, and reports it.
+    try {
+      const asked = askDeploymentLevel(objectName(this.platform), this.#env, this.platform.sql);
+      const follow = (deploymentLevel: number) => {
+        if (deploymentLevel < FEATURE_LEVEL) this.#founding = { deploymentLevel };
+      };
+      return asked?.then(follow, () => {}) ?? null;
+    } catch {
+      return null;
+    }
+  }
+
   override reopen(): Promise<void> {
     this.#held = null;
     return super.reopen();
@@ -77,7 +101,7 @@ export class MemberObject extends ObjectRole {
     this.#lifecycle.named = cluster;
     return this.#lifecycle.open(
       name,
-      cluster ? cluster.start() : ownVariables(name, this.#env),
+      cluster ? cluster.start() : { ...ownVariables(name, this.#env), ...this.#founding },
       isHeld,
     );
   }

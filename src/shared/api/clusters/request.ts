@@ -48,7 +48,16 @@ export type ClusterReply =
     }
   | { readonly outcome: 'users'; readonly auth: InitialAuth | null }
   /** Also the outcome of a deletion. */
-  | { readonly outcome: 'absent' }
+  | {
+      readonly outcome: 'absent';
+      /**
+       * The directory and the default cluster describe themselves by their feature level, which is
+       * null before their first start. Earlier releases leave it out.
+       */
+      readonly level?: number | null;
+      /** The members that have replaced this one. */
+      readonly successors?: readonly string[];
+    }
   /** The deletion has begun. The sender repeats the request until the cluster is absent. */
   | { readonly outcome: 'stopping' }
   /** A cluster of this name was deleted. Only an explicit request creates it again. */
