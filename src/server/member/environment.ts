@@ -29,7 +29,7 @@ export interface MemberEnvironment extends NodeEnvironment {
   /** Where the leader saves backups; null: nowhere. */
   readonly backupBucket: BackupBucket | null;
   /** Tells this cluster's backups from those of other Workers in that bucket. */
-  backupOwner(): string;
+  backupOwner(jurisdiction: string | null): string;
   /** The wall clock for TTLs. Unlike the other clocks, it does not wait for overdue timers. */
   databaseClockMs(): number;
   /**

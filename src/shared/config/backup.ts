@@ -31,6 +31,15 @@ export const backupLimits = {
    */
   firstBackupSpreadMs: 8_000,
   /**
+   * A cluster whose revision has grown by this factor since its last backup does not wait for the
+   * interval: that backup may have only the start of a first import. This adds a few in its life.
+   */
+  backupGrowthFactor: 10,
+  /** It waits this long instead, so that one import does not cause all of them. */
+  backupGrowthMs: 10 * 60_000,
+  /** The clusters that a command restores at once. Each holds a part, and they share isolates. */
+  restoredAtOnceMax: 8,
+  /**
    * The delay before a failed backup is repeated, unless the interval is shorter. It doubles with
    * each failure, because each attempt reads the whole state and may be what resets the member.
    */

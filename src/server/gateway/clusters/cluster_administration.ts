@@ -15,7 +15,11 @@ import {
   parseClusterOptions,
   parseLimits,
 } from '../../../shared/api/clusters/options.ts';
-import type { CopyPlan, MemberDescription } from '../../../shared/api/clusters/request.ts';
+import type {
+  ClusterRequest,
+  CopyPlan,
+  MemberDescription,
+} from '../../../shared/api/clusters/request.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { pause } from '../../../shared/lib/timers.ts';
@@ -53,6 +57,11 @@ export interface ClusterPage {
   /** The last name of the page, if there may be others after it. */
   readonly next?: string;
 }
+
+type DefinitionChange = Pick<
+  Extract<ClusterRequest, { kind: 'changeLimits' }>,
+  'limits' | 'inherited'
+>;
 
 const RETRY_MS = 100;
 const SERVING_MS_MAX = 5_000;
@@ -154,12 +163,46 @@ export class ClusterAdministration {
     }
   }
 
+  /**
+   * Makes a cluster ready for the backup of a lost one. A visitor may have created it meanwhile.
+   * @param text the options of the lost cluster, as JSON
+   * @param replacedMs see its definition
+   * @returns null if the cluster was deleted in this deployment @throws EtcdError
+   */
+  async prepare(
+    name: string,
+    text: string,
+    replacedMs: number | null,
+  ): Promise<ClusterView | null> {
+    const options = parseClusterOptions(text);
+    const plan = this.#clusters.planOf(options);
+    const reply = await ask(this.#clusters.firstAt(name, plan), { kind: 'use', plan });
+    if (reply.outcome === 'wasDeleted') return null;
+    if (reply.outcome === 'elsewhere') {
+      const place = `the jurisdiction of its backup (${plan.jurisdiction ?? 'none'})`;
+      const problem = `the cluster ${name} exists outside ${place}: delete it, and create it there`;
+      throw new EtcdError(Code.failedPrecondition, `edgetcd: ${problem}`);
+    }
+    if (reply.outcome !== 'created' && reply.outcome !== 'exists') throw failed(name, reply);
+    const { outcome, definition } = reply;
+    if (outcome === 'created' && plan.members.length > 1) await this.#serving(name, definition);
+    const inherited = {
+      replacedMs: definition.replacedMs ?? replacedMs,
+      // The roles of the template would turn authentication on in the restored data.
+      ...(options.roles && plan.auth === null && { auth: null }),
+    };
+    return this.#change(name, { limits: options.limits ?? {}, inherited });
+  }
+
   /** @param changes as JSON */
   async changeLimits(name: string, changes: string): Promise<ClusterView> {
-    const given = parseLimits(changes);
+    return this.#change(name, { limits: parseLimits(changes) });
+  }
+
+  async #change(name: string, change: DefinitionChange): Promise<ClusterView> {
     const record = await this.#find(name);
     const { createdMs } = record;
-    const request = { kind: 'changeLimits', createdMs, limits: given } as const;
+    const request = { kind: 'changeLimits', createdMs, ...change } as const;
     const reply = await ask(this.#firstOf(name, record), request);
     if (reply.outcome !== 'exists') throw failed(name, reply);
     // The members restart with the new limits. An empty change succeeds once they have.

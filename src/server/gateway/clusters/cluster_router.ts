@@ -1,5 +1,6 @@
 import { admitAs } from '../../../shared/api/auth/admission.ts';
 import type { Admission } from '../../../shared/api/call.ts';
+import { keepDeletedRequest } from '../../../shared/api/clusters/directory.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { FRONT_HEADER } from '../../../shared/api/member_port.ts';
 import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
@@ -14,6 +15,7 @@ import { Parameters } from '../http/parameters.ts';
 import { rawPath, requestPath, requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
 import { REVISION_HEADER } from '../keys/key_responses.ts';
+import { operatorRefusal } from '../routes/operator_routes.ts';
 import { admitService } from '../service_props.ts';
 import { ClusterAccess, checkName } from './cluster_access.ts';
 import { ClusterAdministration } from './cluster_administration.ts';
@@ -37,6 +39,7 @@ type Serve = (request: Request, env: GatewayEnv) => Response | Promise<Response>
 
 const PREFIX = '/clusters/';
 const LIST_PARAMETERS: ReadonlySet<string> = new Set(['prefix', 'after', 'limit']);
+const PREPARE_PARAMETERS: ReadonlySet<string> = new Set(['deleted-ms', 'replaced-ms']);
 const DEFAULT_LIMIT = 100n;
 
 /**
@@ -75,6 +78,8 @@ export class ClusterRouter {
     checkName(name);
     if (operation === undefined) return this.#administer(request, env, name, bound);
     if (operation === 'copy') return this.#copy(request, env, name, bound);
+    if (operation === 'restore' && request.method === 'PUT')
+      return this.#prepare(request, env, name);
     const admission = bound ?? (await this.#access.check(request, name, site, env));
     const path = PREFIX + name;
     const members = site.settings.named.admitsUsers ? site.cluster.names : [];
@@ -193,6 +198,31 @@ export class ClusterRouter {
     await this.#checkOperator(request, env, checkName(to), bound);
     const administration = new ClusterAdministration(this.#clustersOf(env));
     return json(201, await administration.copy(name, to, revision));
+  }
+
+  /**
+   * Serves PUT /clusters/<name>/restore, which takes over what a lost deployment knew of a name:
+   * that it was deleted at `deleted-ms`, or else the options in the body and `replaced-ms`.
+   */
+  async #prepare(request: Request, env: GatewayEnv, name: string): Promise<Response> {
+    const refused = operatorRefusal(this.#deployments.of(env), request.headers);
+    if (refused !== null) return refused;
+    const query = new Parameters(requestQuery(request));
+    query.allow(PREPARE_PARAMETERS, '');
+    const [deletedMs = null, replacedMs = null] = [...PREPARE_PARAMETERS].map((parameter) => {
+      const ms = query.integer(parameter);
+      if (ms === null) return null;
+      if (ms >= 0n && ms <= Date.now()) return Number(ms);
+      throw query.refusal(parameter, 'must be a time in the past, in milliseconds');
+    });
+    const clusters = this.#clustersOf(env);
+    const options = await readText(request, this.#bounds);
+    if (deletedMs === null) {
+      const cluster = await new ClusterAdministration(clusters).prepare(name, options, replacedMs);
+      return json(200, { cluster });
+    }
+    await clusters.askDirectory(keepDeletedRequest(name, deletedMs));
+    return json(200, { cluster: null });
   }
 
   /** Only a credential for the whole deployment decides whether a cluster exists. */

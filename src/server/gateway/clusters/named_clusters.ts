@@ -4,6 +4,7 @@ import {
   type DirectoryRecord,
   type DirectoryRequest,
   findRequest,
+  listRequest,
   readRecords,
 } from '../../../shared/api/clusters/directory.ts';
 import {
@@ -111,14 +112,23 @@ export class NamedClusters {
 
   /** Sends a request to the directory. @throws EtcdError */
   async askDirectory(request: DirectoryRequest): Promise<string> {
-    const { cluster, jurisdiction } = this.#site.settings;
-    const name = directoryObject(cluster);
-    const open = () => objectsIn(this.#env.MEMBER, jurisdiction).getByName(name);
     try {
-      return (await callDirectory(open, request)).body;
+      return (await callDirectory(() => this.#directory, request)).body;
     } catch {
       throw new EtcdError(Code.unavailable, 'edgetcd: the directory of clusters is not available');
     }
+  }
+
+  /** Whether there is any named cluster. It creates no directory. @throws EtcdError */
+  async exist(): Promise<boolean> {
+    const reply = await ask(this.#directory, { kind: 'describe' });
+    if (reply.outcome === 'absent' && reply.level === null) return false;
+    return readRecords(await this.askDirectory(listRequest('', '', 1))).length > 0;
+  }
+
+  get #directory(): MemberRpc {
+    const { cluster, jurisdiction } = this.#site.settings;
+    return objectsIn(this.#env.MEMBER, jurisdiction).getByName(directoryObject(cluster));
   }
 
   /** Null if the directory has no such cluster. */

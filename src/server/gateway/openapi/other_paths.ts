@@ -34,10 +34,11 @@ const ROUTES: Readonly<Record<string, readonly Route[]>> = {
     ['post', '/clusters/{name}/copy', 'Copies the keys to a new named cluster'],
   ],
   BACKUP: [
-    ['get', '/backups', 'Lists the backups'],
-    ['get', '/snapshot', 'Saves all that one member has stored, without a quorum'],
-    ['get', '/restore', 'The state of a restore in place'],
+    ['get', '/backups', 'Lists the backups', 'all cursor jurisdiction name content'],
+    ['get', '/snapshot', 'Saves all that one member has stored, without a quorum', 'omitted'],
+    ['get', '/restore', 'The state of a restore in place', 'data'],
     ['post', '/restore', 'A step of a restore in place', 'step id'],
+    ['put', '/clusters/{name}/restore', 'Takes over a lost cluster', 'deleted-ms replaced-ms'],
   ],
   MEMBERS: [
     ['get', '/members', 'The members, for proxies and for members that join'],

@@ -1,4 +1,3 @@
-import { type BackupList, backupOwner, listBackups } from '../../../shared/api/backup/backup.ts';
 import type {
   RestoredMember,
   RestoreStatus,
@@ -9,7 +8,7 @@ import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { within } from '../../../shared/lib/timers.ts';
-import { ownBackupsAfterMs } from '../clusters/named_clusters.ts';
+import { NamedClusters } from '../clusters/named_clusters.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 import { type BodyBounds, readBuffer } from '../http/body.ts';
@@ -22,7 +21,7 @@ import { hasSecret } from './metrics_auth.ts';
  * Why the request is not the operator's, or null. A restore also has to work where the members
  * cannot authenticate users any more, so a secret of the deployment protects it.
  */
-function refusal({ settings }: Deployment, headers: Headers): Response | null {
+export function operatorRefusal({ settings }: Deployment, headers: Headers): Response | null {
   const { operatorToken } = settings;
   if (operatorToken === null) {
     const words = 'set the secret EDGETCD_OPERATOR_TOKEN, and send it as a bearer token';
@@ -30,31 +29,6 @@ function refusal({ settings }: Deployment, headers: Headers): Response | null {
   }
   if (hasSecret(headers, operatorToken)) return null;
   return textError(401, 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token');
-}
-
-/** Serves GET /backups: the backups in the bucket of the deployment, oldest first. */
-export async function showBackups(
-  request: Request,
-  site: Deployment,
-  { BACKUPS, MEMBER }: Pick<GatewayEnv, 'BACKUPS' | 'MEMBER'>,
-): Promise<Response> {
-  if (request.method !== 'GET') return textError(405, 'Method Not Allowed', { Allow: 'GET' });
-  const refused = refusal(site, request.headers);
-  if (refused !== null) return refused;
-  if (!BACKUPS) return textError(404, 'the deployment has no bucket with the binding BACKUPS');
-  const all = await listBackups(BACKUPS, site.settings.cluster);
-  const afterMs = await ownBackupsAfterMs(site);
-  if (afterMs === null) return textError(503, 'no member of the cluster is available');
-  const self = backupOwner(MEMBER, site.cluster.jurisdiction);
-  const ofOthers = all.filter(({ owner = self }) => owner !== self);
-  const ours = all.filter(({ owner = self }) => owner === self);
-  const ofDeleted = ours.filter(({ atMs }) => atMs <= afterMs);
-  const list: BackupList = {
-    backups: ours.slice(ofDeleted.length),
-    ...(ofDeleted.length > 0 && { ofDeleted }),
-    ...(ofOthers.length > 0 && { ofOthers }),
-  };
-  return Response.json(list);
 }
 
 /**
@@ -67,13 +41,14 @@ export async function restoreMember(
   site: Deployment,
   bounds: BodyBounds,
 ): Promise<Response> {
-  const refused = refusal(site, request.headers);
+  const refused = operatorRefusal(site, request.headers);
   if (refused !== null) return refused;
   const member = request.headers.get('x-etcd-endpoint');
   if (member === null ? request.method === 'POST' : !isHere(site, member)) return noMember();
   if (request.method === 'GET') {
     if (member === null) return Response.json(await allStatuses(site));
-    return Response.json([await take(site, member, { kind: 'status' })]);
+    const withData = new Parameters(requestQuery(request)).flag('data');
+    return Response.json([await take(site, member, { kind: 'status', withData })]);
   }
   if (request.method !== 'POST' || member === null) {
     return textError(405, 'Method Not Allowed', { Allow: 'GET, POST' });
@@ -109,11 +84,21 @@ async function allStatuses(site: Deployment): Promise<RestoreStatus[]> {
   return all;
 }
 
-/** Serves GET /snapshot: all that the member in X-Etcd-Endpoint has stored, without a quorum. */
-export async function saveMember(request: Request, site: Deployment): Promise<Response> {
+/**
+ * Serves GET /snapshot: all that the member in X-Etcd-Endpoint has stored, without a quorum. With
+ * `?omitted` it tells what no such file has.
+ */
+export async function saveMember(
+  request: Request,
+  site: Deployment,
+  env: GatewayEnv,
+): Promise<Response> {
   if (request.method !== 'GET') return textError(405, 'Method Not Allowed', { Allow: 'GET' });
-  const refused = refusal(site, request.headers);
+  const refused = operatorRefusal(site, request.headers);
   if (refused !== null) return refused;
+  if (new Parameters(requestQuery(request)).flag('omitted')) {
+    return Response.json({ namedClusters: await new NamedClusters(site, env).exist() });
+  }
   const name = request.headers.get('x-etcd-endpoint');
   if (name === null || !isHere(site, name)) return noMember();
   try {
@@ -165,7 +150,7 @@ async function readStep(request: Request, bounds: BodyBounds): Promise<RestoreSt
   const id = query.text('id') ?? '';
   const number = (name: string): number => Number(query.integer(name) ?? 0n);
   if (!/^[0-9a-f]{32}$/.test(id)) return null;
-  if (kind === 'cancel') return { kind, id };
+  if (kind === 'cancel' || kind === 'save') return { kind, id };
   if (kind === 'copy') return { kind, id, backup: query.text('backup') ?? '' };
   if (kind === 'install') {
     const bumpRevision = Math.max(0, number('bump-revision'));

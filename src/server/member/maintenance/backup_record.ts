@@ -1,7 +1,7 @@
 import type { Backup } from '../../../shared/api/backup/backup.ts';
 import type { BackupHealth } from '../../../shared/api/backup/backup_health.ts';
 import { limits } from '../../../shared/config.ts';
-import { textOf } from '../../../shared/lib/bytes.ts';
+import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 
 /** The row in which a member keeps what it knows about backups. Times are of the wall clock. */
 export interface BackupRecord {
@@ -13,6 +13,10 @@ export interface BackupRecord {
   /** The attempts that have failed since the last backup. */
   readonly failures: number;
   readonly retryAtMs: number;
+  /** When the member installed a restore. Earlier backups are of another history. */
+  readonly restoredMs?: number;
+  /** The name of a backup that this member saved before the first key. */
+  readonly keyless?: string;
 }
 
 export const NO_BACKUP: BackupRecord = {
@@ -22,6 +26,10 @@ export const NO_BACKUP: BackupRecord = {
   failures: 0,
   retryAtMs: 0,
 };
+
+export function encodeBackupRecord(record: BackupRecord): Uint8Array {
+  return utf8(JSON.stringify(record));
+}
 
 export function decodeBackupRecord(row: Uint8Array | null): BackupRecord {
   return row === null ? NO_BACKUP : (JSON.parse(textOf(row)) as BackupRecord);

@@ -1,21 +1,31 @@
 import {
   type Backup,
   type BackupBucket,
+  type BackupOrigin,
   backupName,
   listBackups,
+  metadataOf,
   ownBackupsAfterMs,
+  revisionOf,
 } from '../../../shared/api/backup/backup.ts';
 import { bucketRetry, type Retry } from '../../../shared/api/backup/bucket_retry.ts';
+import { optionsOf } from '../../../shared/api/clusters/options.ts';
+import { BUMP_REVISION } from '../../../shared/config/restore.ts';
 import { limits } from '../../../shared/config.ts';
-import { utf8 } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { FIRST_INDEX } from '../../state/v2/event_history.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
 import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
-import { type BackupRecord, decodeBackupRecord, NO_BACKUP } from './backup_record.ts';
+import {
+  type BackupRecord,
+  decodeBackupRecord,
+  encodeBackupRecord,
+  NO_BACKUP,
+} from './backup_record.ts';
 import { BackupUpload } from './backup_upload.ts';
+import { firstLevel } from './feature_delay.ts';
 import { openSnapshotFile } from './snapshot_rpc.ts';
 
 /** The names of backups have whole seconds. */
@@ -27,12 +37,17 @@ const SECOND_MS = 1_000;
  *
  * The bucket knows best which backups exist, because each leader adds to it. The member's own row
  * spares an instance that wakes up from reading the list, and tells it of an attempt that has
- * reset the member. Backups of another owner, or of none, neither count nor expire.
+ * reset the member. Backups of another owner, or of none, neither count nor expire. Nor does
+ * the last one before a restore expire.
  */
 export class BackupTask implements Part {
   readonly tasks = {
     backupHealth: { nextMs: () => 0, run: () => this.#review() },
     backup: { nextMs: () => this.dueAtMs(), run: () => this.run() },
+    // Until then the bucket has only the replaced history, so this one waits for no shared wake.
+    backupOfRestore: {
+      nextMs: () => (this.#afterRestoreMs(this.#record.last) === null ? null : this.dueAtMs()),
+    },
   };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
@@ -48,7 +63,7 @@ export class BackupTask implements Part {
     this.#node = node;
     this.#bucket = bucket;
     this.#retry = bucketRetry(environment);
-    this.#owner = environment.backupOwner();
+    this.#owner = environment.backupOwner(environment.config.jurisdiction);
     const saved = decodeBackupRecord(environment.disk.loadValue('backups'));
     this.#record = saved.last === null || this.#isOwn(saved.last) ? saved : NO_BACKUP;
   }
@@ -86,17 +101,18 @@ export class BackupTask implements Part {
     const all = await this.#retry(() => listBackups(this.#bucket, config.cluster));
     const backups = all.filter((backup) => this.#isOwn(backup));
     const last = backups.at(-1);
-    if (last !== undefined) {
-      // Another leader may have saved this state, or an earlier one not long ago.
-      const isRecent = last.atMs + config.backupIntervalMs > nowMs;
-      if (isRecent || last.state === this.#state) return this.#update({ ...NO_BACKUP, last });
-    }
-    const saved = await this.#save(nowMs);
-    this.#update({ ...NO_BACKUP, last: saved });
+    // Another leader may have saved this state, or an earlier one not long ago.
+    if (last && (this.#nextAfter(last) ?? Infinity) > nowMs)
+      return this.#update({ ...NO_BACKUP, last });
+    const hadKeys = this.#hasKeys;
+    const saved = await this.#save(nowMs, this.#originAfter(backups, nowMs));
+    this.#update({ ...NO_BACKUP, last: saved, ...(!hadKeys && { keyless: saved.name }) });
     this.#environment.log('info', `saved the backup ${saved.name}`);
     // A backup counts until its successor, so that a mistake after a long pause can be undone.
-    const isOld = (_: Backup, i: number) =>
-      (backups[i + 1] ?? saved).atMs + config.backupRetentionMs < nowMs;
+    const isOld = (backup: Backup, i: number) => {
+      const next = backups[i + 1] ?? saved;
+      return next.atMs + config.backupRetentionMs < nowMs && isContinued(backup, next);
+    };
     await this.#delete(backups.filter(isOld).map(({ name }) => name));
   }
 
@@ -111,7 +127,21 @@ export class BackupTask implements Part {
     }
   }
 
-  async #save(atMs: number): Promise<Backup> {
+  #originAfter(backups: readonly Backup[], nowMs: number): BackupOrigin {
+    const environment = this.#environment;
+    const { definition } = environment.config;
+    const before = backups.at(-1)?.origin;
+    return {
+      worker: environment.backupOwner(null),
+      history: environment.identity.clusterId,
+      sinceMs: before?.sinceMs ?? backups[0]?.atMs ?? nowMs,
+      isRestored: this.#record.restoredMs !== undefined || before?.isRestored === true,
+      firstLevel: definition?.featureLevel ?? firstLevel(environment) ?? 0,
+      ...(definition && { options: optionsOf(definition), replacedMs: definition.replacedMs }),
+    };
+  }
+
+  async #save(atMs: number, origin: BackupOrigin): Promise<Backup> {
     await this.#node.whenWhole();
     const state = this.#state;
     const owner = this.#owner;
@@ -122,7 +152,7 @@ export class BackupTask implements Part {
     const update = (bytes: Uint8Array): void => void hash.write(bytes).catch(() => undefined);
     const opened = openSnapshotFile(this.#environment, this.#node, { update });
     const { machine, snapshot, file } = opened;
-    const upload = new BackupUpload(this.#bucket, name, this.#retry);
+    const upload = new BackupUpload(this.#bucket, name, this.#retry, metadataOf(origin));
     try {
       for (;;) {
         if (this.#node.machine !== machine) throw new Error('a snapshot has replaced the state');
@@ -137,7 +167,7 @@ export class BackupTask implements Part {
       await hash.close();
       await upload.write(new Uint8Array(await digest.digest));
       await upload.finish();
-      return { name, atMs, state, owner };
+      return { name, atMs, state, owner, origin };
     } catch (error) {
       await upload.abort().catch(() => undefined);
       throw error;
@@ -166,12 +196,12 @@ export class BackupTask implements Part {
 
   #update(change: Partial<BackupRecord>): void {
     this.#record = { ...this.#record, ...change };
-    this.#environment.disk.saveValue('backups', utf8(JSON.stringify(this.#record)));
+    this.#environment.disk.saveValue('backups', encodeBackupRecord(this.#record));
   }
 
-  #isOwn({ owner, atMs }: Backup): boolean {
+  #isOwn({ owner, atMs, mark }: Backup): boolean {
     const afterMs = ownBackupsAfterMs(this.#environment.config.definition);
-    return atMs > afterMs && owner === this.#owner;
+    return atMs > afterMs && owner === this.#owner && mark === undefined;
   }
 
   /** When the next backup is due, failures aside; null while this member has nothing to save. */
@@ -181,8 +211,29 @@ export class BackupTask implements Part {
     // A part of the keys would be the only backup of a copy for a whole interval.
     if (this.#environment.named?.isIncomplete) return null;
     const { last } = this.#record;
-    if (last === null) return this.#isEmpty ? null : this.#firstAtMs;
-    return last.state === this.#state ? null : last.atMs + backupIntervalMs;
+    if (last !== null) return this.#nextAfter(last);
+    return this.#afterRestoreMs(null) ?? (this.#isEmpty ? null : this.#firstAtMs);
+  }
+
+  /** When the successor of a backup is due; null while nothing has changed. */
+  #nextAfter(last: Backup): number | null {
+    const restoreMs = this.#afterRestoreMs(last);
+    if (restoreMs !== null || last.state === this.#state) return restoreMs;
+    const [saved, { revision }] = [revisionOf(last), this.#node.machine];
+    // The name does not tell of the keys of v2.
+    const lacksKeys =
+      last.name === this.#record.keyless ? this.#hasKeys : saved === 1 && revision > 1;
+    if (lacksKeys) return last.atMs + SECOND_MS;
+    const waitMs = revision >= limits.backupGrowthFactor * saved ? limits.backupGrowthMs : Infinity;
+    return last.atMs + Math.min(waitMs, this.#environment.config.backupIntervalMs);
+  }
+
+  /** When the first backup since a restore is due; null if no restore has followed `last`. */
+  #afterRestoreMs(last: Backup | null): number | null {
+    const { restoredMs } = this.#record;
+    return restoredMs !== undefined && restoredMs >= (last?.atMs ?? 0)
+      ? restoredMs + SECOND_MS
+      : null;
   }
 
   /** The time of the next attempt, if one fails now. */
@@ -205,8 +256,14 @@ export class BackupTask implements Part {
 
   /** Whether no client has stored anything yet. */
   get #isEmpty(): boolean {
-    const { revision, leaseCount, auth, v2 } = this.#node.machine;
-    return revision === 1 && leaseCount === 0 && auth.revision <= 1 && v2.index === FIRST_INDEX;
+    const { leaseCount, auth } = this.#node.machine;
+    return !this.#hasKeys && leaseCount === 0 && auth.revision <= 1;
+  }
+
+  /** Whether any key was ever written. */
+  get #hasKeys(): boolean {
+    const { revision, v2 } = this.#node.machine;
+    return revision > 1 || v2.index !== FIRST_INDEX;
   }
 
   /** Equal as long as no command has changed the state. */
@@ -214,4 +271,11 @@ export class BackupTask implements Part {
     const { revision, chain } = this.#node.machine;
     return `r${revision}-${chain.toString(16)}`;
   }
+}
+
+/** Whether no restore lies between two backups. Without origins, only the revision shows one. */
+function isContinued(backup: Backup, next: Backup): boolean {
+  if (backup.origin && next.origin) return backup.origin.history === next.origin.history;
+  const rise = revisionOf(next) - revisionOf(backup);
+  return !next.origin?.isRestored && rise >= 0 && rise < BUMP_REVISION / 2;
 }

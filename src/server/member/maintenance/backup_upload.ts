@@ -11,6 +11,7 @@ export class BackupUpload {
   readonly #bucket: BackupBucket;
   readonly #name: string;
   readonly #retry: Retry;
+  readonly #options: R2MultipartOptions;
   readonly #partBytesMax: number;
   /**
    * It grows with the content, because most backups are small and many clusters share an isolate.
@@ -24,11 +25,13 @@ export class BackupUpload {
     bucket: BackupBucket,
     name: string,
     retry: Retry,
+    options: R2MultipartOptions = {},
     partBytes: number = limits.backupPartBytes,
   ) {
     this.#bucket = bucket;
     this.#name = name;
     this.#retry = retry;
+    this.#options = options;
     this.#partBytesMax = partBytes;
   }
 
@@ -49,7 +52,7 @@ export class BackupUpload {
     const upload = this.#upload;
     if (upload === null) {
       await this.#retry(() =>
-        this.#bucket.put(this.#name, this.#part.subarray(0, this.#partBytes)),
+        this.#bucket.put(this.#name, this.#part.subarray(0, this.#partBytes), this.#options),
       );
       return;
     }
@@ -70,7 +73,9 @@ export class BackupUpload {
   }
 
   async #send(): Promise<void> {
-    this.#upload ??= await this.#retry(() => this.#bucket.createMultipartUpload(this.#name));
+    this.#upload ??= await this.#retry(() =>
+      this.#bucket.createMultipartUpload(this.#name, this.#options),
+    );
     const upload = this.#upload;
     const part = this.#part.subarray(0, this.#partBytes);
     this.#uploaded.push(

@@ -38,7 +38,7 @@ export function initialLevel(environment: LevelEnvironment): number {
   return heldLevel(Math.max(minFeatureLevel, firstLevel(environment) ?? 0));
 }
 
-function firstLevel({ disk }: LevelEnvironment): number | null {
+export function firstLevel({ disk }: LevelEnvironment): number | null {
   const row = disk.loadValue(FIRST_LEVEL_ROW);
   return row && new BinaryReader(row).varint();
 }

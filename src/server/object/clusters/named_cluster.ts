@@ -1,5 +1,10 @@
 import { AS_ROOT, type Call } from '../../../shared/api/auth/admission.ts';
-import { ownBackupsAfterMs } from '../../../shared/api/backup/backup.ts';
+import {
+  backupName,
+  backupOwner,
+  listBackups,
+  ownBackupsAfterMs,
+} from '../../../shared/api/backup/backup.ts';
 import type { CallReply, MemberRpc } from '../../../shared/api/call.ts';
 import type {
   ClusterDefinition,
@@ -30,11 +35,12 @@ import type {
   ClusterRequest,
   MemberDescription,
 } from '../../../shared/api/clusters/request.ts';
-import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
+import { bucketIn, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import type { HostLocation } from '../../../shared/api/placement/location.ts';
 import { readReplicas, replicaLocations } from '../../../shared/api/placement/replicas.ts';
 import { replicaStub, wipeReplicas } from '../../../shared/api/replica_pool.ts';
 import { limits } from '../../../shared/config.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { EnvReader } from '../../../shared/lib/env_reader.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { DeploymentAccess, NamedEnvironment } from '../../member/environment.ts';
@@ -49,7 +55,7 @@ import { TABLES } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
-import { clusterVariables } from './cluster_variables.ts';
+import { clusterVariables, jurisdictionOf } from './cluster_variables.ts';
 import { hashUsers } from './hash_users.ts';
 import { KeyCopy, LEAST_KEY } from './key_copy.ts';
 import { askDirectory, callOther, deploymentAccess } from './other_cluster.ts';
@@ -210,7 +216,11 @@ export class NamedCluster implements NamedEnvironment {
         if (!this.#isRunning) return interrupted(definition.name);
         const isQuestion = Object.keys(request.limits).length === 0;
         if (isQuestion && this.#isOutdated) return { outcome: 'stopping' };
-        const changed = { ...definition, limits: changeLimits(definition.limits, request.limits) };
+        const changed = {
+          ...definition,
+          ...request.inherited,
+          limits: changeLimits(definition.limits, request.limits),
+        };
         await this.#share(changed, members);
         return this.#join(changed);
       }
@@ -423,6 +433,7 @@ export class NamedCluster implements NamedEnvironment {
       }
       await Promise.all(this.#otherMembers.map((other) => this.#deleteMember(other, createdMs)));
       await this.#wipeReplicas();
+      await this.#markBackups();
     }
     await this.#wipeFormerReplicas();
     await readLeasesEnded;
@@ -432,6 +443,20 @@ export class NamedCluster implements NamedEnvironment {
     // This deletes the alarm as well.
     await storage.deleteAll();
     this.#definition = null;
+  }
+
+  /**
+   * Records the deletion beside the backups, now that no member saves another one. The backup of
+   * the directory may be a day old when the Worker is lost. @throws Error
+   */
+  async #markBackups(): Promise<void> {
+    const { bindings, nowMs } = this.#object;
+    const { jurisdiction = null } = this.#definition ?? {};
+    const bucket = bucketIn(bindings, jurisdiction, jurisdictionOf(bindings));
+    const cluster = clusterPath(this.#role.deployment, this.#role.cluster);
+    if (!bucket || (await listBackups(bucket, cluster)).length === 0) return;
+    const owner = backupOwner(bindings.MEMBER, jurisdiction);
+    await bucket.put(backupName(cluster, nowMs(), 'r0-0', owner, 'deleted'), EMPTY_BYTES);
   }
 
   /** @throws Error */

@@ -1,3 +1,4 @@
+import { backupOwner } from '../../../shared/api/backup/backup.ts';
 import type {
   RestoreStatus,
   RestoreStep,
@@ -13,7 +14,8 @@ import { openSignedTokens } from '../../settings/signed_tokens.ts';
 import { DatabaseMigration, openDatabase } from '../platform/database.ts';
 import type { Instance, ObjectPlatform, OpenData } from '../platform/object_platform.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from '../recovery/in_place_restore.ts';
-import { rescueSnapshot } from '../recovery/rescue.ts';
+import { ReplacedState } from '../recovery/replaced_state.ts';
+import { type RescueEnvironment, rescueSnapshot } from '../recovery/rescue.ts';
 
 /** The member whose data this is. */
 interface Owner extends Pick<Instance, 'server' | 'fail'> {
@@ -82,9 +84,12 @@ export class MemberData {
 
   /** The operator's snapshot. @throws Error if the member has no database */
   snapshot(): Promise<SnapshotReply> {
-    const { disk, settings: config } = this.#open.data;
+    return rescueSnapshot(this.#forRescue(this.#open.data));
+  }
+
+  #forRescue({ disk, settings: config }: OpenData): RescueEnvironment {
     const { after: setTimer, nextSlice } = this.#platform;
-    return rescueSnapshot({ disk, config, server: () => this.#owner.server, setTimer, nextSlice });
+    return { disk, config, server: () => this.#owner.server, setTimer, nextSlice };
   }
 
   get #open(): Opened {
@@ -92,7 +97,9 @@ export class MemberData {
     throw new Error(this.#owner.unavailable?.reason ?? 'the member is starting');
   }
 
-  #openRestore({ settings: config, bindings, disk }: OpenData): InPlaceRestore {
+  #openRestore(data: OpenData): InPlaceRestore {
+    const { settings: config, bindings, disk } = data;
+    const owner = () => backupOwner(bindings.MEMBER, config.jurisdiction);
     const platform = this.#platform;
     return new InPlaceRestore({
       sql: platform.sql,
@@ -101,6 +108,7 @@ export class MemberData {
       config,
       bucket: bindings.BACKUPS ?? null,
       clock: { databaseClockMs: databaseClock(platform.sql), setTimer: platform.after },
+      replaced: new ReplacedState(this.#forRescue(data), config.cluster, owner),
       membership: () => {
         // A restored cluster counts its entries anew, so any list of a member beats this one.
         const successors = recordedSuccessors(platform.sql);

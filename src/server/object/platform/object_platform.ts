@@ -212,7 +212,7 @@ export class ObjectPlatform {
       peerStats: this.meter.peerStats,
       signedTokens,
       backupBucket: this.meter.usage.metered(bindings.BACKUPS),
-      backupOwner: () => backupOwner(bindings.MEMBER, settings.jurisdiction),
+      backupOwner: (jurisdiction) => backupOwner(bindings.MEMBER, jurisdiction),
       setAlarm: (atMs) =>
         this.#timers.set(atMs, () => {
           if (atMs !== null) this.meter.rang(atMs);

@@ -10,6 +10,7 @@ import { SnapshotStream } from '../../../shared/api/backup/snapshot_stream.ts';
 import { limits } from '../../../shared/config.ts';
 import { constantError, messageOf } from '../../../shared/lib/error.ts';
 import { type ClusterIdentity, clusterIdentity, initialMembers } from '../../member/identity.ts';
+import { encodeBackupRecord, NO_BACKUP } from '../../member/maintenance/backup_record.ts';
 import { encodeLevel, FIRST_LEVEL_ROW } from '../../member/maintenance/feature_delay.ts';
 import {
   recordedClusterId,
@@ -34,6 +35,7 @@ import type { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Durability, SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
+import type { ReplacedState } from './replaced_state.ts';
 
 /** The rows of a member that is stopped for a restore, and of one that has installed it. */
 const PLAN_ROW = 'restore';
@@ -67,6 +69,7 @@ export interface RestoreEnvironment {
   readonly config: MemberConfig;
   readonly bucket: BackupBucket | null;
   readonly clock: WaitClock;
+  readonly replaced: ReplacedState;
   /** The members of the cluster, and the entry that last changed them. */
   membership(): { readonly members: readonly RestoredMember[]; readonly confIndex: number };
   /** Ends this instance once the response is sent. The platform starts the next one. */
@@ -85,11 +88,13 @@ export const BEING_RESTORED =
  * Replaces the data of a running cluster with a backup, under new ids.
  *
  * First all members stop, so no write can be acknowledged that the restore would lose unnoticed.
- * Each receives the whole state beside its old one, and tries to start with it. Only then does the
- * first one install it, in one transaction, and becomes a founder of a new cluster: one that serves
- * only after all its founders have met. So at no time do old and new data serve side by side, and
- * an interrupted restore can be repeated from the start. Until the first installation it can also
- * be cancelled.
+ * Each receives the whole state beside its old one, and tries to start with it. One of them then
+ * saves the old state to the bucket, if there is one.
+ *
+ * Only then does the first member install the backup, in one transaction, and become a founder of a
+ * new cluster: one that serves only after all its founders have met. So at no time do old and new
+ * data serve side by side, and an interrupted restore can be repeated from the start. Until the
+ * first installation it can also be cancelled.
  *
  * A restore into a data directory takes the same steps, at members that are started only for them.
  */
@@ -119,8 +124,15 @@ export class InPlaceRestore {
   /** Takes one step. It never throws: the status says why a step had no effect. */
   async take(step: RestoreStep): Promise<RestoreStatus> {
     try {
+      const { replaced } = this.#env;
+      if (step.kind === 'status') {
+        const data = step.withData && (await replaced.describe());
+        return { ...this.#status(null), ...(data && { data }) };
+      }
       await this.#take(step);
-      return this.#status(null);
+      const isSaving = step.kind === 'save' && this.#plan?.id === step.id && !this.#isOver;
+      const saved = isSaving && (await replaced.save(this.#bucket, step.id));
+      return { ...this.#status(null), ...(saved && { saved }) };
     } catch (error) {
       return this.#status(messageOf(error));
     }
@@ -137,15 +149,14 @@ export class InPlaceRestore {
     await (Date.now() < deadlineMs ? this.#env.durability.setAlarm(deadlineMs) : this.#cancel());
   }
 
-  async #take(step: RestoreStep): Promise<void> {
-    if (step.kind === 'status') return;
+  async #take(step: Exclude<RestoreStep, { kind: 'status' }>): Promise<void> {
     const plan = this.#plan;
     if (plan?.id !== step.id) {
       if (step.kind === 'stop') return this.#stop({ ...step, earlier: this.#stoppedBy });
       if (step.kind === 'cancel' || this.#doneId === step.id) return;
       throw new Error('the member is not stopped for this restore');
     }
-    if (step.kind === 'stop') return;
+    if (step.kind === 'stop' || step.kind === 'save') return;
     const identity = await this.#identityIn(plan);
     const part = step.kind === 'copy' ? await this.#read(step.backup) : step;
     await this.#awaitReadLeases(step);
@@ -211,8 +222,7 @@ export class InPlaceRestore {
    * if no part is missing.
    */
   async #read(name: string): Promise<Part | null> {
-    const { bucket } = this.#env;
-    if (bucket === null) throw new Error('the deployment has no bucket with the binding BACKUPS');
+    const bucket = this.#bucket;
     if (this.#isComplete) return null;
     const at = this.#receivedBytes;
     const range = { offset: at, length: limits.restoreStepBytes };
@@ -251,6 +261,12 @@ export class InPlaceRestore {
     // A file has each value up to twice. A member that exceeds its quota still takes its own
     // backup.
     this.#bytesMax = 2 * Math.max(this.#env.config.quotaBackendBytes, state.sizeBytes());
+  }
+
+  get #bucket(): BackupBucket {
+    const { bucket } = this.#env;
+    if (bucket === null) throw new Error('the deployment has no bucket with the binding BACKUPS');
+    return bucket;
   }
 
   get #tooLarge(): Error {
@@ -300,6 +316,7 @@ export class InPlaceRestore {
     if (replaces) recordFormerCluster(this.#meta, replaces);
     recordFoundingIdentity(this.#meta, identity);
     this.#meta.set(DONE_ROW, id);
+    this.#meta.set('backups', encodeBackupRecord({ ...NO_BACKUP, restoredMs: Date.now() }));
     return state;
   }
 
@@ -335,6 +352,7 @@ export class InPlaceRestore {
       isOut: recordedReason(this.#meta) !== null,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,
+      hasBucket: this.#env.bucket !== null,
       problem,
     };
   }

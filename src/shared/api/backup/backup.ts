@@ -1,5 +1,6 @@
 import { digestOf } from '../clusters/access.ts';
 import type { ClusterDefinition } from '../clusters/definition.ts';
+import type { Jurisdiction } from '../placement/jurisdiction.ts';
 
 /** The part of an R2 bucket that backups need. */
 export type BackupBucket = Pick<
@@ -7,7 +8,7 @@ export type BackupBucket = Pick<
   'list' | 'get' | 'put' | 'delete' | 'createMultipartUpload'
 >;
 
-/** A backup, as its name describes it. */
+/** A backup, as a list of the bucket describes it. */
 export interface Backup {
   /** `edgetcd/20261223T183540Z-r123-5f3a9c01<owner>.snapshot`, so that names sort by time. */
   readonly name: string;
@@ -16,6 +17,33 @@ export interface Backup {
   readonly state: string;
   /** See {@link backupOwner}. Earlier releases recorded none. */
   readonly owner?: string;
+  /**
+   * Absent for a scheduled backup. `replaced`: the state that a restore has replaced. `deleted`: an
+   * empty object that records the deletion of a named cluster. It is the ending of the name, so
+   * earlier releases see neither.
+   */
+  readonly mark?: 'replaced' | 'deleted';
+  readonly bytes?: number;
+  /** Earlier releases recorded none. */
+  readonly origin?: BackupOrigin;
+}
+
+/** What a scheduled backup says about its cluster, in the metadata of its object. */
+export interface BackupOrigin {
+  /** The owner without a jurisdiction, which all clusters of a Worker have in common. */
+  readonly worker: string;
+  /** The id of the cluster. A restore changes it, and so begins another history. */
+  readonly history: string;
+  /** When the owner saved its first backup of the cluster, which may have expired since. */
+  readonly sinceMs: number;
+  /** The data goes back to a restore, so an operator has chosen it. */
+  readonly isRestored: boolean;
+  /** The feature level with which the cluster has begun; 0 if it has not recorded one. */
+  readonly firstLevel: number;
+  /** Of a named cluster: the body of a PUT that creates it again. */
+  readonly options?: object;
+  /** See {@link ClusterDefinition}. */
+  readonly replacedMs?: number | null;
 }
 
 /** The response to GET /backups. All lists begin with the oldest. */
@@ -26,6 +54,22 @@ export interface BackupList {
   readonly ofOthers?: readonly Backup[];
   /** Those of deleted clusters that had the name of this one; absent if there are none. */
   readonly ofDeleted?: readonly Backup[];
+  /** The states that restores have replaced; absent if there are none. */
+  readonly replaced?: readonly Backup[];
+}
+
+/** The response to GET /backups?all: some backups of all clusters and owners in one bucket. */
+export interface BackupPage {
+  readonly backups: readonly Backup[];
+  /** Leads to the next page. */
+  readonly cursor?: string;
+  /** The folder of the default cluster. */
+  readonly cluster: string;
+  /** This Worker, and its name as an owner in this bucket. */
+  readonly worker: string;
+  readonly owner: string;
+  /** Those that have a bucket of their own. */
+  readonly jurisdictions: readonly Jurisdiction[];
 }
 
 /**
@@ -51,33 +95,63 @@ export function backupOwner(namespace: OwningNamespace, jurisdiction: string | n
 
 /** The owner has no separator, so that an earlier release still finds the backup. */
 const NAME =
-  /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+?)([0-9a-f]{16})?\.snapshot$/;
+  /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+?)([0-9a-f]{16})?\.(\w+)$/;
 
-export function backupName(cluster: string, atMs: number, state: string, owner = ''): string {
+export function backupName(
+  cluster: string,
+  atMs: number,
+  state: string,
+  owner = '',
+  mark?: Backup['mark'],
+): string {
   const time = new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, '');
-  return `${cluster}/${time}-${state}${owner}.snapshot`;
+  return `${cluster}/${time}-${state}${owner}.${mark ?? 'snapshot'}`;
 }
 
 /** Null if it is not the name of a backup. */
 export function parseBackupName(name: string): Backup | null {
-  const [, year, month, day, hour, minute, second, state, owner] = NAME.exec(name) ?? [];
-  if (state === undefined) return null;
+  const [, year, month, day, hour, minute, second, state, owner, ending] = NAME.exec(name) ?? [];
   const atMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-  return Number.isNaN(atMs) ? null : { name, atMs, state, ...(owner && { owner }) };
+  if (state === undefined || Number.isNaN(atMs)) return null;
+  const backup = { name, atMs, state, ...(owner && { owner }) };
+  if (ending === 'replaced' || ending === 'deleted') return { ...backup, mark: ending };
+  return ending === 'snapshot' ? backup : null;
 }
 
-/** The backups of a cluster, oldest first. Other objects in the bucket are left out. */
+export function revisionOf({ state }: Backup): number {
+  return Number.parseInt(state.slice(1), 10);
+}
+
+/** One request's worth of backups. Other objects in the bucket are left out. */
+export async function listPage(
+  bucket: BackupBucket,
+  options: R2ListOptions,
+): Promise<Pick<BackupPage, 'backups' | 'cursor'>> {
+  const page = await bucket.list({ ...options, include: ['customMetadata'] });
+  const backups = page.objects.flatMap(({ key, size, customMetadata }) => {
+    const backup = parseBackupName(key);
+    const origin = customMetadata?.['edgetcd'];
+    return backup
+      ? { ...backup, bytes: size, ...(origin && { origin: JSON.parse(origin) as BackupOrigin }) }
+      : [];
+  });
+  return { backups, ...(page.truncated && { cursor: page.cursor }) };
+}
+
+export function metadataOf(origin: BackupOrigin): R2MultipartOptions {
+  return { customMetadata: { edgetcd: JSON.stringify(origin) } };
+}
+
+/** The backups of a cluster, also those with a mark, oldest first. */
 export async function listBackups(bucket: BackupBucket, cluster: string): Promise<Backup[]> {
   const backups: Backup[] = [];
   // The backups of the named clusters are in folders below that of the deployment's own cluster.
   const folder = { prefix: `${cluster}/`, delimiter: '/' };
-  for (let cursor: string | undefined; ; ) {
-    const page = await bucket.list({ ...folder, ...(cursor && { cursor }) });
-    for (const { key } of page.objects) {
-      const backup = parseBackupName(key);
-      if (backup !== null) backups.push(backup);
-    }
-    if (!page.truncated) return backups;
+  let cursor: string | undefined;
+  do {
+    const page = await listPage(bucket, { ...folder, ...(cursor && { cursor }) });
+    backups.push(...page.backups);
     cursor = page.cursor;
-  }
+  } while (cursor !== undefined);
+  return backups;
 }

@@ -10,10 +10,10 @@ export interface RestoredMember {
 }
 
 /**
- * `id` is random, and the same in all steps of a restore. A later restore replaces an earlier one.
+ * `id` is unique, and the same in all steps of a restore. A later restore replaces an earlier one.
  */
 export type RestoreStep =
-  | { readonly kind: 'status' }
+  | { readonly kind: 'status'; readonly withData?: boolean }
   /** Stops the member, which keeps its data until the new state is installed. */
   | { readonly kind: 'stop'; readonly id: string; readonly members: readonly RestoredMember[] }
   /** Sends bytes of a snapshot file (snapshot_file.ts) from the offset `at` on; 0 starts again. */
@@ -26,6 +26,8 @@ export type RestoreStep =
     }
   /** Reads the next bytes of a backup from the bucket of the deployment. */
   | { readonly kind: 'copy'; readonly id: string; readonly backup: string }
+  /** Writes the next bytes of the member's own data to that bucket. */
+  | { readonly kind: 'save'; readonly id: string }
   /**
    * Replaces the data of the member with the received state. Its revision rises by `bumpRevision`,
    * and to that much above `seenRevision`.
@@ -50,6 +52,13 @@ export function restoredToken(clusterToken: string, id: string): string {
 export type SnapshotReply =
   { readonly body: ReadableStream<Uint8Array> } | { readonly problem: string };
 
+/** What an operator needs to tell two states apart. */
+export interface DataSummary {
+  readonly revision: number;
+  readonly atMs: number | null;
+  readonly bytes?: number;
+}
+
 export interface RestoreStatus {
   readonly name: string;
   /** The members of the cluster as far as this one knows. */
@@ -71,6 +80,12 @@ export interface RestoreStatus {
   readonly receivedBytes: number;
   /** The file is received as a whole, and its hash is correct. */
   readonly isComplete: boolean;
+  /** With `withData`: the effect of the member's whole log, and the time of its last write. */
+  readonly data?: DataSummary;
+  /** The member can take the step `save`. */
+  readonly hasBucket?: boolean;
+  /** The progress of that step. The name follows when the bucket has everything. */
+  readonly saved?: { readonly bytes: number; readonly name?: string };
   /** Why the step had no effect, or null. */
   readonly problem: string | null;
 }

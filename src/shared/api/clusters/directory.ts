@@ -139,6 +139,23 @@ export function removeRequest(
   });
 }
 
+/** Takes a deletion over from a lost directory, unless this one knows the name. */
+export function keepDeletedRequest(name: string, deletedMs: number): DirectoryRequest {
+  return txn({
+    compare: [absent(ACTIVE + name), absent(DELETED + name)],
+    success: [{ request_put: { key_utf8: DELETED + name, value_utf8: String(deletedMs) } }],
+  });
+}
+
+/** The clusters and the times of deletions, by name, among the keys of a directory's backup. */
+export function readDirectory(keys: ReadonlyMap<string, string>) {
+  const below = <T>(prefix: string) => {
+    const entries = [...keys].filter(([key]) => key.startsWith(prefix));
+    return new Map(entries.map(([key, text]) => [key.slice(prefix.length), JSON.parse(text) as T]));
+  };
+  return { active: below<DirectoryRecord>(ACTIVE), deleted: below<number>(DELETED) };
+}
+
 /** Records that a deletion is complete. A late request has no effect on a later deletion. */
 export function releaseRequest(name: string, remains: Remains): DirectoryRequest {
   const key = { key_utf8: DELETING + name };

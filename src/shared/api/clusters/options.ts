@@ -5,7 +5,12 @@ import { JsonField } from '../json/field.ts';
 import { JURISDICTIONS, type Jurisdiction } from '../placement/jurisdiction.ts';
 import { isLocation, LOCATIONS } from '../placement/location.ts';
 import { type AuthPlan, planAuth, readRoles, readUsers, type UserOptions } from './auth_options.ts';
-import type { ClusterLimits, FoundingMember, InitialRole } from './definition.ts';
+import type {
+  ClusterDefinition,
+  ClusterLimits,
+  FoundingMember,
+  InitialRole,
+} from './definition.ts';
 
 /**
  * The options of a new cluster, from the body of `PUT /clusters/<name>` or from
@@ -93,6 +98,26 @@ export function mergeOptions(template: ClusterOptions, own: ClusterOptions): Clu
 export function changeLimits(limits: ClusterLimits, changes: LimitChanges): ClusterLimits {
   const all = Object.entries({ ...limits, ...changes });
   return Object.fromEntries(all.filter(([, value]) => value !== null));
+}
+
+/**
+ * The options, as JSON, that give a new cluster the shape of this one, whatever the template says.
+ * Roles and users come with the data.
+ */
+export function optionsOf({ members, jurisdiction, limits, auth }: ClusterDefinition): object {
+  return {
+    ...membersOption(members),
+    jurisdiction,
+    limits: Object.fromEntries([...LIMITS].map(([name, [limit]]) => [name, limits[limit] ?? null])),
+    ...(auth === null && { roles: {}, users: {} }),
+  };
+}
+
+/** Empty if no cluster can begin with so many members. */
+export function membersOption(members: readonly FoundingMember[]): object {
+  if (!MEMBER_COUNTS.includes(members.length)) return {};
+  const locations = members.map(({ location }) => location);
+  return locations.includes(null) ? { members: members.length } : { locations };
 }
 
 function read(text: string): JsonField {

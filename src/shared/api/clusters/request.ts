@@ -19,7 +19,13 @@ export type ClusterRequest =
   /** A member of the cluster has added this one, or has changed the definition. */
   | { readonly kind: 'join'; readonly definition: ClusterDefinition }
   /** They name the time of the creation, because they may arrive when another one has the name. */
-  | { readonly kind: 'changeLimits'; readonly createdMs: number; readonly limits: LimitChanges }
+  | {
+      readonly kind: 'changeLimits';
+      readonly createdMs: number;
+      readonly limits: LimitChanges;
+      /** For a cluster that takes the place of a lost one. */
+      readonly inherited?: Partial<Pick<ClusterDefinition, 'replacedMs' | 'auth'>>;
+    }
   | {
       readonly kind: 'delete';
       readonly createdMs: number;
