@@ -73,7 +73,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
     'restore --in-place': [
       'replace the data of a running cluster',
       () => import('./admin/in_place_command.ts'),
-      { selectedBy: ['in-place', 'endpoints', 'endpoint', 'backup', 'cancel'] },
+      { selectedBy: ['in-place', 'endpoints', 'endpoint', 'backup', 'all', 'cancel'] },
     ],
     move: ['move the voters to a location', () => import('./admin/move_command.ts')],
     'cluster list': ['list named clusters', clusters],

@@ -1,34 +1,49 @@
+import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Console } from '../../node/common/console.ts';
 import { intIn } from '../../node/common/flag_values.ts';
 import { StartError } from '../../node/common/start_error.ts';
+import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { BUMP_REVISION, RESTORED_REVISION_MAX } from '../../shared/config/restore.ts';
+import { counted } from '../client/go_text.ts';
 import type { Commands } from '../command.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG, SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { DeploymentClient } from '../snapshot/deployment_client.ts';
 import { findBackup } from '../snapshot/find_backup.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
+import { findLostWorker } from '../snapshot/lost_worker.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
+import { restoreAll, showPlan } from '../snapshot/restore_all.ts';
 import {
   cancelRestore,
   type RestoreSource,
   restoreDeployment,
 } from '../snapshot/restore_deployment.ts';
+import { backupText, replacedText, summaryText } from '../snapshot/summaries.ts';
 import type { Task } from '../task.ts';
+import { hasTerminal, isConfirmed } from '../terminal.ts';
 
 export const commands: Commands = {
   'restore --in-place': {
     about:
       'Replaces the data of a running cluster with a snapshot. The cluster serves no client meanwhile.',
-    usage: '(--backup <name> | --snapshot <file> | --cancel) [flags]',
+    usage: '(--backup <name> | --snapshot <file> | --all | --cancel) [flags]',
     flags: [
-      { flag: 'in-place', meaning: 'Implied by --endpoints, --backup and --cancel' },
+      { flag: 'in-place', meaning: 'Implied by --endpoints, --backup, --all and --cancel' },
       {
         flag: 'backup',
         value: '<name>',
         meaning: 'A backup in the bucket of the deployment, or "latest"',
       },
       ...SNAPSHOT_FLAGS,
+      { flag: 'all', meaning: 'Bring back every cluster of a lost Worker from the bucket' },
+      {
+        flag: 'owner',
+        value: '<id>',
+        meaning: 'The Worker that --all or "latest" means: the 16 digits, "this" or "none"',
+      },
+      { flag: 'dry-run', meaning: 'Only show what would be replaced, and with what' },
+      { flag: 'yes', short: 'y', meaning: 'Do not ask, as --all does in a terminal' },
       { flag: 'cancel', meaning: 'End an interrupted restore: the members keep their data' },
       {
         flag: 'bump-revision',
@@ -42,46 +57,111 @@ export const commands: Commands = {
     notes: ['The endpoints have no default. For a federation, give the one of each member.'],
     examples: [
       'restore --endpoints https://edgetcd.example.workers.dev --backup latest',
+      'restore --endpoints https://edgetcd.example.workers.dev --all',
       'restore --in-place --profile prod --snapshot backup.db',
     ],
     run: restoreInPlace,
   },
 };
 
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** One run of the command. */
+interface Run {
+  readonly task: Task;
+  readonly client: DeploymentClient;
+  readonly console: Console;
+  readonly bumpRevision: number;
+}
+
 async function restoreInPlace(task: Task): Promise<void> {
   const { line } = task;
   const [file, wanted] = [task.text('snapshot'), task.text('backup')];
-  if ([file, wanted, line.isOn('cancel')].filter(Boolean).length !== 1) {
-    line.refuse('give one of --backup, --snapshot and --cancel');
+  const [isAll, cancels, isDry] = ['all', 'cancel', 'dry-run'].map((flag) => line.isOn(flag));
+  // `--all` takes the latest backups anyway.
+  if ([file, wanted, cancels, isAll && wanted !== 'latest'].filter(Boolean).length !== 1) {
+    line.refuse('give one of --backup, --snapshot and --cancel, or --all');
   }
+  if (line.has('owner') && !isAll && wanted !== 'latest')
+    line.refuse('--owner needs --all or --backup latest');
+  if (cancels && isDry) line.refuse('--cancel has no --dry-run');
   if (line.has('in-place') && !line.isOn('in-place')) line.refuse('--in-place cannot be false');
   const bumpRevision = line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX));
   const target = task.asOperator();
   const { name, token = '' } = target.access;
   if (!line.has('endpoints') && name === undefined) line.refuse('--endpoints is missing');
   if (token === '') line.refuse('--token is missing: it is the secret EDGETCD_OPERATOR_TOKEN');
+  if (isAll && (target.urls.length > 1 || target.urls.some(isClusterUrl))) {
+    line.refuse('--all needs the URL of one Worker, and no --cluster');
+  }
   task.check();
-  target.checkWritable();
-  const console = new Console('info');
+  if (!isDry) target.checkWritable();
+  const console = new Console('info', { write: (text) => task.out.text(text) });
   const client = new DeploymentClient(target.urls, token, target.fetch);
-  if (file === null && wanted === null) return console.line(await cancelRestore(client));
-  // The members must not stay stopped after Ctrl-C.
-  const interruption = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.on(name, () => interruption.abort(new StartError(`the command has received ${name}`)));
+  const run = { task, client, console, bumpRevision };
+  if (isAll) await restoreWorker(run);
+  else if (wanted !== null) await restoreBackup(run, wanted);
+  else if (file !== null) await restoreFile(run, resolve(file));
+  else console.line(await cancelRestore(client));
+}
+
+async function restoreBackup(run: Run, wanted: string): Promise<void> {
+  const { task, client, console } = run;
+  const backup =
+    (wanted !== 'latest' && (await client.backup(wanted))) ||
+    findBackup(await client.backups(), wanted, task.text('owner'), await client.members());
+  console.line(`restoring ${backup.name}`);
+  console.line(`the backup has ${backupText(backup)}`);
+  await replace(run, { backup: backup.name }, () => ['Writes after that backup are lost']);
+}
+
+async function restoreFile(run: Run, path: string): Promise<void> {
+  const snapshot = openSnapshot(path, run.task.line.isOn('skip-hash-check'));
+  try {
+    const { mtimeMs: atMs, size: bytes } = statSync(path);
+    run.console.line(`${path}: ${snapshot.title}`);
+    run.console.line(`the file has ${summaryText({ revision: snapshot.revision, atMs, bytes })}`);
+    await replace(run, snapshot, () => lossNotice(snapshot, run.bumpRevision));
+  } finally {
+    snapshot.close();
   }
-  const restore = (from: RestoreSource) =>
-    restoreDeployment(client, from, bumpRevision, console, interruption.signal);
-  if (wanted !== null) {
-    const backup = findBackup(await client.backups(), wanted);
-    console.line(`restoring ${backup}`);
-    await restore({ backup });
-    console.line('Writes after that backup are lost');
-  } else if (file !== null) {
-    const snapshot = openSnapshot(resolve(file), line.isOn('skip-hash-check'));
-    console.line(`${resolve(file)}: ${snapshot.title}`);
-    await restore(snapshot).finally(() => snapshot.close());
-    for (const notice of lossNotice(snapshot, bumpRevision)) console.line(notice);
-  }
+}
+
+/** @param notices known only once the source has been read */
+async function replace(run: Run, source: RestoreSource, notices: () => string[]): Promise<void> {
+  const { task, client, console, bumpRevision } = run;
+  console.line(await replacedText(client, await client.members()));
+  if (task.line.isOn('dry-run')) return;
+  await interruptible((signal) => restoreDeployment(client, source, bumpRevision, console, signal));
+  for (const notice of notices()) console.line(notice);
   console.line('the cluster serves the restored data');
+}
+
+async function restoreWorker({ task, client, console, bumpRevision }: Run): Promise<void> {
+  const lost = await findLostWorker(client, task.text('owner'));
+  const clusters = await showPlan(client, lost, console);
+  if (task.line.isOn('dry-run')) return;
+  const asks = clusters.length > 0 && hasTerminal(task) && !task.line.isOn('yes');
+  if (asks && !(await isConfirmed(task, `Restore ${counted(clusters.length, 'cluster')}?`))) {
+    throw new StartError('nothing was restored');
+  }
+  await interruptible((signal) =>
+    restoreAll(client, { ...lost, clusters }, bumpRevision, console, signal),
+  );
+  // The progress has pushed them out of sight.
+  if (clusters.length > 0) for (const notice of lost.notices) console.line(notice);
+  console.line('the deployment serves the restored data');
+}
+
+/** The members must not stay stopped after Ctrl-C. */
+async function interruptible(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  const interruption = new AbortController();
+  const interrupt = (name: string) =>
+    interruption.abort(new StartError(`the command has received ${name}`));
+  for (const name of SIGNALS) process.on(name, interrupt);
+  try {
+    await work(interruption.signal);
+  } finally {
+    for (const name of SIGNALS) process.off(name, interrupt);
+  }
 }

@@ -11,7 +11,7 @@ import { DeploymentClient } from '../snapshot/deployment_client.ts';
 import type { DirectorySource } from '../snapshot/directory_snapshot.ts';
 import { isEtcdFile } from '../snapshot/etcd_file.ts';
 import { unconfirmedNotice } from '../snapshot/loss_notice.ts';
-import { saveSnapshot, saveSurvivor } from '../snapshot/save_snapshot.ts';
+import { type Omissions, saveSnapshot, saveSurvivor } from '../snapshot/save_snapshot.ts';
 import { snapshotStatus } from '../snapshot/snapshot_status.ts';
 import { StoredSnapshot } from '../snapshot/stored_snapshot.ts';
 import type { ClientFlag } from '../spelling.ts';
@@ -24,6 +24,8 @@ const MEMBER_FLAG: ClientFlag = {
   meaning: 'The member to save',
   fallback: 'the most up-to-date one',
 };
+
+const OMITTED = 'It leaves out the named clusters: save each with --cluster';
 
 export const commands: Commands = {
   snapshot: {
@@ -60,9 +62,11 @@ export const commands: Commands = {
       if (path === undefined || more.length > 0) {
         throw badArguments('snapshot save expects one argument');
       }
-      const problems = await saveCluster(task, path);
+      const { problems, omitsClusters } = await saveCluster(task, path);
       task.out.line(`Snapshot saved at ${path}`);
       describe(task, path, problems);
+      // The standard output is that of etcdctl.
+      if (omitsClusters) task.err.line(OMITTED);
     },
   },
   'snapshot status': {
@@ -85,7 +89,7 @@ async function snapshot(task: Task): Promise<void> {
   }
   task.check('<file>');
   const path = resolve(task.args[0] ?? '');
-  const problems = await (dataDir === null
+  const { problems, omitsClusters } = await (dataDir === null
     ? saveCluster(task, path, member)
     : saveOffline(
         { dataDir: resolve(dataDir), member, named: task.text('cluster') ?? undefined },
@@ -93,6 +97,7 @@ async function snapshot(task: Task): Promise<void> {
       ));
   const { revision } = isEtcdFile(path) ? snapshotStatus(path) : infoOf(path);
   task.out.line(`Snapshot saved at ${path}: ${statSync(path).size} bytes, revision ${revision}`);
+  if (omitsClusters) task.out.line(OMITTED);
   describe(task, path, problems);
 }
 
@@ -110,30 +115,28 @@ function describe({ err }: Task, path: string, problems: readonly string[]): voi
     err.line(line);
 }
 
-async function saveOffline(source: DirectorySource, path: string): Promise<readonly string[]> {
+async function saveOffline(source: DirectorySource, path: string): Promise<Omissions> {
   // Loaded on demand, because the installed package may have to install the runtime first.
   const { saveDirectory } = await import('../snapshot/directory_snapshot.ts');
   return saveDirectory(source, path);
 }
 
-/**
- * Saves as the operator if the token is the operator's, and otherwise as a client.
- * @returns why other members have not responded
- */
-async function saveCluster(task: Task, path: string, member?: string): Promise<readonly string[]> {
+/** Saves as the operator if the token is the operator's, and otherwise as a client. */
+async function saveCluster(task: Task, path: string, member?: string): Promise<Omissions> {
   const operator = task.asOperator();
   const { urls, fetch, access } = operator;
   let advice = 'EDGETCD_OPERATOR_TOKEN or snapshot --data-dir saves one member without a quorum';
   if (access.token !== undefined) {
     const client = new DeploymentClient(urls, access.token, fetch);
     const { isSaved, problems } = await saveSurvivor(client, path, member);
-    if (isSaved) return problems;
+    if (isSaved) return { problems, omitsClusters: await client.omitsClusters() };
     advice = `the operator's request has failed: ${problems.join('; ')}`;
   }
   if (member !== undefined) throw new Failure(`cannot choose ${member}: ${advice}`);
   try {
-    await saveAsClient(urls.every(isClusterUrl) ? operator : task.target, path);
-    return [];
+    const isNamed = urls.every(isClusterUrl);
+    await saveAsClient(isNamed ? operator : task.target, path);
+    return { problems: [], omitsClusters: !isNamed && (await seesClusters(task.target)) };
   } catch (error) {
     const failure = error instanceof EtcdError ? failureOf(error) : null;
     // A refused login or connection has advice of its own, unless a token was meant to replace it.
@@ -148,6 +151,15 @@ async function saveAsClient(target: Target, path: string): Promise<void> {
   // A stream waits for its login without a limit, and a login needs a quorum.
   if (target.access.user !== undefined) await etcd.maintenance.status();
   await saveSnapshot((signal) => etcd.maintenance.snapshot({ signal }), path);
+}
+
+/** False also at etcd, and where the user may not list named clusters. */
+async function seesClusters(target: Target): Promise<boolean> {
+  const clusters = (await target.etcd()).clusters.list()[Symbol.asyncIterator]();
+  return clusters.next().then(
+    ({ done }) => !done,
+    () => false,
+  );
 }
 
 const TITLES = ['hash', 'revision', 'total keys', 'total size'];

@@ -1,8 +1,14 @@
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { responseError } from '../../node/common/response_error.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
-import type { BackupList } from '../../shared/api/backup/backup.ts';
-import type { RestoredMember, RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import type { Backup, BackupList, BackupPage } from '../../shared/api/backup/backup.ts';
+import type {
+  DataSummary,
+  RestoredMember,
+  RestoreStatus,
+} from '../../shared/api/backup/restore_step.ts';
+import { clusterUrl, isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { must } from '../../shared/lib/assert.ts';
 
 type Send = (url: string, init: RequestInit) => Promise<Response>;
@@ -22,6 +28,11 @@ const DOWN = new Set([502, 503, 504]);
 
 class UnreachableError extends StartError {}
 
+/** What a restore needs to know of a named cluster. */
+interface NamedView {
+  readonly members: readonly unknown[];
+}
+
 /** The operator's requests to a running cluster. */
 export class DeploymentClient {
   readonly #endpoints: readonly string[];
@@ -34,6 +45,35 @@ export class DeploymentClient {
     this.#send = send;
     this.#endpoints = endpoints;
     this.#token = token;
+  }
+
+  /** The client of a named cluster of this deployment. */
+  named(name: string): DeploymentClient {
+    return new DeploymentClient([clusterUrl(this.#first, name)], this.#token, this.#send);
+  }
+
+  /** Whether the directory has this cluster. It creates none of its objects. @throws StartError */
+  async has(name: string): Promise<boolean> {
+    type Page = { readonly clusters: readonly { readonly name: string }[] };
+    const { clusters } = await this.#fetch<Page>(this.#first, `/clusters?prefix=${name}&limit=1`);
+    return clusters[0]?.name === name;
+  }
+
+  /** Whether a snapshot of this cluster leaves out named ones. An earlier release does not tell. */
+  async omitsClusters(): Promise<boolean> {
+    if (isClusterUrl(this.#first)) return false;
+    const ask = (url: string) =>
+      this.#fetch<{ namedClusters: boolean }>(url, '/snapshot?omitted').catch(() => null);
+    const replies = await Promise.all([...new Set(this.#addresses.values())].map(ask));
+    return replies.some((reply) => reply?.namedClusters);
+  }
+
+  /** Takes over a named cluster of a lost Worker. @returns null if it is deleted */
+  async prepare(query: Query, options: object = {}): Promise<NamedView | null> {
+    const path = `/restore?${new URLSearchParams(query)}`;
+    const init = { method: 'PUT', body: JSON.stringify(options) };
+    const send = () => this.#fetch<{ cluster: NamedView | null }>(this.#first, path, init);
+    return (await whileUnreachable(send)).cluster;
   }
 
   /** The status of each member, with the newest list of members that any has. @throws StartError */
@@ -96,8 +136,7 @@ export class DeploymentClient {
     try {
       const response = await this.#send(`${endpoint}/snapshot`, { headers, signal });
       if (!response.ok || !response.body) throw await responseError(endpoint, response);
-      const reader = response.body.getReader();
-      for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value;
+      yield* chunksOf(response);
     } catch (error) {
       if (error instanceof StartError) throw error;
       throw new StartError(
@@ -114,6 +153,13 @@ export class DeploymentClient {
     return status;
   }
 
+  /** Null if the member cannot tell: damage is a reason for a restore, and must not prevent it. */
+  async data(member: string): Promise<DataSummary | null> {
+    const init = { headers: { 'x-etcd-endpoint': member } };
+    const asked = this.#fetch<RestoreStatus[]>(this.#of(member), '/restore?data', init);
+    return (await asked.catch(() => []))[0]?.data ?? null;
+  }
+
   /**
    * Sends a step to a member, and repeats it while the member restarts. Its outcome is then unknown
    * (api/errors/outcome.ts), but every step is idempotent.
@@ -123,23 +169,44 @@ export class DeploymentClient {
     const path = `/restore?${new URLSearchParams(query)}`;
     const headers = { 'x-etcd-endpoint': member };
     const init = { method: 'POST', headers, ...(body !== undefined && { body }) };
-    for (let end: number | undefined; ; await sleep(RETRY_MS)) {
-      try {
-        const status = await this.#fetch<RestoreStatus>(this.#of(member), path, init);
-        if (status.problem === null) return status;
-        // The gateway reports a member that it cannot reach by a status without members.
-        if (status.members.length === 0) throw new UnreachableError(status.problem);
-        throw new StartError(`${member}: ${status.problem}`);
-      } catch (error) {
-        end ??= Date.now() + RESTART_MS;
-        if (!(error instanceof UnreachableError) || Date.now() > end) throw error;
-      }
-    }
+    return whileUnreachable(async () => {
+      const status = await this.#fetch<RestoreStatus>(this.#of(member), path, init);
+      if (status.problem === null) return status;
+      // The gateway reports a member that it cannot reach by a status without members.
+      if (status.members.length === 0) throw new UnreachableError(status.problem);
+      throw new StartError(`${member}: ${status.problem}`);
+    });
   }
 
   /** The bucket as each endpoint sees it: a federation has several owners. @throws StartError */
   backups(): Promise<BackupList[]> {
     return Promise.all(this.#endpoints.map((url) => this.#fetch<BackupList>(url, '/backups')));
+  }
+
+  /** A backup of any cluster in the bucket. @throws StartError */
+  async backup(name: string): Promise<Backup | undefined> {
+    const path = `/backups?${new URLSearchParams({ name })}`;
+    const { backups } = await this.#fetch<BackupList>(this.#first, path);
+    return backups.find((backup) => backup.name === name);
+  }
+
+  /** The bytes of a small backup. @throws StartError */
+  content(name: string): Promise<Uint8Array> {
+    const path = `/backups?${new URLSearchParams({ name, content: 'true' })}`;
+    return this.#fetch(this.#first, path, {}, (response) => buffer(chunksOf(response)));
+  }
+
+  /** All backups in one bucket of the deployment. @throws StartError */
+  async bucket(jurisdiction?: string): Promise<BackupPage> {
+    const backups: Backup[] = [];
+    const query = new URLSearchParams({ all: 'true', ...(jurisdiction && { jurisdiction }) });
+    for (;;) {
+      const page = await this.#fetch<BackupPage>(this.#first, `/backups?${query}`);
+      if (!page.worker) throw new StartError('the Worker runs an earlier release: deploy this one');
+      backups.push(...page.backups);
+      if (page.cursor === undefined) return { ...page, backups };
+      query.set('cursor', page.cursor);
+    }
   }
 
   /**
@@ -163,6 +230,10 @@ export class DeploymentClient {
     }
   }
 
+  get #first(): string {
+    return must(this.#endpoints[0], 'an endpoint');
+  }
+
   #of(member: string): string {
     const [only, ...others] = this.#endpoints;
     const address = this.#addresses.get(member) ?? (others.length === 0 ? only : undefined);
@@ -170,19 +241,40 @@ export class DeploymentClient {
     return address;
   }
 
-  async #fetch<T>(endpoint: string, path: string, init: Init = {}): Promise<T> {
+  async #fetch<T>(
+    endpoint: string,
+    path: string,
+    init: Init = {},
+    read = async (response: Response) => JSON.parse(await response.text()) as T,
+  ): Promise<T> {
     const headers = { ...init.headers, authorization: `Bearer ${this.#token}` };
     const uploadMs = Math.ceil((init.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
     const timeout = AbortSignal.timeout(RESPONSE_MS + uploadMs);
     const signal = init.signal ? AbortSignal.any([timeout, init.signal]) : timeout;
     try {
       const response = await this.#send(endpoint + path, { ...init, headers, signal });
-      if (response.ok) return JSON.parse(await response.text()) as T;
+      if (response.ok) return await read(response);
       const error = await responseError(endpoint, response);
       throw DOWN.has(response.status) ? new UnreachableError(error.message) : error;
     } catch (error) {
       if (error instanceof StartError) throw error;
       throw new UnreachableError(`${endpoint}: ${messageOf(error)}`);
+    }
+  }
+}
+
+async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array> {
+  const reader = must(body, 'a body').getReader();
+  for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value;
+}
+
+async function whileUnreachable<T>(request: () => Promise<T>): Promise<T> {
+  for (let end: number | undefined; ; await sleep(RETRY_MS)) {
+    try {
+      return await request();
+    } catch (error) {
+      end ??= Date.now() + RESTART_MS;
+      if (!(error instanceof UnreachableError) || Date.now() > end) throw error;
     }
   }
 }

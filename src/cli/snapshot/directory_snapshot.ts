@@ -13,7 +13,7 @@ import { DATABASES, DataDirectory } from '../../node/supervisor/data_directory.t
 import { DirectoryLock } from '../../node/supervisor/directory_lock.ts';
 import { hasDatabases } from '../../node/supervisor/disk_fault.ts';
 import { defaults } from '../../shared/config.ts';
-import { saveSurvivor } from './save_snapshot.ts';
+import { type Omissions, saveSurvivor } from './save_snapshot.ts';
 import { withStoppedMembers } from './stopped_members.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
@@ -30,12 +30,9 @@ export interface DirectorySource {
 /**
  * Saves a snapshot of a data directory that is not in use. The runtime writes to each database that
  * it opens, so it gets a copy: the directory may be the last one, on a failing or read-only disk.
- * @returns why it could not read other members @throws StartError
+ * @throws StartError
  */
-export async function saveDirectory(
-  source: DirectorySource,
-  path: string,
-): Promise<readonly string[]> {
+export async function saveDirectory(source: DirectorySource, path: string): Promise<Omissions> {
   const { dataDir, member, named } = source;
   const isOfMember = hasDatabases(dataDir);
   const directory = new DataDirectory(isOfMember ? dirname(dataDir) : dataDir);
@@ -59,7 +56,7 @@ export async function saveDirectory(
     return await withStoppedMembers({ cluster, paths, named }, async (client) => {
       const { isSaved, problems } = await saveSurvivor(client, path, member);
       if (!isSaved) throw new StartError(`cannot read ${dataDir}: ${problems.join('; ')}`);
-      return problems;
+      return { problems, omitsClusters: await client.omitsClusters() };
     });
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupt);

@@ -3,9 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Console } from '../../node/common/console.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
 import type { RestoredMember, RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import { digestOf } from '../../shared/api/clusters/access.ts';
 import type { DeploymentClient } from './deployment_client.ts';
 import { snapshotBytes } from './snapshot_bytes.ts';
 import type { SnapshotSource } from './snapshot_source.ts';
+import { keeperOf } from './summaries.ts';
 
 /** How often to ask a member that restarts, and how long. */
 const RETRY_MS = 250;
@@ -42,7 +44,7 @@ export async function restoreDeployment(
   client: RestoreClient,
   source: RestoreSource,
   bumpRevision: number,
-  console: Console,
+  console: Pick<Console, 'line'>,
   signal?: AbortSignal,
 ): Promise<void> {
   const statuses = await client.members();
@@ -50,15 +52,24 @@ export async function restoreDeployment(
   if (unavailable) throw new StartError(unavailable.problem ?? '');
   const names = statuses.map(({ name }) => name);
   const members = statuses[0]?.members ?? [];
-  const restore = { client, id: newRestoreId(), signal };
+  const restore = {
+    client,
+    id: newRestoreId('backup' in source ? source.backup : undefined),
+    signal,
+  };
   const earlier = statuses.flatMap(({ stoppedBy }) => stoppedBy);
   let mayBeInstalled = earlier.length > 0;
   try {
-    await stop(restore, names, members);
+    const stopped = await stop(restore, names, members);
     console.line(`${names.join(', ')} have stopped, and keep their data until all have the backup`);
     await transfer(restore, names, source);
     signal?.throwIfAborted();
     console.line(`${names.join(', ')} have the backup`);
+    // A restore that has begun to install has been here before.
+    if (!statuses.some(({ restoredBy }) => earlier.includes(restoredBy ?? ''))) {
+      await saveReplaced(restore, keeperOf(stopped), console);
+    }
+    signal?.throwIfAborted();
     const seenRevision = Math.max(...statuses.map(({ revision }) => revision));
     mayBeInstalled = true;
     await install(restore, names, { bumpRevision, seenRevision });
@@ -82,8 +93,19 @@ export interface RestorePlan {
   readonly replaces?: string | undefined;
 }
 
-export function newRestoreId(): string {
-  return randomBytes(16).toString('hex');
+/** The members keep the id, so its first half tells a later command which backup they have. */
+export function newRestoreId(backup?: string): string {
+  const random = () => randomBytes(8).toString('hex');
+  return (backup === undefined ? random() : digestOf(backup)) + random();
+}
+
+/** Whether the last restore of the cluster was one of this backup, and is complete. */
+export function isRestoredFrom(statuses: readonly RestoreStatus[], backup: string): boolean {
+  const isDone = statuses.every(
+    ({ stoppedBy, problem }) => stoppedBy.length === 0 && problem === null,
+  );
+  // A member that has joined since knows of no restore.
+  return isDone && statuses.some(({ restoredBy }) => restoredBy?.startsWith(digestOf(backup)));
 }
 
 /**
@@ -113,11 +135,34 @@ async function stop(
   { client, id, signal }: Restore,
   names: readonly string[],
   members: readonly RestoredMember[],
-): Promise<void> {
+): Promise<RestoreStatus[]> {
+  const statuses: RestoreStatus[] = [];
   for (const name of names) {
     signal?.throwIfAborted();
     const step = () => client.step(name, { step: 'stop', id }, JSON.stringify(members));
-    await until(step, ({ stoppedBy }) => stoppedBy[0] === id);
+    statuses.push(await until(step, ({ stoppedBy }) => stoppedBy[0] === id));
+  }
+  return statuses;
+}
+
+/** A failure does not end the restore, whose reason may be that the data is unreadable. */
+async function saveReplaced(
+  { client, id, signal }: Restore,
+  { name, hasBucket }: RestoreStatus,
+  console: Pick<Console, 'line'>,
+): Promise<void> {
+  if (!hasBucket) return;
+  try {
+    for (let [before, starts] = [0, 1]; starts <= TRANSFERS_MAX; ) {
+      if (signal?.aborted) return;
+      const { saved = { bytes: 0 } } = await client.step(name, { step: 'save', id });
+      if (saved.name) return console.line(`--backup ${saved.name} takes this restore back`);
+      if (saved.bytes <= before) starts++;
+      before = saved.bytes;
+    }
+    throw new StartError(`${name} restarts again and again`);
+  } catch (error) {
+    console.line(`the replaced data is not saved: ${messageOf(error)}`);
   }
 }
 

@@ -7,6 +7,13 @@ import { backupLimits } from '../../shared/config/backup.ts';
 import type { DeploymentClient } from './deployment_client.ts';
 import { hasHash } from './snapshot_source.ts';
 
+/** What a saved snapshot lacks. */
+export interface Omissions {
+  /** Why other members have not responded. */
+  readonly problems: readonly string[];
+  readonly omitsClusters: boolean;
+}
+
 /** Writes a snapshot to a file, which appears only when it is complete. @throws StartError */
 export async function saveSnapshot(
   read: (signal: AbortSignal) => AsyncIterable<Uint8Array>,

@@ -63,7 +63,7 @@ function operatorOf({ binding }: Site, cluster?: string): DeploymentClient {
 }
 
 /** These commands also wait in real time, so the clock may only run some times faster. */
-async function sped<T>({ clock }: Site, work: Promise<T>): Promise<T> {
+export async function sped<T>({ clock }: Site, work: Promise<T>): Promise<T> {
   const done = work.then(() => true);
   while (!(await Promise.race([done, sleep(20)]))) await clock.advance(100);
   return work;

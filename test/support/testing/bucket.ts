@@ -17,14 +17,31 @@ export function withDigests<T>(load: (globals: { crypto: object }) => T): (globa
     load({ ...globals, crypto: { ...Reflect.get(globals, 'crypto'), DigestStream } });
 }
 
-/** A bucket that keeps only the names of its objects. */
+/** R2 may return fewer objects than asked for. */
+const PAGE = 10;
+
+/** A bucket for small objects. A test may add names without content. */
 export function fakeBucket() {
   const names = new Set<string>();
+  const objects = new Map<string, { bytes: Uint8Array; size: number; customMetadata?: object }>();
   const bucket = {
-    list: async ({ prefix }: { prefix: string }) => ({
-      objects: [...names].filter((key) => key.startsWith(prefix)).map((key) => ({ key })),
-    }),
-    put: async (name: string) => void names.add(name),
+    async list({ prefix = '', delimiter = '\0', cursor = '' }) {
+      const isListed = (key: string) =>
+        key > cursor && key.startsWith(prefix) && !key.includes(delimiter, prefix.length);
+      const keys = [...names].filter(isListed).sort();
+      const page = keys.slice(0, PAGE).map((key) => ({ key, ...objects.get(key) }));
+      return { objects: page, truncated: keys.length > PAGE, cursor: keys[PAGE - 1] };
+    },
+    async get(name: string, { range = { offset: 0, length: Infinity } } = {}) {
+      const object = names.has(name) && objects.get(name);
+      if (!object) return null;
+      const body = object.bytes.slice(range.offset, range.offset + range.length);
+      return { size: object.size, body, arrayBuffer: async () => body.buffer };
+    },
+    async put(name: string, bytes: Uint8Array, options: object = {}) {
+      names.add(name);
+      objects.set(name, { bytes: bytes.slice(), size: bytes.length, ...options });
+    },
     delete: async (old: readonly string[]) => old.map((name) => names.delete(name)),
   };
   /** The revisions of the backups of a named cluster. */
@@ -32,5 +49,5 @@ export function fakeBucket() {
     [...names].flatMap((name) =>
       name.includes(`/${cluster}/`) ? Number(/-r(\d+)-/.exec(name)?.[1]) : [],
     );
-  return { names, bucket, saved };
+  return { names, objects, bucket, saved };
 }

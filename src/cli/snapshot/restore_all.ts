@@ -1,0 +1,111 @@
+import type { Console } from '../../node/common/console.ts';
+import { messageOf, StartError } from '../../node/common/start_error.ts';
+import { backupLimits } from '../../shared/config/backup.ts';
+import type { DeploymentClient } from './deployment_client.ts';
+import type { LostCluster, LostWorker } from './lost_worker.ts';
+import { isRestoredFrom, restoreDeployment } from './restore_deployment.ts';
+import { backupText, replacedText, timeText } from './summaries.ts';
+
+type Printer = Pick<Console, 'line'>;
+
+const labelOf = ({ name }: LostCluster) => name ?? '(default)';
+
+/**
+ * Says for each cluster what a restore replaces, and with what. The members know which backup they
+ * have, so a repeated command needs no file, and keeps the writes to the clusters that are done.
+ * @returns the clusters that are still to be restored @throws StartError
+ */
+export async function showPlan(
+  client: DeploymentClient,
+  lost: LostWorker,
+  console: Printer,
+): Promise<LostCluster[]> {
+  console.line(`the bucket has these clusters of the Worker ${lost.owner}:`);
+  const done = new Set<LostCluster>();
+  await inParallel(lost.clusters, async (cluster) => {
+    const { name, backup } = cluster;
+    const own = name === null ? client : client.named(name);
+    const describe = async () => {
+      const statuses = await own.members();
+      if (!isRestoredFrom(statuses, backup.name)) return replacedText(own, statuses);
+      done.add(cluster);
+      return 'already restored';
+    };
+    // One cluster that does not respond must not keep the others from coming back.
+    const now =
+      name === null || (await client.has(name)) ? await describe().catch(messageOf) : 'new';
+    console.line(`${labelOf(cluster)}: ${backup.name} (${backupText(backup)}); ${now}`);
+  });
+  for (const [name, atMs] of lost.deleted)
+    console.line(`${name}: deleted ${timeText(atMs)}, and not restored`);
+  for (const notice of lost.notices) console.line(notice);
+  return lost.clusters.filter((cluster) => !done.has(cluster));
+}
+
+/** Restores the clusters, and goes on after the failure of one. @throws StartError at the end */
+export async function restoreAll(
+  client: DeploymentClient,
+  { clusters, deleted }: Pick<LostWorker, 'clusters' | 'deleted'>,
+  bumpRevision: number,
+  console: Printer,
+  signal: AbortSignal,
+): Promise<void> {
+  let count = 0;
+  const failures: string[] = [];
+  const attempt = async (label: string, work: () => Promise<unknown>) => {
+    if (signal.aborted) return;
+    await work().catch((error) => {
+      failures.push(label);
+      console.line(`${label}: failed: ${messageOf(error)}`);
+    });
+  };
+  await inParallel(clusters, (cluster) =>
+    attempt(labelOf(cluster), async () => {
+      const printer = { line: (text = '') => console.line(`${labelOf(cluster)}: ${text}`) };
+      const outcome = await restoreOne(client, cluster, bumpRevision, printer, signal);
+      printer.line(`${outcome} (${++count} of ${clusters.length})`);
+    }),
+  );
+  // Otherwise a late client would create an empty cluster of that name.
+  await inParallel([...deleted], ([name, atMs]) =>
+    attempt(name, () => client.named(name).prepare({ 'deleted-ms': String(atMs) })),
+  );
+  if (failures.length === 0 && !signal.aborted) return;
+  const cause = signal.aborted ? messageOf(signal.reason) : `failed: ${failures.join(', ')}`;
+  throw new StartError(
+    `${cause}. ${count} of ${clusters.length} clusters are done: run the command again for the rest`,
+  );
+}
+
+/** @returns the outcome in words @throws StartError */
+async function restoreOne(
+  client: DeploymentClient,
+  { name, backup, options, replacedMs }: LostCluster,
+  bumpRevision: number,
+  printer: Printer,
+  signal: AbortSignal,
+): Promise<string> {
+  const own = name === null ? client : client.named(name);
+  if (name !== null) {
+    const found = await own.prepare(
+      replacedMs ? { 'replaced-ms': String(replacedMs) } : {},
+      options,
+    );
+    if (found === null) return 'left out, because it was deleted in this Worker';
+    const { length } = found.members;
+    const had = options?.members ?? options?.locations?.length ?? length;
+    if (had !== length) printer.line(`its number of members stays ${length}, and was ${had}`);
+  }
+  // The plan may have had no response from it.
+  if (isRestoredFrom(await own.members(), backup.name)) return 'already restored';
+  await restoreDeployment(own, { backup: backup.name }, bumpRevision, printer, signal);
+  return 'restored';
+}
+
+async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  const queue = items.values();
+  const drain = async () => {
+    for (const item of queue) await work(item);
+  };
+  await Promise.all(Array.from({ length: backupLimits.restoredAtOnceMax }, drain));
+}

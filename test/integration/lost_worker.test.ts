@@ -1,0 +1,300 @@
+import { join } from 'node:path';
+import { describe, expect, it, vi } from 'vitest';
+import { must } from '../../src/shared/lib/assert.ts';
+import { runHere, scratchDirectory } from '../support/cli/run.ts';
+import { sped } from '../support/testing/backups.ts';
+import { fakeBucket, withDigests } from '../support/testing/bucket.ts';
+import { OPERATOR_TOKEN, type Release, releaseOf, Site } from '../support/testing/site.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const PASSWORD = 'the-password-of-root';
+const release = withDigests(await releaseOf());
+
+type Bucket = ReturnType<typeof fakeBucket>;
+
+/** Gives the namespace the ids of one Worker, as the platform does. */
+function deployedAs(name: string): Release {
+  const named = <Env extends object>(env: Env) => {
+    Object.assign(Reflect.get(env, 'MEMBER') as object, { idFromName: () => name });
+    return env;
+  };
+  return (globals) => {
+    const worker = release(globals);
+    return {
+      ...worker,
+      default: {
+        fetch: (request, env, context) => worker.default.fetch(request, named(env), context),
+      },
+      EtcdMember: new Proxy(worker.EtcdMember, {
+        construct: (Member, [state, env]) => new Member(state, named(env)),
+      }),
+    };
+  };
+}
+
+/** A closed deployment with a root password and a bucket. */
+class Worker extends Site {
+  constructor(name: string, { bucket }: Bucket, variables: object = {}, members = 1) {
+    super(deployedAs(name), members, {
+      ALLOW_NONE_AUTHENTICATION: '',
+      EDGETCD_CLUSTERS: 'on',
+      ETCD_ROOT_PASSWORD: PASSWORD,
+      BACKUPS: bucket as never,
+      ...variables,
+    });
+  }
+
+  get clusters() {
+    return this.client({ auth: { token: OPERATOR_TOKEN } }).clusters;
+  }
+
+  /** @param cluster empty for the default one */
+  at(cluster = '') {
+    return this.client(
+      cluster
+        ? { cluster, auth: { token: OPERATOR_TOKEN } }
+        : { binding: this.roleBinding('root') },
+    );
+  }
+
+  put(value: string, cluster = '') {
+    return this.hurry(this.at(cluster).put('key', value));
+  }
+
+  get(cluster = '') {
+    return this.hurry(this.at(cluster).get('key').string());
+  }
+
+  async run(...words: string[]) {
+    const environment = words.includes('--user') ? {} : { EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN };
+    return sped(this, runHere([...words, '--endpoints', await this.url()], { environment }));
+  }
+
+  async restore(...flags: string[]): Promise<string> {
+    const { code, output, errors } = await this.run('restore', ...flags);
+    if (code !== 0) throw new Error(output + errors);
+    return output;
+  }
+}
+
+/** The scheduled backups of the default cluster, or of a named one. */
+function backupsIn({ names }: Bucket, cluster = ''): string[] {
+  const folder = `edgetcd/${cluster && `clusters/${cluster}/`}2`;
+  return [...names].filter((name) => name.startsWith(folder) && name.endsWith('.snapshot'));
+}
+
+const lastIn = (bucket: Bucket, cluster = '') =>
+  must(backupsIn(bucket, cluster).at(-1), 'a backup');
+
+describe.each([1, 3])('a restore of %i members', (members) => {
+  it('says what it replaces, saves that, and a backup follows', async () => {
+    const bucket = fakeBucket();
+    await using shop = new Worker('shop', bucket, {}, members);
+    await shop.put('saved');
+    await shop.clock.advance(HOUR_MS);
+    await shop.put('unsaved');
+    await shop.clock.advance(HOUR_MS);
+    const before = lastIn(bucket);
+    const told = /has revision 2 of \S+Z, [\d,]+ bytes\nreplacing revision 3 of \S+Z, [\d,]+ bytes/;
+    expect(await shop.restore('--backup', 'latest', '--dry-run')).toMatch(told);
+    expect(await shop.get()).toBe('unsaved');
+
+    const output = await shop.restore('--backup', 'latest', '--bump-revision', '5');
+    expect(output.split('have stopped')[0]).toMatch(told);
+    await shop.clock.advance(10_000);
+    const after = lastIn(bucket);
+    expect([await shop.get(), after === before]).toEqual(['saved', false]);
+
+    for (const value of ['a', 'b', 'c']) {
+      await shop.put(value);
+      await shop.clock.advance(40 * DAY_MS);
+    }
+    expect([before, after].map((name) => bucket.names.has(name))).toEqual([true, false]);
+    await shop.restore('--backup', must(/--backup (\S+) takes/.exec(output)?.[1], 'the way back'));
+    expect(await shop.get()).toBe('unsaved');
+  });
+});
+
+it('a restore says so and goes on if the bucket refuses the replaced state', async () => {
+  const bucket = fakeBucket();
+  await using shop = new Worker('shop', bucket);
+  await shop.put('saved');
+  await shop.clock.advance(HOUR_MS);
+  await shop.put('unsaved');
+  vi.spyOn(bucket.bucket, 'put').mockRejectedValue(new Error('put: denied (10003)'));
+  expect(await shop.restore('--backup', 'latest')).toContain('is not saved: m1: put: denied');
+  expect(await shop.get()).toBe('saved');
+});
+
+it('a backup restores into another cluster, and a snapshot says that it lacks that one', async () => {
+  const bucket = fakeBucket();
+  await using shop = new Worker('shop', bucket);
+  const file = join(scratchDirectory(), 'backup.db');
+  const warns = async (...flags: string[]) => {
+    const { code, output } = await shop.run('snapshot', file, ...flags);
+    expect(code).toBe(0);
+    return output.includes('leaves out the named clusters');
+  };
+  await shop.put('of the default');
+  expect(await warns()).toBe(false);
+  await shop.put('of a', 'a');
+  await shop.clock.advance(HOUR_MS);
+  await shop.hurry(shop.clusters.create('rehearsal'));
+  for (const source of ['a', '']) {
+    await shop.restore('--cluster', 'rehearsal', '--backup', lastIn(bucket, source));
+    expect(await shop.get('rehearsal')).toBe(await shop.get(source));
+  }
+  await expect(shop.restore('--backup', 'edgetcd/notes.txt')).rejects.toThrow('has no backup');
+  expect([
+    await warns(),
+    await warns('--user', `root:${PASSWORD}`),
+    await warns('--cluster', 'a'),
+  ]).toEqual([true, true, false]);
+});
+
+it('the first keys, and the rest of a first import, do not wait a day', async () => {
+  const bucket = fakeBucket();
+  await using shop = new Worker('shop', bucket);
+  await shop.get();
+  for (const [writes, saved] of [
+    [0, 1],
+    [1, 2],
+    [20, 22],
+    [20, 22],
+  ] as const) {
+    for (let i = 0; i < writes; i++) await shop.put('a');
+    await shop.clock.advance(HOUR_MS / 4);
+    expect(lastIn(bucket)).toContain(`-r${saved}-`);
+  }
+});
+
+describe('after the loss of a Worker', () => {
+  const EDGETCD_CLUSTER_TEMPLATE = JSON.stringify({
+    roles: { reader: [{ permType: 'READ', key_utf8: '', prefix: true }] },
+  });
+  const KEPT = ['', 'again', 'eu', 'large', 'plain', 'visited', 'young'];
+
+  /** The backup of its directory has neither `young` nor the deletion of `late`. */
+  async function lose() {
+    const [bucket, eu] = [fakeBucket(), fakeBucket()];
+    const variables = { BACKUPS_EU: eu.bucket, EDGETCD_CLUSTER_TEMPLATE };
+    await using shop = new Worker('shop', bucket, variables);
+    const { clusters, clock } = shop;
+    for (const name of ['again', 'early', 'late']) await shop.put('deleted', name);
+    await clock.advance(HOUR_MS);
+    for (const name of ['again', 'early']) await shop.hurry(clusters.delete(name));
+    await shop.hurry(clusters.create('again'));
+    await shop.hurry(clusters.create('eu', { jurisdiction: 'eu' }));
+    await shop.hurry(clusters.create('large', { members: 3 }));
+    await shop.hurry(clusters.create('visited', { limits: { watchers: 7 }, roles: {} }));
+    await shop.hurry(clusters.create('empty', { roles: {} }));
+    for (const name of KEPT.slice(0, -1)) await shop.put(`of ${name}`, name);
+    await clock.advance(DAY_MS + HOUR_MS);
+    await shop.put('of young', 'young');
+    await clock.advance(HOUR_MS);
+    await shop.hurry(clusters.delete('late'));
+    const replace = async (name = 'shop-again') => {
+      const worker = new Worker(name, bucket, variables);
+      await worker.clock.advance(2 * DAY_MS);
+      for (const cluster of ['', 'visited', 'new']) await worker.put('of a visitor', cluster);
+      await worker.clock.advance(HOUR_MS);
+      return worker;
+    };
+    return { bucket, eu, replace };
+  }
+
+  it('one command brings back all clusters, although it is interrupted', async () => {
+    const { bucket, replace } = await lose();
+    const lost = lastIn(bucket);
+    await using shop = await replace();
+    await expect(shop.restore('--backup', 'latest')).rejects.toThrow(lost);
+    const plan = await shop.restore('--all', '--dry-run');
+    expect(plan).toMatch(/^visited: .*; replacing revision 2 of .*^empty is left out/ms);
+
+    // The command loses the Worker while the members of one cluster install their backup.
+    const { fetch } = shop.binding;
+    let installs = 0;
+    shop.binding.fetch = async (url, init) => {
+      if (`${url}`.includes('/large/restore?step=install')) installs++;
+      const isCut = installs > 1 && `${url}`.includes('/large/');
+      return isCut ? new Response('cut', { status: 500 }) : fetch(url, init);
+    };
+    await expect(shop.restore('--all')).rejects.toThrow('failed: large. 6 of 7 clusters are done');
+    shop.binding.fetch = fetch;
+    await shop.hurry(shop.at('plain').put('since', 'kept'));
+    await shop.clock.advance(HOUR_MS);
+    expect(await shop.restore('--all')).toContain('large: restored (1 of 1)');
+
+    for (const name of KEPT) expect(await shop.get(name)).toBe(`of ${name}`);
+    expect(await shop.hurry(shop.at('plain').get('since'))).toBe('kept');
+    expect(await shop.get('new')).toBe('of a visitor');
+    for (const name of ['early', 'late'])
+      await expect(shop.get(name)).rejects.toThrow('was deleted');
+    const views = ['eu', 'large', 'visited'].map((name) => shop.clusters.describe(name));
+    expect(await shop.hurry(Promise.all(views))).toMatchObject([
+      { jurisdiction: 'eu' },
+      { members: { length: 3 } },
+      { limits: { watchers: 7 } },
+    ]);
+    const hasAuth = async (name: string) =>
+      (await shop.hurry(shop.at(name).call('/v3/auth/status', {}))).enabled;
+    expect([await hasAuth('plain'), await hasAuth('visited')]).toEqual([true, false]);
+    // A token of the deleted cluster of that name must not open it.
+    expect(
+      await shop.hurry(shop.stub('clusters/again/m1').cluster({ kind: 'describe' })),
+    ).not.toMatchObject({ ownBackupsAfterMs: 0 });
+
+    await shop.hurry(shop.clusters.delete('plain'));
+    expect(await shop.restore('--all')).toContain('plain: left out, because it was deleted');
+    expect(await shop.restore('--backup', 'latest', '--dry-run')).toContain(lastIn(bucket));
+  });
+
+  it('of an earlier release, the backup of the directory tells which clusters were deleted', async () => {
+    const { bucket, eu, replace } = await lose();
+    for (const [name, object] of [...bucket.objects, ...eu.objects]) {
+      delete object.customMetadata;
+      if (name.endsWith('.deleted')) bucket.names.delete(name);
+    }
+    await using shop = await replace();
+    expect(await shop.restore('--all')).toContain('even if that release deleted them after');
+    for (const name of KEPT) expect(await shop.get(name)).toBe(`of ${name}`);
+    await expect(shop.get('early')).rejects.toThrow('was deleted');
+  });
+
+  it('the command neither chooses between two Workers nor leaves a jurisdiction', async () => {
+    const { bucket, replace } = await lose();
+    const owner = lastIn(bucket).slice(-25, -9);
+    await (await replace('staging'))[Symbol.asyncDispose]();
+    await using shop = await replace();
+    await expect(shop.restore('--all')).rejects.toThrow(
+      new RegExp(`--owner ${owner} .*named clusters: 6`),
+    );
+    await shop.put('of a visitor', 'eu');
+    await expect(shop.restore('--all', '--owner', owner)).rejects.toThrow(
+      'exists outside the jurisdiction',
+    );
+    expect([await shop.get('eu'), await shop.get('visited')]).toEqual([
+      'of a visitor',
+      'of visited',
+    ]);
+  });
+});
+
+it.each([
+  ['PUT /clusters/a/restore', 'other', 401],
+  ['PUT /clusters/a/restore?deleted-ms=-1', OPERATOR_TOKEN, 400],
+  ['PUT /clusters/a/restore?deleted=1', OPERATOR_TOKEN, 400],
+  ['GET /backups?all', 'other', 401],
+  ['GET /backups?all&jurisdiction=eu', OPERATOR_TOKEN, 400],
+  ['GET /backups?name=notes.txt&content', OPERATOR_TOKEN, 404],
+  ['GET /snapshot?omitted', 'other', 401],
+])('refuses %s', async (request, token, status) => {
+  const bucket = fakeBucket();
+  await bucket.bucket.put('notes.txt', Uint8Array.of(1));
+  const open = { ALLOW_NONE_AUTHENTICATION: 'yes', EDGETCD_CLUSTERS: 'open' };
+  await using shop = new Worker('shop', bucket, open);
+  const [method = '', path] = request.split(' ');
+  const init = { method, headers: { authorization: `Bearer ${token}` } };
+  expect((await shop.binding.fetch(`http://etcd${path}`, init)).status).toBe(status);
+});
