@@ -21,6 +21,7 @@ import { objectsGenerator } from './objects/objects_client.ts';
 import { renderObjects } from './objects/objects_table.ts';
 import { measureOnce } from './once/once.ts';
 import { help, type Options, readOptions, UsageError } from './options.ts';
+import { measureOverload } from './overload/overload.ts';
 import { measureRegions } from './regions/regions.ts';
 import { type Report, renderFacts, renderReport } from './report.ts';
 import { renderFindings } from './scale/finding.ts';
@@ -86,6 +87,12 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     console.log(`\n${renderFacts(facts)}\n`);
     const tables = measureSizes(options.size, rival !== null, signal, progress);
     for await (const table of tables) console.log(table);
+    return;
+  }
+  if (options.overload !== null) {
+    console.log(`\n${renderFacts({ ...facts, generator: 'edgetcd/client' })}\n`);
+    const tables = measureOverload(options.overload, rival !== null, signal, progress);
+    for await (const table of tables) console.log(`${table}\n`);
     return;
   }
   if (options.clusters !== null) {

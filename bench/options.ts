@@ -1,3 +1,5 @@
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { messageOf } from '../src/shared/lib/error.ts';
 import { nearest } from '../src/shared/lib/flags.ts';
@@ -63,6 +65,24 @@ export interface Options {
   readonly deadlines: number | null;
   /** The options of `--clusters`, which replaces the usual comparison; null: no `--clusters`. */
   readonly clusters: ClustersOptions | null;
+  /** The options of `--overload`, which replaces the usual comparison; null: no `--overload`. */
+  readonly overload: OverloadOptions | null;
+}
+
+export const overloadLoads = ['puts', 'sorted', 'logins', 'lock', 'update', 'watchers'] as const;
+export type OverloadLoad = (typeof overloadLoads)[number];
+const overloadParts = [...overloadLoads, 'waiters', 'deletion'] as const;
+const overloadTargets = ['one', 'three', 'etcd'] as const;
+export type OverloadTarget = (typeof overloadTargets)[number];
+
+export interface OverloadOptions {
+  readonly parts: readonly (typeof overloadParts)[number][];
+  readonly targets: readonly OverloadTarget[];
+  /** The directory with the Worker and the client. */
+  readonly checkout: string;
+  readonly seconds: number;
+  readonly waiters: readonly number[];
+  readonly keys: number;
 }
 
 /** The sizes for `--clusters`. */
@@ -218,6 +238,17 @@ npm run bench -- --size N[,N...]      takes N keys past the quota, then through 
 npm run bench -- --full N             fills the 1 GB of the Free plan with random keys and values of
                                       N bytes, does what the error says, and writes again. Linux only
 
+npm run bench -- --overload [flags]   sends three times the capacity to the deployed shape and to
+                                      etcd, and prints tables in Markdown. Linux only
+
+  --parts PART[,PART...]  the loads puts, sorted, logins, lock, update, watchers; waiters (a crowd at
+                          one lock); deletion (gets and keepalives beside it) (default: all)
+  --servers NAME[,NAME...]  one, three (members), etcd (default: all)
+  --checkout DIRECTORY    measure the Worker and the client of another checkout
+  --surge-seconds N       length of an overload (default: 30)
+  --waiters N[,N...]      (default: 400,1000,4000)
+  --deleted-keys N        (default: 1000000)
+
 npm run bench -- --deadlines N        lets N keys expire at once at three members in one isolate, and
                                       prints rows, memory and the latency of other gets
 
@@ -285,6 +316,12 @@ const flags = {
   deadlines: { type: 'string' },
   clusters: { type: 'string' },
   'snapshot-mb': { type: 'string', default: '500' },
+  overload: { type: 'boolean', default: false },
+  servers: { type: 'string' },
+  checkout: { type: 'string' },
+  'surge-seconds': { type: 'string', default: '30' },
+  waiters: { type: 'string', default: '400,1000,4000' },
+  'deleted-keys': { type: 'string', default: '1000000' },
   help: { type: 'boolean', default: false },
 } as const;
 
@@ -314,7 +351,7 @@ export function readOptions(argv: readonly string[]): Options | null {
   // The members' own ports take no clients with TLS, and those of a target are unknown.
   const possible = values.tls || target ? (['front'] as const) : usualParts;
   const parts = partsOf<UsualPart>(
-    regions || scale || values.cold ? undefined : values.parts,
+    regions || scale || values.cold || values.overload ? undefined : values.parts,
     possible,
   );
   const isFront = parts.includes('front');
@@ -352,6 +389,19 @@ export function readOptions(argv: readonly string[]): Options | null {
         ? null
         : intIn(values.deadlines, 1_000, 10_000_000, '--deadlines'),
     clusters: values.clusters === undefined ? null : clustersOptions(values, values.clusters),
+    overload: values.overload ? overloadOptions(values) : null,
+  };
+}
+
+function overloadOptions(values: ReturnType<typeof parse>): OverloadOptions {
+  if (values.against !== undefined) throw new UsageError('--overload takes --checkout instead');
+  return {
+    parts: partsOf(values.parts, overloadParts),
+    targets: partsOf(values.servers, overloadTargets, '--servers'),
+    checkout: resolve(values.checkout ?? fileURLToPath(new URL('..', import.meta.url))),
+    seconds: intIn(values['surge-seconds'], 1, 3_600, '--surge-seconds'),
+    waiters: list(values.waiters).map((text) => intIn(text, 1, 4_000, '--waiters')),
+    keys: intIn(values['deleted-keys'], 1, 8_000_000, '--deleted-keys'),
   };
 }
 
@@ -396,12 +446,16 @@ function scaleOptions(values: ReturnType<typeof parse>): ScaleOptions {
   };
 }
 
-function partsOf<P extends string>(given: string | undefined, parts: readonly P[]): readonly P[] {
+function partsOf<P extends string>(
+  given: string | undefined,
+  parts: readonly P[],
+  flag = '--parts',
+): readonly P[] {
   if (given === undefined) return parts;
   return list(given).map((text) => {
     const known = parts.find((name) => name === text);
     if (known !== undefined) return known;
-    throw new UsageError(`--parts are ${parts.join(', ')}, not "${text}"`);
+    throw new UsageError(`${flag} are ${parts.join(', ')}, not "${text}"`);
   });
 }
 

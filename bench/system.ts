@@ -76,11 +76,13 @@ function lateMember(member: BenchMember | undefined, probe: Probe | undefined): 
 /**
  * A first port from which all derived ports are free. The furthest is 30,000 higher, but below the
  * ephemeral range, from which any connection of this machine may take a port. fetch refuses some
- * ports from 1,719 on.
+ * ports from 1,719 on. `BENCH_PORT` says where the search begins instead.
  */
 export async function findFirstPort(portsFrom: (first: number) => number[]): Promise<number> {
   const spread = (process.pid % 20) * 20;
-  for (let first = 1_200 + spread; first < 1_700; first += 7) {
+  const given = Number(process.env['BENCH_PORT']);
+  const end = given ? given + 100 : 1_700;
+  for (let first = given || 1_200 + spread; first < end; first += 7) {
     const free = await Promise.all(portsFrom(first).map((port) => portIsFree(port)));
     if (free.every(Boolean)) return first;
   }

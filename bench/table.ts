@@ -17,3 +17,8 @@ export function renderRows(rows: readonly Row[]): string {
     .map((row) => row.map((cell, i) => cell.padStart(widths[i] ?? 0)).join('  '))
     .join('\n');
 }
+
+export function renderMarkdown(heading: Row, rows: readonly Row[]): string {
+  const all = [heading, heading.map(() => '---'), ...rows];
+  return all.map((row) => `| ${row.join(' | ')} |`).join('\n');
+}

@@ -45,6 +45,7 @@ export async function startIsolate(
   variables: Readonly<Record<string, string>> = {},
   entry?: string,
   isExperimental = false,
+  worker = workerEntry,
 ): Promise<SharedIsolate> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-isolate-'));
   const remove = () => rmSync(persistPath, { recursive: true, force: true });
@@ -52,7 +53,7 @@ export async function startIsolate(
   const port = await findFirstPort((first) => [first, first + 1]);
   const lines: string[] = [];
   const running = await startWorkerd({
-    script: await bundleWorker(workerEntry),
+    script: await bundleWorker(worker),
     ...(entry !== undefined && { entry }),
     ...(isExperimental && { runtime: experimental }),
     bindings: {

@@ -1,3 +1,4 @@
+import { renderMarkdown } from '../table.ts';
 import type { Reads, ReadsDone } from './app_worker.ts';
 import { type Deployment, startDeployment } from './deployment.ts';
 
@@ -57,5 +58,5 @@ export class App {
 const VALUE = 'x'.repeat(100);
 
 export function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
+  return renderMarkdown(head, rows);
 }

@@ -5,6 +5,7 @@ import { Latencies } from '../latencies.ts';
 import { PreparedLoop, type Tally } from '../loop.ts';
 import { type Kind, kinds } from '../options.ts';
 import { httpRequests } from '../requests.ts';
+import { renderMarkdown } from '../table.ts';
 import { type Layout, startDeployment } from './deployment.ts';
 
 /** Each continent except Asia has at most two locations, so two members share one. */
@@ -108,7 +109,7 @@ function table(kind: Kind, results: Results): string {
     return [name, ...cells];
   });
   const head = [titles[kind], ...layouts.map(({ name }) => name)];
-  return [head, head.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
+  return renderMarkdown(head, rows);
 }
 
 function keyOf(kind: Kind, continent: string, { name }: Layout): string {

@@ -5,6 +5,7 @@ import { HOST_LOCATIONS } from '../../src/shared/api/placement/location.ts';
 import { billing, prices } from '../../src/shared/config/prices.ts';
 import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
 import { replicaLimits } from '../../src/shared/config/reads/replicas.ts';
+import { renderMarkdown } from '../table.ts';
 import { type Layout, startDeployment } from './deployment.ts';
 import { type Audience, BENCH_PATH, KEY, type Tally } from './watchers_tally.ts';
 
@@ -159,7 +160,7 @@ function table(rows: readonly Row[]): string {
     ...[row.leaderCalls, row.replicaCalls].map((calls) => calls.toFixed(1)),
     whole(row.deliveryMs),
   ]);
-  return [head, head.map(() => '---'), ...cells].map((row) => `| ${row.join(' | ')} |`).join('\n');
+  return renderMarkdown(head, cells);
 }
 
 /** The calculation from the counts of the large size, at list prices. */

@@ -25,7 +25,32 @@ interface Usage {
   readonly liveBytes: number;
 }
 
-/** The deployed shape with a root password, under the platform's limits of memory and CPU time. */
+/** Starts the deployed shape with a root password. @param worker the entry of another checkout */
+export function startDeployed(
+  members: number,
+  quotaBytes: number | null,
+  signal: AbortSignal,
+  bytesMax = 0,
+  worker?: string,
+): Promise<SharedIsolate> {
+  const peers = memberNames.slice(0, members).map((name) => `${name}=do://${name}`);
+  const variables = {
+    ETCD_INITIAL_CLUSTER: peers.join(','),
+    ETCD_QUOTA_BACKEND_BYTES: `${quotaBytes ?? ''}`,
+    BENCH_DATABASE_BYTES: `${bytesMax}`,
+    ETCD_ROOT_PASSWORD: secret,
+    EDGETCD_OPERATOR_TOKEN: secret,
+    // A deployment's defaults instead of the launcher's.
+    ALLOW_NONE_AUTHENTICATION: '',
+    EDGETCD_RECLAIM_SPACE: '',
+    ETCD_HEARTBEAT_INTERVAL: '',
+    ETCD_ELECTION_TIMEOUT: '',
+  };
+  const entry = readFileSync(new URL('entry.mjs', import.meta.url), 'utf8');
+  return startIsolate(signal, variables, entry, bytesMax > 0, worker);
+}
+
+/** The deployed shape, under the platform's limits of memory and CPU time. */
 export class LimitedDeployment {
   readonly isolate: SharedIsolate;
   readonly etcd: Etcd;
@@ -45,21 +70,7 @@ export class LimitedDeployment {
     signal: AbortSignal,
     bytesMax = 0,
   ) {
-    const peers = memberNames.slice(0, members).map((name) => `${name}=do://${name}`);
-    const variables = {
-      ETCD_INITIAL_CLUSTER: peers.join(','),
-      ETCD_QUOTA_BACKEND_BYTES: `${quotaBytes ?? ''}`,
-      BENCH_DATABASE_BYTES: `${bytesMax}`,
-      ETCD_ROOT_PASSWORD: secret,
-      EDGETCD_OPERATOR_TOKEN: secret,
-      // A deployment's defaults instead of the launcher's.
-      ALLOW_NONE_AUTHENTICATION: '',
-      EDGETCD_RECLAIM_SPACE: '',
-      ETCD_HEARTBEAT_INTERVAL: '',
-      ETCD_ELECTION_TIMEOUT: '',
-    };
-    const entry = readFileSync(new URL('entry.mjs', import.meta.url), 'utf8');
-    return new LimitedDeployment(await startIsolate(signal, variables, entry, bytesMax > 0));
+    return new LimitedDeployment(await startDeployed(members, quotaBytes, signal, bytesMax));
   }
 
   private constructor(isolate: SharedIsolate) {
