@@ -6,6 +6,7 @@ import {
   EtcdLeaseInvalidError,
   EtcdLockFailedError,
   isIntercepted,
+  isOverloaded,
   isResumable,
 } from './error.ts';
 import { endOfPrefix, type KeySpace } from './key_space.ts';
@@ -13,9 +14,13 @@ import { Lease } from './lease.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
 import { Calls } from './transport/calls.ts';
+import type { Turn } from './turn.ts';
 
-/** After this long in a queue, the client checks once that the queue can move. */
+/** After this long in a queue, the client checks that the queue can move. */
 const SUSPICIOUS_MS = 1_000;
+/** It reads only the head of the queue, so a contender further back checks again. */
+const HEAD_KEYS = 8;
+const RECHECK_MS = 60_000;
 
 /** Joins the queue of a lock or an election, and returns when it has won. */
 export type Enter<T> = (lease: Lease, limits: Limits) => Promise<T>;
@@ -42,22 +47,29 @@ export async function contend<T>(
   ttlSeconds: number,
   limits: Limits,
   enter: Enter<T>,
+  turn?: Turn,
 ): Promise<T> {
   const { signal, deadlineMs } = limits;
-  for (let tries = 1; ; tries++) {
-    const lease = new Lease(calls, space, ttlSeconds);
-    const hangUp = new HangUp(Infinity, signal, lease.signal);
-    try {
-      return await enter(lease, { signal: hangUp.signal, deadlineMs });
-    } catch (error) {
-      await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
-      const hasWorked = tries > 1 && calls.clusterId !== 0n;
-      const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
-      if (nowMs() >= deadlineMs || !mayPass) throw error;
-    } finally {
-      hangUp.done();
+  try {
+    for (let tries = 1, isCrowded = false; ; tries++) {
+      await turn?.take(isCrowded, limits, calls.closed);
+      const lease = new Lease(calls, space, ttlSeconds);
+      const hangUp = new HangUp(Infinity, signal, lease.signal);
+      try {
+        return await enter(lease, { signal: hangUp.signal, deadlineMs });
+      } catch (error) {
+        isCrowded = isOverloaded(error);
+        await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
+        const hasWorked = tries > 1 && calls.clusterId !== 0n;
+        const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
+        if (nowMs() >= deadlineMs || !mayPass) throw error;
+      } finally {
+        hangUp.done();
+      }
+      await sleep(Math.min(Calls.pauseMs(tries), deadlineMs - nowMs()), signal, calls.closed);
     }
-    await sleep(Math.min(Calls.pauseMs(tries), deadlineMs - nowMs()), signal, calls.closed);
+  } finally {
+    turn?.end();
   }
 }
 
@@ -85,17 +97,25 @@ export function unlessBlocked<T>(
     rangeEnd: endOfPrefix(key),
     keysOnly: true,
     withDeadlines: true,
-    limit: 100,
+    limit: HEAD_KEYS,
   };
   const request = { ...queue, sortTarget: 'CREATE', sortOrder: 'ASCEND' } as const;
   return new Promise((resolve, reject) => {
-    const check = async (): Promise<void> => {
-      const { kvs } = await calls.unary('/v3/kv/range', request, limits);
+    const over = new HangUp(Infinity);
+    const check = async (ms: number): Promise<void> => {
+      await sleep(ms, over.signal);
+      // A crowd checks one by one. A slow check is not repeated, and says nothing about the server.
+      const turn = calls.turn(queue.rangeEnd);
+      const { kvs } = await turn
+        .take(true, limits, over.signal)
+        .then(() => calls.wait('/v3/kv/range', request, limits))
+        .finally(() => turn.end());
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
-      if (first && isData(first)) reject(blockedBy(first));
+      if (!first) return check(RECHECK_MS);
+      if (isData(first)) reject(blockedBy(first));
     };
-    const timer = setTimeout(() => check().catch(() => {}), SUSPICIOUS_MS);
-    waiting.then(resolve, reject).finally(() => clearTimeout(timer));
+    check(SUSPICIOUS_MS).catch(() => {});
+    waiting.then(resolve, reject).finally(() => over.abort(0));
   });
 }
 

@@ -169,6 +169,11 @@ export function isPassing({ code, message }: EtcdError): boolean {
   return code === Code.unavailable || isRefusal(message);
 }
 
+/** A queue of the member is full, or too slow for the call. */
+export function isOverloaded(error: unknown): boolean {
+  return error instanceof EtcdError && hasClass(error.message, 'overloaded');
+}
+
 /** The server does not know the form of the request. */
 export function isUnsupported(error: EtcdError): boolean {
   return error.code === Code.unimplemented || isError(error, CLIENT_ERRORS.unknownAction);

@@ -16,6 +16,7 @@ import type { Limits } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { Calls } from './transport/calls.ts';
 import type { Init } from './transport/channel.ts';
+import type { Turn } from './turn.ts';
 
 /** How long a lock survives a holder that has crashed, in seconds. */
 const TTL_SECONDS = 30;
@@ -45,7 +46,8 @@ export class LockBuilder {
   /** Waits until it holds the lock, or until the limits of the options. @throws EtcdError */
   async acquire(options: CallOptions = {}): Promise<Lock> {
     const limits = this.#calls.limits(options, 0);
-    return this.#contend(limits, (lease, own) => this.#acquireWith(lease, own));
+    const turn = this.#calls.turn(this.#queue.key);
+    return this.#contend(limits, (lease, own) => this.#acquireWith(lease, own), turn);
   }
 
   /**
@@ -91,8 +93,8 @@ export class LockBuilder {
     }
   }
 
-  #contend(limits: Limits, enter: Enter<Lock>): Promise<Lock> {
-    return contend(this.#calls, this.#space, this.#ttlSeconds, limits, enter);
+  #contend(limits: Limits, enter: Enter<Lock>, turn?: Turn): Promise<Lock> {
+    return contend(this.#calls, this.#space, this.#ttlSeconds, limits, enter, turn);
   }
 
   async #acquireWith(lease: Lease, limits: Limits): Promise<Lock> {

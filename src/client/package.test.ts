@@ -21,9 +21,9 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 48 kB compressed', () => {
+  it('is about 49 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(49_000);
+    expect(gzipSync(code).length).toBeLessThan(50_000);
     expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(36_000);
   });
 

@@ -26,32 +26,38 @@ export async function update(
   refuseExpiry(options, 'the key keeps its own, which a put with ttl sets');
   const key = space.full(name);
   const limits = calls.limits(options);
-  for (let tries = 1; ; tries++) {
-    const [kv] = (await calls.before(calls.unary('/v3/kv/range', { key }, limits))).kvs;
-    const current = kv ? new KeyValue(kv, space) : null;
-    const next = await updater(current);
-    if (next === undefined) return current;
-    const value = next === null ? null : bytesOf(next);
-    const { header, succeeded } = await calls.unary(
-      '/v3/kv/txn',
-      {
-        compare: [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)],
-        success: [
-          value
-            ? { requestPut: { key, value, ignoreLease: !!kv } }
-            : { requestDeleteRange: { key } },
-        ],
-      },
-      limits,
-    );
-    if (succeeded) {
-      const modRevision = header?.revision ?? 0;
-      const { createRevision = modRevision, version = 0, lease = 0n } = kv ?? {};
-      const written = { key, createRevision, modRevision, version: version + 1, lease };
-      return value && new KeyValue({ ...written, value }, space);
+  const turn = calls.turn(key);
+  try {
+    for (let tries = 1; ; tries++) {
+      await turn.take(tries > 1, limits, calls.closed);
+      const [kv] = (await calls.before(calls.unary('/v3/kv/range', { key }, limits))).kvs;
+      const current = kv ? new KeyValue(kv, space) : null;
+      const next = await updater(current);
+      if (next === undefined) return current;
+      const value = next === null ? null : bytesOf(next);
+      const { header, succeeded } = await calls.unary(
+        '/v3/kv/txn',
+        {
+          compare: [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)],
+          success: [
+            value
+              ? { requestPut: { key, value, ignoreLease: !!kv } }
+              : { requestDeleteRange: { key } },
+          ],
+        },
+        limits,
+      );
+      if (succeeded) {
+        const modRevision = header?.revision ?? 0;
+        const { createRevision = modRevision, version = 0, lease = 0n } = kv ?? {};
+        const written = { key, createRevision, modRevision, version: version + 1, lease };
+        return value && new KeyValue({ ...written, value }, space);
+      }
+      const pauseMs = Calls.pauseMs(tries);
+      if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
+      await sleep(pauseMs, limits.signal, calls.closed);
     }
-    const pauseMs = Calls.pauseMs(tries);
-    if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
-    await sleep(pauseMs, limits.signal, calls.closed);
+  } finally {
+    turn.end();
   }
 }

@@ -17,6 +17,7 @@ import {
   connectionLost,
   EtcdError,
   isIntercepted,
+  isOverloaded,
   isPassing,
   isResumable,
   isTokenInvalid,
@@ -26,6 +27,7 @@ import { Floor } from '../floor.ts';
 import { randomLeaseId } from '../lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
 import type { CallOptions, FreshnessOptions, WriteOptions } from '../options.ts';
+import { Turn } from '../turn.ts';
 import { type Try, WriteOnce } from '../write_once.ts';
 import type {
   CallContext,
@@ -37,11 +39,15 @@ import type {
   UnaryPath,
 } from './channel.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
+import { SharedLogin } from './shared_login.ts';
 import type { LogIn, Tokens } from './tokens.ts';
 
 /** The shortest and the longest pause between two attempts. An election takes a second or two. */
 const PAUSE_MS_MIN = 25;
 const PAUSE_MS_MAX = 1_000;
+
+/** After a refusal by an overloaded member, the pauses begin so many doublings higher. */
+const BUSY_TRIES = 4;
 
 /** Timeout of a repeatable attempt while there are other endpoints. */
 const TRY_MS_MAX = 3_000;
@@ -282,6 +288,19 @@ export class Calls {
     yield* this.stream(path, request, { ...options, ...limits }, true);
   }
 
+  /** For a call that contends for this key. It shares no line where requests cannot wake others. */
+  turn(key: Uint8Array): Turn {
+    const { Cloudflare } = globalThis as {
+      Cloudflare?: { compatibilityFlags?: Record<string, boolean> };
+    };
+    const mayShare =
+      !Cloudflare || Cloudflare.compatibilityFlags?.['handle_cross_request_promise_resolution'];
+    return new Turn(
+      mayShare ? SharedLogin.of(this.defaults, this.#named?.path).lines : new Map(),
+      key,
+    );
+  }
+
   /** Exponential backoff with jitter, so that clients do not retry in step. */
   static pauseMs(tries: number): number {
     const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(tries - 1, 10));
@@ -427,7 +446,11 @@ export class Calls {
         cause = isUnsent && cause !== null ? cause : error;
         const leftMs = limits.deadlineMs - nowMs();
         if (leftMs < PAUSE_MS_MIN) throw cause;
-        await sleep(Math.min(Calls.pauseMs(tries), leftMs / 2), limits.signal, this.closed);
+        await sleep(
+          Math.min(Calls.pauseMs(isOverloaded(error) ? tries + BUSY_TRIES : tries), leftMs / 2),
+          limits.signal,
+          this.closed,
+        );
       }
     }
   }

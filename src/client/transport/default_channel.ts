@@ -33,6 +33,8 @@ export class DefaultChannel extends HttpChannel {
   readonly #shared: { [Kind in Opener]?: Shared | undefined } = {};
   /** The server responds over HTTP, but the last WebSocket has not opened. */
   #isBlocked = false;
+  /** A WebSocket has opened before. If the next is slow, a request would only add to the load. */
+  #hasOpened = false;
 
   constructor(
     url: string,
@@ -55,7 +57,7 @@ export class DefaultChannel extends HttpChannel {
     const { watch, hold } = this.#shared;
     // A replica holds no leases. Otherwise both kinds share the session that exists.
     const isOpen = isHold && !hold && (await watch?.session.opens(context));
-    const isAtMember = isOpen && this.#shared.watch?.session.replica === null;
+    const isAtMember = isOpen && this.#shared.watch?.session.isAtReplica === false;
     const opener = (isHold ? !isAtMember : hold && !watch) ? 'hold' : 'watch';
     const shared = this.#shared[opener] ?? { session: this.#newSession(opener), streams: 0 };
     // In a Worker, a socket belongs to the request that has opened it.
@@ -72,8 +74,9 @@ export class DefaultChannel extends HttpChannel {
     });
     try {
       // Over HTTP, a hold only finds out whether the server can be reached.
-      const deadlineMs = isHold ? Infinity : nowMs() + PATIENCE_MS;
+      const deadlineMs = isHold || this.#hasOpened ? Infinity : nowMs() + PATIENCE_MS;
       if ((isHold || !this.#isBlocked) && (await session.opens({ ...context, deadlineMs }))) {
+        this.#hasOpened = true;
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
         return yield* session.stream(path, session.encode(path, message), context);
       }
@@ -86,9 +89,9 @@ export class DefaultChannel extends HttpChannel {
       }
     } catch (error) {
       if (error === MOVED) return;
-      // A deploy closes all sockets at once, and a replica may have had thousands.
-      const { replica } = session;
-      if (replica?.isLost) await sleepBy(this.#clock, replica.reconnectMs, over.signal);
+      // A deploy closes all sockets at once, and the server may have had thousands.
+      const { reconnectMs } = session;
+      if (reconnectMs && !isHold) await sleepBy(this.#clock, reconnectMs, over.signal);
       throw error;
     } finally {
       over.abort();

@@ -108,10 +108,15 @@ export class SessionChannel implements Channel {
     return welcome.leaderId === welcome.memberId;
   }
 
-  /** Null unless a replica has accepted the last connection. */
-  get replica(): { readonly isLost: boolean; readonly reconnectMs: number } | null {
-    const reconnectMs = this.#connection?.welcome?.replicaReconnectMs;
-    return reconnectMs === undefined ? null : { isLost: this.#live === null, reconnectMs };
+  /** Whether a replica has accepted the last connection. */
+  get isAtReplica(): boolean {
+    return !!this.#connection?.welcome?.replicaReconnectMs;
+  }
+
+  /** How long a watch waits, if the connection is lost. */
+  get reconnectMs(): number | undefined {
+    const welcome = this.#live ? null : this.#connection?.welcome;
+    return welcome?.replicaReconnectMs ?? welcome?.watchReconnectMs;
   }
 
   get #live(): ClientSession | null {

@@ -1,6 +1,7 @@
 import { BINDING_TARGET, type TargetedBinding } from '../../shared/api/auth/binding_target.ts';
 import { nowMs, sleep } from '../limits.ts';
 import type { EtcdOptions } from '../options.ts';
+import type { Lines } from '../turn.ts';
 
 /** How often a client checks the login of another one. A password's hash takes tens of ms. */
 const POLL_MS = 10;
@@ -11,7 +12,7 @@ const CLAIM_MS = 300;
 const LOGINS_MAX = 1_000;
 
 /**
- * The token of all clients in an isolate that have the same cluster, user and password. It holds
+ * The token of all clients in an isolate that have the same cluster, user and password. A login is
  * only plain data: in a Worker, the promise of a request that has ended never settles.
  */
 export class SharedLogin {
@@ -21,6 +22,8 @@ export class SharedLogin {
   #token: string | null | undefined;
   #claimedUntilMs = 0;
   #failures = 0;
+  /** The same clients take turns at contended keys. */
+  readonly lines: Lines = new Map();
 
   /** @param cluster the name of a named cluster */
   static of({ binding, fetch, webSocket, endpoints, auth }: EtcdOptions, cluster?: string) {

@@ -17,6 +17,8 @@ export interface Welcome {
   readonly leaderId: bigint;
   /** Only from a replica: how long the client waits after it has lost the connection. */
   readonly replicaReconnectMs?: number;
+  /** The same for the watches of a member with many sessions. */
+  readonly watchReconnectMs?: number;
 }
 
 export interface Failure {
@@ -43,7 +45,14 @@ export interface ServerFrame {
 
 /** Tags: the field number times eight plus the wire type. */
 const FRAME = { welcome: 10, answer: 18 } as const;
-const WELCOME = { version: 8, clusterId: 16, memberId: 24, leaderId: 32, reconnect: 40 } as const;
+const WELCOME = {
+  version: 8,
+  clusterId: 16,
+  memberId: 24,
+  leaderId: 32,
+  reconnect: 40,
+  watchReconnect: 48,
+} as const;
 const ANSWER = { id: 8, response: 18, more: 24, failure: 34, isPiece: 40, provenance: 50 } as const;
 const PROVENANCE = { revision: 10, age: 16, source: 26, readLease: 32 } as const;
 const FAILURE = { code: 8, message: 18 } as const;
@@ -63,18 +72,23 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
 }
 
 function readWelcome(reader: WireReader): Welcome {
-  const welcome = { version: 0, clusterId: 0n, memberId: 0n, leaderId: 0n };
-  let replicaReconnectMs = 0;
+  const welcome: { -readonly [Field in keyof Welcome]: Welcome[Field] } = {
+    version: 0,
+    clusterId: 0n,
+    memberId: 0n,
+    leaderId: 0n,
+  };
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === WELCOME.version) welcome.version = readNumber(reader);
     else if (tag === WELCOME.clusterId) welcome.clusterId = readInteger(reader);
     else if (tag === WELCOME.memberId) welcome.memberId = readInteger(reader);
     else if (tag === WELCOME.leaderId) welcome.leaderId = readInteger(reader);
-    else if (tag === WELCOME.reconnect) replicaReconnectMs = readNumber(reader);
+    else if (tag === WELCOME.reconnect) welcome.replicaReconnectMs = readNumber(reader);
+    else if (tag === WELCOME.watchReconnect) welcome.watchReconnectMs = readNumber(reader);
     else skipField(reader, tag);
   }
-  return replicaReconnectMs > 0 ? { ...welcome, replicaReconnectMs } : welcome;
+  return welcome;
 }
 
 function readAnswer(reader: WireReader): Answer {
@@ -135,13 +149,14 @@ function readFailure(reader: WireReader): Failure {
 
 /** Packs responses into frames: responses that are ready at the same time share a frame. */
 export class ServerFrameWriter extends WireWriter {
-  welcome({ version, clusterId, memberId, leaderId, replicaReconnectMs = 0 }: Welcome): void {
+  welcome({ version, clusterId, memberId, leaderId, ...delays }: Welcome): void {
     const inside = new WireWriter();
     inside.number(WELCOME.version, version);
     inside.integer(WELCOME.clusterId, clusterId);
     inside.integer(WELCOME.memberId, memberId);
     inside.integer(WELCOME.leaderId, leaderId);
-    inside.number(WELCOME.reconnect, replicaReconnectMs);
+    inside.number(WELCOME.reconnect, delays.replicaReconnectMs ?? 0);
+    inside.number(WELCOME.watchReconnect, delays.watchReconnectMs ?? 0);
     this.message(FRAME.welcome, inside.written);
   }
 

@@ -89,6 +89,7 @@ describe('session frames', () => {
         clusterId: anyMemberId,
         memberId: anyMemberId,
         leaderId: anyMemberId,
+        watchReconnectMs: fc.integer({ min: 1, max: 10_000 }),
         replicaReconnectMs: fc.integer({ min: 1, max: 10_000 }),
       },
       { requiredKeys: ['version', 'clusterId', 'memberId', 'leaderId'] },
