@@ -10,7 +10,7 @@ import { loneMemory } from './config/memory.ts';
 import { presenceLimits } from './config/presence.ts';
 import { readCacheLimits } from './config/reads/read_cache.ts';
 import { sleepLimits } from './config/sleep.ts';
-import { sliceLimits } from './config/slices.ts';
+import { overloadLimits, sliceLimits } from './config/slices.ts';
 import { spaceLimits } from './config/space.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
@@ -26,6 +26,7 @@ export const limits = {
   ...gatewayLimits,
   ...largeValueLimits,
   ...leaseCheckpointLimits,
+  ...overloadLimits,
   ...presenceLimits,
   ...readCacheLimits,
   ...sleepLimits,
@@ -269,11 +270,6 @@ export const limits = {
   authTokenCacheMax: 4_096,
   /** A token is a name, two numbers and a signature. */
   authTokenCharsMax: 4_096,
-  /**
-   * Concurrent password hashes at a member, and how many more may wait: each takes 30 ms of CPU.
-   */
-  passwordHashesAtOnceMax: 2,
-  passwordHashesWaitingMax: 64,
   /** How often a leader removes expired tokens. */
   authTokenSweepMs: 30_000,
   /** etcd's --max-learners: each costs the leader as much traffic as a voter. */

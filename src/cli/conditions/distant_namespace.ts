@@ -8,7 +8,7 @@ type Call = (...args: unknown[]) => Promise<unknown>;
 
 /** The methods of a member. The type makes sure that a new one passes the output gate too. */
 export const CALLS = Object.keys({
-  ...{ call: 0, batch: 0, late: 0, v2: 0, inspect: 0, raft: 0, cluster: 0 },
+  ...{ call: 0, batch: 0, late: 0, abandon: 0, v2: 0, inspect: 0, raft: 0, cluster: 0 },
   ...{ restoreInPlace: 0, pool: 0, feed: 0, push: 0, snapshot: 0 },
 } satisfies Record<Method, 0>) as Method[];
 

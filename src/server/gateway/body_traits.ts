@@ -11,6 +11,8 @@ export interface BodyTraits {
   readonly asksForValues: boolean;
   /** A branch of the transaction writes. */
   readonly writes: boolean;
+  /** It names more than one key, and so may take long. */
+  readonly hasRange: boolean;
   /** It has fields that etcd does not know: see text_fields.ts. */
   readonly hasText: boolean;
 }
@@ -25,12 +27,20 @@ const TRAITS: ReadonlyMap<string, keyof BodyTraits> = new Map([
   ['requestDeleteRange', 'writes'],
   ['request_increment', 'writes'],
   ['requestIncrement', 'writes'],
+  ['range_end', 'hasRange'],
+  ['rangeEnd', 'hasRange'],
   ['prefix', 'hasText'],
 ]);
 
 /** Classifies any text in one pass. The member refuses invalid JSON, whatever its traits. */
 export function traitsOf(body: string): BodyTraits {
-  const traits = { isSerializable: false, asksForValues: false, writes: false, hasText: false };
+  const traits = {
+    isSerializable: false,
+    asksForValues: false,
+    writes: false,
+    hasRange: false,
+    hasText: false,
+  };
   for (let start = body.indexOf('"'); start >= 0; ) {
     const end = stringEnd(body, start);
     const colon = skipBlanks(body, end);

@@ -165,9 +165,26 @@ describe('a call in the batch of another request', () => {
     expect(await sentAfter(4, 0)).toEqual([1, 3]);
   });
 
+  /** The timers of a request end with it. */
+  const stopBeats = () => vi.spyOn(globalThis, 'setInterval').mockReturnValueOnce(0 as never);
+
+  it.each(['range', 'put'])(
+    'does not send a %s again to a member that is only slow',
+    async (method) => {
+      vi.useFakeTimers();
+      const batches = new CallBatches();
+      void batches.call('', true, call('a'), (...own) => pause(3_500).then(() => send(...own)));
+      const repeat = vi.fn(async () => null);
+      const result = batches.call('', true, [`/v3/kv/${method}`, 'b', ANONYMOUS], send, repeat);
+      await vi.advanceTimersByTimeAsync(3_600);
+      expect([await result, repeat.mock.calls.length, vi.getTimerCount()]).toEqual([ok('b'), 0, 0]);
+    },
+  );
+
   /** Joins a batch whose sender is ended. @returns the result and when it came */
   async function joinLost(path: string, timeoutMs: number | null, repeat?: Repeat) {
     vi.useFakeTimers();
+    using _ = stopBeats();
     const batches = new CallBatches();
     const startMs = Date.now();
     void batches.call('', true, call('a'), () => new Promise(() => {}));
@@ -195,6 +212,7 @@ describe('a call in the batch of another request', () => {
 
   it('takes the slow reply to a write whose repeat has proved nothing', async () => {
     vi.useFakeTimers();
+    using _ = stopBeats();
     const batches = new CallBatches();
     void batches.call('', true, call('a'), (...own) => pause(3_500).then(() => send(...own)));
     const repeat = vi.fn(async () => null);

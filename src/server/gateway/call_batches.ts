@@ -27,6 +27,8 @@ interface Batch {
   readonly expected: number;
   readonly openedMs: number;
   isSent: boolean;
+  /** Rises while its sender waits for the reply. */
+  beats: number;
 }
 
 /** The calls of different requests on one route, since its last pause. */
@@ -97,7 +99,14 @@ export class CallBatches {
       const sent = send((member) => member.call(...call));
       return counted(load, 1, sent);
     }
-    const batch = known ?? { waiting: [], isShared, expected, openedMs: nowMs, isSent: false };
+    const batch = known ?? {
+      waiting: [],
+      isShared,
+      expected,
+      openedMs: nowMs,
+      isSent: false,
+      beats: 0,
+    };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
       batch.waiting.push({ call, resolve, reject });
@@ -112,7 +121,7 @@ export class CallBatches {
     if (!known) setTimeout(flush, isBusy ? batchLimits.gatherMs : 0);
     if (isBusy && batch.waiting.length >= Math.min(batch.expected, batchLimits.callsMax)) flush();
     // Under load a later request may send the batch, so the first one needs a timer too.
-    return known || isBusy ? watched(result, call, flush, repeat) : result;
+    return known || isBusy ? watched(result, batch, call, flush, repeat) : result;
   }
 
   #loadOf(key: string, nowMs: number): Load {
@@ -133,7 +142,9 @@ export class CallBatches {
     batch.isSent = true;
     if (this.#open.get(key) === batch) this.#open.delete(key);
     const { waiting } = batch;
-    counted(this.#loads.get(key), waiting.length, this.#results(batch, send)).then(
+    const beat = batch.isShared && setInterval(() => batch.beats++, batchLimits.beatMs);
+    const sent = this.#results(batch, send).finally(() => beat && clearInterval(beat));
+    counted(this.#loads.get(key), waiting.length, sent).then(
       (results) => {
         for (const [i, { resolve }] of waiting.entries()) resolve(results[i]);
       },
@@ -181,11 +192,13 @@ async function afterMicrotasks(): Promise<void> {
 }
 
 /**
- * Waits for another request, which the platform may end before or after it has sent the batch. A
- * slow batch looks the same, so the first result of a write stays welcome beside its repeat.
+ * Waits for another request, which the platform may end before or after it has sent the batch. Its
+ * beats tell that from a busy member, which must not get the call again. They may only be late, so
+ * the first result of a write stays welcome beside its repeat.
  */
 async function watched(
   result: Promise<Result>,
+  batch: Batch,
   [path, , { timeoutMs }]: BatchedCall,
   flush: () => boolean,
   repeat: Repeat | undefined,
@@ -194,15 +207,16 @@ async function watched(
   // A short deadline must leave time to send the batch, and then the call alone.
   const checkMs = Math.min(batchLimits.checkMs, leftMs / 4);
   let first = result;
-  for (let waitedMs = 0; waitedMs < Math.min(leftMs, batchLimits.lostMs); waitedMs += checkMs) {
+  const endMs = isRead(path) ? leftMs : Math.min(leftMs, batchLimits.lostMs);
+  for (let waitedMs = 0; waitedMs < endMs; waitedMs += checkMs) {
+    // Beats before this point say nothing about the time that follows.
+    const { beats } = batch;
     const settled = await within(checkMs, first);
     if (settled !== 'late') return settled;
-    if (flush()) continue;
+    if (flush() || batch.beats > beats) continue;
     if (isRead(path)) return undefined;
     if (repeat && first === result)
       first = Promise.race([result, repeat().then((r) => r ?? result)]);
   }
-  throw EtcdError.of(
-    leftMs < batchLimits.lostMs ? 'deadlineExceeded' : 'timeoutDueToConnectionLost',
-  );
+  throw EtcdError.of(endMs === leftMs ? 'deadlineExceeded' : 'timeoutDueToConnectionLost');
 }

@@ -1,5 +1,6 @@
 import type { CallContext, CallReply } from '../../shared/api/call.ts';
 import { methodOf, takesFreshness } from '../../shared/api/methods.ts';
+import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { traitsOf } from './body_traits.ts';
 import { withClientUrl } from './client_url.ts';
@@ -26,7 +27,10 @@ export function serveCall(
   const { freshness } = context;
   if (freshness === undefined || !takesFreshness(path)) {
     const own = withClientUrl(context, request, site, path);
-    return callMethod(cluster, callDestination(request, path, traits), path, body, own);
+    const to = callDestination(request, path, traits);
+    const mayScan = (traits.hasRange || traits.hasText) && takesFreshness(path) && !traits.writes;
+    const call = (sent: CallContext) => callMethod(cluster, to, path, body, sent);
+    return mayScan || to.avoidLeader ? whileAwaited(request, site, own, call) : call(own);
   }
   const send = async (own: CallContext) => {
     // Most of these reads need no read index, so the nearest member is the fastest.
@@ -42,4 +46,26 @@ export function serveCall(
   const isClockTrusted = workerContext(invocationOf(request)) !== undefined;
   if (freshness.isLeased && !isClockTrusted) return send(context);
   return cache.read({ cluster, path, body, context, send, background });
+}
+
+/**
+ * Tells the members if the client leaves, because a call to an object cannot be cancelled. Another
+ * request may have sent the call in its batch, so this one does not know which member has it.
+ */
+async function whileAwaited(
+  { signal }: Request,
+  { cluster }: Deployment,
+  context: CallContext,
+  call: (context: CallContext) => Promise<CallReply>,
+): Promise<CallReply> {
+  const callId = crypto.randomUUID();
+  const lastMs = Date.now() + (context.timeoutMs ?? Infinity) - limits.abandonedLeftMsMin;
+  const tell = async (name: string) => cluster.stub(name).abandon(callId);
+  const abandon = () => Date.now() < lastMs && Promise.allSettled(cluster.names.map(tell));
+  signal.addEventListener('abort', abandon);
+  try {
+    return await call({ ...context, callId });
+  } finally {
+    signal.removeEventListener('abort', abandon);
+  }
 }

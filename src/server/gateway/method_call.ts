@@ -2,7 +2,8 @@ import {
   type BatchedCall,
   type CallContext,
   type CallReply,
-  type LateWrite,
+  discardContent,
+  type LateCall,
   REPEAT_PREFIX,
 } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
@@ -20,7 +21,7 @@ import { within } from '../../shared/lib/timers.ts';
 import { isBatched, type Repeat, type Send } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
 import { ANYWHERE, callWithFailover, type RoutingHints } from './member_call.ts';
-import { discardContent, readNear } from './replicas/read_near.ts';
+import { readNear } from './replicas/read_near.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
 
@@ -142,8 +143,10 @@ async function deliver(
   if (!isBatched(call, to.traits?.asksForValues)) return alone(call);
   const way = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
   const startMs = Date.now();
-  const result = await cluster.batches.call(way, to.isKeptAlive === true, call, send, repeat);
-  if (result) return 'ticket' in result ? lateReply(cluster, result) : result;
+  const first = await cluster.batches.call(way, to.isKeptAlive === true, call, send, repeat);
+  const fetchLate = to.read ? lateResult : lateReply;
+  const result = first && 'ticket' in first ? await fetchLate(cluster, first) : first;
+  if (result) return result;
   const [path, body, context] = call;
   const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
   return alone([
@@ -168,13 +171,21 @@ async function deliverLarge(
 }
 
 /** The write has begun, so no failure may say that it had no effect. */
-async function lateReply(cluster: Cluster, { member, ticket }: LateWrite): Promise<CallReply> {
+async function lateReply(cluster: Cluster, late: LateCall): Promise<CallReply> {
+  const reply = await lateResult(cluster, late);
+  if (reply === null) throw EtcdError.of('timeoutDueToConnectionLost');
+  return reply;
+}
+
+/** Null if the member has lost the call, or cannot be reached. */
+async function lateResult(
+  cluster: Cluster,
+  { member, ticket }: LateCall,
+): Promise<CallReply | null> {
   const to = { ...ANYWHERE, endpoint: member, mustExist: true };
   const reply = await callWithFailover(cluster, to, (object) => object.late(ticket)).catch(
     () => null,
   );
-  if (!reply?.results?.[0] || 'ticket' in reply.results[0]) {
-    throw EtcdError.of('timeoutDueToConnectionLost');
-  }
-  return reply.results[0];
+  const result = reply?.results?.[0];
+  return result && 'body' in result ? result : null;
 }

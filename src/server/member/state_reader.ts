@@ -41,6 +41,8 @@ export abstract class StateReader {
   readonly requestLimit: RequestLimit | null;
   /** Null at a replica, which sends its readers to a member during a long entry. */
   readonly earlyReads: EarlyReads | null = null;
+  /** Keepalives and releases count apart. */
+  readonly urgentLimit: RequestLimit | null;
   abstract readonly authentication: Pick<Authentication, 'access'>;
   abstract readonly requests: Pick<RaftRequests, 'readBarrier'> &
     Partial<Pick<RaftRequests, 'recall'>>;
@@ -57,6 +59,7 @@ export abstract class StateReader {
     this.environment = environment;
     this.node = node;
     this.requestLimit = RequestLimit.of(environment);
+    this.urgentLimit = RequestLimit.of(environment);
     this.compaction = new CompactionTask(environment, node);
     this.largeValues = new LargeValuesTask(environment, node);
     this.headers = new ResponseHeaders(environment, node);

@@ -65,6 +65,10 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     return this.#member.late(ticket);
   }
 
+  async abandon(callId: string): Promise<void> {
+    this.#member.abandon(callId);
+  }
+
   v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply> {
     return this.#member.v2(call, credentials, admission);
   }

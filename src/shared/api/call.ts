@@ -24,14 +24,14 @@ export const REPEAT_PREFIX = 'repeat:';
 
 export type BatchedCall = readonly [path: string, body: string, context: CallContext];
 
-/** A write that goes on after the reply to its batch. Only this member knows the ticket. */
-export interface LateWrite {
+/** A call that goes on after the reply to its batch. Only this member knows the ticket. */
+export interface LateCall {
   readonly member: string;
   readonly ticket: string;
 }
 
-/** Null: a read was too slow or too large for the batch, and the gateway must send it alone. */
-export type BatchResult = CallReply | LateWrite | null;
+/** Null: the member has not kept the response to a read, and the gateway must send it alone. */
+export type BatchResult = CallReply | LateCall | null;
 
 /** What a token stands for, as determined by the member that received the request. */
 export type Credential =
@@ -85,10 +85,14 @@ export interface CallContext {
   readonly accessDigest?: string;
   /** The caller takes a successful response as `content`, in this encoding. */
   readonly pieces?: 'json' | 'protobuf';
-  /** If the write waits for read leases, the member replies at once with a {@link LateWrite}. */
+  /** If the write waits for read leases, the member replies at once with a {@link LateCall}. */
   readonly mayDefer?: boolean;
   /** Set by the member for such a call: its write has begun to wait. */
   readonly onKept?: () => void;
+  /** A random name for a read that may take long, by which the gateway can abandon it. */
+  readonly callId?: string;
+  /** Set by the member, if the door can tell that the caller no longer waits. */
+  readonly hasLeft?: () => boolean;
 }
 
 /** The context of a call that has no token and no deadline. */
@@ -163,6 +167,11 @@ export interface CallReply {
   readonly pool?: PoolHint | undefined;
 }
 
+/** A large response takes the memory of its object until it is read. */
+export function discardContent({ content }: CallReply): void {
+  if (content?.body instanceof ReadableStream) content.body.cancel().catch(() => {});
+}
+
 /** The response of an endpoint that is not a method. */
 export interface PlainReply {
   readonly status: number;
@@ -188,8 +197,10 @@ export interface MemberRpc extends PoolRpc {
    * @param isShared each call is of a Worker request of its own, which the platform bills
    */
   batch(calls: readonly BatchedCall[], isShared: boolean): Promise<CallReply>;
-  /** Waits for the reply to a {@link LateWrite}, which is the only one of the `results`. */
+  /** Waits for the reply to a {@link LateCall}, which is the only one of the `results`. */
   late(ticket: string): Promise<CallReply>;
+  /** The caller of that read has left. Members of earlier releases lack this method. */
+  abandon(callId: string): Promise<void>;
   /** Calls the v2 API, except for requests that wait, which are streams. */
   v2(call: V2Call, credentials: BasicCredentials, admission?: Admission): Promise<V2Reply>;
   /**

@@ -111,3 +111,23 @@ export function decodeCommand(bytes: Uint8Array, likelyMemberId?: string): Comma
 export function decodeAnyCommand(bytes: Uint8Array): Command {
   return fromBinary(CommandSchema, bytes);
 }
+
+/** Whether the command keeps or ends a lease, or may release a lock or a leadership. */
+export function isUrgent(request: CommandRequest): boolean {
+  switch (request.case) {
+    case 'leaseRevoke':
+    case 'leaseExpire':
+    case 'leaseCheckpoint':
+    case 'deadlinesToLeases':
+      return true;
+    case 'deleteRange':
+      return request.value.rangeEnd.length === 0;
+    case 'txn': {
+      const { success, failure } = request.value;
+      const only = success.length + failure.length === 1 ? success[0]?.request : null;
+      return only?.case === 'requestDeleteRange' && only.value.rangeEnd.length === 0;
+    }
+    default:
+      return false;
+  }
+}

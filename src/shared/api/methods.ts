@@ -43,6 +43,8 @@ interface Traits {
   readonly keyedAs: 'put' | 'deleteRange' | 'txn' | 'increment' | 'leaseGrant' | null;
   /** Its one response waits for an event, so the transport must notice a client that leaves. */
   readonly waits: boolean;
+  /** It keeps or releases what a client holds, so new work must not use up its limits. */
+  readonly urgent: boolean;
   /** Its stream goes on after the last request, until the client leaves. */
   readonly endless: boolean;
   /** Only the leader can serve it, and so accepts it from the other members. */
@@ -78,6 +80,7 @@ const WRITE: Traits = {
   freshness: false,
   keyedAs: null,
   waits: false,
+  urgent: false,
   endless: false,
   forwarded: false,
   front: 'shared',
@@ -86,6 +89,7 @@ const READ: Traits = { ...WRITE, effect: 'read' };
 const KV_WRITE: Traits = { ...WRITE, needs: 'quorum', batch: true, front: 'fast' };
 const KV_READ: Traits = { ...READ, needs: 'quorum', learner: 'serializable', freshness: true };
 const BULK_READ: Traits = { ...READ, front: 'dedicated' };
+const URGENT: Traits = { ...WRITE, urgent: true };
 const LEADER_WRITE: Traits = { ...WRITE, forwarded: true };
 
 type Row = readonly [path: string, method: DescMethod, rule: MethodRule, traits: Traits];
@@ -112,8 +116,8 @@ const TABLE: readonly Row[] = [
     'user',
     { ...WRITE, needs: 'quorum', keyedAs: 'leaseGrant' },
   ],
-  ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', { ...WRITE, needs: 'quorum' }],
-  ['/v3/lease/keepalive', Lease.method.leaseKeepAlive, 'user', { ...WRITE, front: 'fast' }],
+  ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', { ...URGENT, needs: 'quorum' }],
+  ['/v3/lease/keepalive', Lease.method.leaseKeepAlive, 'user', { ...URGENT, front: 'fast' }],
   ['/v3/lease/timetolive', Lease.method.leaseTimeToLive, 'user', { ...READ, forwarded: true }],
   ['/v3/lease/leases', Lease.method.leaseLeases, 'user', READ],
   ['/v3/cluster/member/add', Cluster.method.memberAdd, 'admin', LEADER_WRITE],
@@ -159,12 +163,12 @@ const TABLE: readonly Row[] = [
   ['/v3/auth/role/revoke', Auth.method.roleRevokePermission, 'admin', WRITE],
   // Locks and elections are built on KV and leases, whose permissions apply.
   ['/v3/lock/lock', Lock.method.lock, 'later', { ...WRITE, waits: true }],
-  ['/v3/lock/unlock', Lock.method.unlock, 'later', WRITE],
+  ['/v3/lock/unlock', Lock.method.unlock, 'later', URGENT],
   ['/v3/election/campaign', Election.method.campaign, 'later', { ...WRITE, waits: true }],
   ['/v3/election/proclaim', Election.method.proclaim, 'later', WRITE],
   ['/v3/election/leader', Election.method.leader, 'later', READ],
   ['/v3/election/observe', Election.method.observe, 'later', { ...READ, endless: true }],
-  ['/v3/election/resign', Election.method.resign, 'later', WRITE],
+  ['/v3/election/resign', Election.method.resign, 'later', URGENT],
   // Only edgetcd has these four.
   ['/v3/kv/history', History.method.list, 'later', KV_READ],
   ['/v3/kv/increment', Counter.method.increment, 'later', { ...KV_WRITE, keyedAs: 'increment' }],

@@ -6,8 +6,10 @@ export const batchLimits = {
   callsMax: 64,
   /** A larger request gains little from a batch. */
   bodyCharsMax: 4 * KiB,
-  /** The responses of one batch. Further reads come alone, and wait for memory as usual. */
+  /** The responses of one batch. The gateway fetches further ones by tickets. */
   replyCharsMax: 1_024 * KiB,
+  /** The responses that wait for that. A read beyond comes again, and waits for memory as usual. */
+  keptCharsMax: 8_192 * KiB,
   /** From so many concurrent calls on, a batch waits for more. Fewer gain too little from that. */
   busyCalls: 8,
   /** The longest wait for more calls. Half of it gave half of the gain at 64 connections. */
@@ -16,9 +18,11 @@ export const batchLimits = {
   pauseMs: 50,
   /** How long finished calls wait for the others, such as a write under a read lease. */
   lateMs: 20,
-  /** How long a member keeps the reply to a late write: many round trips around the world. */
+  /** How long a member keeps the reply to a late call: many round trips around the world. */
   ticketMs: 5_000,
-  /** Then a call assumes that the platform has ended the request that sends its batch. */
+  /** The request that has sent a batch shows at this interval that it still runs. */
+  beatMs: 50,
+  /** After so long without a beat, a call assumes that the platform has ended that request. */
   checkMs: 1_000,
   /** A member ends a call after seven seconds by default, and the platform a request after 30. */
   lostMs: 30_000,

@@ -33,3 +33,39 @@ export const sliceLimits = {
   /** The pause between two slices, as in etcd, in which this member and others process commands. */
   compactionPauseMs: 10,
 } as const;
+
+/** What a member does with more work than it can serve: see member/platform/backlog.ts. */
+export const overloadLimits = {
+  /** The timeout that a backlog assumes for a call without one: that of common proxies. */
+  assumedTimeoutMs: 30_000,
+  /** A longer timeout gains no rank. It is the default of our client. */
+  rankedTimeoutMsMax: 10_000,
+  /** Hashes that wait at a member. Each takes 15 to 30 ms; a refused one would come again. */
+  passwordHashesWaitingMax: 1_024,
+  /** The pause between slices while reads wait. Another call needs several events in it. */
+  backlogRestMs: 3,
+  /** What a read may do at once behind any backlog, in slices: a page of some 200 keys. */
+  shortReadSlices: 1 / 32,
+  /** The work that waiting reads may have done together, in slices. Its results take memory. */
+  begunReadsSlicesMax: 2,
+  /** Keepalives and releases have so many places beyond a full queue. */
+  urgentPlaces: 1_024,
+  urgentPlaceBytes: 256,
+  /** Closer to its deadline, a call ends without a notice that its caller has left. */
+  abandonedLeftMsMin: 1_000,
+  /** After a deploy so many watchers return at once, and the others at 800 a second. */
+  promptSessionsMax: 256,
+  sessionReturnMs: 1.25,
+  /** A shorter queue at a lock costs little, and its pace predicts nothing. */
+  crowdWaitersMin: 256,
+  /** A range with fewer keys is sorted each time: see state/mvcc/creation_order.ts. */
+  creationOrderKeysMin: 32,
+  /** A read with a higher limit is faster by a scan than key by key. */
+  creationOrderLimitMax: 128,
+  /** Each new key is compared with every kept range. All waiters of a member fit. */
+  creationOrdersMax: 128,
+  /** For all ranges: some 20,000 keys of locks. */
+  creationOrdersBytesMax: 2 * 1024 * 1024,
+  /** The deletions that an order remembers, for reads that have waited for some turns. */
+  creationOrderDeletionsMax: 256,
+} as const;

@@ -1,4 +1,4 @@
-import type { MemberRpc } from '../../shared/api/call.ts';
+import type { CallReply, MemberRpc } from '../../shared/api/call.ts';
 import type { FeedRpc } from '../../shared/api/feed.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import type { ClusterClock } from '../clock.ts';
@@ -86,15 +86,15 @@ export class MemberObject {
       this.#event(caller, async ({ object }) => structuredClone(await work(object)));
     return {
       call: (path, body, context) =>
-        this.#event(caller, async ({ object, isolate }) => {
-          const { content, ...rest } = await object.call(path, body, structuredClone(context));
-          const reply = structuredClone(rest);
-          if (content === undefined) return reply;
-          if (content.body instanceof Uint8Array) return { ...reply, content };
-          return { ...reply, content: { ...content, body: endingWith(isolate, content.body) } };
-        }),
+        this.#event(caller, async ({ object, isolate }) =>
+          passed(isolate, await object.call(path, body, structuredClone(context))),
+        ),
       batch: (...values) => call((object) => object.batch(...structuredClone(values))),
-      late: (ticket) => call((object) => object.late(ticket)),
+      late: (ticket) =>
+        this.#event(caller, async ({ object, isolate }) =>
+          passed(isolate, await object.late(ticket)),
+        ),
+      abandon: (callId) => call((object) => object.abandon(callId)),
       v2: (...values) => call((object) => object.v2(...structuredClone(values))),
       inspect: (path, query, caller) =>
         call((object) => object.inspect(path, query, structuredClone(caller))),
@@ -191,6 +191,20 @@ export class MemberObject {
 /** The platform's error when an object is gone. */
 function connectionLost(): Error {
   return new Error('Network connection lost.');
+}
+
+/** A reply as its caller gets it. RPC copies everything but a stream. */
+function passed(isolate: Isolate, { content, results, ...rest }: CallReply): CallReply {
+  const reply = structuredClone(rest);
+  if (results) {
+    return {
+      ...reply,
+      results: results.map((it) => (it && 'body' in it ? passed(isolate, it) : it)),
+    };
+  }
+  if (content === undefined) return reply;
+  if (content.body instanceof Uint8Array) return { ...reply, content };
+  return { ...reply, content: { ...content, body: endingWith(isolate, content.body) } };
 }
 
 /** A stream of an instance, which breaks off when the instance ends. */

@@ -112,6 +112,7 @@ export class FakeMembers {
     return {
       call: async (path, body, context) => answer({ path, body, context }),
       batch: async () => answer({ path: '/batch', body: '', context: null }),
+      abandon: async () => {},
       late: async (ticket) => answer({ path: '/late', body: ticket, context: null }),
       v2: async (call, credentials) => {
         this.v2Calls.push({ call, credentials });

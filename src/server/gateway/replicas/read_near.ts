@@ -1,4 +1,4 @@
-import type { BatchedCall, CallReply } from '../../../shared/api/call.ts';
+import { type BatchedCall, type CallReply, discardContent } from '../../../shared/api/call.ts';
 import { takesFreshness } from '../../../shared/api/methods.ts';
 import type { Cluster } from '../cluster_members.ts';
 import type { RoutingHints } from '../member_call.ts';
@@ -24,9 +24,4 @@ export async function readNear(
   if (reply !== null) return reply;
   if (timeoutMs === null) return atMembers(call);
   return atMembers([path, body, { ...context, timeoutMs: timeoutMs - (Date.now() - startMs) }]);
-}
-
-/** A large response takes the memory of its object until it is read. */
-export function discardContent({ content }: CallReply): void {
-  if (content?.body instanceof ReadableStream) content.body.cancel().catch(() => {});
 }

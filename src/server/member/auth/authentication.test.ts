@@ -3,8 +3,7 @@ import { FakeMember } from '../../../../test/support/member/fake_member.ts';
 import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { auth as commands, Guarded } from '../../../../test/support/state/auth.ts';
 import type { CallContext } from '../../../shared/api/call.ts';
-import { ERRORS } from '../../../shared/api/errors/error.ts';
-import { limits } from '../../../shared/config.ts';
+import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import { SignedTokens } from '../../settings/signed_tokens.ts';
 import { Login } from '../requests/login.ts';
 import { Authentication } from './authentication.ts';
@@ -213,10 +212,8 @@ describe('the leader', () => {
     const { state, environment, authentication, passwords } = await setUp({
       rootPassword: 'hunter2',
     });
-    const pending = limits.passwordHashesAtOnceMax + limits.passwordHashesWaitingMax;
-    const logins = Array.from({ length: pending }, () => passwords.matches('x', null));
+    vi.spyOn(passwords, 'hash').mockRejectedValueOnce(EtcdError.of('tooManyLogins'));
     authentication.leaderTasks.promoted();
-    await Promise.all(logins);
     await environment.pass(2_000);
     await until(() => state.machine.auth.enabled);
   });

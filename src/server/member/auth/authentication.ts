@@ -3,6 +3,7 @@ import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from '../raft_node/node.ts';
 import { AuthLeaderTasks } from './auth_leader_tasks.ts';
 import { Authenticator } from './authenticator.ts';
+import { HashQueue } from './hash_queue.ts';
 import { Passwords } from './passwords.ts';
 
 /** Authenticates requests: passwords, tokens and the callers behind them. See also login.ts. */
@@ -12,7 +13,11 @@ export class Authentication {
   readonly leaderTasks: AuthLeaderTasks;
 
   /** @param passwords with fewer iterations in tests only */
-  constructor(environment: MemberEnvironment, node: Node, passwords = new Passwords()) {
+  constructor(
+    environment: MemberEnvironment,
+    node: Node,
+    passwords = new Passwords(undefined, new HashQueue(environment)),
+  ) {
     this.passwords = passwords;
     this.access = new Authenticator(environment, node);
     this.leaderTasks = new AuthLeaderTasks(environment, node, passwords);

@@ -1,6 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { ERRORS } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
+import { HashQueue } from './hash_queue.ts';
 import { isPasswordHash, Passwords } from './passwords.ts';
 
 /** The minimum number of iterations of a valid hash. */
@@ -36,15 +39,20 @@ describe('a password', () => {
     await expect((async () => passwords.hash(long))()).rejects.toThrow(ERRORS.passwordTooLong[1]);
   });
 
-  it('cannot be checked too many times at once', async () => {
-    const passwords = quick();
-    const tries = limits.passwordHashesAtOnceMax + limits.passwordHashesWaitingMax + 1;
-    const all = await Promise.allSettled(
-      Array.from({ length: tries }, async () => passwords.matches('x', null)),
-    );
-    const refused = all.filter(({ status }) => status === 'rejected');
-    expect(refused).toHaveLength(1);
-    expect(await passwords.matches('x', null)).toBe(false);
+  it('are checked one in each slice, and only while their callers wait', async () => {
+    const environment = new FakeEnvironment();
+    const passwords = new Passwords(1_000, new HashQueue(environment));
+    using hashes = vi.spyOn(crypto.subtle, 'deriveBits');
+    const check = (timeoutMs: number) =>
+      passwords.matches('x', null, { timeoutMs }).catch(messageOf);
+    const [first, patient] = [check(100), check(9_000)];
+    const rest = Array.from({ length: limits.passwordHashesWaitingMax }, () => check(100));
+    expect([await first, await rest.pop()]).toEqual([false, ERRORS.tooManyLogins[1]]);
+    expect(hashes).toHaveBeenCalledTimes(1);
+    environment.timeMs = 100;
+    await environment.fireNext();
+    expect(new Set(await Promise.all(rest))).toEqual(new Set([ERRORS.deadlineExceeded[1]]));
+    expect([await patient, hashes.mock.calls.length]).toEqual([false, 2]);
   });
 });
 

@@ -1,8 +1,10 @@
+import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { equalInConstantTime } from '../../../shared/lib/constant_time.ts';
-import { Semaphore } from './semaphore.ts';
+import type { Patience } from '../platform/backlog.ts';
+import type { HashQueue } from './hash_queue.ts';
 
 /** The maximum that the platform allows, used for all new passwords. */
 const ITERATIONS = 100_000;
@@ -22,21 +24,25 @@ interface Hash {
 
 /**
  * Creates and checks password hashes on the member that received the request. Each hash costs tens
- * of milliseconds of CPU by design, so only a few run at a time, and only a few may wait.
+ * of milliseconds of CPU by design.
  */
 export class Passwords {
-  readonly #slots = new Semaphore(limits.passwordHashesAtOnceMax, limits.passwordHashesWaitingMax);
+  readonly #queue: HashQueue | null;
   readonly #iterations: number;
 
-  /** @param iterations fewer in tests only */
-  constructor(iterations = ITERATIONS) {
+  /**
+   * @param iterations fewer in tests only
+   * @param queue null where no member runs
+   */
+  constructor(iterations = ITERATIONS, queue: HashQueue | null = null) {
+    this.#queue = queue;
     this.#iterations = iterations;
   }
 
   /** @throws EtcdError if the password is too long, or too many hashes are pending */
   async hash(password: string): Promise<string> {
     const salt = crypto.getRandomValues(new Uint8Array(SALT_BYTES));
-    const digest = await this.#derive(password, salt, this.#iterations);
+    const digest = await this.#derive(password, salt, this.#iterations, ANONYMOUS);
     return `$pbkdf2-sha256$i=${this.#iterations}$${base64(salt)}$${base64(digest)}`;
   }
 
@@ -44,10 +50,14 @@ export class Passwords {
    * Whether the password matches the hash. Without a hash, as for an unknown user, the check takes
    * equally long, so that its duration does not reveal which users exist.
    */
-  async matches(password: string, hash: string | null): Promise<boolean> {
+  async matches(
+    password: string,
+    hash: string | null,
+    caller: Patience = ANONYMOUS,
+  ): Promise<boolean> {
     const known = hash === null ? null : parse(hash);
     const { iterations, salt, digest } = known ?? this.#dummyHash;
-    const derived = await this.#derive(password, salt, iterations);
+    const derived = await this.#derive(password, salt, iterations, caller);
     return equalInConstantTime(derived, digest) && known !== null;
   }
 
@@ -61,10 +71,15 @@ export class Passwords {
     return { iterations: this.#iterations, salt, digest: new Uint8Array(DIGEST_BYTES) };
   }
 
-  #derive(password: string, salt: Uint8Array, iterations: number): Promise<Uint8Array> {
+  #derive(
+    password: string,
+    salt: Uint8Array,
+    iterations: number,
+    caller: Patience,
+  ): Promise<Uint8Array> {
     const bytes = utf8(password);
     if (bytes.length > limits.authPasswordBytesMax) throw EtcdError.of('passwordTooLong');
-    return this.#slots.run(async () => {
+    const derive = async () => {
       const key = await crypto.subtle.importKey('raw', bytes, 'PBKDF2', false, ['deriveBits']);
       const bits = await crypto.subtle.deriveBits(
         { name: 'PBKDF2', hash: 'SHA-256', salt, iterations },
@@ -72,7 +87,8 @@ export class Passwords {
         8 * DIGEST_BYTES,
       );
       return new Uint8Array(bits);
-    });
+    };
+    return this.#queue?.run(derive, caller) ?? derive();
   }
 }
 

@@ -1,4 +1,4 @@
-import { requestBytes } from '../../../shared/api/command.ts';
+import { isUrgent, requestBytes } from '../../../shared/api/command.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Input } from '../../raft/input.ts';
@@ -99,7 +99,7 @@ export class PendingRequests {
   ): void {
     const { request } = command;
     const encode = commandEncoder({ memberId: this.#memberId, epoch: this.#epoch, ...command });
-    this.#proposals.add(encode, requestBytes(request), deadlineMs, done);
+    this.#proposals.add(encode, requestBytes(request), deadlineMs, done, isUrgent(request));
   }
 
   proposeConfChange(

@@ -132,15 +132,20 @@ export class Proposals {
     return this.#pending.size === 0 ? null : this.#nextDeadlineMs;
   }
 
-  /** @param bytes the approximate size of the encoded command */
+  /**
+   * @param bytes the approximate size of the encoded command
+   * @param isUrgent it finds a place in a full queue, and waits until its deadline
+   */
   add(
     encode: (sequence: number) => Uint8Array,
     bytes: number,
     deadlineMs: number,
     done: (outcome: ProposalOutcome) => void,
+    isUrgent = false,
   ): void {
-    const isFull = this.#pendingBytes + bytes > this.#bytesMax;
-    if (isFull || this.#pending.size >= limits.pendingProposalsMax) {
+    const places = isUrgent ? limits.urgentPlaces : 0;
+    const isFull = this.#pendingBytes + bytes > this.#bytesMax + places * limits.urgentPlaceBytes;
+    if (isFull || this.#pending.size >= limits.pendingProposalsMax + places) {
       done({ error: EtcdError.of('tooManyWrites') });
       return;
     }
@@ -156,7 +161,7 @@ export class Proposals {
       sequence: 0,
       isInFlight: false,
       wasProposed: false,
-      refuseMs: null,
+      refuseMs: isUrgent ? Infinity : null,
     });
   }
 

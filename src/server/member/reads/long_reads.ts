@@ -2,56 +2,96 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
+import { abandonment, Backlog, type Job, type Patience } from '../platform/backlog.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
-interface Waiting {
+type Environment = Pick<ReaderEnvironment, 'nowMs' | 'soon' | 'nextSlice'>;
+
+interface Waiting extends Job {
   readonly machine: StateMachine;
   readonly work: Sliced<unknown>;
-  readonly unpin: () => void;
   resolve(result: unknown): void;
-  reject(error: unknown): void;
 }
 
 /**
  * Runs reads within the budget of their event, and the rest of them in slices. Those run one after
- * the other, so that only one unfinished response is in memory.
+ * the other, so that only one unfinished response grows in memory. Between two slices, the reads
+ * that arrive share one more; beyond it, only short ones pass the backlog. All work is in slices.
  */
 export class LongReads {
-  readonly #environment: Pick<ReaderEnvironment, 'soon' | 'nextSlice'>;
+  readonly #environment: Environment;
   readonly #node: Pick<ReaderNode, 'machine' | 'guard'>;
-  readonly #queue: Waiting[] = [];
-  /** What the reads of this event have used, in slices: one read index may release thousands. */
+  readonly #backlog = new Backlog<Waiting>(limits.pendingReadsMax, 'tooManyLongReads');
+  /** The number of unfinished reads of each kind. */
+  readonly #kinds = new Map<string, number>();
+  #running: Waiting | null = null;
+  #isSliceDue = false;
+  /** What the reads of this event have used: one read index may release thousands. */
   #used = 0;
+  /** What reads have used on arrival since the last slice, apart from short ones. */
+  #usedOnArrival = 0;
+  /** What the unfinished reads have done on arrival. */
+  #begun = 0;
 
-  constructor(
-    environment: Pick<ReaderEnvironment, 'soon' | 'nextSlice'>,
-    node: Pick<ReaderNode, 'machine' | 'guard'>,
-  ) {
+  constructor(environment: Environment, node: Pick<ReaderNode, 'machine' | 'guard'>) {
     this.#environment = environment;
     this.#node = node;
   }
 
-  /** @param start is called again for a read that has to wait for others @throws EtcdError */
-  run<T>(start: () => Sliced<T>): T | Promise<T> {
-    const { machine } = this.#node;
-    const begun = start();
-    const first = this.#step(begun);
+  /**
+   * @param start is called again if there is no memory for the beginning
+   * @param kind is equal for reads that take equally long. Behind one of its kind, none begins.
+   * @throws EtcdError
+   */
+  run<T>(start: () => Sliced<T>, caller: Patience, kind?: () => string): T | Promise<T> {
+    if (kind && this.#kinds.size > 0 && this.#kinds.has(kind())) {
+      return this.#wait(start(), 0, caller, kind());
+    }
+    const { shortReadSlices, begunReadsSlicesMax } = limits;
+    // The last quarter of the memory is for short beginnings.
+    const share = Math.min(1 - this.#usedOnArrival, 0.75 * begunReadsSlicesMax - this.#begun);
+    const before = this.#used;
+    const work = start();
+    const first = this.#step(work, Math.max(share, shortReadSlices));
+    const used = this.#used - before;
+    if (first.done && used <= shortReadSlices) return first.value;
+    this.#usedOnArrival += used;
+    this.#sliceLater();
     if (first.done) return first.value;
-    const isFirst = this.#queue.length === 0;
-    if (isFirst) this.#environment.nextSlice(() => this.#slice());
-    else begun.return(undefined as T);
-    if (this.#queue.length >= limits.pendingReadsMax) throw EtcdError.of('tooManyLargeReads');
-    const work = isFirst ? begun : start();
-    const unpin = machine.pin(machine.compactRevision);
-    return new Promise((resolve, reject) => {
-      this.#queue.push({ machine, work, unpin, resolve, reject });
-    });
+    if (this.#begun < begunReadsSlicesMax) return this.#wait(work, used, caller, kind?.());
+    work.return(undefined as T);
+    return this.#wait(start(), 0, caller, kind?.());
   }
 
-  #step<T>(work: Sliced<T>): IteratorResult<void, T> {
+  async #wait<T>(work: Sliced<T>, begun: number, caller: Patience, kind = ''): Promise<T> {
+    const { machine } = this.#node;
+    const arrivedMs = this.#environment.nowMs();
+    this.#sliceLater();
+    const unpin = machine.pin(machine.compactRevision);
+    this.#begun += begun;
+    this.#count(kind, 1);
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        this.#backlog.add({ machine, work, caller, arrivedMs, resolve, reject });
+      });
+    } finally {
+      this.#begun -= begun;
+      this.#count(kind, -1);
+      unpin();
+      work.return(undefined as T);
+    }
+  }
+
+  #count(kind: string, by: number): void {
+    const count = (this.#kinds.get(kind) ?? 0) + by;
+    if (count > 0) this.#kinds.set(kind, count);
+    else this.#kinds.delete(kind);
+  }
+
+  #step<T>(work: Sliced<T>, share = 1): IteratorResult<void, T> {
     const { budget } = this.#node.machine;
     const before = budget.total;
-    budget.renew(this.#used);
+    budget.renew(Math.max(this.#used, 1 - share));
     try {
       return work.next();
     } finally {
@@ -64,26 +104,36 @@ export class LongReads {
     this.#used = 0;
   };
 
+  #sliceLater(): void {
+    if (this.#isSliceDue) return;
+    const restMs = this.#backlog.isEmpty ? undefined : limits.backlogRestMs;
+    this.#environment.nextSlice(() => this.#slice(), restMs);
+    this.#isSliceDue = true;
+  }
+
   #slice(): void {
-    for (let read = this.#queue[0]; read !== undefined; read = this.#queue[0]) {
-      if (this.#used >= 1 || !this.#advance(read)) {
-        return this.#environment.nextSlice(() => this.#slice());
-      }
-      read.unpin();
-      this.#queue.shift();
+    const nowMs = this.#environment.nowMs();
+    this.#isSliceDue = false;
+    this.#usedOnArrival = 0;
+    this.#backlog.review(nowMs);
+    for (this.#running ??= this.#backlog.take(); this.#running !== null; ) {
+      if (this.#used >= 1 || !this.#advance(this.#running, nowMs)) return this.#sliceLater();
+      this.#running = this.#backlog.take();
     }
   }
 
   /** @returns whether the read has ended */
-  #advance({ machine, work, resolve, reject }: Waiting): boolean {
+  #advance(read: Waiting, nowMs: number): boolean {
     try {
       const current = this.#node.guard(() => this.#node.machine);
-      if (current !== machine) throw EtcdError.of(current ? 'stateReplaced' : 'stopped');
-      const step = this.#step(work);
+      if (current !== read.machine) throw EtcdError.of(current ? 'stateReplaced' : 'stopped');
+      const reason = abandonment(read, nowMs);
+      if (reason) throw reason;
+      const step = this.#step(read.work);
       if (!step.done) return false;
-      resolve(step.value);
+      read.resolve(step.value);
     } catch (error) {
-      reject(error);
+      read.reject(error);
     }
     return true;
   }

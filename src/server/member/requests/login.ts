@@ -55,7 +55,7 @@ export class Login {
     const user = auth.user(name);
     if (user?.noPassword) throw EtcdError.of('noPasswordUser');
     const { passwords } = this.#authentication;
-    const isCorrect = await passwords.matches(password, user?.passwordHash ?? null);
+    const isCorrect = await passwords.matches(password, user?.passwordHash ?? null, context);
     if (name === ROOT) this.#checkRootSecret(password, isCorrect);
     if (user === null || !isCorrect) throw EtcdError.of('authFailed');
     const upgradedHash = await this.#upgraded(user, password);

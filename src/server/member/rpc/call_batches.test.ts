@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { LateWrite } from '../../../shared/api/call.ts';
+import type { LateCall } from '../../../shared/api/call.ts';
 import { ANONYMOUS, type CallReply } from '../../../shared/api/call.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
 import { seededPrng } from '../../../shared/lib/prng.ts';
@@ -27,21 +27,34 @@ describe('a batch at a member', () => {
     return { ...ok(''), content: { body: stream, bytes: 1 } };
   };
   const batches = new CallBatches(environment as never, { member: { leaderName: null }, call });
+  const fetched = async (late?: LateCall) => (await batches.late(late?.ticket ?? '')).results?.[0];
   const serve = (path: string, ...bodies: string[]) =>
     batches.serve(bodies.map((body) => [path, body, ANONYMOUS])).then(({ results }) => results);
 
-  it('returns a slow or large read to the gateway', async () => {
+  it('keeps a slow or large read until the gateway fetches it', async () => {
     const large = 'x'.repeat(batchLimits.replyCharsMax / 2);
     const results = serve(GET, 'slow', 'a', 'stream', large, large);
     await vi.advanceTimersByTimeAsync(batchLimits.lateMs);
-    expect(await results).toEqual([null, ok('a'), null, ok(large), null]);
+    const ticket = { member: 'm2', ticket: expect.any(String) };
+    expect(await results).toEqual([ticket, ok('a'), ticket, ok(large), ticket]);
+    const all = (await results) as LateCall[];
+    await vi.advanceTimersByTimeAsync(2_500);
+    expect([await fetched(all[0]), await fetched(all[4])]).toEqual([ok('slow'), ok(large)]);
+    await vi.advanceTimersByTimeAsync(batchLimits.ticketMs);
+    expect(await fetched(all[2])).toBeNull();
     expect(cancel).toHaveBeenCalledOnce();
+  });
+
+  it('keeps only so many large responses', async () => {
+    const large = 'x'.repeat(batchLimits.keptCharsMax / 2);
+    const all = (await serve(GET, large, large, large)) as LateCall[];
+    expect((await Promise.all(all.map(fetched))).map(Boolean)).toEqual([true, true, false]);
   });
 
   it('keeps the reply to a slow write for a while', async () => {
     const results = serve(PUT, 'a', 'slow');
     await vi.advanceTimersByTimeAsync(batchLimits.lateMs);
-    const [first, late] = (await results) as [CallReply, LateWrite];
+    const [first, late] = (await results) as [CallReply, LateCall];
     expect([first, late.member]).toEqual([ok('a'), 'm2']);
     await vi.advanceTimersByTimeAsync(2_500);
     expect((await batches.late(late.ticket)).results).toEqual([ok('slow')]);

@@ -1,9 +1,10 @@
-import type {
-  BatchedCall,
-  BatchResult,
-  CallContext,
-  CallReply,
-  LateWrite,
+import {
+  type BatchedCall,
+  type BatchResult,
+  type CallContext,
+  type CallReply,
+  discardContent,
+  type LateCall,
 } from '../../../shared/api/call.ts';
 import { isRead } from '../../../shared/api/methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
@@ -17,6 +18,14 @@ interface Calls {
 
 type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer' | 'nowMs'>;
 
+/** A call that has left its batch. */
+interface Late {
+  readonly reply: Promise<CallReply>;
+  readonly isRead: boolean;
+  /** Of a finished read. */
+  kept?: CallReply;
+}
+
 /**
  * Serves the calls of a batch, each like one that came alone. They may be of different clients, so
  * a slow or large one must not hold up the others.
@@ -24,9 +33,10 @@ type Environment = Pick<MemberEnvironment, 'config' | 'prng' | 'setTimer' | 'now
 export class CallBatches {
   readonly #environment: Environment;
   readonly #dispatcher: Calls;
-  readonly #late = new Map<string, Promise<CallReply>>();
-  /** When the tickets of finished writes expire, in order. A timer would keep the member billed. */
+  readonly #late = new Map<string, Late>();
+  /** When the tickets of finished calls expire, in order. A timer would keep the member billed. */
   readonly #expiriesMs = new Map<string, number>();
+  #keptChars = 0;
 
   constructor(environment: Environment, dispatcher: Calls) {
     this.#environment = environment;
@@ -49,11 +59,9 @@ export class CallBatches {
       const served = calls.map(([path, body, context], i) => {
         const reply = this.#dispatcher.call(path, body, context);
         void reply.then((done) => {
-          const stream = done.content?.body;
           // A stream belongs to the request that receives it, which may be another client's.
-          if (stream instanceof ReadableStream) void stream.cancel();
-          else if (!isOver) {
-            chars += stream?.length ?? done.body.length;
+          if (!isOver && !(done.content?.body instanceof ReadableStream)) {
+            chars += charsOf(done);
             // A read that comes again counts as within the limit on requests, so a refusal stays.
             const mayLeave = isRead(path) && done.status === 200;
             if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
@@ -77,10 +85,12 @@ export class CallBatches {
     );
   }
 
-  /** The result of a late write; null if this instance does not know the ticket, or no longer. */
+  /** The result of a late call; null if this instance does not know the ticket, or no longer. */
   async late(ticket: string): Promise<CallReply> {
     this.#forgetExpired();
-    return this.#replyOf([(await this.#late.get(ticket)) ?? null]);
+    const late = this.#late.get(ticket);
+    if (late?.isRead) this.#forget(ticket);
+    return this.#replyOf([(await late?.reply) ?? null]);
   }
 
   /** The gateway takes the hints of a batch from its outer reply. */
@@ -94,18 +104,40 @@ export class CallBatches {
   #forgetExpired(): void {
     for (const [ticket, expiryMs] of this.#expiriesMs) {
       if (this.#environment.nowMs() < expiryMs) return;
-      this.#expiriesMs.delete(ticket);
-      this.#late.delete(ticket);
+      const kept = this.#forget(ticket);
+      if (kept) discardContent(kept);
     }
   }
 
-  #defer(path: string, reply: Promise<CallReply>): LateWrite | null {
-    if (isRead(path)) return null;
+  #forget(ticket: string): CallReply | undefined {
+    const kept = this.#late.get(ticket)?.kept;
+    if (kept) this.#keptChars -= charsOf(kept);
+    this.#expiriesMs.delete(ticket);
+    this.#late.delete(ticket);
+    return kept;
+  }
+
+  #defer(path: string, reply: Promise<CallReply>): LateCall {
     const environment = this.#environment;
     const ticket = `${environment.prng.next()}/${environment.prng.next()}`;
-    this.#late.set(ticket, reply);
+    this.#late.set(ticket, { reply, isRead: isRead(path) });
     this.#forgetExpired();
-    void reply.then(() => this.#expiriesMs.set(ticket, environment.nowMs() + batchLimits.ticketMs));
+    void reply.then((done) => this.#keep(ticket, done));
     return { member: environment.config.name, ticket };
   }
+
+  #keep(ticket: string, done: CallReply): void {
+    const late = this.#late.get(ticket);
+    if (late === undefined) return;
+    this.#expiriesMs.set(ticket, this.#environment.nowMs() + batchLimits.ticketMs);
+    if (!late.isRead || done.status !== 200) return;
+    late.kept = done;
+    this.#keptChars += charsOf(done);
+    if (this.#keptChars > batchLimits.keptCharsMax) this.#forget(ticket);
+  }
+}
+
+/** A stream has its own budget: see response_encoder.ts. */
+function charsOf({ body, content }: CallReply): number {
+  return content?.body instanceof Uint8Array ? content.bytes : body.length;
 }

@@ -9,7 +9,12 @@ import type { Provenance } from '../../../shared/api/freshness.ts';
 import type { HistoryRequest } from '../../../shared/api/gen/history_pb.ts';
 import type { RangeRequest } from '../../../shared/api/gen/rpc_pb.ts';
 import { decodeJson } from '../../../shared/api/json/json.ts';
-import { METHODS, type Method, takesIdempotencyKey } from '../../../shared/api/methods.ts';
+import {
+  METHODS,
+  type Method,
+  methodOf,
+  takesIdempotencyKey,
+} from '../../../shared/api/methods.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { limits } from '../../../shared/config.ts';
@@ -112,6 +117,8 @@ export class Dispatcher {
   readonly largeReads: LargeReads;
   readonly responses: ResponseEncoder;
   readonly #unary = new Map<string, { readonly method: Method; readonly route: Route }>();
+  /** The open calls that have an id. */
+  readonly #awaited = new Map<string, { hasLeft: boolean }>();
 
   constructor(member: ServingMember, host: Host) {
     this.member = member;
@@ -163,11 +170,12 @@ export class Dispatcher {
     let call: ReturnType<Dispatcher['begin']> | undefined;
     const result = await new Promise<Body | Pieces | EtcdError | null>((resolve) => {
       const own = path.startsWith(REPEAT_PREFIX) ? path.slice(REPEAT_PREFIX.length) : path;
-      call = this.begin(JSON_CODEC, own, body, context, signal, (response, error) =>
+      call = this.begin(JSON_CODEC, own, body, this.#watched(context), signal, (response, error) =>
         resolve(error ?? response),
       );
     });
     host.active.end();
+    if (context.callId) this.#awaited.delete(context.callId);
     // Read after the call, during which another member may have been elected.
     const { leaderName: leader } = member;
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
@@ -177,6 +185,19 @@ export class Dispatcher {
     if (call?.caller) return { ...reply, user: call.caller.username, subject: call.caller.subject };
     const { memberHints: members } = member.membership;
     return members === null ? reply : { ...reply, members };
+  }
+
+  abandon(callId: string): void {
+    const caller = this.#awaited.get(callId);
+    if (caller) caller.hasLeft = true;
+  }
+
+  #watched(context: CallContext): CallContext {
+    const { callId } = context;
+    if (!callId) return context;
+    const caller = { hasLeft: false };
+    this.#awaited.set(callId, caller);
+    return { ...context, hasLeft: () => caller.hasLeft };
   }
 
   /** The route of a stream that this member may open. @throws EtcdError */
@@ -189,8 +210,13 @@ export class Dispatcher {
   }
 
   /** Counts a request of a client. @throws EtcdError if there were too many */
-  count({ isInternal, isCounted }: Pick<CallContext, 'isInternal' | 'isCounted'>): void {
-    if (!isInternal && !isCounted) this.member.requestLimit?.count();
+  count(
+    path: string,
+    { isInternal, isCounted }: Pick<CallContext, 'isInternal' | 'isCounted'>,
+  ): void {
+    const { requestLimit, urgentLimit } = this.member;
+    if (isInternal || isCounted || !requestLimit) return;
+    (methodOf(path)?.urgent ? urgentLimit : requestLimit)?.count();
   }
 
   /** See `authenticate` in auth/authenticator.ts. */
@@ -280,7 +306,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
   /** @throws EtcdError */
   count(): void {
     try {
-      this.#dispatcher.count(this.context);
+      this.#dispatcher.count(this.#path, this.context);
     } catch (error) {
       if (!this.context.idempotency || !takesIdempotencyKey(this.#path)) throw error;
       this.#limited = error;

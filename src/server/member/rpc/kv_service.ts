@@ -11,6 +11,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { mapKey } from '../../../shared/lib/bytes.ts';
 import { whenDone } from '../../../shared/lib/sliced.ts';
 import type { KeyRequest } from '../../state/deadlines/overdue.ts';
 import { isReadOnlyTxn } from '../../state/mvcc/txn.ts';
@@ -44,7 +45,11 @@ export function kvReads(
     frequent(History.method.list, (request, call) => {
       if (request.key.length === 0) throw EtcdError.of('keyNotProvided');
       const state = () =>
-        runRead(member, member.machine.reads.history(request, member.caller(call.context)));
+        runRead(
+          member,
+          member.machine.reads.history(request, member.caller(call.context)),
+          call.context,
+        );
       read(member, request.serializable, call, state, { case: undefined });
     }),
     frequent(KV.method.txn, (value, call) => {
@@ -95,20 +100,34 @@ export function writeTxn(member: RunningMember, value: TxnRequest, context: Call
 
 /** Executes a read-only transaction on this member's current state. @throws EtcdError */
 export function readTxn(member: StateReader, request: TxnRequest, context: CallContext) {
-  return runRead(member, member.machine.reads.txn(request, member.caller(context)));
+  return runRead(member, member.machine.reads.txn(request, member.caller(context)), context);
 }
 
 /** Reads keys from this member's current state. @throws EtcdError */
 export function range(member: StateReader, request: RangeRequest, context: CallContext) {
-  return runRead(member, member.machine.reads.range(request, member.caller(context)));
+  const work = member.machine.reads.range(request, member.caller(context));
+  return runRead(
+    member,
+    work,
+    context,
+    request.rangeEnd.length > 0 ? () => kindOf(request) : undefined,
+  );
+}
+
+function kindOf({ key, rangeEnd, limit, sortTarget, countOnly, revision }: RangeRequest): string {
+  return [mapKey(key), mapKey(rangeEnd), limit, sortTarget, countOnly, revision].join();
 }
 
 function runRead<T extends KvResponse>(
   member: StateReader,
   work: Read<T>,
+  context: CallContext,
+  kind?: () => string,
 ): WithHeader<T> | Promise<WithHeader<T>> {
   const { revision } = member.machine;
-  return whenDone(member.longReads.run(work), (response) => withHeader(member, response, revision));
+  return whenDone(member.longReads.run(work, context, kind), (response) =>
+    withHeader(member, response, revision),
+  );
 }
 
 function write(member: RunningMember, command: CommandRequest, call: Call<KvResponse>): void {

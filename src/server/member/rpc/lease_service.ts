@@ -30,11 +30,11 @@ export function leaseService(member: RunningMember): Route[] {
       if (!member.lessor.leading)
         return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
       await member.readable({ case: 'leaseTimeToLive', value: request }, context);
-      return member.longReads.run(() => timeToLive(member, request, context));
+      return member.longReads.run(() => timeToLive(member, request, context), context);
     }),
     unary(Lease.method.leaseLeases, async (_request, context) => {
       await member.consensus.linearizable(context);
-      return member.longReads.run(() => listLeases(member, context));
+      return member.longReads.run(() => listLeases(member, context), context);
     }),
     // For the other members, which forward the keepalives of their clients.
     unary(Leader.method.renewLeases, async ({ leaseIds, areHeld }) => {

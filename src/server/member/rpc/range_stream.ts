@@ -63,7 +63,7 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
   constructor(member: StateReader, sink: Sink, context: CallContext) {
     this.#member = member;
     this.#sink = sink;
-    this.#context = context;
+    this.#context = { ...context, hasLeft: () => this.#over };
   }
 
   receive(request: RangeRequest): void {
@@ -78,7 +78,7 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
       const revision = request.revision > 0n ? request.revision : header.revision;
       const chunkKeys = rangeStreamLimits.firstKeys;
       const cursor = { request: { ...request, revision }, header, sentKeys: 0, chunkKeys };
-      return whenDone(readChunk(member, cursor, member.caller(context)), (found) => {
+      return whenDone(readChunk(member, cursor, member.caller(context), context), (found) => {
         chunk = found;
         return found.response;
       });
@@ -126,7 +126,7 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
     const proceed = () => {
       if (this.#over || this.#sink.isCrowded?.(proceed)) return;
       // As in etcd, the permission at the start covers the whole stream.
-      this.#send(() => readChunk(member, cursor, INTERNAL));
+      this.#send(() => readChunk(member, cursor, INTERNAL, this.#context));
     };
     this.#sink.drained(() => member.environment.defer(proceed));
   }
@@ -139,10 +139,15 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
 }
 
 /** @throws EtcdError */
-function readChunk(member: StateReader, cursor: Cursor, caller: Caller): Chunk | Promise<Chunk> {
+function readChunk(
+  member: StateReader,
+  cursor: Cursor,
+  caller: Caller,
+  context: CallContext,
+): Chunk | Promise<Chunk> {
   const limit = BigInt(Math.min(cursor.chunkKeys, keysLeft(cursor)));
   const keys = member.machine.reads.range({ ...cursor.request, limit, withoutCount: true }, caller);
-  return member.longReads.run(() => chunkOf(member, cursor, keys));
+  return member.longReads.run(() => chunkOf(member, cursor, keys), context);
 }
 
 function keysLeft({ request, sentKeys }: Cursor): number {

@@ -4,7 +4,7 @@ import type { StateReader } from '../state_reader.ts';
 /**
  * How long the client of a replica waits after it has lost its connection. A deploy closes all
  * sockets at once, so the more there are, the longer they take to return. The clients of a member
- * return at once, because they may hold leases.
+ * may hold leases, so only their watches wait: see session_registry.ts.
  * @param connections those that are open, including this one
  * @returns 0 only at a member
  */

@@ -251,7 +251,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
     this.#owner.changed(this);
     this.#guarded(() => {
       // The opening of the stream has counted for its first request.
-      if (this.#requests > 1) this.#dispatcher.count(this.context);
+      if (this.#requests > 1) this.#dispatcher.count(this.method.path, this.context);
       this.#session?.receive(request as never);
     });
   }

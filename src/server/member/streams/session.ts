@@ -208,7 +208,13 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     else if (!opener.laterTokens) this.#context = { ...opener, token };
     else this.#context = { ...opener, token, admission: undefined, isUnchecked: true };
     const replicaReconnectMs = reconnectDelayMs(member, sessions.count);
-    this.#writer.welcome({ version, ...member.sessionIdentity, replicaReconnectMs });
+    const watchReconnectMs = sessions.nextReconnectMs();
+    this.#writer.welcome({
+      version,
+      ...member.sessionIdentity,
+      replicaReconnectMs,
+      watchReconnectMs,
+    });
     this.#flushSoon();
   }
 
@@ -238,7 +244,10 @@ export class Session implements SocketClient, SessionPort, Bufferer {
           idempotency,
           freshness,
         };
-    if (this.#operations.size >= limits.sessionOperationsMax) {
+    if (
+      this.#operations.size >=
+      limits.sessionOperationsMax + (method.urgent ? limits.urgentPlaces : 0)
+    ) {
       this.#refuse(id, EtcdError.of('tooManyOperations'));
     } else if (method.kind === 'unary') {
       this.#call(method, operation, context, service);
@@ -271,7 +280,11 @@ export class Session implements SocketClient, SessionPort, Bufferer {
         this.#endCall(id, error ?? whole(must(response, 'neither response nor error')));
       }
     };
-    dispatcher.begin(PROTOBUF_CODEC, open.path, request, context, hungUp?.signal, done);
+    const mayRead = method.effect === 'read' || method.freshness;
+    const own = mayRead
+      ? { ...context, hasLeft: () => this.#operations.get(id) !== open }
+      : context;
+    dispatcher.begin(PROTOBUF_CODEC, open.path, request, own, hungUp?.signal, done);
   }
 
   #endCall(id: number, result: Uint8Array | EtcdError): void {

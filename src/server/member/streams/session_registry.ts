@@ -11,6 +11,7 @@ export interface Bufferer {
 export class SessionRegistry {
   readonly #open = new Set<Bufferer>();
   #unreadBytes = 0;
+  #place = 0;
 
   get count(): number {
     return this.#open.size;
@@ -22,6 +23,15 @@ export class SessionRegistry {
     this.#open.add(session);
     this.#unreadBytes += session.unreadBytes;
     return true;
+  }
+
+  /**
+   * How long the watches of a new session wait after they have lost it. A deploy ends all sessions
+   * at once, and each gets its own place in the time that their return takes.
+   */
+  nextReconnectMs(): number {
+    this.#place = this.#place < this.count ? this.#place + 1 : 1;
+    return Math.ceil(Math.max(0, this.#place - limits.promptSessionsMax) * limits.sessionReturnMs);
   }
 
   delete(session: Bufferer): void {

@@ -202,9 +202,11 @@ export class StreamRegistry implements StreamOwner {
     stream.startMs = this.dispatcher.host.meter.streamStarted(method.path);
     if (onChange) this.#onChange.set(stream, onChange);
     try {
-      if (!isResumed) this.dispatcher.count(context);
+      if (!isResumed) this.dispatcher.count(method.path, context);
       const route = this.dispatcher.streamRoute(method);
-      if (this.#isFull) throw EtcdError.of('tooManyStreams');
+      const { streamsMax } = this.#member.environment.config;
+      const spare = method.urgent ? Math.min(streamsMax, limits.urgentPlaces) : 0;
+      if (this.#open.size >= streamsMax + spare) throw EtcdError.of('tooManyStreams');
       const admitted = this.dispatcher.admit(method, context, isResumed);
       stream.admit(admitted, () => begin(stream, route));
       if (isResumed && admitted instanceof Promise) this.#member.watches.expect(admitted);

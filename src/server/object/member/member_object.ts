@@ -148,6 +148,12 @@ export class MemberObject extends ObjectRole {
     return settled.kind === 'running' ? settled.batches.late(ticket) : unavailableReply(settled);
   }
 
+  abandon(callId: string): void {
+    const { status } = this.#lifecycle;
+    this.meter.metrics.edge.calls.inc();
+    if (status.kind === 'running') status.dispatcher.abandon(callId);
+  }
+
   /** Counts a call of the gateway. @returns the status once the member has caught up */
   #called(chars = 0): SettledStatus | Promise<SettledStatus> {
     this.platform.depth.received();

@@ -10,6 +10,7 @@ import type { GuardedStore } from '../store/guarded_store.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { UndoLog } from '../store/undo_log.ts';
 import type { Change } from './change.ts';
+import { CreationOrders } from './creation_order.ts';
 import { History } from './history.ts';
 import { KeyCounts } from './key_counts.ts';
 import { fullVersion, KeyIndex, type KeyMeta, metaOf } from './key_index.ts';
@@ -66,6 +67,7 @@ export class Mvcc {
   readonly #index: KeyIndex;
   readonly counts: KeyCounts;
   readonly pageCounts: PageCounts;
+  readonly creationOrders = new CreationOrders();
   readonly #options: StateMachineOptions;
   readonly #undoLog: UndoLog;
   #revision: number;
@@ -202,6 +204,7 @@ export class Mvcc {
     for (const change of this.#changes) {
       this.#grow(mapKey(change.version.key), -growthOf(change));
       this.#index.delete(change.version.key);
+      this.creationOrders.forget(mapKey(change.version.key));
     }
     this.history.truncate(this.#changes.length);
     this.#changes = [];
@@ -344,6 +347,7 @@ export class Mvcc {
     if (this.#changes.length === 0) this.#changes = [change];
     else this.#changes.push(change);
     this.#grow(name, growthOf(change));
+    this.creationOrders.changed(name, change);
     return change;
   }
 

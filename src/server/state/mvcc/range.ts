@@ -6,9 +6,11 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import { bytesOfMapKey } from '../../../shared/lib/bytes.ts';
 import { runWhole, type Sliced } from '../../../shared/lib/sliced.ts';
 import type { Run } from '../run.ts';
 import type { KeyRange } from '../store/table_store.ts';
+import { asksForEnd, CreationOrder } from './creation_order.ts';
 import { keyRangeOf } from './key_range.ts';
 import { type KeyVersion, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
@@ -93,7 +95,7 @@ function* readInKeyOrder(
   return response(kvs, true, request.withoutCount ? 0 : yield* countForPage(mvcc, page));
 }
 
-/** Any other order needs the whole range. Ties stay in key order. */
+/** Any other order needs the whole range, unless the store has kept it. Ties stay in key order. */
 function* readSorted(
   mvcc: Mvcc,
   range: KeyRange,
@@ -105,16 +107,44 @@ function* readSorted(
   const ranking = new Ranking(request, limit, room, (key) => {
     return must(runWhole(versionAt(mvcc, key, revision)), 'a key of the range has a version').value;
   });
+  const orders = asksForEnd(request) ? mvcc.creationOrders : null;
+  const kept = orders?.find(range);
+  if (kept && kept.since <= revision) {
+    const { names, more, count } = kept.select(request, revision);
+    yield* rankKeys(mvcc, names, revision, ranking);
+    return response(ranking.result(), more, count);
+  }
+  const order = orders && new CreationOrder(range, revision);
   let passed = 0;
   let count = 0;
   yield* scanVersions(mvcc, { range, revision }, (version) => {
     count++;
+    order?.collect(version);
     if (!passes(version, request)) return true;
     passed++;
     ranking.add(version);
     return !ranking.isHopeless;
   });
+  // In a pause, a command may have changed keys, or another read may have kept its order.
+  const isPresent = revision === mvcc.currentRevision && !ranking.isHopeless;
+  if (order && isPresent && !orders.find(range)) orders.keep(order);
   return response(ranking.result(), passed > limit, count);
+}
+
+function* rankKeys(
+  mvcc: Mvcc,
+  names: readonly string[],
+  revision: number,
+  ranking: Ranking,
+): Sliced<void> {
+  for (const [at, key] of names.map(bytesOfMapKey).entries()) {
+    if (at > 0 && mvcc.budget.isSpent) yield;
+    const newest = mvcc.newest(key);
+    const isSame = newest !== null && newest.modRevision <= revision;
+    const version = isSame ? newest : yield* versionAt(mvcc, key, revision);
+    ranking.add(must(version, 'a key of the order has a version'));
+    mvcc.budget.chargeObjects(1);
+  }
 }
 
 function passes({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {

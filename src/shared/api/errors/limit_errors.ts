@@ -12,6 +12,7 @@ export const LIMIT_ERRORS = {
   tooManyKeptWrites: tooMany('too many writes wait for read leases or for room; try again'),
   reclaimingSpace: tooMany('the quota is full while the member drops old history; try again'),
   tooManyReads: tooMany('the queue of reads at this member is full; send fewer at once'),
+  tooManyLongReads: tooMany('too many long reads wait at this member; read or sort fewer keys'),
   tooManyLargeReads: tooMany('too many large reads wait for memory; use a limit, or send fewer'),
   tooManyLargeReplies: tooMany('too many large responses are unread; read them, or use a limit'),
   tooManyLargeBodies: tooMany(
@@ -25,6 +26,7 @@ export const LIMIT_ERRORS = {
   tooManyHeldLeases: tooMany('this member has its maximum of presence leases; use more clusters'),
   tooManyKeepAlives: tooMany('the queue of keepalives at this member is full; renew less often'),
   tooManyWaiters: tooMany('too many clients wait for locks and elections here; try again later'),
+  slowQueue: tooMany('the queue of this lock or election outlasts the timeout; try again later'),
   tooManyLogins: tooMany('too many passwords wait to be hashed; reuse tokens, or try again'),
   tooManySnapshots: tooMany('this member sends its maximum of snapshots; wait until one has ended'),
   tooManyConfChanges: tooMany('too many changes of membership are waiting; make one at a time'),

@@ -49,7 +49,7 @@ class Observer implements StreamSession<typeof LeaderRequestSchema> {
   ) {
     this.#member = member;
     this.#sink = sink;
-    this.#context = context;
+    this.#context = { ...context, hasLeft: () => this.#isClosed };
   }
 
   receive({ name }: LeaderRequest): void {

@@ -8,6 +8,7 @@ import type { RunningMember } from '../../running_member.ts';
 import { readTxn, writeTxn } from '../kv_service.ts';
 import { grantLease } from '../lease_service.ts';
 import { Claims } from './lock_claims.ts';
+import { Crowds } from './lock_crowds.ts';
 import {
   abandonTxn,
   type Enqueued,
@@ -58,10 +59,12 @@ export class LockQueue {
   readonly #member: RunningMember;
   readonly #waiters: Waiters;
   readonly #claims = new Claims();
+  readonly #crowds: Crowds;
 
   constructor(member: RunningMember) {
     this.#member = member;
     this.#waiters = new Waiters(member);
+    this.#crowds = new Crowds(member.environment);
   }
 
   /** The number of waiting calls. */
@@ -74,10 +77,19 @@ export class LockQueue {
    * is attached to another lease, so that it can never own the lock.
    * @throws EtcdError also if the call is cancelled
    */
-  async win(
-    { name, lease: given, value }: Candidacy,
+  win(
+    candidacy: Candidacy,
     context: CallContext,
     signal = new AbortController().signal,
+  ): Promise<Victory | null> {
+    const win = () => this.#win(candidacy, context, signal);
+    return this.#crowds.admit(candidacy.name, context.timeoutMs, win);
+  }
+
+  async #win(
+    { name, lease: given, value }: Candidacy,
+    context: CallContext,
+    signal: AbortSignal,
   ): Promise<Victory | null> {
     const { timeoutMs } = context;
     const deadlineMs = timeoutMs === null ? null : this.#member.environment.nowMs() + timeoutMs;
@@ -240,7 +252,7 @@ export class LockQueue {
   }
 
   #read(request: TxnRequest): TxnResponse | Promise<TxnResponse> {
-    return this.#member.longReads.run(this.#member.machine.reads.txn(request, INTERNAL));
+    return this.#member.longReads.run(this.#member.machine.reads.txn(request, INTERNAL), ANONYMOUS);
   }
 
   /** @returns whether the comparisons succeeded */

@@ -1,0 +1,168 @@
+import { describe, expect, it, vi } from 'vitest';
+import type { Etcd } from '../../src/client/index.ts';
+import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
+
+const ROOT = { auth: { username: 'root', password: 'secret' } };
+const KEYS = 2_000;
+const SMALL_SLICES = { sliceRows: 256, scanPageRowsMax: 32, overlayRowsMax: 128 };
+
+const times = <T>(length: number, work: (i: number) => T) =>
+  Array.from({ length }, (_, i) => work(i));
+
+async function open(limits = {}, variables = {}, members = 1) {
+  const release = await releaseOf(THIS_CHECKOUT, undefined, limits);
+  const site = new Site(release, members, { ETCD_ROOT_PASSWORD: 'secret', ...variables });
+  await site.hurry(site.client(ROOT).get('a'));
+  await site.clock.advance(2_000);
+  return site;
+}
+
+/** The rows that the member reads until it has nothing left to do. */
+async function rowsOf(site: Site, work: () => PromiseLike<unknown>): Promise<number> {
+  using exec = vi.spyOn(site.object('m1').database, 'exec');
+  await site.hurry(work());
+  await site.clock.advance(5_000);
+  return exec.mock.results.reduce((sum, { value }) => sum + value.rowsRead, 0);
+}
+
+/** A client that records the paths of its requests. */
+function recording(site: Site, paths: string[]): () => Etcd {
+  const fetch: Site['binding']['fetch'] = (input, init) => {
+    paths.push(new URL(String(input)).pathname);
+    return site.binding.fetch(input, init);
+  };
+  const binding = { fetch };
+  return () => site.client({ ...ROOT, binding });
+}
+
+describe.each(['fetch', 'session'] as const)('long reads by %s', (transport) => {
+  async function filled() {
+    const site = await open(SMALL_SLICES);
+    const etcd = site.client({ ...ROOT, transport });
+    for (let at = 0; at < KEYS; at += 50) {
+      const puts = times(50, (i) => etcd.put(`k/${((at + i) * 37) % KEYS}`).value('v'));
+      await site.hurry(
+        etcd
+          .txn()
+          .then(...puts)
+          .commit(),
+      );
+    }
+    const newest = (i: number, options = {}) =>
+      etcd
+        .getAll()
+        .prefix('k/')
+        .sort('Mod', 'Descend')
+        .limit(1 + (i % 4))
+        .options(options)
+        .keys();
+    return { site, etcd, newest, [Symbol.asyncDispose]: () => site[Symbol.asyncDispose]() };
+  }
+
+  it('cost the same together as one after another', async () => {
+    await using rig = await filled();
+    const alone = await rowsOf(rig.site, () => rig.newest(0));
+    const all = () => Promise.all([rig.etcd.get('a'), ...times(8, rig.newest)]);
+    expect(alone).toBeGreaterThan(KEYS / 2);
+    expect(await rowsOf(rig.site, all)).toBeLessThan(8.4 * alone);
+  });
+
+  it('end at their deadline', async () => {
+    await using rig = await filled();
+    const all = () => Promise.allSettled(times(60, (i) => rig.newest(i, { timeoutMs: 20 })));
+    expect(await rowsOf(rig.site, all)).toBeLessThan(4 * KEYS);
+  });
+
+  it('end when their callers leave', async () => {
+    await using rig = await filled();
+    const left = new AbortController();
+    const read = (i: number) => rig.newest(i, { signal: left.signal }).then(() => left.abort());
+    expect(await rowsOf(rig.site, () => Promise.allSettled(times(60, read)))).toBeLessThan(
+      6 * KEYS,
+    );
+  });
+});
+
+it.each(['lock', 'election'])(
+  'a contender of a %s reads no more in a longer queue',
+  async (kind) => {
+    await using site = await open({ overlayCommandsMax: 16 });
+    const tokens: number[] = [];
+    const visit = async (name: string) => {
+      const etcd = site.client(ROOT);
+      await using won = await (kind === 'lock'
+        ? etcd.lock(name).acquire()
+        : etcd.election(name).campaign(''));
+      tokens.push(won.fencingToken);
+    };
+    const rowsEach = async (length: number) =>
+      (await rowsOf(site, () => Promise.all(times(length, () => visit(`${length}`))))) / length;
+    expect(await rowsEach(400)).toBeLessThan(1.5 * (await rowsEach(50)));
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+  },
+);
+
+it('concurrent updates of one key need a few attempts each', async () => {
+  await using site = await open();
+  const paths: string[] = [];
+  const client = recording(site, paths);
+  await Promise.all(times(200, () => client().update('n', (kv) => Number(kv?.string() ?? 0) + 1)));
+  expect(await client().get('n')).toBe('200');
+  expect(paths.filter((path) => path === '/v3/kv/txn').length).toBeLessThan(2.2 * 200);
+});
+
+it('watchers return one after another after a deploy', async () => {
+  await using site = await open({ promptSessionsMax: 2, sessionReturnMs: 60_000 });
+  const paths: string[] = [];
+  const client = recording(site, paths);
+  const events: Promise<unknown>[] = [];
+  for (let i = 0; i < 5; i++) {
+    events.push((await client().watch().key('a').create())[Symbol.asyncIterator]().next());
+  }
+  paths.length = 0;
+  site.object('m1').end();
+  await site.client(ROOT).put('a', '1');
+  await events[0];
+  for (let returned = 2; returned <= 5; returned++) {
+    await events[returned - 1];
+    expect(paths.filter((path) => path.endsWith('/session'))).toHaveLength(returned);
+    await site.clock.advance(60_000);
+  }
+});
+
+describe('a keepalive and a release pass', () => {
+  it.each([
+    ['a full queue of writes', { pendingProposalsMax: 8 }, {}],
+    ['the limit on requests', {}, { requestsPerSecond: 8 }],
+  ])('%s', async (_, own, limits) => {
+    await using site = new Site(await releaseOf(THIS_CHECKOUT, undefined, own));
+    await site.hurry(site.client().clusters.create('a', { limits, members: 3 }));
+    const post = async (path: string, body: object) => {
+      const init = {
+        method: 'POST',
+        body: JSON.stringify(body),
+        headers: { 'x-etcd-endpoint': 'm1' },
+      };
+      const response = await site.binding.fetch(`http://etcd/clusters/a/v3/${path}`, init);
+      await response.text();
+      return response.status;
+    };
+    for (const ID of [1, 2]) await site.hurry(post('lease/grant', { ID, TTL: 60 }));
+    const writes = times(40, () => post('lease/grant', { TTL: 60 }));
+    const urgent = [
+      post('lease/keepalive', { ID: 1 }),
+      post('lease/revoke', { ID: 2 }),
+      post('lock/unlock', { key: 'YQ==' }),
+      post('election/resign', { leader: { key: 'YQ==', rev: 1 } }),
+    ];
+    expect(await site.hurry(Promise.all(urgent))).toEqual([200, 200, 200, 200]);
+    expect(await site.hurry(Promise.all(writes))).toContain(429);
+  });
+
+  it('the limit on streams', async () => {
+    await using site = await open({}, { ETCD_MAX_CONCURRENT_STREAMS: '1' });
+    const etcd = site.client({ ...ROOT, transport: 'fetch', timeoutMs: 5_000 });
+    await using _ = await etcd.watch().key('a').create();
+    expect(await etcd.lease(60).keepaliveOnce()).toBe(60);
+  });
+});
