@@ -115,6 +115,8 @@ describe('a write in a slow batch, which a member refuses while its repeat is on
         ({ status }) => status,
         ({ message }: Error) => /connection lost/.exec(message)?.[0] ?? message,
       );
+    // Without the sender's beats, the batch looks lost.
+    using _beats = vi.spyOn(globalThis, 'setInterval').mockReturnValue(0 as never);
     const [, joined] = [put('sender'), put('joined')];
     await vi.advanceTimersByTimeAsync(batchLimits.lostMs);
     expect(await joined).toBe(expected);
