@@ -385,6 +385,20 @@ function declares(statement: ts.Statement, name: string): boolean {
   return statement.declarationList.declarations.some((each) => each.name.getText() === name);
 }
 
+it('passes the work of an object that nobody awaits to inBackground', () => {
+  const inObject = product.filter((path) => /^src\/server\/(?!(v2\/)?gateway)/.test(path));
+  const dropped = (at: ts.Node): string | null => {
+    if (!ts.isVoidExpression(at) && !ts.isExpressionStatement(at)) return null;
+    if (!ts.isCallExpression(at.expression)) return null;
+    const name = at.expression.expression.getLastToken()?.getText() ?? 'a call';
+    const isDropped = ts.isVoidExpression(at)
+      ? !['catch', 'push', 'delete', 'schedule', 'setTimer'].includes(name)
+      : ['then', 'finally'].includes(name) && at.expression.arguments.length > 0;
+    return isDropped ? name : null;
+  };
+  expect(offences(inObject, dropped)).toEqual([]);
+});
+
 it('compares the messages of known errors only in their table', () => {
   const others = product.filter((path) => !path.startsWith('src/shared/api/errors/'));
   const comparison =

@@ -19,7 +19,7 @@ const common = {
 /** The globals of the Worker that belong to one run of it. */
 const globals = [
   ...['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'crypto'],
-  ...['Request', 'Response', 'FixedLengthStream', 'console'],
+  ...['Request', 'Response', 'FixedLengthStream', 'console', 'reportError'],
   ...['WebSocket', 'WebSocketPair', 'WebSocketRequestResponsePair'],
 ];
 

@@ -2,6 +2,7 @@ import type { FeedReply, FeedRequest } from '../../shared/api/feed.ts';
 import { logBudget, withinQuota } from '../../shared/config/disk.ts';
 import { FEATURE_LEVEL } from '../../shared/config/features.ts';
 import { RELEASE } from '../../shared/config/release.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import { crc32c } from '../../shared/lib/crc32c.ts';
 import { membersOf } from '../raft/configuration.ts';
@@ -75,7 +76,10 @@ export class EtcdServer extends RunningMember {
       // After a reset, the member finishes a long entry without a request.
       { tasks: { longEntry: { nextMs: () => (node.machine.isMidEntry ? 0 : null) } } },
       // The alarm of this sleep does not cover the streams whose tokens are still being checked.
-      { suspend: () => void this.watches.resuming?.then(() => node.guard(() => node.wake())) },
+      {
+        suspend: () =>
+          inBackground(this.watches.resuming?.then(() => node.guard(() => node.wake()))),
+      },
     ];
     this.scheduler = new Scheduler(environment, node, parts, {
       role: () => (node.soft.leader === null ? null : node.soft.role),
@@ -85,7 +89,7 @@ export class EtcdServer extends RunningMember {
     this.events = eventsOf([...parts, this.scheduler]);
     this.#pusher.start();
     this.node.start();
-    void this.compaction.run();
+    inBackground(this.compaction.run());
     this.largeValues.run();
   }
 

@@ -1,5 +1,6 @@
 import { type TaskName, type TaskRule, taskRules } from '../../shared/config/tasks.ts';
 import { limits } from '../../shared/config.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { Role } from '../raft/ready.ts';
 import type { Part, Task } from './part.ts';
 import type { ReaderEnvironment, ReaderNode } from './raft_node/reader_node.ts';
@@ -162,9 +163,11 @@ export class Scheduler implements Part {
       const running = isDue && job.task.run?.();
       if (!running) continue;
       job.startedMs = this.#environment.nowMs();
-      void running.finally(() => {
-        job.startedMs = null;
-      });
+      inBackground(
+        running.finally(() => {
+          job.startedMs = null;
+        }),
+      );
     }
   }
 

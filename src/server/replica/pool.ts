@@ -9,6 +9,7 @@ import {
   type Strain,
 } from '../../shared/api/replica_pool.ts';
 import { poolLimits } from '../../shared/config/reads/replica_pool.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { ReplicaUsage } from '../../shared/metrics/usage.ts';
 import { CallRate } from './call_rate.ts';
 import { type Capacity, type Census, hintOf, type PoolSize, resize } from './pool_size.ts';
@@ -68,7 +69,7 @@ export class Pool {
       if (this.#refuses(kind)) return null;
     } else {
       const isBusy = this.#calls.perSecond(nowMs) >= poolLimits.callsPerSecond;
-      void this.#renew(isBusy ? 'busy' : 'none', this.#env.number);
+      inBackground(this.#renew(isBusy ? 'busy' : 'none', this.#env.number));
     }
     if (kind === 'call') return work();
     this.#opening++;

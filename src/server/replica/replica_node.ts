@@ -5,6 +5,7 @@ import { nameInUrl } from '../../shared/api/placement/peer_url.ts';
 import { FEATURE_LEVEL, isEnabled } from '../../shared/config/features.ts';
 import { replicaLimits } from '../../shared/config/reads/replicas.ts';
 import { assert } from '../../shared/lib/assert.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import { originOf } from '../member/feed/feed_environment.ts';
 import { within } from '../member/feed/within.ts';
@@ -109,7 +110,9 @@ export class ReplicaNode implements ReaderNode {
   /** The renewal of a token is the only write of a replica. */
   propose(request: CommandRequest, timeoutMs: number, done: () => void): void {
     assert(request.case === 'authTokenRenew', 'a replica has proposed a write');
-    this.renew(request.value.tokenDigest).then(() => this.barrier(timeoutMs, done), done);
+    inBackground(
+      this.renew(request.value.tokenDigest).then(() => this.barrier(timeoutMs, done), done),
+    );
   }
 
   /** Lets the cluster renew a simple token. @throws EtcdError */
@@ -216,16 +219,18 @@ export class ReplicaNode implements ReaderNode {
     this.#roundMs = nowMs;
     // A member needs little time for a new proof. The first replica would need a round of its own.
     const mayShare = id === null && this.#environment.place.number > 0;
-    void this.#round(mayShare ? 2 * Math.max(renewalMs, replicaLimits.tickMs) : 0)
-      .then(
-        (index) => id !== null && this.#reads.confirmed(id, index),
-        (error: unknown) => this.#reads.failAll(unavailable(error)),
-      )
-      .then(() => {
-        this.#isFollowing = false;
-        this.#reads.applied(this.machine.appliedIndex);
-        if (this.#reads.waitingCount > 0) this.#follow();
-      });
+    inBackground(
+      this.#round(mayShare ? 2 * Math.max(renewalMs, replicaLimits.tickMs) : 0)
+        .then(
+          (index) => id !== null && this.#reads.confirmed(id, index),
+          (error: unknown) => this.#reads.failAll(unavailable(error)),
+        )
+        .then(() => {
+          this.#isFollowing = false;
+          this.#reads.applied(this.machine.appliedIndex);
+          if (this.#reads.waitingCount > 0) this.#follow();
+        }),
+    );
   }
 
   /** @returns the index of a proof, which is applied by then @throws Error */

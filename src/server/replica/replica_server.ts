@@ -3,6 +3,7 @@ import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import type { FeedOutcome, FeedRequest, Push, PushReply } from '../../shared/api/feed.ts';
 import { boundMs } from '../../shared/api/freshness.ts';
 import { replicaLimits } from '../../shared/config/reads/replicas.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import { Authenticator } from '../member/auth/authenticator.ts';
 import { Feed } from '../member/feed/feed.ts';
 import { Pusher } from '../member/feed/pusher.ts';
@@ -77,7 +78,7 @@ export class ReplicaServer extends StateReader implements ServingMember {
     this.#pusher.start();
     node.log.replay();
     this.watches.ready();
-    void this.compaction.run();
+    inBackground(this.compaction.run());
     this.largeValues.run();
   }
 

@@ -1,6 +1,7 @@
 import { logBudget } from '../../shared/config/disk.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../raft/message.ts';
 import type { HardState, PersistBatch } from '../raft/ready.ts';
 import type { TableName } from '../state/store/table_store.ts';
@@ -184,9 +185,11 @@ export class SqlDisk implements MemberDisk {
   }
 
   sync(done: (error: Error | null) => void): void {
-    this.#durability.sync().then(
-      () => done(null),
-      (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
+    inBackground(
+      this.#durability.sync().then(
+        () => done(null),
+        (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
+      ),
     );
   }
 

@@ -1,3 +1,4 @@
+import { inBackground } from '../../shared/lib/background.ts';
 /**
  * Both ends of a WebSocket between members. It carries any number of requests at once: each message
  * is the number of a request, then a frame, and the response has the same number.
@@ -206,10 +207,12 @@ export function serveSocket(
       return respond(PIECE, EMPTY_BYTES);
     }
     piecesBytes = 0;
-    answer(pieces.length === 0 ? body : concatBytes([...pieces.splice(0), body])).then(
-      (reply) => respond(id, reply),
-      // The member cannot even read its database, so the peer must not wait for it.
-      () => socket.close(1011, 'the member failed'),
+    inBackground(
+      answer(pieces.length === 0 ? body : concatBytes([...pieces.splice(0), body])).then(
+        (reply) => respond(id, reply),
+        // The member cannot even read its database, so the peer must not wait for it.
+        () => socket.close(1011, 'the member failed'),
+      ),
     );
   });
 }

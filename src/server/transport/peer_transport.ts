@@ -1,4 +1,5 @@
 import { limits } from '../../shared/config.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import type { MemberId, Message } from '../raft/message.ts';
 import {
@@ -119,12 +120,14 @@ export class PeerTransport implements PeerSender {
   }
 
   sendSnapshot(to: MemberId, source: SnapshotSource): void {
-    void this.#stream(to, source).then((ok) => {
-      source.close();
-      const tell = () => this.#events.snapshotStatus(to, source, ok);
-      if (ok) tell();
-      else this.#events.after(tell, limits.snapshotRetryMs);
-    });
+    inBackground(
+      this.#stream(to, source).then((ok) => {
+        source.close();
+        const tell = () => this.#events.snapshotStatus(to, source, ok);
+        if (ok) tell();
+        else this.#events.after(tell, limits.snapshotRetryMs);
+      }),
+    );
   }
 
   /** @throws when the peer cannot be reached or rejects the request */

@@ -1,4 +1,5 @@
 import { limits } from '../../shared/config.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { Message } from '../raft/message.ts';
 
 /**
@@ -40,10 +41,12 @@ export class SendQueue {
     if (this.#queue.length === 0 || this.#inFlight >= this.#inFlightMax) return;
     const messages = this.#queue.splice(0, countWithin(this.#queue, limits.peerFrameBytesMax));
     this.#inFlight++;
-    this.#post(messages).finally(() => {
-      this.#inFlight--;
-      this.#pump();
-    });
+    inBackground(
+      this.#post(messages).finally(() => {
+        this.#inFlight--;
+        this.#pump();
+      }),
+    );
   }
 }
 

@@ -1,4 +1,5 @@
 import { peerLinkLimits } from '../../shared/config/peer_link.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { LinkOptions, PeerLink } from './peer_link.ts';
 import { LOST, PeerSocket } from './peer_socket.ts';
 
@@ -145,13 +146,15 @@ class Connector {
   connect(skipsPause = false): void {
     if (this.#isOpening || (this.#isPausing && !skipsPause)) return;
     this.#isOpening = true;
-    this.#upgrade().then(
-      (socket) => {
-        this.#socket = socket && new PeerSocket(socket, this.#options);
-        this.#end(socket ? 'opened' : 'refused');
-      },
-      // The requests that go by the fallback report the error.
-      () => this.#end('failed'),
+    inBackground(
+      this.#upgrade().then(
+        (socket) => {
+          this.#socket = socket && new PeerSocket(socket, this.#options);
+          this.#end(socket ? 'opened' : 'refused');
+        },
+        // The requests that go by the fallback report the error.
+        () => this.#end('failed'),
+      ),
     );
   }
 

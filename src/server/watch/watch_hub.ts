@@ -3,6 +3,7 @@ import { EtcdError } from '../../shared/api/errors/error.ts';
 import type { Event } from '../../shared/api/gen/kv_pb.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
+import { inBackground } from '../../shared/lib/background.ts';
 import type { ApplyResult } from '../state/apply_result.ts';
 import type { Change } from '../state/mvcc/change.ts';
 import type { EventReader } from '../state/mvcc/event.ts';
@@ -196,7 +197,7 @@ export class WatchHub {
   expect(admission: Promise<unknown>): void {
     this.#admissions.add(admission);
     const settled = () => this.#admissions.delete(admission);
-    admission.then(settled, settled);
+    inBackground(admission.then(settled, settled));
   }
 
   /** Resolves when those streams have continued or ended; null if they have. */

@@ -4,7 +4,7 @@ import { workerGlobals } from './globals.ts';
 
 it('a run prints nothing after its end', () => {
   const error = vi.spyOn(console, 'error').mockReturnValue();
-  const run = { isOver: false, hold: () => () => {}, adopt: () => {} };
+  const run = { isOver: false, hold: () => () => {}, report() {}, adopt: () => {} };
   const own = workerGlobals(new ClusterClock(), run) as { console: Console };
   own.console.error('before');
   run.isOver = true;

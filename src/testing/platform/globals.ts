@@ -9,6 +9,7 @@ interface Run {
   hold(): () => void;
   /** The run uses this end of a WebSocket. */
   adopt(socket: SocketEnd): void;
+  report(error: unknown): void;
 }
 
 /** The globals that the Worker gets from the platform, except those that Node has as well. */
@@ -16,6 +17,7 @@ export function workerGlobals(clock: ClusterClock, run: Run): object {
   return {
     ...timersOf(clock, run),
     console: consoleOf(run),
+    reportError: (error: unknown) => run.report(error),
     Date: dateOf(clock),
     crypto: cryptoOf(clock),
     Request: WorkerRequest,

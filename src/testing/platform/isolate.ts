@@ -69,6 +69,11 @@ export class Isolate {
     this.#sockets.get(socket)?.();
   }
 
+  /** Logs the failure of work that nobody awaits. After the end, all use of storage fails. */
+  report(error: unknown): void {
+    if (!this.#isOver) console.error(error);
+  }
+
   end(): void {
     this.#isOver = true;
     const endings = [...this.#endings];

@@ -183,7 +183,10 @@ export class MemberObject {
     this.#cancelAlarm = this.#clock.after(atMs - this.#clock.nowMs(), () => {
       this.#alarm.atMs = null;
       const { object, isolate } = this.#awake();
-      void object.alarm({ retryCount: 0 }).finally(isolate.hold());
+      object
+        .alarm({ retryCount: 0 })
+        .catch((error) => isolate.report(error))
+        .finally(isolate.hold());
     });
   }
 }

@@ -58,14 +58,18 @@ export class ObjectState {
       const { data, code = 1006 } = event as { data?: string | ArrayBuffer; code?: number };
       if (data === undefined) {
         sockets.delete(socket);
-        this.#env.object().webSocketClose(socket, code);
+        this.#deliver((object) => object.webSocketClose(socket, code));
       } else if (data === this.#autoResponse?.request) {
         sockets.set(socket, { tags, pinged: new Date(this.#env.nowMs()) });
         socket.send(this.#autoResponse.response);
       } else {
-        this.#env.object().webSocketMessage(socket, data);
+        this.#deliver((object) => object.webSocketMessage(socket, data));
       }
     });
+  }
+
+  #deliver(event: (object: ObjectHandlers) => unknown): void {
+    (async () => event(this.#env.object()))().catch((error) => this.#env.isolate.report(error));
   }
 
   getWebSocketAutoResponseTimestamp(socket: SocketEnd): Date | null {

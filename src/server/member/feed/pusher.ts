@@ -1,6 +1,7 @@
 import { type CommandRequest, requestBytes } from '../../../shared/api/command.ts';
 import type { Push, PushReply, Subscription } from '../../../shared/api/feed.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { decodeSubscriptions, encodeSubscriptions } from '../../state/subscriptions.ts';
@@ -199,9 +200,12 @@ export class Pusher implements Part {
     const batch = { after: 0, entries: null, checksum: null, lastIndex: 0, featureLevel: 0 };
     const send = async (replica: string, attempts: number): Promise<void> => {
       if ((await this.#call(replica, { origin: '', batch })) !== null || attempts === 1) return;
-      this.#environment.setTimer(() => void send(replica, attempts - 1), replicaLimits.refusedMs);
+      this.#environment.setTimer(
+        () => inBackground(send(replica, attempts - 1)),
+        replicaLimits.refusedMs,
+      );
     };
-    for (const replica of this.#subscribers.keys()) void send(replica, DISMISSALS_MAX);
+    for (const replica of this.#subscribers.keys()) inBackground(send(replica, DISMISSALS_MAX));
     this.#subscribers.clear();
   }
 
@@ -211,7 +215,7 @@ export class Pusher implements Part {
     const batch = batchAfter(this.#environment, this.#source, appliedIndex);
     if (batch === null) return;
     const push = { origin: this.#origin, batch, isLagging: true };
-    for (const replica of this.#subscribers.keys()) void this.#call(replica, push);
+    for (const replica of this.#subscribers.keys()) inBackground(this.#call(replica, push));
   }
 
   /** Any entry so far may concern any subscriber. */
@@ -328,7 +332,9 @@ export class Pusher implements Part {
         if (batch === null) return;
         batches.set(after, batch);
         // A replica stops at a level without replicas, whatever level the cluster has by now.
-        void this.#send(subscriber, subscriber.isFormer ? { ...batch, featureLevel: 0 } : batch);
+        inBackground(
+          this.#send(subscriber, subscriber.isFormer ? { ...batch, featureLevel: 0 } : batch),
+        );
         after = this.#next(subscriber, nowMs);
       }
     }

@@ -1,3 +1,4 @@
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { ReaderEnvironment } from '../raft_node/reader_node.ts';
 
 /** The result of a promise, or null if it fails or takes too long. */
@@ -8,6 +9,6 @@ export function within<T>(
 ): Promise<T | null> {
   return new Promise((resolve) => {
     const fail = () => resolve(null);
-    void promise.then(resolve, fail).finally(environment.setTimer(fail, timeoutMs));
+    inBackground(promise.then(resolve, fail).finally(environment.setTimer(fail, timeoutMs)));
   });
 }

@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { LeaseRevokeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment, SocketPings } from '../environment.ts';
 import type { Part } from '../part.ts';
@@ -108,7 +109,7 @@ export class HeldLeases implements Part {
     const held = holds.filter(({ id }) => this.#holders.has(id));
     // All together, so that they share the next wake as well.
     if (this.#renewing.size === 0 && held.some(({ renewalMs }) => renewalMs <= nowMs)) {
-      for (const hold of held) void this.#renew(hold, nowMs);
+      for (const hold of held) inBackground(this.#renew(hold, nowMs));
     }
     if (this.#isChanged) this.#save(0);
   }

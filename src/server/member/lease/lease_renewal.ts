@@ -3,6 +3,7 @@ import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { EarlyReads } from '../raft_node/early_reads.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -121,7 +122,7 @@ export class LeaseRenewer {
     for (const areHeld of [false, true]) {
       const waiters = queued.filter(({ isHeld }) => isHeld === areHeld);
       for (let at = 0; at < waiters.length; at += limits.keepAlivesPerFrame) {
-        void this.#settle(waiters.slice(at, at + limits.keepAlivesPerFrame), areHeld);
+        inBackground(this.#settle(waiters.slice(at, at + limits.keepAlivesPerFrame), areHeld));
       }
     }
   }

@@ -1,3 +1,4 @@
+import { inBackground } from '../../../shared/lib/background.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { AutoCompactionPlan } from '../../settings/auto_compaction_plan.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -41,7 +42,7 @@ export class AutoCompactor implements Part {
     if (nowMs < this.#schedule.nextSampleMs || this.#isCompacting) return;
     const isLeader = this.#node.soft.role === 'leader';
     const due = this.#schedule.sample(nowMs, this.#node.machine.revision, isLeader);
-    if (due !== null) void this.#compact(due);
+    if (due !== null) inBackground(this.#compact(due));
   }
 
   get #dueMs(): number | null {

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
@@ -21,11 +22,11 @@ export class CompactionTask {
   }
 
   applied({ command }: ApplyResult): void {
-    if (command.request.case === 'compaction') void this.run();
+    if (command.request.case === 'compaction') inBackground(this.run());
   }
 
   restored(): void {
-    void this.run();
+    inBackground(this.run());
   }
 
   /** Starts or continues. Resolves when no row of a compacted version is left. */
@@ -40,7 +41,7 @@ export class CompactionTask {
   runUnlessHeld(): Promise<void> {
     return new Promise((resolve) => {
       this.#onHeld.push(resolve);
-      void this.run().then(() => this.#release());
+      inBackground(this.run().then(() => this.#release()));
     });
   }
 

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
@@ -111,14 +112,16 @@ export class CorruptionChecker implements Part {
     this.#lastIndex = machine.appliedIndex;
     if (withKeys) this.#record(this.#environment.wallClockMs(), machine.revision);
     this.#isComparing = true;
-    this.compare(withKeys)
-      .catch((error: unknown) => {
-        const reason = messageOf(error);
-        this.#environment.log('warn', `members could not be compared: ${reason}`);
-      })
-      .finally(() => {
-        this.#isComparing = false;
-      });
+    inBackground(
+      this.compare(withKeys)
+        .catch((error: unknown) => {
+          const reason = messageOf(error);
+          this.#environment.log('warn', `members could not be compared: ${reason}`);
+        })
+        .finally(() => {
+          this.#isComparing = false;
+        }),
+    );
   }
 
   #record(atMs: number, revision: number): void {
@@ -245,10 +248,12 @@ export class ChecksumResponder {
     const finish = (hash: number | null) => {
       if (this.#hashes.has(revision)) this.#hashes.set(revision, { done: true, hash });
     };
-    hashKeys(this.#environment, this.#node, revision).then(
-      ({ hash }) => finish(hash),
-      // The revision is compacted, or the member stops.
-      () => finish(null),
+    inBackground(
+      hashKeys(this.#environment, this.#node, revision).then(
+        ({ hash }) => finish(hash),
+        // The revision is compacted, or the member stops.
+        () => finish(null),
+      ),
     );
     return begun;
   }

@@ -10,6 +10,7 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { hasOperation } from '../../../shared/api/txn_operations.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idToUint64 } from '../identity.ts';
@@ -179,7 +180,7 @@ export class Quota {
     const isOwn = machine.appliedTerm === soft.term;
     const fillsHeadroom = changes.length > 0 && machine.roomBytes < 0;
     const isOver = isOwn && (fillsHeadroom || (costBytes(request) > 0 && this.#roomBytes <= 0));
-    if (isOver && !this.#reclaims) return void this.#raise();
+    if (isOver && !this.#reclaims) return inBackground(this.#raise());
     // The member that has just raised the alarm has found no room.
     const isRaising = isOwn && request.case === 'alarm';
     if (!isOver && (isRaising || !this.isDisarmable)) return;
@@ -311,7 +312,7 @@ export class Quota {
   #refuse(request: Command['request'], error: EtcdError, done: Admission): void {
     // The command is rejected even if the alarm cannot be replicated: this member has no space.
     const raised = costBytes(request) >= this.#roomBytes ? this.#raise() : Promise.resolve();
-    void raised.then(() => done(error));
+    inBackground(raised.then(() => done(error)));
   }
 
   get #setting(): string {

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -61,7 +62,7 @@ export class SpaceCompactor {
     if (size < mark.bytes + this.#stepBytes) return;
     this.#isCompacting = true;
     // Not now: the node is in the middle of a turn.
-    this.#environment.setTimer(() => void this.#compact(mark), 0);
+    this.#environment.setTimer(() => inBackground(this.#compact(mark)), 0);
   }
 
   /** A third of the free space leaves room for the step that stays, and for writes meanwhile. */

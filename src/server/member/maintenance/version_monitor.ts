@@ -1,5 +1,6 @@
 import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
@@ -51,7 +52,7 @@ export class VersionMonitor implements Part {
     this.#retryMs = 0;
     this.#environment.soon(() => {
       const isDue = this.#node.soft.role === 'leader' && this.#node.guard(() => this.#isDue);
-      if (isDue) void this.#raise();
+      if (isDue) inBackground(this.#raise());
     });
   }
 

@@ -1,6 +1,7 @@
 import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { nameInUrl, objectUrl, replacedInUrl } from '../../../shared/api/placement/peer_url.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { Peer } from '../../settings/member_config.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
@@ -82,7 +83,7 @@ export class Forwarding {
   /** A gateway has called. The next one gets a newer list, if there is one. */
   used(): void {
     const isDue = this.#env.nowMs() >= this.#searchedMs + limits.forwardingSearchMs;
-    if (this.#address !== null && isDue) void this.search();
+    if (this.#address !== null && isDue) inBackground(this.search());
   }
 
   /**

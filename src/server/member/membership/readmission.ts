@@ -1,3 +1,4 @@
+import { inBackground } from '../../../shared/lib/background.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { StorageLossError } from '../../raft/storage_loss.ts';
@@ -98,7 +99,7 @@ export class Readmission {
     env.meta.set('databaseId', newDatabaseId());
     this.#reason = reason;
     env.reportFailure(reason);
-    void env.sync().then(() => env.restart(reason));
+    inBackground(env.sync().then(() => env.restart(reason)));
   }
 
   /** A peer has sent a frame to this member, as a leader does to every member, even a new one. */
@@ -111,11 +112,13 @@ export class Readmission {
     if (this.#env.meta.text(SUCCESSOR_ROW) !== null) return;
     this.#isSearching = true;
     this.#searchedMs = nowMs;
-    this.#findNewId()
-      .catch((error) => this.#env.log('warn', `could not query the members: ${messageOf(error)}`))
-      .finally(() => {
-        this.#isSearching = false;
-      });
+    inBackground(
+      this.#findNewId()
+        .catch((error) => this.#env.log('warn', `could not query the members: ${messageOf(error)}`))
+        .finally(() => {
+          this.#isSearching = false;
+        }),
+    );
   }
 
   async #findNewId(): Promise<void> {

@@ -1,3 +1,4 @@
+import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { callPeer } from '../../transport/call_peer.ts';
@@ -95,15 +96,17 @@ export class EarlyReads {
       const reply = await callPeer(environment.links, id, SHOWN_INDEX_PATH, EMPTY_BYTES);
       this.#peersShownIndex = Math.max(this.#peersShownIndex, new BinaryReader(reply).varint());
     });
-    Promise.all(calls).then(
-      () => {
-        this.#answered = asked;
-        this.#nextRoundMs = 0;
-        this.#node.tick();
-      },
-      () => {
-        this.#nextRoundMs = environment.nowMs() + environment.config.heartbeatIntervalMs;
-      },
+    inBackground(
+      Promise.all(calls).then(
+        () => {
+          this.#answered = asked;
+          this.#nextRoundMs = 0;
+          this.#node.tick();
+        },
+        () => {
+          this.#nextRoundMs = environment.nowMs() + environment.config.heartbeatIntervalMs;
+        },
+      ),
     );
   }
 }

@@ -8,6 +8,7 @@ import {
 } from '../../../shared/api/call.ts';
 import { isRead } from '../../../shared/api/methods.ts';
 import { batchLimits } from '../../../shared/config/batches.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
 /** The part of the dispatcher that a batch needs. */
@@ -58,17 +59,19 @@ export class CallBatches {
       };
       const served = calls.map(([path, body, context], i) => {
         const reply = this.#dispatcher.call(path, body, context);
-        void reply.then((done) => {
-          // A stream belongs to the request that receives it, which may be another client's.
-          if (!isOver && !(done.content?.body instanceof ReadableStream)) {
-            chars += charsOf(done);
-            // A read that comes again counts as within the limit on requests, so a refusal stays.
-            const mayLeave = isRead(path) && done.status === 200;
-            if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
-          }
-          if (--open === 0) end();
-          else if (open === calls.length - 1) this.#environment.setTimer(end, batchLimits.lateMs);
-        });
+        inBackground(
+          reply.then((done) => {
+            // A stream belongs to the request that receives it, which may be another client's.
+            if (!isOver && !(done.content?.body instanceof ReadableStream)) {
+              chars += charsOf(done);
+              // A read that comes again counts as within the limit on requests, so a refusal stays.
+              const mayLeave = isRead(path) && done.status === 200;
+              if (chars <= batchLimits.replyCharsMax || !mayLeave) results[i] = done;
+            }
+            if (--open === 0) end();
+            else if (open === calls.length - 1) this.#environment.setTimer(end, batchLimits.lateMs);
+          }),
+        );
         return { path, reply };
       });
     });
@@ -79,7 +82,7 @@ export class CallBatches {
     return new Promise<CallReply | { reply: Promise<CallReply> }>((resolve) => {
       const onKept = () => resolve({ reply });
       const reply = this.#dispatcher.call(path, body, { ...context, onKept });
-      void reply.then(resolve);
+      inBackground(reply.then(resolve));
     }).then((first) =>
       'reply' in first ? this.#replyOf([this.#defer(path, first.reply)]) : first,
     );
@@ -122,7 +125,7 @@ export class CallBatches {
     const ticket = `${environment.prng.next()}/${environment.prng.next()}`;
     this.#late.set(ticket, { reply, isRead: isRead(path) });
     this.#forgetExpired();
-    void reply.then((done) => this.#keep(ticket, done));
+    inBackground(reply.then((done) => this.#keep(ticket, done)));
     return { member: environment.config.name, ticket };
   }
 

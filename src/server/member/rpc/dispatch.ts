@@ -18,6 +18,7 @@ import {
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { ActiveTime } from '../platform/active_time.ts';
 import { awaitElection } from '../raft_node/wake_election.ts';
 import type { Call, Route, StreamRoute } from '../requests/service.ts';
@@ -359,9 +360,11 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
       return this.fail(error);
     }
     if (!(encoded instanceof Promise)) return this.#finish(encoded, null, response);
-    encoded.then(
-      (pieces) => this.#finish(pieces, null),
-      (error) => this.fail(error),
+    inBackground(
+      encoded.then(
+        (pieces) => this.#finish(pieces, null),
+        (error) => this.fail(error),
+      ),
     );
   }
 
@@ -373,20 +376,24 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.#keyed = null;
     this.#limited = null;
     if (!recalled) return this.#finish(null, known);
-    recalled.then(
-      (first) => {
-        if (!first?.response) return this.fail(first?.error ?? known);
-        const header = member.header(first.firstRevision);
-        this.respond(Object.assign(first.response as Message, { header }));
-      },
-      (other) => this.fail(outcomeOfError(known) === 'none' ? other : known),
+    inBackground(
+      recalled.then(
+        (first) => {
+          if (!first?.response) return this.fail(first?.error ?? known);
+          const header = member.header(first.firstRevision);
+          this.respond(Object.assign(first.response as Message, { header }));
+        },
+        (other) => this.fail(outcomeOfError(known) === 'none' ? other : known),
+      ),
     );
   }
 
   #respondLater(response: Promise<Message>): void {
-    response.then(
-      (message) => this.respond(message),
-      (error) => this.fail(error),
+    inBackground(
+      response.then(
+        (message) => this.respond(message),
+        (error) => this.fail(error),
+      ),
     );
   }
 

@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { KeySet } from '../../state/deadlines/overdue.ts';
@@ -65,7 +66,7 @@ export class ExpiryTask implements Part {
     if (ids.length > 0) keyExpirer.expire(ids, nowMs, () => {});
     const isLeader = this.#member.node.soft.role === 'leader';
     if (isLeader && this.#firstDueMs(null, limits.expiriesPerCommand) <= nowMs) {
-      void keyExpirer.sweep();
+      inBackground(keyExpirer.sweep());
     }
   }
 

@@ -11,6 +11,7 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { rangeStreamLimits } from '../../../shared/config/memory.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { type Sliced, whenDone } from '../../../shared/lib/sliced.ts';
 import { keyAfter } from '../../state/mvcc/key_range.ts';
 import { ResponseRoom } from '../../state/mvcc/response_room.ts';
@@ -106,9 +107,11 @@ class RangeStream implements StreamSession<typeof KV.method.rangeStream.input> {
     try {
       const chunk = readNext();
       if (chunk instanceof Promise) {
-        return void chunk.then(
-          (found) => this.#send(() => found),
-          (error) => this.#over || this.#fail(error),
+        return inBackground(
+          chunk.then(
+            (found) => this.#send(() => found),
+            (error) => this.#over || this.#fail(error),
+          ),
         );
       }
       const { response, next } = chunk;

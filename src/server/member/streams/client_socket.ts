@@ -1,6 +1,7 @@
 import type { CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { type Method, methodOf } from '../../../shared/api/methods.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import type { Dispatcher } from '../rpc/dispatch.ts';
 import type { ServerStream } from './server_stream.ts';
@@ -134,8 +135,10 @@ export class ClientSocket implements SocketClient {
     if (service === null || sink === null) return;
     this.#phase = 'open';
     this.#changed();
-    void service.dispatcher
-      .call(this.#path, text, this.#context, this.#hungUp.signal)
-      .then(({ body }) => sink.answer(body));
+    inBackground(
+      service.dispatcher
+        .call(this.#path, text, this.#context, this.#hungUp.signal)
+        .then(({ body }) => sink.answer(body)),
+    );
   }
 }

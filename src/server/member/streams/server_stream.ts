@@ -5,6 +5,7 @@ import type { WatchRequest, WatchResponse } from '../../../shared/api/gen/rpc_pb
 import { decodeJsonNext } from '../../../shared/api/json/json.ts';
 import type { Method } from '../../../shared/api/methods.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
 import type { Schedule } from '../platform/timers.ts';
 import type { ResponseSink, StreamRoute, StreamSession } from '../requests/service.ts';
@@ -81,7 +82,8 @@ export class ServerStream implements ResponseSink, WatchTransport {
       begin();
       for (const act of early) act();
     };
-    if (admitted instanceof Promise) admitted.then(admit, (error) => this.#failed(error));
+    if (admitted instanceof Promise)
+      inBackground(admitted.then(admit, (error) => this.#failed(error)));
     else admit(admitted);
   }
 

@@ -4,6 +4,7 @@ import { methodOf } from '../../../shared/api/methods.ts';
 import { EARLY_HEAD, encodeHints, type StreamCall } from '../../../shared/api/stream_call.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { textOf } from '../../../shared/lib/bytes.ts';
 import type { AccessVariables } from '../../settings/access_variables.ts';
 import type { SocketPings } from '../environment.ts';
@@ -144,7 +145,7 @@ export class StreamEndpoint {
   /** Handles each request as it arrives, and responds while others are still in flight. */
   #openPiecewise(running: RunningStreams, call: StreamCall, request: Request): Promise<Response> {
     const { stream, response } = this.#open(running, call, request.signal, jsonLines);
-    if (stream !== null) void receiveAll(stream, request.body);
+    if (stream !== null) inBackground(receiveAll(stream, request.body));
     return response;
   }
 
@@ -220,10 +221,12 @@ export class StreamEndpoint {
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);
     whenAborted(signal, () => streamingResponse.hungUp());
-    void dispatcher.call(path, body, context, hungUp.signal).then((reply) => {
-      const text = streamingResponse.begun ? JSON.stringify(reply) : reply.body;
-      streamingResponse.finish(reply.status, text, encodeHints(reply));
-    });
+    inBackground(
+      dispatcher.call(path, body, context, hungUp.signal).then((reply) => {
+        const text = streamingResponse.begun ? JSON.stringify(reply) : reply.body;
+        streamingResponse.finish(reply.status, text, encodeHints(reply));
+      }),
+    );
     return streamingResponse.takeResponse();
   }
 }

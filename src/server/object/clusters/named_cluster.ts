@@ -40,6 +40,7 @@ import type { HostLocation } from '../../../shared/api/placement/location.ts';
 import { readReplicas, replicaLocations } from '../../../shared/api/placement/replicas.ts';
 import { replicaStub, wipeReplicas } from '../../../shared/api/replica_pool.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { EnvReader } from '../../../shared/lib/env_reader.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
@@ -489,7 +490,7 @@ export class NamedCluster implements NamedEnvironment {
     const { sql } = this.#object;
     if (!hasReadLeases(new SqlTableStore(sql, this.#meta, TABLES))) return null;
     const setTimer = (callback: () => void, ms: number) =>
-      void this.#object.sleep(ms).then(callback);
+      inBackground(this.#object.sleep(ms).then(callback));
     return outlastReadLeases({ databaseClockMs: databaseClock(sql), setTimer });
   }
 

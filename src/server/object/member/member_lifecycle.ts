@@ -1,6 +1,7 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { FeedReply, FeedRequest } from '../../../shared/api/feed.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { JoinEnvironment } from '../../member/bootstrap/join_environment.ts';
 import type { MemberEnvironment, SocketPings } from '../../member/environment.ts';
@@ -320,7 +321,7 @@ export class MemberLifecycle implements Host, Instance {
       const batches = new CallBatches(environment, dispatcher);
       this.#status = { kind: 'running', server: started, dispatcher, batches };
       this.streams.start(dispatcher, started.v2);
-      if (this.#isWakeDue) void started.alarm();
+      if (this.#isWakeDue) inBackground(started.alarm());
     });
     // A member that is not ready in time closes the sockets that the previous instance left open.
     started.readiness.hold((reason) => reason !== null && this.streams.stop());
@@ -351,7 +352,7 @@ export class MemberLifecycle implements Host, Instance {
     server.node.stop();
     if (successor !== null) return;
     this.#join.readmission.forwarding.begin(server.membership.directory);
-    if (this.forwarding !== null) void this.#settleLater();
+    if (this.forwarding !== null) inBackground(this.#settleLater());
   }
 
   fail(reason: string, isRemoved = false): void {

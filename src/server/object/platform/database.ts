@@ -1,4 +1,5 @@
 import { RELEASE } from '../../../shared/config/release.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { isReachable, migrateStep, type Versioned } from '../../../shared/lib/migration.ts';
 import { schemaMismatch } from '../../../shared/lib/schema.ts';
@@ -69,7 +70,7 @@ export class DatabaseMigration {
    */
   begin(object: Pick<DurableObjectState, 'abort'>, reportFailure: (reason: string) => void): void {
     const restart = () => object.abort('the data is migrated');
-    void this.run().then(restart, (error: unknown) => reportFailure(messageOf(error)));
+    inBackground(this.run().then(restart, (error: unknown) => reportFailure(messageOf(error))));
   }
 
   /** Returns when all steps are durable. */

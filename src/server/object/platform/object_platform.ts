@@ -1,6 +1,7 @@
 import { backupOwner } from '../../../shared/api/backup/backup.ts';
 import { type Jurisdiction, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
 import type { Fetch } from '../../member/bootstrap/http_body.ts';
 import type { JoinEnvironment } from '../../member/bootstrap/join_environment.ts';
@@ -64,14 +65,14 @@ export class ObjectPlatform {
     // A reading of its own, because an earlier one in this event is from before the slice.
     const lagMs = databaseClock(this.sql)() - Date.now();
     // The alarm wakes the cluster, whose tasks set the next one.
-    if (++this.#slices % limits.slicesPerAlarm === 0) void this.alarm.set(Date.now());
+    if (++this.#slices % limits.slicesPerAlarm === 0) inBackground(this.alarm.set(Date.now()));
     this.after(callback, slicePauseMs(lagMs, restMs));
   };
   readonly trustedNowMs = () => this.#timers.trustedNowMs();
   readonly schedule: Schedule = (callback, ms) => this.#timers.schedule(callback, ms);
   /** Resolves when everything written so far is durable. */
   readonly sync = () => this.ctx.storage.sync();
-  readonly depth = new CallDepth(() => void this.alarm.set(Date.now()));
+  readonly depth = new CallDepth(() => inBackground(this.alarm.set(Date.now())));
   readonly #timers: Timers;
   readonly alarm: MemberAlarm;
   #slices = 0;
@@ -123,7 +124,7 @@ export class ObjectPlatform {
       prng: cryptoRandom(),
       setTimer: this.after,
       nextSlice: this.nextSlice,
-      setWakeup: (atMs: number | null) => void this.alarm.set(atMs),
+      setWakeup: (atMs: number | null) => inBackground(this.alarm.set(atMs)),
       soon: microtask,
       defer: (callback: () => void) => this.#timers.defer(callback),
     };

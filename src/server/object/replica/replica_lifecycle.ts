@@ -13,6 +13,7 @@ import type { ReplicaPlace } from '../../../shared/api/placement/replicas.ts';
 import type { StreamCall } from '../../../shared/api/stream_call.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
 import { limits } from '../../../shared/config.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { within } from '../../member/feed/within.ts';
 import type { ActiveTime } from '../../member/platform/active_time.ts';
@@ -127,7 +128,7 @@ export class ReplicaLifecycle implements Host {
   /** A member repeats a read that fails here, because it may know a later permission or token. */
   async call(path: string, body: string, context: CallContext): Promise<CallReply> {
     if (this.#running === null || this.unavailable !== null) {
-      void this.#load();
+      inBackground(this.#load());
       return unavailableReply(this.#refusal);
     }
     const reply = await this.#running.dispatcher.call(path, body, context);
@@ -241,8 +242,8 @@ export class ReplicaLifecycle implements Host {
       },
       hasSockets: () => this.#streams.socketCount > 0,
       handBack: () => void (isCurrent() && this.#handBack()),
-      discard: (reason) => void (isCurrent() && this.wipe(reason)),
-      fatal: (error) => void (isCurrent() && this.#failed(error)),
+      discard: (reason) => inBackground(isCurrent() ? this.wipe(reason) : null),
+      fatal: (error) => inBackground(isCurrent() ? this.#failed(error) : null),
     });
     const meta = new MetaTable(this.#platform.sql);
     const { jurisdiction } = settings.config;

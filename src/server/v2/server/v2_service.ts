@@ -3,6 +3,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { isRefusal } from '../../../shared/api/v2/keys_request.ts';
 import type { BasicCredentials, KeysWait, V2Call } from '../../../shared/api/v2/v2_call.ts';
 import { insufficientCredentials, V2Error } from '../../../shared/api/v2/v2_error.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
 import type { Route } from '../../member/requests/service.ts';
 import type { RunningMember } from '../../member/running_member.ts';
 import type { StreamingResponse } from '../../member/streams/streaming_response.ts';
@@ -82,7 +83,7 @@ export class V2Service {
       return sink.streamingResponse;
     }
     const opened = this.waits.open(JSON.parse(body) as KeysWait, sink);
-    sink.streamingResponse.whenOver(() => void opened.then((close) => close()));
+    sink.streamingResponse.whenOver(() => inBackground(opened.then((close) => close())));
     return sink.streamingResponse;
   }
 

@@ -3,6 +3,7 @@ import { ANONYMOUS, type CallContext } from '../../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../../shared/api/errors/error.ts';
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../../../shared/api/gen/rpc_pb.ts';
 import { limits, requestTimeoutMs } from '../../../../shared/config.ts';
+import { inBackground } from '../../../../shared/lib/background.ts';
 import { equalBytes } from '../../../../shared/lib/bytes.ts';
 import type { RunningMember } from '../../running_member.ts';
 import { readTxn, writeTxn } from '../kv_service.ts';
@@ -111,7 +112,7 @@ export class LockQueue {
         this.#claims.own(waiter);
         return { waiter, entered, owned };
       } catch (error) {
-        void this.#cancel(waiter);
+        inBackground(this.#cancel(waiter));
         // The key is in the queue, and stays there if the member cannot remove it.
         throw error instanceof EtcdError ? error.afterEffect() : error;
       }
@@ -143,11 +144,13 @@ export class LockQueue {
     try {
       return await this.#waiters.wait(enqueuing, waitLimits);
     } catch (error) {
-      enqueuing.then(
-        ({ waiter, before }) => {
-          if (before === null) void this.#cancel(waiter);
-        },
-        (failure) => this.#removeStray(name, lease, BigInt(revision), failure),
+      inBackground(
+        enqueuing.then(
+          ({ waiter, before }) => {
+            if (before === null) inBackground(this.#cancel(waiter));
+          },
+          (failure) => this.#removeStray(name, lease, BigInt(revision), failure),
+        ),
       );
       throw error;
     }
