@@ -104,11 +104,12 @@ export function unlessBlocked<T>(
     const over = new HangUp(Infinity);
     const check = async (ms: number): Promise<void> => {
       await sleep(ms, over.signal);
-      // A crowd checks one by one. A slow check is not repeated, and says nothing about the server.
+      // A crowd checks one by one, and most of it later. A slow check must not end the wait.
       const turn = calls.turn(queue.rangeEnd);
       const { kvs } = await turn
-        .take(true, limits, over.signal)
+        .take(true, { deadlineMs: nowMs() + SUSPICIOUS_MS / 2 }, over.signal)
         .then(() => calls.wait('/v3/kv/range', request, limits))
+        .catch(() => ({ kvs: [] }))
         .finally(() => turn.end());
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
       if (!first) return check(RECHECK_MS);

@@ -1,5 +1,6 @@
 import type { StreamMethods } from '../../shared/api/gen/messages.ts';
 import type { Clock } from '../clock.ts';
+import { connectionLost } from '../error.ts';
 import { HangUp, nowMs, onAbort, sleepBy } from '../limits.ts';
 import type { CallContext, Encoded, Fetcher, StreamPath } from './channel.ts';
 import { HttpChannel } from './http_channel.ts';
@@ -9,6 +10,10 @@ import type { SessionChannel } from './session_channel.ts';
 
 /** How long a watch waits for the WebSocket before it begins over HTTP. */
 const PATIENCE_MS = 2_000;
+
+/** If the socket of a crowded member does not open, others are probably still returning. */
+const CROWDED_TRIES = 5;
+const CROWDED_PAUSE_MS = 10_000;
 
 /** The reason with which a watch over HTTP ends when the WebSocket has opened. */
 const MOVED = Symbol('moved');
@@ -35,6 +40,8 @@ export class DefaultChannel extends HttpChannel {
   #isBlocked = false;
   /** A WebSocket has opened before. If the next is slow, a request would only add to the load. */
   #hasOpened = false;
+  /** The attempts that are left before a watch of a crowded member tries HTTP. */
+  #crowdedTries = 0;
 
   constructor(
     url: string,
@@ -80,6 +87,10 @@ export class DefaultChannel extends HttpChannel {
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
         return yield* session.stream(path, session.encode(path, message), context);
       }
+      if (!isHold && this.#crowdedTries-- > 0) {
+        await sleepBy(this.#clock, CROWDED_PAUSE_MS * Math.random(), over.signal);
+        throw connectionLost(false, 'the server does not respond');
+      }
       let isFirst = true;
       const untilMoved = { ...context, signal: over.signal };
       for await (const answer of super.stream(path, request, untilMoved)) {
@@ -91,6 +102,7 @@ export class DefaultChannel extends HttpChannel {
       if (error === MOVED) return;
       // A deploy closes all sockets at once, and the server may have had thousands.
       const { reconnectMs } = session;
+      if (reconnectMs && !session.isAtReplica) this.#crowdedTries = CROWDED_TRIES;
       if (reconnectMs && !isHold) await sleepBy(this.#clock, reconnectMs, over.signal);
       throw error;
     } finally {
