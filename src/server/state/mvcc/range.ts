@@ -7,7 +7,7 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { bytesOfMapKey } from '../../../shared/lib/bytes.ts';
-import { runWhole, type Sliced } from '../../../shared/lib/sliced.ts';
+import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { Run } from '../run.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { asksForEnd, CreationOrder } from './creation_order.ts';
@@ -104,8 +104,11 @@ function* readSorted(
   limit: number,
   room: ResponseRoom,
 ): Sliced<RangeResponse> {
-  const ranking = new Ranking(request, limit, room, (key) => {
-    return must(runWhole(versionAt(mvcc, key, revision)), 'a key of the range has a version').value;
+  const ranking = new Ranking(request, limit, room, (key, place) => {
+    // A comparison cannot pause, so it must not search for the version.
+    const newest = mvcc.newest(key);
+    const version = newest?.modRevision === place.revision ? newest : mvcc.history.at(place);
+    return must(version, 'a key of the range has a version').value;
   });
   const orders = asksForEnd(request) ? mvcc.creationOrders : null;
   const kept = orders?.find(range);

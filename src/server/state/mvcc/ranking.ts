@@ -7,7 +7,7 @@ import {
 import { responseLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { compareBytes } from '../../../shared/lib/bytes.ts';
-import { type KeyVersion, toKeyValue } from './key_version.ts';
+import { type KeyVersion, type Revision, revisionOf, toKeyValue } from './key_version.ts';
 import { Packer, payloadBytes } from './packed_key_values.ts';
 import { KEY_VALUE_BYTES_MIN, type ResponseRoom } from './response_room.ts';
 
@@ -16,8 +16,8 @@ interface Candidate {
   kv: KeyValue;
   /** Null: by the value that the response has. */
   readonly by: number | Uint8Array | null;
-  /** `by` is at most the beginning of the value. */
-  readonly isCut: boolean;
+  /** The version's place in history, if `by` is at most the beginning of its value. */
+  readonly cutFrom: Revision | null;
 }
 
 /** So many more than the limit are kept before they are sorted and the last ones dropped. */
@@ -43,7 +43,7 @@ export class Ranking {
   readonly #limit: number;
   readonly #room: ResponseRoom;
   readonly #packer = new Packer();
-  readonly #readValue: (key: Uint8Array) => Uint8Array;
+  readonly #readValue: (key: Uint8Array, place: Revision) => Uint8Array;
   #candidates: Candidate[] = [];
   /** Of the keys and values of the candidates. */
   #bytes = 0;
@@ -56,7 +56,7 @@ export class Ranking {
     request: RangeRequest,
     limit: number,
     room: ResponseRoom,
-    readValue: (key: Uint8Array) => Uint8Array,
+    readValue: (key: Uint8Array, place: Revision) => Uint8Array,
   ) {
     this.#request = request;
     this.#limit = limit;
@@ -90,10 +90,10 @@ export class Ranking {
     const { keysOnly, sortTarget, withDeadlines } = this.#request;
     const kv = this.#packed(toKeyValue(version, keysOnly, withDeadlines));
     const by = sortValue(version, sortTarget);
-    if (typeof by === 'number') return { kv, by, isCut: false };
-    if (!keysOnly) return { kv, by: null, isCut: false };
-    const isCut = this.#comparedBytes > limits.responseBytesMax;
-    return { kv, by: isCut ? by.slice(0, BEGINNING_BYTES) : by, isCut };
+    if (typeof by === 'number') return { kv, by, cutFrom: null };
+    if (!keysOnly) return { kv, by: null, cutFrom: null };
+    if (this.#comparedBytes <= limits.responseBytesMax) return { kv, by, cutFrom: null };
+    return { kv, by: by.slice(0, BEGINNING_BYTES), cutFrom: revisionOf(version) };
   }
 
   #packed(kv: KeyValue): KeyValue {
@@ -101,10 +101,10 @@ export class Ranking {
   }
 
   #keep(candidate: Candidate): void {
-    const { kv, by, isCut } = candidate;
+    const { kv, by, cutFrom } = candidate;
     this.#candidates.push(candidate);
     this.#bytes += KEY_VALUE_BYTES_MIN + payloadBytes(kv);
-    if (isCut) this.#beginnings++;
+    if (cutFrom) this.#beginnings++;
     else if (by instanceof Uint8Array) this.#comparedBytes += COMPARED_BYTES_MIN + by.length;
   }
 
@@ -127,9 +127,9 @@ export class Ranking {
   #compare(a: Candidate, b: Candidate): number {
     const [first, second] = [a.by ?? a.kv.value, b.by ?? b.kv.value];
     if (typeof first === 'number' || typeof second === 'number') return +first - +second;
-    if (!a.isCut && !b.isCut) return compareBytes(first, second);
-    const whole = ({ isCut, kv }: Candidate, kept: Uint8Array) =>
-      isCut && kept.length === BEGINNING_BYTES ? this.#readValue(kv.key) : kept;
+    if (!a.cutFrom && !b.cutFrom) return compareBytes(first, second);
+    const whole = ({ cutFrom, kv }: Candidate, kept: Uint8Array) =>
+      cutFrom && kept.length === BEGINNING_BYTES ? this.#readValue(kv.key, cutFrom) : kept;
     return (
       compareBytes(first.subarray(0, BEGINNING_BYTES), second.subarray(0, BEGINNING_BYTES)) ||
       compareBytes(whole(a, first), whole(b, second))

@@ -4,6 +4,7 @@ import { range, Single } from '../../../../../test/support/state/single.ts';
 import { rowsRead, useSmallSlices } from '../../../../../test/support/state/work.ts';
 import { NOBODY } from '../../../../shared/api/auth/caller.ts';
 import { HistoryRequestSchema } from '../../../../shared/api/gen/history_pb.ts';
+import { RangeRequest_SortTarget as SortTarget } from '../../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../../shared/config.ts';
 import { utf8 } from '../../../../shared/lib/bytes.ts';
 import { META_KEY } from '../../meta.ts';
@@ -53,6 +54,21 @@ describe('a full database', () => {
       NOBODY,
     );
     expect(machine.budget.runWhole(history()).changes).toHaveLength(3);
+  });
+
+  it('sorts the past by value without a search for each comparison', () => {
+    const member = full();
+    const keys = Array.from({ length: 20 }, (_, i) => `s${10 + i}`);
+    for (const [i, key] of keys.entries()) member.put(key, `${'v'.repeat(200)}${99 - i}`);
+    const revision = BigInt(member.machine.revision);
+    member.delete('k', 't');
+    // Beyond this limit, the sort keeps only the beginnings of values.
+    Object.assign(limits, { responseBytesMax: 1_000 });
+    const read = (sortTarget: SortTarget) =>
+      member.found('s', 't', { revision, sortTarget, keysOnly: true });
+    expect(read(SortTarget.VALUE)).toEqual(keys.toReversed().map((key) => `${key}=`));
+    const rows = (target: SortTarget) => rowsRead(member.store, () => read(target));
+    expect(rows(SortTarget.VALUE)).toBeLessThan(rows(SortTarget.KEY) + 2 * keys.length);
   });
 
   it('saves a backup that restores the past', () => {
