@@ -1,13 +1,20 @@
 import { describe, expect, it } from 'vitest';
+import type { receiveBackup } from '../../src/server/state/restore.ts';
 import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { storedRows, storedSnapshot } from '../support/state/stored.ts';
 import { releaseOf } from '../support/testing/site.ts';
 import { SMALL_PLAN, SmallPlan } from '../support/testing/small_plan.ts';
-import { withPrevious } from './release.ts';
+import { importPrevious, withPrevious } from './release.ts';
 
 /** The last release in which a deletion needs room. */
+const EARLIER = '9c83a93';
 const earlier = await withPrevious(
   (checkout) => releaseOf(checkout, undefined, SMALL_PLAN),
-  '9c83a93',
+  EARLIER,
+);
+const earlierState = await importPrevious<{ readonly receiveBackup: typeof receiveBackup }>(
+  "export { receiveBackup } from './src/server/state/restore.ts';",
+  EARLIER,
 );
 const current = await releaseOf();
 
@@ -49,5 +56,40 @@ describe('a cluster that a deletion has stopped at the limit of its database', (
     const plan = await stopped(1);
     plan.site.deploy(current, { EDGETCD_RESTORE: 'true' });
     expect((await plan.rescued()).keyCount).toBe(1);
+  });
+});
+
+describe('after a deletion in a full database, the earlier release', () => {
+  const refusal = /a later release .*\(schema version 5/;
+
+  it('refuses the rows without harm, until they are compacted', async () => {
+    const plan = new SmallPlan(current, seededPrng(1), 1, { EDGETCD_RECLAIM_SPACE: 'none' });
+    const { etcd, site } = plan;
+    await plan.fill('k:');
+    const { revision } = await site.hurry(etcd.delete().prefix('k:'));
+    site.deploy(earlier);
+    const get = site.binding.fetch('http://etcd/v3/kv/range', {
+      method: 'POST',
+      body: '{"key":"YQ=="}',
+    });
+    expect(await (await site.hurry(get)).text()).toMatch(refusal);
+    site.deploy(current);
+    const past = etcd
+      .getAll()
+      .prefix('k:')
+      .revision(revision - 1);
+    expect(await site.hurry(past.count())).toBe(plan.keys.length);
+    await site.hurry(etcd.maintenance.compact(revision, { physical: true }));
+    site.deploy(earlier);
+    expect(await plan.persist(() => etcd.get('other'))).toBe('stays');
+  });
+
+  it('refuses a snapshot, and keeps its own rows', () => {
+    const store = storedRows(3);
+    const receiver = earlierState.receiveBackup(store);
+    expect(() => {
+      for (const chunk of storedSnapshot(5)) receiver.write(chunk);
+    }).toThrow(refusal);
+    expect(store.image()).toEqual(storedRows(3).image());
   });
 });

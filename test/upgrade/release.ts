@@ -22,11 +22,11 @@ const WORKER = "export * from './src/worker.ts'; export { default } from './src/
  * Bundles the Worker of the previous release, from the history of this repository.
  * @param entry another module, which imports from `./src`
  */
-export function bundlePrevious(entry = WORKER): Promise<string> {
+export function bundlePrevious(entry = WORKER, commit = PREVIOUS): Promise<string> {
   return withPrevious((directory) => {
     writeFileSync(join(directory, 'entry.ts'), entry);
     return bundleWorker(join(directory, 'entry.ts'));
-  });
+  }, commit);
 }
 
 /** Gives the work a checkout of the previous release. */
@@ -50,7 +50,7 @@ export async function withPrevious<T>(
 }
 
 /** Loads a module of the previous release into this process. @param entry imports from `./src` */
-export async function importPrevious<Exports>(entry: string): Promise<Exports> {
-  const source = Buffer.from(await bundlePrevious(entry)).toString('base64');
+export async function importPrevious<Exports>(entry: string, commit = PREVIOUS): Promise<Exports> {
+  const source = Buffer.from(await bundlePrevious(entry, commit)).toString('base64');
   return import(/* @vite-ignore */ `data:text/javascript;base64,${source}`);
 }

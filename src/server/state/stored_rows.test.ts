@@ -1,24 +1,22 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { leaseInfo, Single } from '../../../test/support/state/single.ts';
+import { storedRows, storedSnapshot } from '../../../test/support/state/stored.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
-import { MemoryTableStore } from './store/memory_store.ts';
-import type { TableName } from './store/table_store.ts';
+import { installBackup, receiveBackup } from './restore.ts';
 
-type StoredRows = Readonly<Partial<Record<TableName, readonly (readonly [string, string])[]>>>;
-
-/** The rows of a member, as its release has stored them. Never change them: add a file instead. */
 function stored(version: number): Single {
-  const file = new URL(`../../../test/support/state/rows_version_${version}.json`, import.meta.url);
-  const tables = JSON.parse(readFileSync(file, 'utf8')) as StoredRows;
   const member = new Single();
-  member.store = new MemoryTableStore();
-  for (const [table, rows] of Object.entries(tables)) {
-    const decoded = rows.map(([key, value]) => {
-      return { key: Buffer.from(key, 'base64'), value: Buffer.from(value, 'base64') };
-    });
-    member.store.put(table as TableName, decoded);
-  }
+  member.store = storedRows(version);
+  member.restart();
+  return member;
+}
+
+function restored(version: number): Single {
+  const member = new Single();
+  const receiver = receiveBackup(member.store);
+  for (const chunk of storedSnapshot(version)) receiver.write(chunk);
+  receiver.finish();
+  installBackup(member.store, 0);
   member.restart();
   return member;
 }
@@ -42,5 +40,18 @@ describe('rows of version 3', () => {
     member.restart();
     expect(member.found('\0', '\0')).toEqual(live);
     expect(member.store.count('value', { start: new Uint8Array(0), end: null })).toBe(0);
+  });
+});
+
+describe.each([
+  ['rows', stored],
+  ['snapshots', restored],
+])('%s of version 5', (_, open) => {
+  it('are read before and after the deletion whose tombstones they lack', () => {
+    const member = open(5);
+    const at = (revision: bigint) => member.found('\0', '\0', { revision });
+    expect(at(5n)).toEqual(['again=1', 'gone=1', 'later=1', 'stays=1']);
+    expect(at(6n)).toEqual(['later=1', 'stays=1']);
+    expect(at(8n)).toEqual(['again=2', 'stays=1']);
   });
 });
