@@ -227,15 +227,16 @@ describe('a deletion in slices', () => {
 });
 
 describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => {
-  async function deleting() {
+  async function deleting(forMs = 2_000) {
     const rig = await filled(members, { ttl: 3_600 }, 100);
     for (const ID of [7, 8]) await rig.post('lease/grant', { ID, TTL: 60 });
     await rig.post('kv/put', { key_utf8: 'other', lease: 7 });
     await rig.post('kv/put', { key_utf8: 'soon', ttl_ms: 500 });
     rig.site.deploy({});
     for (const ID of [7, 8]) await rig.post('lease/keepalive', { ID });
+    rig.site.clock.lateMsMax = 0;
     await rig.beginDeletion();
-    await rig.site.clock.advance(600);
+    await rig.site.clock.advance(forMs);
     return rig;
   }
 
@@ -258,6 +259,14 @@ describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => 
       expect(await count()).toBe(0);
     },
   );
+
+  it('so they are after a deploy at its very beginning', async () => {
+    const { site, post, isTorn } = await deleting(0);
+    site.deploy({});
+    expect((await post('lease/keepalive', { ID: 7 })).result.TTL).toBe('60');
+    expect((await post('kv/range', { key_utf8: 'other' })).count).toBe('1');
+    expect(isTorn()).toBe(true);
+  });
 
   it('a revoked lease and an overdue key wait, and hold up no other lease', async () => {
     const { site, hurry, post, send, isTorn } = await deleting();

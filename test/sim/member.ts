@@ -121,11 +121,7 @@ export class Member extends SimulatedObject<Instance> implements InstanceMember 
     };
     this.#compactSoon(instance);
     const node = new Node(options, instance);
-    return {
-      node,
-      readiness: new Readiness(instance, node, { read: () => () => false }),
-      runtime: null,
-    };
+    return { node, readiness: new Readiness(instance, node), runtime: null };
   }
 
   /**

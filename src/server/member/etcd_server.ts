@@ -62,7 +62,7 @@ export class EtcdServer extends RunningMember {
     this.streamRoutes = streamRoutesOf(this);
     this.v2 =
       typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2 ? new V2Service(this, this.routes) : null;
-    this.readiness = new Readiness(environment, this.node, this.earlyReads);
+    this.readiness = new Readiness(environment, this.node);
     this.readiness.whenReady(() => this.watches.ready());
     this.#peerCalls = new PeerCalls(this, this.routes, this.readiness);
     const source = new MemberSource(environment, this.node, this.sealKeeper);

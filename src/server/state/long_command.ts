@@ -4,6 +4,7 @@ import { DeleteRangeResponseSchema, ResponseOpSchema } from '../../shared/api/ge
 import { marshalledSize } from '../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
 import { loneMemory } from '../../shared/config/memory.ts';
+import { limits } from '../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import type { Sliced } from '../../shared/lib/sliced.ts';
 import { type CommandResult, committed, evaluateSliced, rolledBack } from './commands.ts';
@@ -11,6 +12,7 @@ import { IdempotencyRecord } from './idempotency/record.ts';
 import type { UnfinishedEntry } from './meta.ts';
 import type { Change } from './mvcc/change.ts';
 import { intersection, prefixRange } from './mvcc/key_range.ts';
+import { OBJECTS_PER_CHANGE } from './mvcc/mvcc.ts';
 import { ResponseRoom } from './mvcc/response_room.ts';
 import { digestOf, NO_DIGEST } from './outcome_checksum.ts';
 import { Run } from './run.ts';
@@ -92,6 +94,14 @@ export class LongCommand {
     parts.rollback();
     return run.decisions;
   }
+}
+
+/**
+ * Whether every instance flushes a command with so many changes before a client learns of it. A
+ * smaller one may be long only where the caches are cold.
+ */
+export function forcesFlush(changeCount: number): boolean {
+  return changeCount * OBJECTS_PER_CHANGE > 3 * limits.sliceObjects;
 }
 
 /** A deletion can make its command fail only under a seal: no later write may name its keys. */

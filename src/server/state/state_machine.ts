@@ -30,7 +30,7 @@ import {
 } from './entry.ts';
 import { executeOnce, recall, recordOutcome } from './idempotency/execute_once.ts';
 import type { Lease } from './lease.ts';
-import { LongCommand } from './long_command.ts';
+import { forcesFlush, LongCommand } from './long_command.ts';
 import { membershipError } from './member_commands.ts';
 import type { MemberInfo, Membership } from './member_table.ts';
 import {
@@ -143,6 +143,11 @@ export class StateMachine {
    */
   get isTorn(): boolean {
     return this.#unfinished !== null;
+  }
+
+  /** The rows have more of it than fits in memory, so no earlier instance has finished it. */
+  get isUnfinishedForSure(): boolean {
+    return forcesFlush(this.#unfinished?.changes.count ?? 0);
   }
 
   /** Whether the request only reads keys that this entry does not name. */

@@ -25,11 +25,9 @@ export class EarlyReads {
   readonly #unapplied: UnappliedEntries;
   /** Counts the rounds of calls to the peers. */
   #round = 0;
-  /** The last round that all members of the state at that index have answered. */
+  /** The last round in which no member of the state at that index was ahead of it. */
   #answered = { round: 0, appliedIndex: 0 };
   #nextRoundMs = 0;
-  /** The highest index that a peer has reported. */
-  #peersShownIndex = 0;
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -70,7 +68,7 @@ export class EarlyReads {
 
   get #isBehind(): boolean {
     const { shownIndex, machine } = this.#node;
-    return Math.max(shownIndex, this.#peersShownIndex) > machine.appliedIndex;
+    return shownIndex > machine.appliedIndex;
   }
 
   #isAnsweredAfter(arrivalRound: number): boolean {
@@ -94,19 +92,17 @@ export class EarlyReads {
     this.#nextRoundMs = Number.POSITIVE_INFINITY;
     const calls = peers.map(async (id) => {
       const reply = await callPeer(environment.links, id, SHOWN_INDEX_PATH, EMPTY_BYTES);
-      this.#peersShownIndex = Math.max(this.#peersShownIndex, new BinaryReader(reply).varint());
+      return new BinaryReader(reply).varint();
     });
-    inBackground(
-      Promise.all(calls).then(
-        () => {
-          this.#answered = asked;
-          this.#nextRoundMs = 0;
-          this.#node.tick();
-        },
-        () => {
-          this.#nextRoundMs = environment.nowMs() + environment.config.heartbeatIntervalMs;
-        },
-      ),
-    );
+    const ended = (shownIndexes: readonly number[]): void => {
+      const mayPass = Math.max(...shownIndexes) <= asked.appliedIndex;
+      this.#nextRoundMs = mayPass
+        ? 0
+        : environment.nowMs() + environment.config.heartbeatIntervalMs;
+      if (!mayPass) return;
+      this.#answered = asked;
+      this.#node.tick();
+    };
+    inBackground(Promise.all(calls).then(ended, () => ended([Number.POSITIVE_INFINITY])));
   }
 }

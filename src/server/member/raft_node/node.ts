@@ -109,8 +109,7 @@ export class Node {
     this.#requests = new PendingRequests(options, loaded.epoch);
     this.#raft = createRaft(options, environment, loaded, () => this.machine);
     this.#isQuiescent = this.#raft.isQuiescent;
-    // The end of a long entry is in the rows before any client learns of it.
-    this.#earlierShownIndex = this.machine.isTorn ? 0 : this.#raft.status.lastIndex;
+    this.#earlierShownIndex = this.#raft.status.lastIndex;
   }
 
   start(): void {
@@ -128,7 +127,8 @@ export class Node {
 
   /** No instance of this member has shown a client the effect of a later entry. */
   get shownIndex(): number {
-    return Math.max(this.#earlierShownIndex, this.machine.appliedIndex);
+    const { appliedIndex, isUnfinishedForSure } = this.machine;
+    return isUnfinishedForSure ? appliedIndex : Math.max(this.#earlierShownIndex, appliedIndex);
   }
 
   /** Every read index of this instance is a proof of freshness. */
@@ -258,8 +258,8 @@ export class Node {
   }
 
   /** Calls back when the entries up to the index are committed and applied here. */
-  whenApplied(index: number, done: (error: EtcdError | null) => void): void {
-    this.#requests.readAt(index, done);
+  whenApplied(index: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
+    this.#requests.readAt(index, done, mayPass);
     this.#scheduler.schedule();
   }
 

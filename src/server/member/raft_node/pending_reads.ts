@@ -74,9 +74,9 @@ export class PendingReads {
   }
 
   /** Waits for an index that is already known, so it needs no leader. */
-  addAt(index: number, done: (error: EtcdError | null) => void): void {
+  addAt(index: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
     this.#count++;
-    this.#confirmed.push({ index, waiters: [{ deadlineMs: Infinity, done }] });
+    this.#confirmed.push({ index, waiters: [{ deadlineMs: Infinity, done, mayPass }] });
   }
 
   /** Starts a read index request. Returns its id, or null when none is due. */

@@ -115,8 +115,8 @@ export class PendingRequests {
     this.#reads.add(deadlineMs, done, mayPass);
   }
 
-  readAt(index: number, done: (error: EtcdError | null) => void): void {
-    this.#reads.addAt(index, done);
+  readAt(index: number, done: (error: EtcdError | null) => void, mayPass?: MayPass): void {
+    this.#reads.addAt(index, done, mayPass);
   }
 
   /** Adds the requests that are due to the inputs of the core. @returns the number of writes */

@@ -23,7 +23,6 @@ class Rig {
       get status() {
         return status();
       },
-      machine: { isTorn: false },
       guard: (work: () => void) => work(),
       barrier: (_timeoutMs: number, done: (error: EtcdError | null) => void) => {
         this.#confirm = done;
@@ -34,9 +33,7 @@ class Rig {
       },
     };
     this.#environment = new FakeEnvironment({ quiesceAfterMs });
-    this.readiness = new Readiness(this.#environment, node as unknown as Node, {
-      read: () => () => false,
-    });
+    this.readiness = new Readiness(this.#environment, node as unknown as Node);
     this.call();
   }
 

@@ -1,8 +1,6 @@
 import { restartLimits } from '../../../shared/config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import type { EarlyReads } from './early_reads.ts';
 import type { Node } from './node.ts';
-import type { MayPass } from './pending_reads.ts';
 
 const NO_LEADER =
   'the member has restarted and finds no leader, without which it cannot tell ' +
@@ -19,8 +17,9 @@ const BEHIND = 'the member has restarted and is catching up with the leader';
  *    This also covers changes of users while the member was down;
  *  - or, without a leader, until the whole log as of the start is known to be committed, and is
  *    applied. A cluster that sleeps needs no leader first: each member recorded its commit index
- *    before it fell asleep (idle_record.ts);
- *  - or, in the middle of a long entry, until a read may pass it (early_reads.ts).
+ *    before it fell asleep (idle_record.ts).
+ *
+ * It does not wait for a long entry of that log, once it knows that no instance has finished it.
  */
 export class Readiness {
   readonly #environment: MemberEnvironment;
@@ -35,14 +34,13 @@ export class Readiness {
   #heldChars = 0;
 
   /** Must be created before the node starts. */
-  constructor(environment: MemberEnvironment, node: Node, earlyReads: Pick<EarlyReads, 'read'>) {
+  constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
     this.#node = node;
     this.#shownIndex = node.status.raft.lastIndex;
     // A cluster that never sleeps always has heartbeats of its leader.
     if (environment.config.quiesceAfterMs > 0 && this.#isLogCommitted) this.#readyWhenApplied();
     else this.#askLeader();
-    if (node.machine.isTorn) this.#readyAfterBarrier(earlyReads.read(() => true));
   }
 
   get isReady(): boolean {
@@ -80,13 +78,8 @@ export class Readiness {
   }
 
   #askLeader(): void {
-    this.#readyAfterBarrier();
+    this.#node.barrier(Number.POSITIVE_INFINITY, this.#caughtUp, false, this.#mayPass);
     this.#waitForLeader();
-  }
-
-  #readyAfterBarrier(mayPass?: MayPass): void {
-    const done = (error: unknown) => error === null && this.#readySoon();
-    this.#node.barrier(Number.POSITIVE_INFINITY, done, false, mayPass);
   }
 
   #waitForLeader(): void {
@@ -106,15 +99,18 @@ export class Readiness {
   }
 
   #readyWhenApplied(): void {
-    this.#node.whenApplied(this.#shownIndex, (error) => {
-      if (error === null) this.#readySoon();
-    });
+    this.#node.whenApplied(this.#shownIndex, this.#caughtUp, this.#mayPass);
   }
 
   /** Clients' requests must run between the turns of the node, not in the middle of one. */
-  #readySoon(): void {
-    this.#environment.soon(() => this.#ready());
-  }
+  readonly #caughtUp = (error: unknown): void => {
+    if (error === null) this.#environment.soon(() => this.#ready());
+  };
+
+  readonly #mayPass = (): boolean => {
+    const { isUnfinishedForSure, appliedIndex } = this.#node.machine;
+    return isUnfinishedForSure && appliedIndex < this.#shownIndex;
+  };
 
   #ready(): void {
     if (this.#isReady) return;

@@ -37,7 +37,7 @@ type MvccMeta = Pick<
 export type View = Pick<Mvcc, 'currentRevision' | 'compactRevision'>;
 
 /** A version with its entries in tables, index and undo log, and its rows at the next flush. */
-const OBJECTS_PER_CHANGE = 24;
+export const OBJECTS_PER_CHANGE = 24;
 
 /** The entry of a key that is about to change. */
 interface Replaced {
