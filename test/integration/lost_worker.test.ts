@@ -250,6 +250,37 @@ describe('after the loss of a Worker', () => {
     expect(await shop.restore('--backup', 'latest', '--dry-run')).toContain(lastIn(bucket));
   });
 
+  it('a repeated command replaces no cluster a second time, unless it is told to', async () => {
+    const bucket = fakeBucket();
+    const names = ['newer', 'older', 'recreated'];
+    await using renamed = new Worker('shop', bucket);
+    for (const value of ['first', 'last']) {
+      for (const name of names) await renamed.put(value, name);
+      await renamed.clock.advance(DAY_MS + HOUR_MS);
+    }
+    for (const name of ['newer', 'young']) await renamed.put('late', name);
+    await renamed.clock.advance(DAY_MS + HOUR_MS);
+    // A renamed Worker lives on, so these arrive only after the recovery.
+    const late = ['newer', 'young'].map((name) => lastIn(bucket, name));
+    for (const name of late) bucket.names.delete(name);
+    await using shop = new Worker('shop-again', bucket);
+    await shop.clock.advance(4 * DAY_MS);
+    await shop.restore('--all');
+    await shop.clock.advance(HOUR_MS);
+    await shop.restore('--cluster', 'older', '--backup', `${backupsIn(bucket, 'older')[0]}`);
+    await shop.hurry(shop.clusters.delete('recreated'));
+    await shop.hurry(shop.clusters.create('recreated'));
+    for (const name of late) bucket.names.add(name);
+    for (const name of names) await shop.put('new', name);
+
+    const values = () => Promise.all([...names, 'young'].map((name) => shop.get(name)));
+    const { code, output } = await shop.run('restore', '--all');
+    expect(await values()).toEqual(['new', 'new', 'new', 'late']);
+    expect([code, output]).toEqual([1, expect.stringMatching(/^older: .*--overwrite/m)]);
+    await shop.restore('--all', '--overwrite');
+    expect(await values()).toEqual(['late', 'last', 'last', 'late']);
+  });
+
   it('of an earlier release, the backup of the directory tells which clusters were deleted', async () => {
     const { bucket, eu, replace } = await lose();
     for (const [name, object] of [...bucket.objects, ...eu.objects]) {

@@ -42,6 +42,7 @@ export const commands: Commands = {
         value: '<id>',
         meaning: 'The Worker that --all or "latest" means: the 16 digits, "this" or "none"',
       },
+      { flag: 'overwrite', meaning: 'With --all: also replace clusters that were restored before' },
       { flag: 'dry-run', meaning: 'Only show what would be replaced, and with what' },
       { flag: 'yes', short: 'y', meaning: 'Do not ask, as --all does in a terminal' },
       { flag: 'cancel', meaning: 'End an interrupted restore: the members keep their data' },
@@ -84,6 +85,7 @@ async function restoreInPlace(task: Task): Promise<void> {
   }
   if (line.has('owner') && !isAll && wanted !== 'latest')
     line.refuse('--owner needs --all or --backup latest');
+  if (line.isOn('overwrite') && !isAll) line.refuse('--overwrite needs --all');
   if (cancels && isDry) line.refuse('--cancel has no --dry-run');
   if (line.has('in-place') && !line.isOn('in-place')) line.refuse('--in-place cannot be false');
   const bumpRevision = line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX));
@@ -139,14 +141,15 @@ async function replace(run: Run, source: RestoreSource, notices: () => string[])
 
 async function restoreWorker({ task, client, console, bumpRevision }: Run): Promise<void> {
   const lost = await findLostWorker(client, task.text('owner'));
-  const clusters = await showPlan(client, lost, console);
+  const options = { bumpRevision, overwrites: task.line.isOn('overwrite') };
+  const clusters = await showPlan(client, lost, options, console);
   if (task.line.isOn('dry-run')) return;
   const asks = clusters.length > 0 && hasTerminal(task) && !task.line.isOn('yes');
   if (asks && !(await isConfirmed(task, `Restore ${counted(clusters.length, 'cluster')}?`))) {
     throw new StartError('nothing was restored');
   }
   await interruptible((signal) =>
-    restoreAll(client, { ...lost, clusters }, bumpRevision, console, signal),
+    restoreAll(client, { ...lost, clusters }, options, console, signal),
   );
   // The progress has pushed them out of sight.
   if (clusters.length > 0) for (const notice of lost.notices) console.line(notice);

@@ -16,6 +16,8 @@ export interface LostCluster {
   /** See `BackupOrigin`. */
   readonly options?: { readonly members?: number; readonly locations?: readonly string[] };
   readonly replacedMs?: number;
+  /** This Worker has restored a cluster of that name, which it may have deleted since. */
+  readonly wasRestored?: boolean;
 }
 
 /** What the buckets know of a lost Worker. */
@@ -45,6 +47,8 @@ export async function findLostWorker(client: Buckets, wanted: string | null): Pr
   const owner = chooseWorker(workers, main, wanted);
   const folders = groupBy(workers.get(owner) ?? [], folderOf);
   const unowned = groupBy(workers.get(NO_OWNER) ?? [], folderOf);
+  const restored = workers.get(main.worker)?.filter(({ origin }) => origin?.isRestored);
+  const restoredFolders = new Set(restored?.map(folderOf));
   const notices: string[] = [];
   const directory = await directoryOf(client, folders.get(prefix.slice(0, -1)) ?? [], notices);
   const own = folders.get(main.cluster)?.at(-1);
@@ -67,7 +71,8 @@ export async function findLostWorker(client: Buckets, wanted: string | null): Pr
         jurisdiction: record.jurisdiction,
       };
       const { options = recorded ?? {}, replacedMs } = backup.origin ?? {};
-      clusters.push({ name, backup, options, replacedMs: replacedMs ?? deletedMs });
+      const wasRestored = restoredFolders.has(prefix + name);
+      clusters.push({ name, backup, options, wasRestored, replacedMs: replacedMs ?? deletedMs });
     } else if (deletedMs > (record?.createdMs ?? 0)) deleted.set(name, deletedMs);
     else notices.push(leftOut(name, others));
   }

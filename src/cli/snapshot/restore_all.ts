@@ -1,14 +1,36 @@
 import type { Console } from '../../node/common/console.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
+import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
 import { backupLimits } from '../../shared/config/backup.ts';
 import type { DeploymentClient } from './deployment_client.ts';
 import type { LostCluster, LostWorker } from './lost_worker.ts';
-import { isRestoredFrom, restoreDeployment } from './restore_deployment.ts';
+import { isRestoredFrom, isRestoreOf, restoreDeployment } from './restore_deployment.ts';
 import { backupText, replacedText, timeText } from './summaries.ts';
 
 type Printer = Pick<Console, 'line'>;
 
 const labelOf = ({ name }: LostCluster) => name ?? '(default)';
+
+interface Options {
+  readonly bumpRevision: number;
+  /** Also replaces the clusters that {@link hasOtherRestore} protects. */
+  readonly overwrites: boolean;
+}
+
+const KEPT = 'it keeps its data, because it was restored before; --overwrite replaces it';
+
+/**
+ * Whether an operator has chosen the data of the cluster. Only the operator knows if that was a
+ * rehearsal, or a recovery whose new writes count.
+ */
+function hasOtherRestore(
+  { backup, wasRestored }: LostCluster,
+  statuses: readonly RestoreStatus[],
+): boolean {
+  const ids = statuses.flatMap(({ restoredBy, stoppedBy }) => [restoredBy, ...stoppedBy]);
+  if (ids.some((id) => isRestoreOf(id, backup.name))) return false;
+  return wasRestored || statuses.some(({ restoredBy }) => restoredBy !== null);
+}
 
 /**
  * Says for each cluster what a restore replaces, and with what. The members know which backup they
@@ -18,6 +40,7 @@ const labelOf = ({ name }: LostCluster) => name ?? '(default)';
 export async function showPlan(
   client: DeploymentClient,
   lost: LostWorker,
+  { overwrites }: Options,
   console: Printer,
 ): Promise<LostCluster[]> {
   console.line(`the bucket has these clusters of the Worker ${lost.owner}:`);
@@ -27,6 +50,7 @@ export async function showPlan(
     const own = name === null ? client : client.named(name);
     const describe = async () => {
       const statuses = await own.members();
+      if (!overwrites && hasOtherRestore(cluster, statuses)) return KEPT;
       if (!isRestoredFrom(statuses, backup.name)) return replacedText(own, statuses);
       done.add(cluster);
       return 'already restored';
@@ -46,7 +70,7 @@ export async function showPlan(
 export async function restoreAll(
   client: DeploymentClient,
   { clusters, deleted }: Pick<LostWorker, 'clusters' | 'deleted'>,
-  bumpRevision: number,
+  options: Options,
   console: Printer,
   signal: AbortSignal,
 ): Promise<void> {
@@ -62,7 +86,7 @@ export async function restoreAll(
   await inParallel(clusters, (cluster) =>
     attempt(labelOf(cluster), async () => {
       const printer = { line: (text = '') => console.line(`${labelOf(cluster)}: ${text}`) };
-      const outcome = await restoreOne(client, cluster, bumpRevision, printer, signal);
+      const outcome = await restoreOne(client, cluster, options, printer, signal);
       printer.line(`${outcome} (${++count} of ${clusters.length})`);
     }),
   );
@@ -80,12 +104,15 @@ export async function restoreAll(
 /** @returns the outcome in words @throws StartError */
 async function restoreOne(
   client: DeploymentClient,
-  { name, backup, options, replacedMs }: LostCluster,
-  bumpRevision: number,
+  cluster: LostCluster,
+  { bumpRevision, overwrites }: Options,
   printer: Printer,
   signal: AbortSignal,
 ): Promise<string> {
+  const { name, backup, options, replacedMs } = cluster;
   const own = name === null ? client : client.named(name);
+  const mayKeep = !overwrites && (name === null || (await client.has(name)));
+  if (mayKeep && hasOtherRestore(cluster, await own.members())) throw new StartError(KEPT);
   if (name !== null) {
     const found = await own.prepare(
       replacedMs ? { 'replaced-ms': String(replacedMs) } : {},

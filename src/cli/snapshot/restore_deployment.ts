@@ -105,7 +105,11 @@ export function isRestoredFrom(statuses: readonly RestoreStatus[], backup: strin
     ({ stoppedBy, problem }) => stoppedBy.length === 0 && problem === null,
   );
   // A member that has joined since knows of no restore.
-  return isDone && statuses.some(({ restoredBy }) => restoredBy?.startsWith(digestOf(backup)));
+  return isDone && statuses.some(({ restoredBy }) => isRestoreOf(restoredBy, backup));
+}
+
+export function isRestoreOf(id: string | null, backup: string): boolean {
+  return id?.startsWith(digestOf(backup)) === true;
 }
 
 /**
