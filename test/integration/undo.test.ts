@@ -1,4 +1,4 @@
-import { appendFileSync, existsSync, statSync, truncateSync } from 'node:fs';
+import { appendFileSync, existsSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { keysWith } from '../../src/browse/keys.ts';
@@ -320,6 +320,38 @@ describe('a plan', () => {
       { 'a/1299': 'own' },
       true,
     ]);
+  });
+
+  it('of a restore says that it lacks the changes since', async () => {
+    const { etcd, run, stopAt } = await start();
+    await set(etcd, 'good', ['a/1', 'a/2']);
+    await etcd.put('a/1', 'bad');
+    const line = 'restore --prefix a/ --rev 2';
+    stopAt(1);
+    await run(line);
+    await etcd.put('a/2', 'bad');
+    expect((await run(line)).errors).toContain('only the changes up to revision 3');
+    await run(line);
+    expect(await etcd.getAll().strings()).toEqual({ 'a/1': 'good', 'a/2': 'good' });
+  });
+
+  it.each(['saves', 'removes'])('is left to a run for another cluster that %s it', async (verb) => {
+    const { site, etcd, run, stopAt } = await start();
+    const line = `undo ${await accident(etcd)}`;
+    stopAt(1);
+    const plan = planIn(await run(line));
+    const other = plan.replace('.plan', verb === 'saves' ? 'z.plan.part' : 'z.plan');
+    const abandoned = `${plan}.part`;
+    for (const path of [other, abandoned]) appendFileSync(path, '');
+    utimesSync(abandoned, 0, 0);
+    const twin = await start();
+    for (const value of 'abcd') await twin.etcd.put('a/1299', value);
+    site.binding.fetch = (input, init) => {
+      if (verb === 'removes') rmSync(other, { force: true });
+      return twin.site.binding.fetch(input, init);
+    };
+    expect(await run(line)).toMatchObject({ code: 0 });
+    expect([existsSync(other), existsSync(abandoned)]).toEqual([verb === 'saves', false]);
   });
 
   it('must be on disk and whole before anything is written', async () => {

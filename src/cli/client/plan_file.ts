@@ -18,6 +18,7 @@ import { dirname, join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { type Entry, Journal } from '../../browse/revert/journal.ts';
 import type { Plan, Step } from '../../browse/revert/plan.ts';
+import { importLimits } from '../../shared/config/import.ts';
 import type { Environment } from '../../shared/lib/command.ts';
 import { crc32c } from '../../shared/lib/crc32c.ts';
 import { messageOf } from '../../shared/lib/error.ts';
@@ -63,11 +64,16 @@ export function* savedPlans(environment: Environment, command: string): Generato
   for (const directory of directoriesOf(environment)) {
     for (const name of namesIn(directory).filter((each) => each.startsWith(prefix))) {
       const path = join(directory, name);
-      const { uid } = lstatSync(path);
-      if (uid !== (process.getuid?.() ?? uid)) continue;
-      if (name.endsWith('.plan')) yield load(path);
-      // Its run has ended before the first write.
-      else if (name.endsWith('.part')) rmSync(path, { force: true });
+      try {
+        const { uid, mtimeMs } = lstatSync(path);
+        if (uid !== (process.getuid?.() ?? uid)) continue;
+        if (name.endsWith('.plan')) yield load(path);
+        const isAbandoned = Date.now() - mtimeMs > importLimits.abandonedPlanMs;
+        if (name.endsWith('.part') && isAbandoned) rmSync(path, { force: true });
+      } catch (error) {
+        // The same command may run for another cluster, and have removed its file.
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      }
     }
   }
 }

@@ -31,6 +31,8 @@ export interface Request {
   readonly selection: Selection;
   readonly ttlMs: number | undefined;
   readonly isWhole: boolean;
+  /** What a saved plan lacks, compared with a new one. */
+  readonly noteOnResume?: (plan: Plan) => string;
   plan(etcd: Etcd, options: PlanOptions): Promise<Plan>;
 }
 
@@ -55,6 +57,7 @@ export async function runPlan(task: Task, request: Request): Promise<void> {
   const summary = newSummary();
   summary.add(reversion.steps());
   const notes = [...plan.notes, ...reversion.notes()];
+  if (saved && request.noteOnResume) notes.push(request.noteOnResume(plan));
   if (!saved && reversion.isPartial) notes.push('--whole-revisions skips such revisions whole');
   if (summary.total > 0 && (await lacksRoomFor(etcd, summary))) notes.push(LITTLE_ROOM);
   if (isDry || !asks(task) || summary.total === 0) printNotes(err, notes);

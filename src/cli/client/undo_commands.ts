@@ -67,6 +67,8 @@ async function restore(task: Task): Promise<void> {
     ...requestOf(task, `restore ${revision}`, keys, task.args),
     verb: 'Restore',
     isWhole: false,
+    noteOnResume: (plan) =>
+      `The plan takes back only the changes up to revision ${plan.revision}. For later ones, run the command once more when it is done`,
     plan: (etcd, options) => planRestore(etcd, keys, revision, options),
   });
 }

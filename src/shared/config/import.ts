@@ -2,6 +2,8 @@ const MiB = 1024 * 1024;
 
 /** Limits of `edgetcd import` and `edgetcd export`, and of the same in the console. */
 export const importLimits = {
+  /** A half-saved plan of this age has no run any more. A younger one may be in its sync. */
+  abandonedPlanMs: 3_600_000,
   /**
    * Objects that follow one another, as in an export, are read in parts of about this size. A part
    * with short keys takes thirty times its size in memory.
