@@ -76,6 +76,19 @@ it.each([false, true])(
   },
 );
 
+it('no follower finishes it long before a slow leader', async () => {
+  const { calm, context, leader } = await filled();
+  Object.assign(limits, { slicePauseMsMin: 50 });
+  const { nextSlice } = leader;
+  leader.nextSlice = (callback) => nextSlice.call(leader, callback, 200);
+  const machines = calm.cluster.members.map(({ current }) => must(current, 'it runs').node.machine);
+  const { revision } = leader.node.machine;
+  callMethod(leader, KV.method.deleteRange, deleteRange('k', 'l'), context, () => {});
+  while (machines.every((machine) => machine.revision === revision)) await calm.run(50);
+  await calm.run(1_000);
+  expect(machines.map((machine) => machine.revision - revision)).toEqual([1, 1, 1]);
+});
+
 it('an election that waits for unapplied entries does not hold up their slices', async () => {
   const { failure } = await runSeeds({
     first: 700_333,

@@ -98,7 +98,7 @@ export class RunningMember extends StateReader {
       ...[this.lessor, this.heldLeases, ...super.parts, this.sealKeeper, this.earlierRevisions],
       ...[this.authentication.leaderTasks, ...this.maintenance.parts, this.quota],
       ...(this.spaceCompactor ? [this.spaceCompactor] : []),
-      ...[this.membership, this.leadershipTransfer, this.quorumCheck],
+      ...[this.membership, this.leadershipTransfer, this.quorumCheck, this.earlyReads],
     ];
   }
 

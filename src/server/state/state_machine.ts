@@ -147,7 +147,11 @@ export class StateMachine {
 
   /** The rows have more of it than fits in memory, so no earlier instance has finished it. */
   get isUnfinishedForSure(): boolean {
-    return forcesFlush(this.#unfinished?.changes.count ?? 0);
+    return forcesFlush(this.unfinishedChanges);
+  }
+
+  get unfinishedChanges(): number {
+    return this.#unfinished?.changes.count ?? 0;
   }
 
   /** Whether the request only reads keys that this entry does not name. */
@@ -192,9 +196,7 @@ export class StateMachine {
     return this.#origins.lastSequence(memberId, epoch);
   }
 
-  /**
-   * A checksum over the outcomes of all commands: equal on all members at the same applied index.
-   */
+  /** A checksum over the outcomes of all commands: equal on all members at one applied index. */
   get chain(): number {
     return this.#chain.sum.value;
   }

@@ -21,6 +21,8 @@ export const sliceLimits = {
   slicesPerAlarm: 128,
   /** After an entry has taken this long, the timeouts of requests and leases wait for its end. */
   stallGraceMs: 500,
+  /** A follower that is ahead in a long entry waits this long for its leader: a far round trip. */
+  followerHoldMs: 500,
   /** The changes that the operator's snapshot keeps in memory (object/recovery/log_replay.ts). */
   scratchBytesMax: 16 * 1024 * 1024,
   /**

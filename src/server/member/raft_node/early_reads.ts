@@ -1,6 +1,7 @@
+import { limits } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
-import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
+import type { MemberId } from '../../raft/message.ts';
 import { callPeer } from '../../transport/call_peer.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { idFromUint64 } from '../identity.ts';
@@ -10,10 +11,6 @@ import { UnappliedEntries } from './unapplied_entries.ts';
 
 /** The call by which a member asks for a peer's `shownIndex`. Earlier releases refuse it. */
 export const SHOWN_INDEX_PATH = 'edgetcd.Member/ShownIndex';
-
-export function encodeShownIndex({ shownIndex }: Node): Uint8Array {
-  return new BinaryWriter().varint(shownIndex).finish();
-}
 
 /**
  * Decides which reads and keepalives the member serves during a long entry, from the state before
@@ -28,6 +25,7 @@ export class EarlyReads {
   /** The last round in which no member of the state at that index was ahead of it. */
   #answered = { round: 0, appliedIndex: 0 };
   #nextRoundMs = 0;
+  #cancelHold = () => {};
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -62,6 +60,30 @@ export class EarlyReads {
     return !this.#stays(id);
   }
 
+  /** The leader's calls also tell its followers how far it is. */
+  sliceApplied(): void {
+    const { soft, machine } = this.#node;
+    if (soft.role === 'leader' && machine.isUnfinishedForSure) this.#askPeers();
+  }
+
+  /**
+   * Serves a peer's call. A follower stays behind its leader in a long entry, because the reads at
+   * the leader would wait from the moment at which the follower has finished it.
+   */
+  answerPeer(peer: MemberId, request: Uint8Array): Uint8Array {
+    const node = this.#node;
+    const { isUnfinishedForSure, appliedIndex, unfinishedChanges } = node.machine;
+    if (peer === node.soft.leader && isUnfinishedForSure) {
+      const progress = new BinaryReader(request);
+      const isAhead = progress.varint() === appliedIndex && progress.varint() <= unfinishedChanges;
+      this.#cancelHold();
+      node.holdSlices(isAhead);
+      const release = () => node.holdSlices(false);
+      if (isAhead) this.#cancelHold = this.#environment.setTimer(release, limits.followerHoldMs);
+    }
+    return new BinaryWriter().varint(node.shownIndex).finish();
+  }
+
   #stays(id: bigint): boolean {
     return !this.#unapplied.affectsLease(id) && this.#node.machine.lease(id) !== null;
   }
@@ -90,8 +112,12 @@ export class EarlyReads {
       return;
     }
     this.#nextRoundMs = Number.POSITIVE_INFINITY;
+    const progress = new BinaryWriter()
+      .varint(asked.appliedIndex)
+      .varint(machine.unfinishedChanges)
+      .finish();
     const calls = peers.map(async (id) => {
-      const reply = await callPeer(environment.links, id, SHOWN_INDEX_PATH, EMPTY_BYTES);
+      const reply = await callPeer(environment.links, id, SHOWN_INDEX_PATH, progress);
       return new BinaryReader(reply).varint();
     });
     const ended = (shownIndexes: readonly number[]): void => {

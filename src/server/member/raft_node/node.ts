@@ -83,6 +83,7 @@ export class Node {
   #mustWake = false;
   /** The applier pauses between two slices, while turns go on without it. */
   #isApplyPaused = false;
+  #isApplyHeld = false;
   #stopped = false;
 
   /** Loads the member from its rows. */
@@ -271,6 +272,12 @@ export class Node {
     }
   }
 
+  /** Stops or continues the slices of a long entry. */
+  holdSlices(isHeld: boolean): void {
+    if (this.#isApplyHeld && !isHeld) this.tick();
+    this.#isApplyHeld = isHeld;
+  }
+
   /** Stages one chunk of a snapshot. Returns false if it does not continue the staged ones. */
   receiveChunk(transferId: string, sequence: number, chunk: Uint8Array): boolean {
     return !this.#stopped && this.#applier.receiveChunk(transferId, sequence, chunk);
@@ -406,7 +413,7 @@ export class Node {
 
   #apply({ ready, nowMs }: Turn): readonly ApplyResult[] {
     const wasBusy = this.#applier.isBusy;
-    if (wasBusy && this.#isApplyPaused) return [];
+    if (wasBusy && (this.#isApplyPaused || this.#isApplyHeld)) return [];
     const results = this.#applier.apply(ready.committedEntries, nowMs, ready.hasMore);
     // After the last slice the core hands out further entries, which need a pause too.
     if ((wasBusy || this.#applier.isBusy) && !this.#isApplyPaused) {

@@ -3,7 +3,7 @@ import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
-import { encodeShownIndex, SHOWN_INDEX_PATH } from '../raft_node/early_reads.ts';
+import { SHOWN_INDEX_PATH } from '../raft_node/early_reads.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
 import type { Route } from '../requests/service.ts';
 import type { RunningMember } from '../running_member.ts';
@@ -31,12 +31,13 @@ export class PeerCalls {
   /** Errors become part of the reply. */
   async serve(frame: Frame & { body: { kind: 'call' } }): Promise<FrameReply['call']> {
     const { path, request, caller } = frame.body;
-    const { maintenance, lessor, authentication } = this.#member;
+    const { maintenance, lessor, authentication, earlyReads } = this.#member;
     try {
       const served = maintenance.answerPeer(path, request);
       if (served) return { response: served };
       if (path === STATUS_PATH) return { response: encodeStatus(this.#member) };
-      if (path === SHOWN_INDEX_PATH) return { response: encodeShownIndex(this.#member.node) };
+      if (path === SHOWN_INDEX_PATH)
+        return { response: earlyReads.answerPeer(frame.sender.memberId, request) };
       const method = methodNamed(path);
       const isKnown = method?.forwarded || OWN.has(path);
       const route = isKnown ? this.#routes.get(path) : undefined;
