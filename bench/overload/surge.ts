@@ -13,6 +13,7 @@ const capacityRunMs = 1_000;
 /** Each open call has a socket. The generator drops the arrivals beyond. */
 const openMax = 4_000;
 const heldLockSeconds = 10;
+const recoveryGoalMs = 5_000;
 const recoveryMsMax = 15_000;
 
 export const surgeHeading = [
@@ -20,6 +21,7 @@ export const surgeHeading = [
   'sent, /s',
   'served, % of best',
   'normal after, s',
+  'ms before, 5 s after',
   'elections',
   'held lock',
   'peak MiB',
@@ -64,7 +66,11 @@ export async function surge(
     : arrive(attempt, overloadFactor * best, surgeSeconds, signal));
   const { user, system } = process.cpuUsage(generator);
   const cpuMs = [target.cpuMs() - serverMs, (user + system) / 1_000];
-  const recovery = await secondsUntilNormal(attempt, aloneMs);
+  const recovering = secondsUntilNormal(attempt, aloneMs);
+  await sleep(recoveryGoalMs);
+  const laterMs = performance.now();
+  const afterMs = (await attempt()) ? whole(performance.now() - laterMs) : 'failed';
+  const recovery = await recovering;
   await Promise.race([Promise.all(open), sleep(timeoutMs)]);
   for (const [message, count] of errors) progress(`${count} times: ${message}`);
   const peakMiB = target.peakMiB?.() ?? '-';
@@ -73,6 +79,7 @@ export async function surge(
     herd ? `${sent} at once` : whole(sent / seconds),
     whole((100 * served) / seconds / best),
     recovery,
+    `${whole(aloneMs)}, ${afterMs}`,
     whole((await term()) - termBefore),
     lock.signal.aborted ? 'lost' : 'kept',
     peakMiB,
