@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Servers, stopped, well } from '../../test/support/client/fake_servers.ts';
-import { type Clock, EtcdLeaseInvalidError } from './index.ts';
+import { type Clock, Etcd, EtcdLeaseInvalidError } from './index.ts';
 
 /** A clock that a test moves. */
 class ManualClock implements Clock {
@@ -81,4 +81,15 @@ describe('a lease by its id', () => {
     await automatic.revoke();
     expect(clock.waiting).toBe(0);
   });
+});
+
+it('reads the response of a renewal to its end, which keeps the connection', async () => {
+  const chunks = ['\n{"result":{"ID":"7","TTL":"9"}}\n', '\n', '\n', '\n'];
+  const body = new ReadableStream({
+    pull: (sink) =>
+      chunks.length > 0 ? sink.enqueue(new TextEncoder().encode(chunks.shift())) : sink.close(),
+  });
+  const etcd = new Etcd({ binding: { fetch: async () => new Response(body) } });
+  expect(await etcd.leaseById(7, { keepalive: false }).keepaliveOnce()).toBe(9);
+  expect(chunks).toEqual([]);
 });

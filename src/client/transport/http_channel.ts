@@ -67,7 +67,12 @@ export class HttpChannel implements Channel {
       if (!response.ok || response.body === null) {
         throw this.#refusal(response, await response.text());
       }
-      for await (const line of readLines(response.body)) {
+      // Hanging up after the one response would cost each renewal a new connection.
+      const lines =
+        path === '/v3/lease/keepalive'
+          ? ((await orSilence(response.text())).match(/\S.*/g) ?? [])
+          : readLines(response.body);
+      for await (const line of lines) {
         const { result, error } = this.#parsed(line) as StreamLine;
         if (error) throw errorOf(error.grpc_code, error.message);
         if (result === undefined) throw notEtcd(this.#url, line.slice(0, 100));
