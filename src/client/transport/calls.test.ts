@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { LIMITED } from '../../shared/api/errors/client_errors.ts';
+import { LIMITED, TOO_MANY } from '../../shared/api/errors/client_errors.ts';
 import { platformClock } from '../clock.ts';
 import { Code, connectionLost, deadlineExceeded, EtcdError, errorOf } from '../error.ts';
 import type { AuthOptions } from '../options.ts';
@@ -68,6 +68,15 @@ describe('a read', () => {
       .catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ message: 'etcdserver: leader changed' });
     expect(lost.requests.length).toBeGreaterThan(2);
+  });
+
+  it('is not retried after a long wait in the backlog of a member', async () => {
+    const busy = new FakeChannel(async () => {
+      await new Promise((resolve) => setTimeout(resolve, 160));
+      throw errorOf(Code.resourceExhausted, TOO_MANY);
+    });
+    await expect(callsOf([busy]).unary('/v3/kv/range', {})).rejects.toThrow(TOO_MANY);
+    expect(busy.requests).toHaveLength(1);
   });
 
   it('gives each endpoint a share of the timeout', async () => {

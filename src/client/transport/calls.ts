@@ -422,6 +422,7 @@ export class Calls {
       const endpoint = this.#pick();
       const deadlineMs = idempotent ? this.#tryUntil(limits.deadlineMs, tries) : limits.deadlineMs;
       const context = this.#context(token, { signal: limits.signal, deadlineMs });
+      const sentMs = nowMs();
       endpoint.begun();
       try {
         const answer = await once(endpoint, context);
@@ -445,7 +446,9 @@ export class Calls {
         const isUnsent = error.code === Code.deadlineExceeded && error.outcome === 'none';
         cause = isUnsent && cause !== null ? cause : error;
         const leftMs = limits.deadlineMs - nowMs();
-        if (leftMs < PAUSE_MS_MIN) throw cause;
+        // After so long in a member's backlog, a further attempt would only add to the load.
+        const isHopeless = isOverloaded(error) && nowMs() - sentMs > leftMs / 2;
+        if (leftMs < PAUSE_MS_MIN || isHopeless) throw cause;
         await sleep(
           Math.min(Calls.pauseMs(isOverloaded(error) ? tries + BUSY_TRIES : tries), leftMs / 2),
           limits.signal,

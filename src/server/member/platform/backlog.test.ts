@@ -16,4 +16,9 @@ it('serves at its full rate under three times as many calls, and new ones at onc
   expect(Math.max(...waitsMs)).toBe(3_000);
   expect(new Set(waitsMs.slice(100))).toEqual(new Set([0]));
   expect([...codes]).toEqual([Code.resourceExhausted]);
+  backlog.review(33_600);
+  expect(backlog.isEmpty).toBe(true);
+  backlog.add({ caller: { timeoutMs: 9_000 }, arrivedMs: 40_000, reject });
+  backlog.review(46_000);
+  expect(backlog.isEmpty).toBe(false);
 });

@@ -18,7 +18,8 @@ export interface Job {
  *
  * - A job ends when its caller has left or its deadline has passed.
  * - A job that has not begun after two thirds of its time is refused. To wait until then costs
- *   nothing, while a client would repeat a call that is refused at once.
+ *   nothing, while a client would repeat a call that is refused at once. From then until the backlog
+ *   is empty, jobs get two fifths of their time, so that it ends soon after the load.
  * - Jobs begin in the order of their arrival, until one has waited for a third of its time. Then
  *   the job with the most time left is next. Otherwise each would begin just before its caller
  *   gives up, and new calls would still be slow long after the load has ended.
@@ -27,6 +28,7 @@ export class Backlog<T extends Job> {
   readonly #lengthMax: number;
   readonly #refusal: keyof typeof LIMIT_ERRORS;
   #jobs: T[] = [];
+  #hasRefused = false;
 
   constructor(lengthMax: number, refusal: keyof typeof LIMIT_ERRORS) {
     this.#lengthMax = lengthMax;
@@ -38,14 +40,17 @@ export class Backlog<T extends Job> {
   }
 
   add(job: T): void {
+    if (this.isEmpty) this.#hasRefused = false;
     if (this.#jobs.length < this.#lengthMax) this.#jobs.push(job);
     else job.reject(EtcdError.of(this.#refusal));
   }
 
   /** Applies the rule to all jobs. The owner calls it once in each slice, before `take`. */
   review(nowMs: number): void {
+    const share = this.#hasRefused ? 2 / 5 : 2 / 3;
     this.#jobs = this.#jobs.filter((job) => {
-      const isLate = nowMs - job.arrivedMs > (2 / 3) * timeOf(job);
+      const isLate = nowMs - job.arrivedMs > share * timeOf(job);
+      this.#hasRefused ||= isLate;
       const error = abandonment(job, nowMs) ?? (isLate ? EtcdError.of(this.#refusal) : null);
       if (error) job.reject(error);
       return !error;
