@@ -90,6 +90,6 @@ it('reads the response of a renewal to its end, which keeps the connection', asy
       chunks.length > 0 ? sink.enqueue(new TextEncoder().encode(chunks.shift())) : sink.close(),
   });
   const etcd = new Etcd({ binding: { fetch: async () => new Response(body) } });
-  expect(await etcd.leaseById(7, { keepalive: false }).keepaliveOnce()).toBe(9);
+  expect(await etcd.leaseById(7n, { keepalive: false }).keepaliveOnce()).toBe(9);
   expect(chunks).toEqual([]);
 });
