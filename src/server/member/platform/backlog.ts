@@ -18,8 +18,8 @@ export interface Job {
  *
  * - A job ends when its caller has left or its deadline has passed.
  * - A job that has not begun after two thirds of its time is refused. To wait until then costs
- *   nothing, while a client would repeat a call that is refused at once. From then until the backlog
- *   is empty, jobs get two fifths of their time, so that it ends soon after the load.
+ *   nothing, while a client would repeat a call that is refused at once. From then until the
+ *   backlog is empty, jobs get two fifths of their time, so that it ends soon after the load.
  * - Jobs begin in the order of their arrival, until one has waited for a third of its time. Then
  *   the job with the most time left is next. Otherwise each would begin just before its caller
  *   gives up, and new calls would still be slow long after the load has ended.
