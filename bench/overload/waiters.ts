@@ -34,7 +34,8 @@ async function serve(target: Target, length: number): Promise<number> {
       .count()
       .catch(() => 0);
   const hold = async ({ fencingToken }: { readonly fencingToken: number }) => {
-    if (tokens.push(fencingToken) > 1) return;
+    // With hundreds of calls waiting, etcd 3.4's gateway may not answer the count.
+    if (tokens.push(fencingToken) > 1 || target.isRival) return;
     while (performance.now() < endMs && (await queued()) < length) await sleep(length / 4);
   };
   const visit = () => target.visitor().lock('sale').ttl(ttlSeconds).do(hold, { timeoutMs });
