@@ -75,7 +75,7 @@ describe('keys', () => {
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('button', { name: /a key for each inner value/ }).click();
     await dialog.getByRole('checkbox').check();
-    await dialog.getByText('shop/db/version').waitFor();
+    await dialog.getByTitle('shop/db/version').waitFor();
     await dialog.getByRole('button', { name: 'Import' }).click();
     await page.getByText('1 key written', { exact: true }).waitFor();
     expect(await site.etcd.get('shop/db/version')).toBe('1.10');
