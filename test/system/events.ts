@@ -12,7 +12,8 @@ import { attempt, eventually, insist } from './patience.ts';
 import { move, quietReplica, reloadReplica } from './placement_events.ts';
 import { type EventName, hasSeparatePeers } from './plan.ts';
 import type { Scene } from './scene.ts';
-import { memberName, SLOW_LINK_BYTES_PER_SECOND } from './shapes/shape.ts';
+import { SENDER_ENDS } from './shapes/faulty_platform.ts';
+import { memberName, type SenderEnd, SLOW_LINK_BYTES_PER_SECOND } from './shapes/shape.ts';
 import {
   compactAsleep,
   cutOffSleeper,
@@ -166,24 +167,24 @@ async function replace(scene: Scene): Promise<void> {
 
 async function platformErrors(scene: Scene): Promise<void> {
   await scene.allServe();
-  await eventually('Y16', () => loseSender(scene));
+  for (const end of SENDER_ENDS) await eventually('Y16', () => loseSender(scene, end));
   await scene.site.shape.setPlatformErrors?.(0.3);
   await sleep(4_000);
   await scene.site.shape.setPlatformErrors?.(0);
 }
 
 /** The platform ends the request that sends a batch of reads. @returns what is wrong, or null */
-async function loseSender(scene: Scene): Promise<string | null> {
+async function loseSender(scene: Scene, end: SenderEnd): Promise<string | null> {
   const client = scene.client(0, 'json', false);
   const read = () => scene.history.call(client, KV.method.range, { key: utf8(`${DATA}absent`) });
   let [done, failed] = [0, 0];
-  const hasEnded = await scene.site.shape.endSenderDuring?.(async () => {
+  const hasEnded = await scene.site.shape.endSenderDuring?.(end, async () => {
     for (let i = 0; i < READERS; i++) void attempt(read()).then((kv) => (kv ? done++ : failed++));
     // The sender's own read lasts until its timeout.
     const isOver = () => done >= READERS - 1 || done + failed === READERS;
     await eventually('Y16', () => (isOver() ? null : `${READERS - done - failed} reads wait`));
   });
-  if (failed > 1) return `one ended request fails ${failed} of ${READERS} reads`;
+  if (failed > 1) return `a request that ends ${end} fails ${failed} of ${READERS} reads`;
   return hasEnded ? null : 'the reads share no batch';
 }
 

@@ -17,7 +17,7 @@ import { FEATURE_LEVEL } from '../../../src/shared/config/features.ts';
 import { assert } from '../../../src/shared/lib/assert.ts';
 import { PATIENCE_MS } from '../patience.ts';
 import { FAULTS_PATH, type Faults } from './faulty_platform.ts';
-import { BOOTSTRAP, type LinkFault, localUrl, memberName, Shape } from './shape.ts';
+import { BOOTSTRAP, type LinkFault, localUrl, memberName, type SenderEnd, Shape } from './shape.ts';
 
 const REPLICA = 'replicas/oc/0';
 
@@ -103,10 +103,10 @@ export class Deployment extends Shape {
     return this.#send({ errorShare });
   }
 
-  override async endSenderDuring(work: () => Promise<void>): Promise<boolean> {
-    await this.#send({ endsSender: true });
+  override async endSenderDuring(end: SenderEnd, work: () => Promise<void>): Promise<boolean> {
+    await this.#send({ endsSender: end });
     await work();
-    const before = (await (await this.#post(FAULTS_PATH, { endsSender: false })).json()) as Faults;
+    const before = (await (await this.#post(FAULTS_PATH, { endsSender: null })).json()) as Faults;
     return !before.endsSender;
   }
 

@@ -1,21 +1,28 @@
 import { type Delay, delaySocket, pass, sleep } from '../../../src/cli/conditions/delivery.ts';
-import type { LinkFault } from './shape.ts';
+import type { LinkFault, SenderEnd } from './shape.ts';
 
 /** Runs in workerd, around the unchanged Worker. The test posts faults here, and gets the last. */
 export const FAULTS_PATH = '/system-test/faults';
+
+export const SENDER_ENDS: readonly SenderEnd[] = [
+  'without subrequests',
+  'before it sends',
+  'after it has sent',
+];
 
 export interface Faults {
   link: { readonly member: string; readonly kind: LinkFault } | null;
   /** The share of the gateway's calls that fail, and of the batches whose sender is ended. */
   errorShare: number;
   /** The platform ends the sender of the next large batch. */
-  endsSender: boolean;
+  endsSender: SenderEnd | null;
   /** A member or a replica whose object the platform resets at once. */
   reset: string;
 }
 
 type WorkerModule = Pick<typeof import('../../../src/worker.ts'), 'default' | 'EtcdMember'>;
 type Env = ConstructorParameters<WorkerModule['EtcdMember']>[1];
+type Interval = ReturnType<typeof setInterval>;
 type Stub = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
 /** Objects have no bandwidth limit that a test could set, so a slow link is a distant one. */
@@ -49,7 +56,8 @@ const AFTER = [
 
 /** The Worker on a platform that fails. Locally all objects share an isolate, and so the faults. */
 export function withFaults(worker: WorkerModule): WorkerModule {
-  const faults: Omit<Faults, 'reset'> = { link: null, errorShare: 0, endsSender: false };
+  const faults: Omit<Faults, 'reset'> = { link: null, errorShare: 0, endsSender: null };
+  const intervals = trackIntervals();
   const objects = new Set<string>();
   const gatewayEnvs = new WeakMap<object, object>();
 
@@ -60,11 +68,13 @@ export function withFaults(worker: WorkerModule): WorkerModule {
     [calls]: unknown[],
   ) => {
     const batchSize = method === 'batch' ? (calls as unknown[]).length : 0;
-    if (faults.endsSender && batchSize >= LARGE_BATCH) {
-      faults.endsSender = false;
-      return endSender(call);
+    const { endsSender } = faults;
+    if (endsSender && batchSize >= LARGE_BATCH) {
+      faults.endsSender = null;
+      return endSender(endsSender, call, intervals);
     }
-    if (batchSize > 0 && Math.random() < faults.errorShare) return endSender(call);
+    if (batchSize > 0 && Math.random() < faults.errorShare)
+      return endSender(anyOf(SENDER_ENDS), call, intervals);
     if (Math.random() < faults.errorShare / 2) throw platformError(BEFORE);
     const result = await call();
     // A stream that has begun fails in its body instead.
@@ -151,19 +161,46 @@ function intercept<E extends object>(
   return { ...env, MEMBER: { getByName } };
 }
 
+/** The intervals that run in the isolate from now on. */
+function trackIntervals(): ReadonlySet<Interval> {
+  const running = new Set<Interval>();
+  const [set, clear] = [setInterval.bind(globalThis), clearInterval.bind(globalThis)];
+  Object.assign(globalThis, {
+    setInterval(callback: () => void, ms: number): Interval {
+      const interval = set(callback, ms);
+      running.add(interval);
+      return interval;
+    },
+    clearInterval(interval: Interval): void {
+      running.delete(interval);
+      clear(interval);
+    },
+  });
+  return running;
+}
+
 /**
- * What the other requests of a batch see when the platform ends its sender: no reply, whether or
- * not the batch was sent. Or the sender has no subrequests left.
+ * What the other requests of a batch see when the platform ends its sender: no reply and no beats,
+ * whether or not the batch was sent. Or the sender has no subrequests left.
  */
-async function endSender(call: () => Promise<unknown>): Promise<never> {
-  const kind = Math.floor(3 * Math.random());
-  if (kind === 0) throw new Error('Too many subrequests.');
-  if (kind === 1) await call();
+async function endSender(
+  end: SenderEnd,
+  call: () => Promise<unknown>,
+  intervals: ReadonlySet<Interval>,
+): Promise<never> {
+  if (end === 'without subrequests') throw new Error('Too many subrequests.');
+  if (end === 'after it has sent') await call();
+  // workerd lets a request clear only its own timers, so those of other requests go on.
+  for (const interval of intervals) clearTimeout(interval);
   await sleep(ENDED_MS);
   throw new Error('Network connection lost.');
 }
 
 function platformError(errors: readonly (readonly [string, object])[]): Error {
-  const [message, properties] = errors[Math.floor(Math.random() * errors.length)] ?? [];
+  const [message, properties] = anyOf(errors);
   return Object.assign(new Error(message), properties);
+}
+
+function anyOf<T>(choices: readonly T[]): T {
+  return choices[Math.floor(Math.random() * choices.length)] as T;
 }

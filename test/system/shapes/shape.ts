@@ -10,6 +10,9 @@ import { Program } from './program.ts';
 /** Trouble between one member and its peers. */
 export type LinkFault = 'cut' | 'slow';
 
+/** How the request that sends a batch can end. */
+export type SenderEnd = 'without subrequests' | 'before it sends' | 'after it has sent';
+
 /** What a slow link carries, and what the manual says is enough. */
 export const SLOW_LINK_BYTES_PER_SECOND = 2_000_000 / 8;
 
@@ -67,7 +70,7 @@ export abstract class Shape {
   setPlatformErrors?(share: number): Promise<void>;
 
   /** Ends the sender of the next large batch. @returns whether the work has caused one */
-  endSenderDuring?(work: () => Promise<void>): Promise<boolean>;
+  endSenderDuring?(end: SenderEnd, work: () => Promise<void>): Promise<boolean>;
 
   /** Gives objects and gateways another version. Absent without the platform. */
   deploy?(deploy: Partial<Deploy>): Promise<void>;
