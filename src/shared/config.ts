@@ -266,8 +266,13 @@ export const limits = {
   /** Endless logins must not fill the state: the newest token replaces the oldest. */
   authTokensPerUserMax: 512,
   authTokensMax: 8_192,
-  /** Tokens whose digest or signature is cached. */
+  /** From so many tokens on, a user's logins share one, so that they replace no token in use. */
+  authTokensCrowd: 256,
+  /** They share it for this part of its TTL, so each client still gets most of that. */
+  authTokenSharedPart: 0.1,
+  /** Tokens whose row, digest or signature is cached. */
   authTokenCacheMax: 4_096,
+  authTokenCacheBytesMax: 512 * 1_024,
   /** A token is a name, two numbers and a signature. */
   authTokenCharsMax: 4_096,
   /** How often a leader removes expired tokens. */

@@ -111,6 +111,53 @@ it('concurrent updates of one key need a few attempts each', async () => {
   expect(paths.filter((path) => path === '/v3/kv/txn').length).toBeLessThan(2.2 * 200);
 });
 
+describe('a crowd of logins', () => {
+  const FEW_TOKENS = { authTokensPerUserMax: 8, authTokensCrowd: 4 };
+  const post = (site: Site, path: string, body: object, token = '') => {
+    const init = {
+      method: 'POST',
+      body: JSON.stringify(body),
+      headers: token ? { authorization: token } : {},
+    };
+    return site.hurry(site.binding.fetch(`http://etcd/v3/${path}`, init));
+  };
+  const logIn = async (site: Site, password = 'secret') => {
+    const response = await post(site, 'auth/authenticate', { name: 'root', password });
+    return ((await response.json()) as { token?: string }).token;
+  };
+  const isValid = async (site: Site, token = '') =>
+    (await post(site, 'kv/range', { key: 'YQ==' }, token)).ok;
+
+  async function crowded() {
+    const site = await open(FEW_TOKENS);
+    const tokens: (string | undefined)[] = [];
+    for (let i = 0; i < 12; i++) tokens.push(await logIn(site));
+    return { site, tokens, [Symbol.asyncDispose]: () => site[Symbol.asyncDispose]() };
+  }
+
+  it('replaces no token that is in use', async () => {
+    await using rig = await crowded();
+    for (const token of rig.tokens) expect(await isValid(rig.site, token)).toBe(true);
+    expect(new Set(rig.tokens).size).toBe(FEW_TOKENS.authTokensCrowd);
+  });
+
+  it('shares a token only while that is young', async () => {
+    await using rig = await crowded();
+    await rig.site.clock.advance(30_000);
+    expect(rig.tokens).not.toContain(await logIn(rig.site));
+  });
+
+  it('needs the current password', async () => {
+    await using rig = await crowded();
+    const { site, tokens } = rig;
+    expect(await logIn(site, 'wrong')).toBeUndefined();
+    await post(site, 'auth/user/changepw', { name: 'root', password: 'new' }, tokens[0]);
+    expect(await logIn(site)).toBeUndefined();
+    expect(await isValid(site, await logIn(site, 'new'))).toBe(true);
+    expect(await isValid(site, tokens.at(-1))).toBe(false);
+  });
+});
+
 it('watchers return one after another after a deploy', async () => {
   await using site = await open({ promptSessionsMax: 2, sessionReturnMs: 60_000 });
   const paths: string[] = [];

@@ -1,8 +1,10 @@
 import type { CallContext } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { AuthLogin } from '../../../shared/api/gen/command_pb.ts';
+import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
+import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { User } from '../../state/auth/auth_records.ts';
 import { ROOT } from '../../state/auth/permissions.ts';
@@ -14,12 +16,22 @@ import type { Consensus } from './consensus.ts';
 /** How often a login is tried if the user changes during the password check. */
 const ATTEMPTS_MAX = 3;
 
+/** A simple token that this member has issued in a crowd, and gives to the user's next logins. */
+interface SharedToken {
+  readonly token: string;
+  readonly digest: Uint8Array;
+  readonly passwordRevision: number;
+  readonly untilMs: number;
+}
+
 /** Logs users in: checks their passwords and issues tokens. */
 export class Login {
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
   readonly #authentication: Authentication;
   readonly #consensus: Consensus;
+  /** By user. */
+  readonly #shared = new Cache<SharedToken>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
   #hasWarned = false;
 
   constructor(
@@ -60,7 +72,8 @@ export class Login {
     if (user === null || !isCorrect) throw EtcdError.of('authFailed');
     const upgradedHash = await this.#upgraded(user, password);
     const { signedTokens } = this.#environment;
-    if (signedTokens === null) return this.#issue(user, upgradedHash, context);
+    if (signedTokens === null)
+      return this.#sharedToken(user) ?? this.#issue(user, upgradedHash, context);
     if (upgradedHash !== '') await this.#record(user, { upgradedHash }, context);
     return signedTokens.sign(name, revision, this.#environment.wallClockMs());
   }
@@ -88,7 +101,22 @@ export class Login {
     const letters = simple.draw();
     const tokenDigest = await simple.digest(letters);
     const { index } = await this.#record(user, { upgradedHash, tokenDigest }, context);
-    return `${letters}.${index}`;
+    const token = `${letters}.${index}`;
+    if (this.#node.machine.tokens.isCrowded) {
+      const { ttlMs } = this.#environment.config.auth.tokens;
+      const untilMs = this.#environment.wallClockMs() + limits.authTokenSharedPart * ttlMs;
+      const { name, passwordRevision } = user;
+      this.#shared.set(name, { token, digest: tokenDigest, passwordRevision, untilMs }, 0);
+    }
+    return token;
+  }
+
+  /** A token stands only for its user, so two clients that know the password can have the same. */
+  #sharedToken({ name, passwordRevision }: User): string | undefined {
+    const shared = this.#shared.get(name);
+    if (shared?.passwordRevision !== passwordRevision) return undefined;
+    const isValid = this.#node.machine.tokens.get(shared.digest) !== null;
+    return isValid && this.#environment.wallClockMs() < shared.untilMs ? shared.token : undefined;
   }
 
   #record(

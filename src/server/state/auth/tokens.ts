@@ -16,7 +16,10 @@ export interface Token {
 }
 
 /** Read-only access to tokens. */
-export type TokenReader = Pick<Tokens, 'get' | 'isEmpty' | 'hasExpired' | 'lastExpiryMs'>;
+export type TokenReader = Pick<
+  Tokens,
+  'get' | 'isEmpty' | 'isCrowded' | 'hasExpired' | 'lastExpiryMs'
+>;
 
 const TOKEN_CODEC: RowCodec<Token> = {
   write: (writer, { username, index, expiresMs }) => {
@@ -34,7 +37,10 @@ export class Tokens {
   readonly table: BufferedTable<Token>;
 
   constructor(store: TableStore, undoLog: UndoLog) {
-    this.table = new BufferedTable(store, 'token', TOKEN_CODEC, undoLog);
+    this.table = new BufferedTable(store, 'token', TOKEN_CODEC, undoLog, {
+      entriesMax: limits.authTokenCacheMax,
+      bytesMax: limits.authTokenCacheBytesMax,
+    });
   }
 
   get(digest: Uint8Array): Token | null {
@@ -43,6 +49,11 @@ export class Tokens {
 
   get isEmpty(): boolean {
     return this.table.count(ALL_KEYS) === 0;
+  }
+
+  /** Whether further logins could soon replace tokens that are in use. */
+  get isCrowded(): boolean {
+    return this.table.count(ALL_KEYS) >= limits.authTokensCrowd;
   }
 
   hasExpired(nowMs: number): boolean {
