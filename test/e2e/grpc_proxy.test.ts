@@ -189,3 +189,18 @@ describe('the gRPC proxy', () => {
     expect(stderr).toContain('--endpoints must be URLs like');
   });
 });
+
+describe.skipIf(!hasEtcdctl)('the member list', () => {
+  it('leads a client that follows it back to the proxy', async () => {
+    const url = `http://127.0.0.1:${(await startProxy([])).port}`;
+    const etcdctl = new Etcdctl([url]);
+    expect(await etcdctl.say('member', 'list')).toContain(url);
+    expect(await etcdctl.say('endpoint', 'status', '--cluster')).toContain(url);
+  });
+
+  it('has the URL of --advertise-client-url', async () => {
+    const { port } = await startProxy(['--advertise-client-url', 'localhost:23790']);
+    const etcdctl = new Etcdctl([`http://127.0.0.1:${port}`]);
+    expect(await etcdctl.say('member', 'list')).toContain('http://localhost:23790');
+  });
+});

@@ -1,7 +1,7 @@
 import { bothFamilies } from '../../node/common/bind.ts';
 import { Console } from '../../node/common/console.ts';
 import { countBuffersAsObjects } from '../../node/common/external_memory.ts';
-import { reachableHost } from '../../node/common/listen_url.ts';
+import { reachableHost, urlOf } from '../../node/common/listen_url.ts';
 import { notifyReady, stopSignal, untilStopped } from '../../node/common/service.ts';
 import { type Dial, dialer, FixedEndpoints } from '../../node/front/endpoints.ts';
 import { HttpServer } from '../../node/front/http_server.ts';
@@ -36,6 +36,8 @@ async function run(argv: readonly string[]): Promise<void> {
   const http = new HttpServer(httpEndpoints(endpoints, metrics));
   const grpc = new GrpcProxy({
     ...upstreamsOf(options.endpoints, new SessionPool(endpoints), dial),
+    listedUrl: (callers) =>
+      options.advertisedUrl ?? callers ?? urlOf({ host, port, isTls: tls !== null }),
     pages: () => http,
     isHealthy: async () => (await pageOf(endpoints, '/health')).status === 200,
   });

@@ -11,6 +11,7 @@ it("reads the endpoints, and listens on etcd's port by default", () => {
     endpoints: ['https://etcd.example.workers.dev'],
     host: '127.0.0.1',
     port: 2379,
+    advertisedUrl: null,
     tls: null,
     clusterTls: DEFAULT_TLS,
   });
@@ -32,6 +33,14 @@ it('reads the name of a cluster, and endpoints with a path', () => {
   expect(read(`--endpoints ${endpoints}`)).toMatchObject({ endpoints });
 });
 
+it.each([
+  ['bridge:23790', 'http://bridge:23790'],
+  ['bridge:23790 --auto-tls', 'https://bridge:23790'],
+  ['https://etcd.example.com/', 'https://etcd.example.com:443'],
+])('advertises %s as %s', (flags, advertisedUrl) => {
+  expect(read(`--endpoints a:1 --advertise-client-url ${flags}`)).toMatchObject({ advertisedUrl });
+});
+
 it('reads certificates', () => {
   const served = '--cert-file /c --key-file /k --trusted-ca-file /ca';
   expect(read(`--endpoints a:1 ${served} --cacert /other`)).toMatchObject({
@@ -44,6 +53,10 @@ it('reads certificates', () => {
 it.each([
   ['', '--endpoints is missing'],
   ['--endpoints', '--endpoints'],
+  [
+    '--endpoints a:1 --advertise-client-url http://a:1/b',
+    '--advertise-client-url must be host:port',
+  ],
   [
     '--endpoints ftp://a',
     '--endpoints must be URLs like http://127.0.0.1:2379, separated by commas, not "ftp://a"',

@@ -10,6 +10,8 @@ export interface ProxyOptions {
   readonly endpoints: readonly string[];
   readonly host: string;
   readonly port: number;
+  /** Null: each client is given the URL that it has used. */
+  readonly advertisedUrl: string | null;
   readonly tls: TlsSettings | null;
   readonly clusterTls: TlsSettings;
 }
@@ -38,6 +40,11 @@ export const GRPC_PROXY: Command = {
           value: '<address>',
           meaning: 'Address for clients; also --listen-addr, as in etcd',
           fallback: '127.0.0.1:2379',
+        },
+        {
+          flag: 'advertise-client-url',
+          value: '<url>',
+          meaning: 'The URL of the proxy in the member list; by default the one that a client used',
         },
       ],
     ],
@@ -87,8 +94,11 @@ export function readProxyCommandLine(argv: readonly string[]): ProxyOptions {
   );
   const address = line.optional('listen-addr', addressOf) ?? line.value('listen', addressOf);
   const tls = { tls: listenerTls(line), clusterTls: clusterTls(line) };
+  const advertisedUrl = line.optional('advertise-client-url', (text) =>
+    advertisedUrlOf(text, tls.tls ? 'https' : 'http'),
+  );
   line.check(line.args.length);
-  return { endpoints, ...address, ...tls };
+  return { endpoints, ...address, advertisedUrl, ...tls };
 }
 
 function addressOf(text: string): { host: string; port: number } {
@@ -97,6 +107,15 @@ function addressOf(text: string): { host: string; port: number } {
   if (!(port <= 65_535)) throw new Wanted('host:port');
   const host = (match?.[1] ?? '127.0.0.1').replace(/^\[(.*)\]$/, '$1');
   return { host, port };
+}
+
+/** As in etcd, the scheme is optional. */
+function advertisedUrlOf(text: string, scheme: string): string {
+  const url = URL.parse(text.includes('://') ? text : `${scheme}://${text}`);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.href !== `${url.origin}/`)
+    throw new Wanted('host:port, or a URL like https://etcd.example.com:2379');
+  // A gRPC client knows no default port for http.
+  return `${url.protocol}//${url.hostname}:${url.port || (url.protocol === 'https:' ? 443 : 80)}`;
 }
 
 /** Returns null if the listener does not use TLS. */

@@ -8,7 +8,11 @@ import { type CallOptions, Client, credentials, Metadata, type ServiceError } fr
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FakeCluster } from '../../../test/support/node/fake_cluster.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
-import { WatchRequestSchema, WatchResponseSchema } from '../../shared/api/gen/rpc_pb.ts';
+import {
+  MemberListResponseSchema,
+  WatchRequestSchema,
+  WatchResponseSchema,
+} from '../../shared/api/gen/rpc_pb.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import { limits } from '../../shared/config.ts';
 import { HttpServer } from '../front/http_server.ts';
@@ -84,6 +88,26 @@ async function until(what: string, condition: () => boolean): Promise<void> {
 }
 
 const opened = (): Promise<void> => until('the call', () => cluster.calls.length > 0);
+
+it.each([
+  ['the default cluster', '', () => 'http://worker'],
+  ['a named cluster', 'a', () => `http://${HOST}:${port}`],
+])("a member's own bridge lists a URL with gRPC for %s", async (_, name, url) => {
+  const metadata = new Metadata();
+  if (name) metadata.set('edgetcd-cluster', name);
+  const { answer } = call('/etcdserverpb.Cluster/MemberList', new Uint8Array(0), metadata);
+  const upstream = () => named.get(name) ?? cluster;
+  await until('the call', () => upstream().calls.length > 0);
+  const members = [{ ID: 1n, clientURLs: ['http://worker'] }, { ID: 2n }];
+  upstream().last.message(
+    toBinary(MemberListResponseSchema, create(MemberListResponseSchema, { members })),
+  );
+  upstream().last.end(null);
+  expect(fromBinary(MemberListResponseSchema, (await answer) as Buffer).members).toMatchObject([
+    { ID: 1n, clientURLs: [url()] },
+    { ID: 2n, clientURLs: [] },
+  ]);
+});
 
 describe('a unary call', () => {
   it('is forwarded with its metadata and deadline', async () => {

@@ -6,10 +6,10 @@ import { GrpcServer } from './grpc_server.ts';
 import { addHealthService } from './health_service.ts';
 import { NamedClusters } from './named_clusters.ts';
 import { addReflectionService } from './reflection_service.ts';
-import { addServices } from './services.ts';
+import { addServices, type ServiceHost } from './services.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
-export interface GrpcProxyOptions {
+export interface GrpcProxyOptions extends Pick<ServiceHost, 'listedUrl'> {
   readonly upstream: Upstream;
   /** Connects to a named cluster. Without it the proxy serves only one cluster. */
   named?(name: string): Upstream;
@@ -27,13 +27,13 @@ export class GrpcProxy extends GrpcServer {
   readonly #upstream: Upstream;
   readonly #named: NamedClusters;
 
-  constructor({ upstream, named, isHealthy, pages }: GrpcProxyOptions) {
+  constructor({ upstream, named, isHealthy, pages, listedUrl }: GrpcProxyOptions) {
     super(pages);
     const broadcasts = new WatchBroadcasts(upstream);
     this.#upstream = upstream;
     this.#named = new NamedClusters(named ?? null);
     this.metrics = new GrpcProxyMetrics(() => broadcasts.sharedCount + this.#named.sharedCount);
-    addServices(this, { upstream, broadcasts, metrics: this.metrics }, this.#named);
+    addServices(this, { upstream, broadcasts, metrics: this.metrics, listedUrl }, this.#named);
     addHealthService(this, isHealthy);
     addReflectionService(this);
   }

@@ -1,6 +1,7 @@
 import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { provenanceHeaders } from '../../shared/api/freshness.ts';
+import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { type Method, RPCS } from '../../shared/api/methods.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
@@ -9,6 +10,7 @@ import { callContext } from './grpc_context.ts';
 import type { GrpcProxyMetrics } from './grpc_proxy_metrics.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import { WatchStream } from './grpc_watch_stream.ts';
+import { callersUrl, withClientUrl } from './listed_members.ts';
 import { CLUSTER_METADATA, type ClusterHost, type NamedClusters } from './named_clusters.ts';
 import type { CallReceiver, ServerCall, Service } from './server_call.ts';
 import { SnapshotRelay } from './snapshot_relay.ts';
@@ -16,11 +18,13 @@ import { SnapshotRelay } from './snapshot_relay.ts';
 /** What the services of etcd's API need from the gRPC proxy. */
 export interface ServiceHost extends ClusterHost {
   readonly metrics: GrpcProxyMetrics;
+  /** The client URL of all members, by the one that the caller has used. Without it, their own. */
+  readonly listedUrl?: ((callers: string | null) => string | null) | undefined;
 }
 
 /**
- * Serves every method of every service of etcd's API. Except for watches and snapshots, messages
- * are relayed without being decoded.
+ * Serves every method of every service of etcd's API. Except for watches, snapshots and lists of
+ * members, messages are relayed without being decoded.
  * @param named the clusters that a call may choose by its metadata
  */
 export function addServices(server: GrpcServer, host: ServiceHost, named: NamedClusters): void {
@@ -30,7 +34,9 @@ export function addServices(server: GrpcServer, host: ServiceHost, named: NamedC
       const cluster = call.headers.get(CLUSTER_METADATA);
       if (cluster === undefined) return serve(call);
       try {
-        return serviceOf({ ...named.of(cluster), metrics: host.metrics }, method)(call);
+        // The URL of a named cluster has a path, which a gRPC client cannot use.
+        const { metrics, listedUrl = (callers) => callers } = host;
+        return serviceOf({ ...named.of(cluster), metrics, listedUrl }, method)(call);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         host.metrics.handled(method, error.code);
@@ -62,13 +68,16 @@ class UnaryCall implements CallReceiver {
   readonly #opened: UpstreamCall;
   #hasRequest = false;
 
-  constructor({ upstream, metrics }: ServiceHost, method: Method, call: ServerCall) {
+  constructor({ upstream, metrics, listedUrl }: ServiceHost, method: Method, call: ServerCall) {
     this.#metrics = metrics;
     this.#method = method;
     let answer: Uint8Array | null = null;
     this.#opened = upstream.open(method, callContext(call), {
       message: (bytes, provenance) => {
-        answer = bytes;
+        const isList = listedUrl && method.service === Cluster.typeName;
+        answer = isList
+          ? withClientUrl(method.output, bytes, listedUrl(callersUrl(call.headers)))
+          : bytes;
         if (provenance) call.setMetadata(provenanceHeaders(provenance));
       },
       end: (error) => {
