@@ -50,7 +50,7 @@ export {
   Txn,
 } from './kv/txn.ts';
 export { EtcdValueError, type Validator, type ValueIssue } from './kv/typed_value.ts';
-export type { Updater } from './kv/update.ts';
+export type { UpdateOptions, Updater } from './kv/update.ts';
 export { View, type ViewOptions } from './kv/view.ts';
 export { Lease, type LeaseOptions } from './lease.ts';
 export type { LeaseId } from './lease_id.ts';

@@ -9,12 +9,11 @@ import { PutBuilder } from './kv/put.ts';
 import { type PutOptions, putNow } from './kv/put_now.ts';
 import { MultiRangeBuilder, SingleRangeBuilder } from './kv/range.ts';
 import { type CompareColumn, type CompareOperator, Txn } from './kv/txn.ts';
-import { type Updater, update } from './kv/update.ts';
+import { type UpdateOptions, type Updater, update } from './kv/update.ts';
 import type { View, ViewOptions } from './kv/view.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
 import type { LeaseId } from './lease_id.ts';
 import { LockBuilder } from './lock.ts';
-import type { CallOptions } from './options.ts';
 import { Presence, type PresenceOptions } from './presence.ts';
 import type { PutResult } from './result.ts';
 import type { Calls } from './transport/calls.ts';
@@ -84,10 +83,10 @@ export class Namespace {
 
   /**
    * Changes a key atomically: `await etcd.update('a', (kv) => `${kv?.string() ?? ''}!`)`. If
-   * another client changes the key meanwhile, the function runs again after a pause. The key keeps
-   * its lease. @returns the key afterwards @throws EtcdError, or what the function throws
+   * another client changes the key meanwhile, the function runs again after a pause. A key that
+   * exists keeps its lease or deadline. @returns the key afterwards @throws EtcdError, or what the function throws
    */
-  update(key: Bytes, updater: Updater, options: CallOptions = {}): Promise<KeyValue | null> {
+  update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
     return update(this.#calls, this.#space, key, updater, options);
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
 import { EtcdKV } from '../../src/client/adapters/kv.ts';
-import { Code, Etcd } from '../../src/client/index.ts';
+import { Code, Etcd, type KeyValue } from '../../src/client/index.ts';
 import { FEATURE_LEVEL, levelOf } from '../../src/shared/config/features.ts';
 import { poolLimits } from '../../src/shared/config/reads/replica_pool.ts';
 import { limits } from '../../src/shared/config.ts';
@@ -325,4 +325,40 @@ it("the guide's rate limit ends a count that a late refund has begun", async () 
   // The second request has not moved the deadline.
   await clock.advance(40_000);
   expect(await hit()).toBe(1);
+});
+
+describe('update()', () => {
+  const append = (kv: KeyValue | null) => `${kv?.string() ?? ''}x`;
+
+  it('gives a deadline to the key that it creates, also after an expiry', async () => {
+    const { clock, etcd } = await started(1);
+    for (const _ of ['a new key', 'an expired one']) {
+      const created = await etcd.update('cart', append, { ttl: 60 });
+      expect(created?.lease).toBe((await etcd.get('cart').response()).kvs[0]?.lease);
+      await clock.advance(40_000);
+      expect((await etcd.update('cart', append, { ttl: 60 }))?.string()).toBe('xx');
+      await clock.advance(21_000);
+      expect(await etcd.get('cart')).toBeNull();
+    }
+  });
+
+  it.each([
+    [false, 'ax'],
+    [true, null],
+  ])('with ensureTtl %s leaves %s of a key that had no deadline', async (ensureTtl, left) => {
+    const { clock, etcd } = await started(1);
+    await etcd.put('cart', 'a');
+    await etcd.update('cart', append, { expiresAt: Date.now() + 60_000, ensureTtl });
+    await clock.advance(61_000);
+    expect(await etcd.get('cart')).toBe(left);
+  });
+
+  it.each([{ ttl: 0 }, { ttl: 1, expiresAt: 1e13 }, { ensureTtl: true }])(
+    'refuses %j before it reads',
+    async (options) => {
+      const { etcd, paths } = await started(1);
+      await expect(etcd.update('cart', append, options)).rejects.toThrow(TypeError);
+      expect(paths).toEqual([]);
+    },
+  );
 });

@@ -133,7 +133,7 @@ describe('an expiry in the spelling of another store', () => {
     const options = { ttl: 60 } as never;
     await expect(etcd.put('a').options(options).exec()).rejects.toThrow('call ttl(seconds)');
     expect(() => etcd.txn().options(options)).toThrow('of each put');
-    await expect(etcd.update('a', () => 'b', options)).rejects.toThrow('the option ttl');
+    await expect(etcd.update('a', () => 'b', { ex: 60 } as never)).rejects.toThrow('the option ex');
     await expect(new EtcdKV(etcd).put('a', 'b', options)).rejects.toThrow(
       '{ expirationTtl: seconds }',
     );
