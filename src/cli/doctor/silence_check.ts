@@ -32,7 +32,8 @@ export async function checkSilence(
     const silence = msText(performance.now() - startMs);
     await etcd.put(key, '');
     if ((await within(EVENT_MS, heard)) !== true) {
-      const way = 'EDGETCD_STREAM_HEARTBEATS=true keeps it open, if your clients skip empty lines';
+      const way =
+        'set EDGETCD_STREAM_PROBES=true, or EDGETCD_STREAM_HEARTBEATS=true if that is not enough and your clients skip empty lines';
       return report.line('note', `a watch without heartbeats was lost within ${silence}: ${way}`);
     }
     report.line('ok', `a watch without heartbeats gets an event after ${silence} of silence`);

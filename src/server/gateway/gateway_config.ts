@@ -51,6 +51,7 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly EDGETCD_WORKER_LOCATION?: string;
   readonly EDGETCD_SHARED_BATCHES?: string;
   readonly EDGETCD_STREAM_HEARTBEATS?: string;
+  readonly EDGETCD_STREAM_PROBES?: string;
   readonly ETCD_NAME?: string;
   readonly ETCD_INITIAL_CLUSTER?: string;
   readonly ETCD_LOCATION_HINTS?: string;
@@ -99,6 +100,8 @@ export interface Settings {
   readonly sharesBatches: boolean;
   /** Whether idle HTTP streams get heartbeats although their clients have not asked. */
   readonly sendsHeartbeats: boolean;
+  /** Whether the other idle streams get probes. Null: only if nothing else reveals a departure. */
+  readonly sendsProbes: boolean | null;
   /** Whether the v2 API is enabled. */
   readonly v2: boolean;
   /** Null if the discovery service is off. */
@@ -131,6 +134,7 @@ export function settingsOf(env: GatewayVariables): Settings {
     bindingRoles: bindingRolesOf(read.text('EDGETCD_BINDING_ROLES')),
     sharesBatches: read.flag('EDGETCD_SHARED_BATCHES', true),
     sendsHeartbeats: read.flag('EDGETCD_STREAM_HEARTBEATS', false),
+    sendsProbes: env.EDGETCD_STREAM_PROBES ? read.flag('EDGETCD_STREAM_PROBES', true) : null,
     // On by default, unlike in etcd 3.4.
     v2: read.flag('ETCD_ENABLE_V2', true),
     discovery: discoverySettings(read, open),

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { FRONT_HEADER } from '../../shared/api/member_port.ts';
 import { settingsOf } from './gateway_config.ts';
 import { idlePolicy } from './heartbeats.ts';
@@ -27,3 +27,21 @@ it.each([
   const request = new Request('http://a/clusters/b/v3/election/observe', { method: 'POST', body });
   expect(idlePolicy(request, settingsOf({}), '{}').whenIdle ?? 'heartbeats').toBe(expected);
 });
+
+it.each([
+  ['nothing', { 'cf-ray': '1' }, true, ''],
+  ['probe', { 'cf-ray': '1' }, false, ''],
+  ['probe', {}, true, ''],
+  ['probe', { 'cf-ray': '1' }, true, 'true'],
+  ['probe', { [FRONT_HEADER]: '1' }, true, 'true'],
+  ['nothing', {}, true, 'false'],
+])(
+  'it gets %s with %j, passthrough %s and the variable "%s"',
+  (expected, headers, passes, variable) => {
+    const compatibilityFlags = { enable_request_signal: true, request_signal_passthrough: passes };
+    vi.stubGlobal('Cloudflare', { compatibilityFlags });
+    const request = new Request('http://a/v3/watch', { method: 'POST', headers, body: '{}' });
+    const settings = settingsOf({ EDGETCD_STREAM_PROBES: variable });
+    expect(idlePolicy(request, settings, '{}').whenIdle).toBe(expected);
+  },
+);

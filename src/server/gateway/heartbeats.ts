@@ -1,5 +1,6 @@
 import type { CallContext } from '../../shared/api/call.ts';
 import { FRONT_HEADER } from '../../shared/api/member_port.ts';
+import { SIGNAL_FLAG } from '../../shared/config/compatibility.ts';
 import type { Settings } from './gateway_config.ts';
 
 /**
@@ -10,7 +11,7 @@ import type { Settings } from './gateway_config.ts';
  */
 export function idlePolicy(
   request: Request,
-  { sendsHeartbeats }: Pick<Settings, 'sendsHeartbeats'>,
+  { sendsHeartbeats, sendsProbes }: Pick<Settings, 'sendsHeartbeats' | 'sendsProbes'>,
   body = '',
 ): Pick<CallContext, 'whenIdle'> {
   const [, asked] = /;\s*heartbeats=(true|false)\b/.exec(request.headers.get('accept') ?? '') ?? [];
@@ -18,7 +19,18 @@ export function idlePolicy(
     ? asked === 'true'
     : sendsHeartbeats || isEarlierClient(request, body);
   if (wantsHeartbeats) return {};
-  return { whenIdle: request.headers.has(FRONT_HEADER) ? 'nothing' : 'probe' };
+  return { whenIdle: (sendsProbes ?? !reportsDeparture(request)) ? 'probe' : 'nothing' };
+}
+
+/**
+ * Whether the member learns of the client's departure without a write. The Node front resets its
+ * connection. Cloudflare's edge, which sets CF-Ray, fires the signal of the request.
+ */
+function reportsDeparture({ headers }: Request): boolean {
+  if (headers.has(FRONT_HEADER)) return true;
+  if (!headers.has('cf-ray') || typeof Cloudflare === 'undefined') return false;
+  const flags = Cloudflare.compatibilityFlags;
+  return flags[SIGNAL_FLAG] === true && flags['request_signal_passthrough'] === true;
 }
 
 /**
