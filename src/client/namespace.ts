@@ -84,7 +84,8 @@ export class Namespace {
   /**
    * Changes a key atomically: `await etcd.update('a', (kv) => `${kv?.string() ?? ''}!`)`. If
    * another client changes the key meanwhile, the function runs again after a pause. A key that
-   * exists keeps its lease or deadline. @returns the key afterwards @throws EtcdError, or what the function throws
+   * exists keeps its lease or deadline.
+   * @returns the key afterwards @throws EtcdError, or what the function throws
    */
   update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
     return update(this.#calls, this.#space, key, updater, options);

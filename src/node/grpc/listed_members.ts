@@ -4,7 +4,7 @@ import type { Headers } from './http2/hpack.ts';
 
 const HOST_AND_PORT = /^([\w.-]{1,253}|\[[\da-f:.]{2,45}\]):\d{1,5}$/i;
 
-/** The URL that a gRPC client has dialled. Null if its authority is no address, as in etcd 3.5.0. */
+/** The URL that a gRPC client has dialled. Null if its authority is not an address. */
 export function callersUrl(headers: Headers): string | null {
   const authority = headers.get(':authority') ?? '';
   if (!HOST_AND_PORT.test(authority)) return null;
