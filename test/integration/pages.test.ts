@@ -47,6 +47,25 @@ it('rejects a cursor of other keys or of another order', async () => {
   await expect(list().sort('Mod', 'Ascend').page()).rejects.toThrow("only by 'Key'");
 });
 
+it.each([0, -1, Number.NaN, Infinity])('a page with the limit %d has 100 keys', async (limit) => {
+  const puts = Array.from({ length: 101 }, (_, i) => etcd.put(`c/${i}`).value(''));
+  await etcd
+    .txn()
+    .then(...puts)
+    .commit();
+  const { kvs, cursor } = await etcd.getAll().prefix('c/').limit(limit).page();
+  expect([kvs.length, cursor]).toEqual([100, expect.any(String)]);
+});
+
+it('a page has fewer keys if their values do not fit into a response', async () => {
+  for (let i = 10; i < 28; i++) await etcd.put(`large/${i}`, 'x'.repeat(1_500_000));
+  const list = etcd.getAll().prefix('large/');
+  const first = await list.page();
+  const second = await list.page(first.cursor);
+  expect([first.kvs.length, second.kvs.length, second.cursor]).toEqual([13, 5, null]);
+  await etcd.delete().prefix('large/');
+});
+
 async function rowsRead(): Promise<number> {
   const metrics = await etcd.maintenance.metrics();
   return Number(/^edgetcd_storage_rows_read_total (\S+)$/m.exec(metrics)?.[1]);

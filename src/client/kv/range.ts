@@ -1,4 +1,6 @@
+import { Code } from '../../shared/api/errors/client_errors.ts';
 import type { RangeRequest, RequestOp } from '../../shared/api/gen/messages.ts';
+import { type EtcdError, isOverloaded } from '../error.ts';
 import {
   type Bytes,
   type EncodedRange,
@@ -207,17 +209,27 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
   }
 
   /**
-   * A page of `limit()` keys, by default 100, in either order of the keys. Pass its `cursor` for
-   * the next page, also in a later request. @throws TypeError for the cursor of another selection
+   * A page of `limit()` keys, by default or for 0 of 100, in either order of the keys. It has fewer
+   * if they do not fit into a response. Pass its `cursor` for the next page, also in a later
+   * request. @throws TypeError for the cursor of another selection
    */
   async page(cursor?: string | null): Promise<Page> {
     const { request, space } = this;
     if ((request.sortTarget ?? 'KEY') !== 'KEY') throw new TypeError("page() sorts only by 'Key'");
     const isReverse = request.sortOrder === 'DESCEND';
     const rest = cursor ? restAfter(cursor, isReverse, this.#range ?? space.all, space) : {};
-    const { more, count: _, ...page } = await this.#list({ limit: PAGE_KEYS, ...request, ...rest });
-    const last = more && page.kvs.at(-1);
-    return { ...page, cursor: last ? cursorAfter(last.keyBytes, isReverse) : null };
+    const { limit = 0 } = request;
+    const isLimit = Number.isSafeInteger(limit) && limit > 0;
+    for (let keys = isLimit ? limit : PAGE_KEYS; ; keys = Math.ceil(keys / 8)) {
+      try {
+        const { more, count: _, ...page } = await this.#list({ ...request, ...rest, limit: keys });
+        const last = more && page.kvs.at(-1);
+        return { ...page, cursor: last ? cursorAfter(last.keyBytes, isReverse) : null };
+      } catch (error) {
+        const isTooLarge = (error as EtcdError).code === Code.resourceExhausted;
+        if (keys === 1 || !isTooLarge || isOverloaded(error)) throw error;
+      }
+    }
   }
 
   /** Only the keys, as text. */
