@@ -8,11 +8,16 @@ import {
   type KeyRecord,
   type Wanted,
 } from '../shared/records/record.ts';
-import { type KeyInBoth, RecordReader, type Source } from '../shared/records/record_reader.ts';
-import { type Keys, keysAt, PAGE_KEYS } from './keys.ts';
-import { sourceOf } from './records.ts';
+import { type KeyInBoth, RecordReader } from '../shared/records/record_reader.ts';
+import type { Source } from '../shared/records/source.ts';
+import { type Keys, pagesAt } from './keys.ts';
+import { chunksOf, sourceOf } from './records.ts';
 
 /** Differences between two states of keys. */
+
+const PROGRESS_KEYS = 500;
+/** Comparisons at the same time, so that the client and a distant member do not wait for each other. */
+const LANES = 4;
 
 /** The records of a range that were written between two revisions, in pages. */
 export async function* changedRecords(
@@ -23,14 +28,19 @@ export async function* changedRecords(
 ): AsyncGenerator<KeyInBoth<KeyRecord>[], void> {
   const source = sourceOf(etcd);
   const [earlier, later] = [new RecordReader(source, from), new RecordReader(source, to)];
-  const at = (revision: number) => keysAt(etcd, { ...keys, withDeadlines: true }, revision);
+  async function* keysOf(reader: RecordReader, revision: number) {
+    for await (const kvs of pagesAt(etcd, { ...keys, withDeadlines: true }, revision)) {
+      reader.note(keys.key, kvs);
+      yield* kvs;
+    }
+  }
   const page: KeyInBoth[] = [];
   let [read, bytes] = [0, 0];
-  for await (const pair of sideBySide(at(from), at(to))) {
-    if (++read % PAGE_KEYS === 0) progress?.(read);
+  for await (const pair of sideBySide(keysOf(earlier, from), keysOf(later, to))) {
+    if (++read % PROGRESS_KEYS === 0) progress?.(read);
     if (pair.before?.modRevision === pair.after?.modRevision) continue;
     bytes += bytesOf(pair);
-    if (page.push(pair) < PAGE_KEYS && bytes < importLimits.pageBytes) continue;
+    if (page.push(pair) < importLimits.pageKeys && bytes < importLimits.pageBytes) continue;
     yield await earlier.compare(later, page.splice(0));
     bytes = 0;
   }
@@ -52,36 +62,51 @@ interface Comparing {
   readonly progress?: Progress | undefined;
 }
 
-/** What gives keys what is wanted. Keys that have it already are left out. */
+/** What gives keys what is wanted, in the same order. Keys that have it already are left out. */
 export async function changesTo<T extends Wanted>(
   source: Source,
   all: readonly T[],
-  { isWhole, needsMetadata, progress }: Comparing,
+  comparing: Comparing,
 ): Promise<(T & Change)[]> {
-  const changes: (T & Change)[] = [];
   // A transaction may write a key only once.
-  const wanted = [...new Map(all.map((each) => [mapKey(each.key), each])).values()];
-  const reader = new RecordReader(source, 0);
-  for (let done = 0; done < wanted.length; ) {
-    const part = wanted.slice(done, done + PAGE_KEYS);
-    const kvs = await reader.versions(part.map(({ key }) => key));
-    const records = await reader.describe(
-      part.map((each, at) => {
-        const kv = kvs[at] ?? null;
-        const isSame = kv !== null && each.after !== null && equalBytes(kv.value, each.after);
-        return (isWhole && isSame) || needsMetadata?.(each) ? kv : null;
-      }),
-    );
-    for (const [at, each] of part.entries()) {
-      const before = records[at] ?? kvs[at] ?? null;
-      const losesDeadline = isWhole && before !== null && deadlineOf(before) !== undefined;
-      const change = { ...each, before, lease: each.lease ?? (losesDeadline ? 0n : undefined) };
-      if (differs(change)) changes.push(change);
+  const wanted = new Map(all.map((each) => [mapKey(each.key), each]));
+  // Neighbours take the fewest reads.
+  const sorted = [...wanted.keys()].sort().map((name) => wanted.get(name) as T);
+  const changes = new Map<T, T & Change>();
+  const pages = chunksOf(sorted, importLimits.pageKeys);
+  let done = 0;
+  const lanes = pages.slice(0, LANES).map(async () => {
+    const reader = new RecordReader(source, 0);
+    for (let page = pages.shift(); page; page = pages.shift()) {
+      for (const [at, change] of (await compared(reader, page, comparing)).entries()) {
+        if (differs(change)) changes.set(page[at] as T, change);
+      }
+      done += page.length;
+      comparing.progress?.(done);
     }
-    done += part.length;
-    progress?.(done);
-  }
-  return changes;
+  });
+  await Promise.all(lanes).finally(() => pages.splice(0));
+  return [...wanted.values()].flatMap((each) => changes.get(each) ?? []);
+}
+
+async function compared<T extends Wanted>(
+  reader: RecordReader,
+  page: readonly T[],
+  { isWhole, needsMetadata }: Comparing,
+): Promise<(T & Change)[]> {
+  const kvs = await reader.versions(page.map(({ key }) => key));
+  const records = await reader.describe(
+    page.map((each, at) => {
+      const kv = kvs[at] ?? null;
+      const isSame = kv !== null && each.after !== null && equalBytes(kv.value, each.after);
+      return (isWhole && isSame) || needsMetadata?.(each) ? kv : null;
+    }),
+  );
+  return page.map((each, at) => {
+    const before = records[at] ?? kvs[at] ?? null;
+    const losesDeadline = isWhole && before !== null && deadlineOf(before) !== undefined;
+    return { ...each, before, lease: each.lease ?? (losesDeadline ? 0n : undefined) };
+  });
 }
 
 /** The changes whose key was written since it was read, each with the current version. */

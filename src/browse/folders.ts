@@ -1,7 +1,8 @@
 import type { Etcd, messages } from '../client/index.ts';
 import { endOfPrefix } from '../client/key_space.ts';
+import { importLimits } from '../shared/config/import.ts';
 import { compareBytes } from '../shared/lib/bytes.ts';
-import { keyAfter, keysWith, PAGE_NAMES_MAX } from './keys.ts';
+import { keyAfter, keysWith } from './keys.ts';
 import { PageSize } from './page_size.ts';
 
 /** Ends the name of a folder, unless a program uses another text. */
@@ -37,7 +38,7 @@ export async function* entries(
   { prefix, delimiter, from: first, revision = 0, withValues = false }: Listing,
 ): AsyncGenerator<Entry, void, void> {
   const { key, rangeEnd } = keysWith(prefix);
-  const pageMax = withValues ? PAGE_KEYS_MAX : PAGE_NAMES_MAX;
+  const pageMax = withValues ? PAGE_KEYS_MAX : importLimits.pageKeys;
   const size = new PageSize(pageMax);
   let from = first ?? key;
   for (let limit = PAGE_KEYS_MIN; ; ) {

@@ -2,6 +2,7 @@ import type { Etcd, KeyValue, messages } from '../client/index.ts';
 import { endOfPrefix } from '../client/key_space.ts';
 import { importLimits } from '../shared/config/import.ts';
 import { concatBytes } from '../shared/lib/bytes.ts';
+import { bytesIn, fittingKeys } from '../shared/records/source.ts';
 import { PageSize } from './page_size.ts';
 
 /** The keys of a request: `rangeEnd` is absent for a single key. */
@@ -45,9 +46,8 @@ export async function currentHeader(
   return (await etcd.call('/v3/kv/range', request)).header;
 }
 
-export const PAGE_KEYS = 500;
-/** Keys without values are small. */
-export const PAGE_NAMES_MAX = 4_000;
+/** The first page shows how large the values are. */
+const FIRST_PAGE_KEYS = 500;
 
 /** A range, and what to read of its keys. */
 type Reading = Keys & { readonly keysOnly?: boolean; readonly withDeadlines?: boolean };
@@ -67,8 +67,8 @@ export async function* pagesAt(
   { key, rangeEnd, keysOnly = false, withDeadlines = false }: Reading,
   revision = 0,
 ): AsyncGenerator<readonly messages.KeyValue[], void, void> {
-  const size = new PageSize(keysOnly ? PAGE_NAMES_MAX : PAGE_KEYS);
-  let [from, fitting] = [key, PAGE_KEYS];
+  const size = new PageSize(importLimits.pageKeys);
+  let [from, fitting] = [key, FIRST_PAGE_KEYS];
   for (let at = revision; ; ) {
     const request = {
       key: from,
@@ -78,16 +78,14 @@ export async function* pagesAt(
       withDeadlines,
       withoutCount: true,
     };
-    const { header, kvs, more } = await size.read((limit) =>
-      etcd.call('/v3/kv/range', { ...request, limit: Math.min(limit, fitting) }),
-    );
+    const read = (limit: number) => etcd.call('/v3/kv/range', { ...request, limit });
+    const { header, kvs, more } = await size.read(read, fitting);
     yield kvs;
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     // All pages show the revision of the first one.
     if (at === 0) at = header?.revision ?? 0;
     from = keyAfter(last.key);
-    const bytes = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
-    fitting = Math.ceil((kvs.length * importLimits.pageBytes) / bytes);
+    fitting = fittingKeys(kvs.length, bytesIn(kvs));
   }
 }

@@ -15,18 +15,23 @@ export class PageSize {
     this.#keys = keysMax;
   }
 
-  /** Repeats the call with fewer keys until its response fits. @throws what the call throws */
-  async read<T>(call: (keys: number) => Promise<T>): Promise<T> {
+  /**
+   * Repeats the call with fewer keys until its response fits.
+   * @param most keys that the caller wants
+   * @throws what the call throws
+   */
+  async read<T>(call: (keys: number) => Promise<T>, most = Infinity): Promise<T> {
     for (;;) {
+      const keys = Math.min(this.#keys, most);
       try {
-        const response = await call(this.#keys);
+        const response = await call(keys);
         if (this.#small > 0) this.#small--;
         else this.#keys = Math.min(2 * this.#keys, this.#keysMax);
         return response;
       } catch (error) {
         const isTooLarge = error instanceof EtcdError && error.code === Code.resourceExhausted;
-        if (!isTooLarge || this.#keys === 1) throw error;
-        this.#keys = Math.ceil(this.#keys / 8);
+        if (!isTooLarge || keys === 1) throw error;
+        this.#keys = Math.ceil(keys / 8);
         this.#small = SMALL_PAGES;
       }
     }

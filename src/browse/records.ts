@@ -1,32 +1,41 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
+import { importLimits } from '../shared/config/import.ts';
+import { limits } from '../shared/config.ts';
 import { mapKey } from '../shared/lib/bytes.ts';
 import { type Losses, withKnownEnds } from '../shared/records/ended_leases.ts';
 import { deadlineOf, hasLease, isPlace, type KeyRecord } from '../shared/records/record.ts';
+import { RecordReader } from '../shared/records/record_reader.ts';
 import {
+  bytesIn,
   type Found,
+  fittingKeys,
   type Range,
-  RecordReader,
   type Source,
-} from '../shared/records/record_reader.ts';
+} from '../shared/records/source.ts';
 import { currentRevision, type Keys, pagesAt } from './keys.ts';
 import { PageSize } from './page_size.ts';
 
 /** Reads records through a client. */
 
-const READS_AT_ONCE = 100;
 /** Each of these is a request, and may take a connection. */
 const SINGLE_READS_AT_ONCE = 16;
 
-/** For one piece of work: it remembers what the user may not read, which takes many requests. */
-export function sourceOf(etcd: Etcd): Source {
-  const size = new PageSize(READS_AT_ONCE);
+/**
+ * For one piece of work: it remembers what the user may not read, which takes many requests.
+ * @param onRead gets the bytes that have come. What it throws ends the read.
+ */
+export function sourceOf(etcd: Etcd, onRead?: (bytes: number) => void): Source {
+  const size = new PageSize(limits.txnOpsMax);
   const readRanges = rangeReader(etcd);
   const denied = new Set<string>();
   const nameOf = ({ key, rangeEnd = key }: Range) => `${mapKey(key)}\u0100${mapKey(rangeEnd)}`;
+  /** The ranges of the next round. The first one shows how large the values are. */
+  let roundRanges: number = limits.txnOpsMax;
   return {
     async read(ranges, mayBeDenied) {
       const found = new Map<Range, Found | undefined>();
-      const read = async (some: readonly Range[]): Promise<number> => {
+      let isHalved = false;
+      const read = async (some: readonly Range[]): Promise<void> => {
         try {
           const responses = await readRanges(some);
           for (const [at, range] of some.entries()) found.set(range, responses[at]);
@@ -34,18 +43,28 @@ export function sourceOf(etcd: Etcd): Source {
           const isDenied = mayBeDenied && hasCode(error, Code.permissionDenied);
           // The cluster may allow fewer operations than usual.
           if (some.length > 1 && (isDenied || hasCode(error, Code.invalidArgument))) {
+            isHalved = true;
             await Promise.all(halvesOf(some).map(read));
           } else if (isDenied) for (const range of some) denied.add(nameOf(range));
           else throw error;
         }
-        return some.length;
       };
       const open =
         mayBeDenied && denied.size > 0
           ? ranges.filter((range) => !denied.has(nameOf(range)))
           : ranges;
       for (let at = 0; at < open.length; ) {
-        at += await size.read((count) => read(open.slice(at, at + count)));
+        const round = await size.read(async (count) => {
+          // Halves and smaller transactions are many requests already.
+          const most = isHalved || count < limits.txnOpsMax ? 1 : importLimits.readsInFlightMax;
+          const some = open.slice(at, at + Math.min(most * count, roundRanges));
+          await Promise.all(chunksOf(some, count).map(read));
+          return some;
+        }, open.length - at);
+        const bytes = bytesIn(round.flatMap((range) => found.get(range)?.kvs ?? []));
+        roundRanges = Math.max(limits.txnOpsMax, fittingKeys(round.length, bytes));
+        at += round.length;
+        onRead?.(bytes);
       }
       return ranges.map((range) => found.get(range) ?? null);
     },
@@ -82,6 +101,22 @@ export function halvesOf<T>(all: readonly T[]): T[][] {
   return [all.slice(0, all.length >> 1), all.slice(all.length >> 1)];
 }
 
+export function chunksOf<T>(all: readonly T[], size: number): T[][] {
+  const length = Math.ceil(all.length / size);
+  return Array.from({ length }, (_, at) => all.slice(at * size, (at + 1) * size));
+}
+
+/** Asks for the next item while the caller works on one. */
+async function* readAhead<T>(items: AsyncIterator<T, void>): AsyncGenerator<T, void> {
+  for (let next = await items.next(); !next.done; ) {
+    const ahead = items.next();
+    // The caller may stop before it needs that.
+    ahead.catch(() => {});
+    yield next.value;
+    next = await ahead;
+  }
+}
+
 /** null if the key does not exist. */
 export async function readRecord(etcd: Etcd, key: Uint8Array): Promise<KeyRecord | null> {
   const { kvs, header } = await etcd.call('/v3/kv/range', { key, withDeadlines: true });
@@ -97,7 +132,7 @@ export async function* recordPages(
 ): AsyncGenerator<KeyRecord[], void, void> {
   const source = sourceOf(etcd);
   const reader = new RecordReader(source, revision);
-  for await (const page of pagesAt(etcd, { ...keys, withDeadlines: true }, revision)) {
+  for await (const page of readAhead(pagesAt(etcd, { ...keys, withDeadlines: true }, revision))) {
     const known = await withKnownEnds(source, await reader.recordsOf(page), losses, isPast);
     const records = known.filter((record) => record !== null);
     losses.withoutLease += records.filter(hasLease).length;

@@ -13,7 +13,7 @@ import {
   reversed,
   sizeOf,
 } from '../shared/records/record.ts';
-import type { Source } from '../shared/records/record_reader.ts';
+import type { Source } from '../shared/records/source.ts';
 import { outdated } from './changes.ts';
 import { halvesOf, hasCode, sourceOf } from './records.ts';
 

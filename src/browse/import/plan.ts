@@ -1,6 +1,6 @@
 import type { Etcd } from '../../client/index.ts';
 import { compareBytes } from '../../shared/lib/bytes.ts';
-import { type Change, sizeOf } from '../../shared/records/record.ts';
+import { type Change, sizeOf, type Wanted } from '../../shared/records/record.ts';
 import { RecordReader } from '../../shared/records/record_reader.ts';
 import { changesTo, type Progress } from '../changes.ts';
 import { keyAfter } from '../keys.ts';
@@ -12,9 +12,8 @@ import type { FileKey, KeyFile } from './read_file.ts';
 
 export type Planned = Change & Pick<FileKey, 'line'>;
 
-/** Reads at the same time, so that the client and a distant member do not wait for each other. */
-const LANES = 4;
-const LANE_KEYS_MIN = 1_000;
+/** A comparison of fewer keys takes few requests anyway. */
+const VACANT_KEYS_MIN = 1_000;
 
 /**
  * The changes for each part of a file, in the order in which to write them. A part is compared
@@ -59,24 +58,13 @@ export async function plan(
   if (await isVacant(etcd, entries)) return largestFirst(wanted);
   // These formats would have a deadline or metadata if the key had any.
   const isWhole = format === 'export' || format === 'kv';
-  const size = Math.max(LANE_KEYS_MIN, Math.ceil(entries.length / LANES));
-  const done: number[] = [];
-  const lanes = Array.from({ length: Math.ceil(entries.length / size) }, (_, lane) =>
-    changesTo(source, wanted.slice(lane * size, (lane + 1) * size), {
-      isWhole,
-      needsMetadata: ({ metadata }) => isWhole || metadata !== undefined,
-      progress: (count) => {
-        done[lane] = count;
-        progress?.(done.reduce((sum, each) => sum + each));
-      },
-    }),
-  );
-  return largestFirst((await Promise.all(lanes)).flat());
+  const needsMetadata = ({ metadata }: Wanted) => isWhole || metadata !== undefined;
+  return largestFirst(await changesTo(source, wanted, { isWhole, needsMetadata, progress }));
 }
 
 /** Whether the cluster has nothing from the least key to the greatest, as before a first import. */
 async function isVacant(etcd: Etcd, entries: readonly FileKey[]): Promise<boolean> {
-  if (entries.length < LANE_KEYS_MIN) return false;
+  if (entries.length < VACANT_KEYS_MIN) return false;
   const keys = entries.map(({ key }) => key);
   const key = keys.reduce((least, each) => (compareBytes(each, least) < 0 ? each : least));
   const last = keys.reduce((most, each) => (compareBytes(each, most) > 0 ? each : most));

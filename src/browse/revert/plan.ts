@@ -12,7 +12,8 @@ import {
   isPlace,
   type KeyRecord,
 } from '../../shared/records/record.ts';
-import type { KeyInBoth, Source } from '../../shared/records/record_reader.ts';
+import type { KeyInBoth } from '../../shared/records/record_reader.ts';
+import type { Source } from '../../shared/records/source.ts';
 import type { Progress } from '../changes.ts';
 import type { Keys } from '../keys.ts';
 

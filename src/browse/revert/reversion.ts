@@ -2,7 +2,7 @@ import type { Etcd } from '../../client/index.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
 import { countedNotes } from '../../shared/records/ended_leases.ts';
 import { hasPassed, reversed } from '../../shared/records/record.ts';
-import type { Source } from '../../shared/records/record_reader.ts';
+import type { Source } from '../../shared/records/source.ts';
 import { outdated, stillWanted } from '../changes.ts';
 import { currentRevision } from '../keys.ts';
 import { sourceOf } from '../records.ts';

@@ -1,11 +1,13 @@
-import type { Etcd } from '../../client/index.ts';
+import { Code, type Etcd, EtcdError } from '../../client/index.ts';
 import { importLimits } from '../../shared/config/import.ts';
 import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
 import { type Change, isPlace, recordNameOf } from '../../shared/records/record.ts';
-import { RecordReader, type Source } from '../../shared/records/record_reader.ts';
-import { bytesOf, stillWanted } from '../changes.ts';
+import { RecordReader } from '../../shared/records/record_reader.ts';
+import { fittingKeys, type Source } from '../../shared/records/source.ts';
+import { stillWanted } from '../changes.ts';
 import { changedKeys } from '../history.ts';
-import { currentRevision, type Keys, PAGE_KEYS } from '../keys.ts';
+import { currentRevision, type Keys } from '../keys.ts';
+import { PageSize } from '../page_size.ts';
 import { sourceOf } from '../records.ts';
 import { hullOf, type Span } from '../spans.ts';
 import { Links } from './links.ts';
@@ -48,6 +50,8 @@ class Undo {
   readonly #facts = new Map<string, Facts>();
   readonly #links = new Links();
   #read = 0;
+  /** What the readers have read for the current page of values. */
+  #pageBytes: number | null = null;
 
   constructor(etcd: Etcd, spans: readonly Span[], options: PlanOptions) {
     this.#etcd = etcd;
@@ -61,8 +65,8 @@ class Undo {
     const { first, last } = hullOf(this.#spans);
     // Revision 1 is the empty store.
     const past = Math.max(1, first - 1);
-    const earlier = new RecordReader(this.#source, past);
-    const later = new RecordReader(this.#source, last);
+    const source = sourceOf(this.#etcd, (bytes) => this.#countBytes(bytes));
+    const [earlier, later] = [new RecordReader(source, past), new RecordReader(source, last)];
     await later.versions([range.key], { keysOnly: true });
     for (const span of this.#spans.toReversed()) await this.#readSpan(range, span);
     const names = [...this.#facts.keys()].sort();
@@ -104,29 +108,45 @@ class Undo {
   }
 
   async #readValues(sorted: string[], earlier: RecordReader, later: RecordReader): Promise<void> {
-    const existed = (name: string) => this.#facts.get(name)?.existed;
+    const hadValue = (name: string) => {
+      const facts = this.#facts.get(name);
+      return facts?.existed || facts?.hasChanged;
+    };
     const exists = (name: string) => this.#facts.get(name)?.exists;
-    await Promise.all([
-      earlier.expect(sorted.filter(existed)),
-      later.expect(sorted.filter(exists)),
-    ]);
     const names = this.#links.gathered(sorted, (name) => recordNameOf(bytesOfMapKey(name)));
-    for (let at = 0, size = FIRST_PAGE_KEYS; at < names.length; ) {
-      const page = names.slice(at, at + size);
-      const [olds, news] = await Promise.all([
-        earlier.versions(page.map(bytesOfMapKey)),
-        later.versions(page.filter(exists).map(bytesOfMapKey)),
+    // Pages of neighbours show their namespaces themselves.
+    if (names.some((name, at) => name !== sorted[at])) {
+      await Promise.all([
+        earlier.expect(sorted.filter(hadValue)),
+        later.expect(sorted.filter(exists)),
       ]);
-      const pairs = page.map((name, i) => ({
-        before: olds[i] ?? null,
-        after: (exists(name) && news.shift()) || null,
-      }));
-      await this.#add(await this.#planner.revert(await earlier.compare(later, pairs)));
-      at += page.length;
-      this.#count(page.length);
-      const bytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 1);
-      size = Math.min(PAGE_KEYS, Math.ceil((page.length * importLimits.pageBytes) / bytes));
     }
+    const size = new PageSize(importLimits.pageKeys);
+    for (let at = 0, fitting = FIRST_PAGE_KEYS; at < names.length; ) {
+      const [{ length }, changed] = await size.read(async (count) => {
+        this.#pageBytes = 0;
+        const page = names.slice(at, at + count);
+        const olds = (await earlier.versions(page.filter(hadValue).map(bytesOfMapKey))).values();
+        const news = (await later.versions(page.filter(exists).map(bytesOfMapKey))).values();
+        const pairs = page.map((name) => ({
+          before: (hadValue(name) && olds.next().value) || null,
+          after: (exists(name) && news.next().value) || null,
+        }));
+        return [page, await earlier.compare(later, pairs)] as const;
+      }, fitting);
+      await this.#add(await this.#planner.revert(changed));
+      at += length;
+      this.#count(length);
+      fitting = fittingKeys(length, this.#pageBytes ?? 0);
+    }
+  }
+
+  /** Large values may follow small ones, so a page can be far larger than the last one promised. */
+  #countBytes(bytes: number): void {
+    if (this.#pageBytes === null) return;
+    this.#pageBytes += bytes;
+    if (this.#pageBytes <= importLimits.pageBytesMax) return;
+    throw new EtcdError(Code.resourceExhausted, 'the values of a page are too large');
   }
 
   async #add(changes: readonly Change[]): Promise<void> {

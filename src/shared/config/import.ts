@@ -19,6 +19,12 @@ export const importLimits = {
   pipedBytesMax: 16 * MiB,
   /** The keys and values in a page of an export. A response takes several times that in memory. */
   pageBytes: 4 * MiB,
+  /** A page of small keys takes a member some 50 ms, which is about a round trip. */
+  pageKeys: 4_000,
+  /** An undo begins a page again with fewer keys once it has read this much for it. */
+  pageBytesMax: 32 * MiB,
+  /** Transactions of reads that a command sends at once. Together they are a quarter of a page. */
+  readsInFlightMax: 8,
   /** A write takes at most so many times its size of the quota, with the history and free space. */
   storedFactor: 3,
   /** It also takes this much for each key: revisions, a deadline, and the headers of rows. */

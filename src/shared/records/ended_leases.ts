@@ -1,6 +1,7 @@
 import { timeOfId } from '../api/deadline.ts';
 import type { KeyRecord } from './record.ts';
-import { RecordReader, type Source } from './record_reader.ts';
+import { RecordReader } from './record_reader.ts';
+import type { Source } from './source.ts';
 
 /** How many keys a copy could not give all that they had. */
 export interface Losses {

@@ -1,24 +1,10 @@
-import type { KeyValue, RangeRequest, RangeResponse } from '../api/gen/messages.ts';
-import { bytesOfMapKey, concatBytes, mapKey } from '../lib/bytes.ts';
-import type { KeyRecord, MissingValues, Stored } from './record.ts';
-import {
-  areCurrent,
-  attributeKeyIn,
-  attributesIn,
-  NAMESPACE_BYTES_MAX,
-  NOT_TEXT,
-  ownerOf,
-} from './second_key.ts';
-
-export type Range = Partial<RangeRequest> & { readonly key: Uint8Array };
-export type Found = Pick<RangeResponse, 'kvs' | 'more'>;
-
-/** A cluster, as a client or as a member of another one reaches it. */
-export interface Source {
-  /** @param mayBeDenied a range that the user may not read gives null instead of an error */
-  read(ranges: readonly Range[], mayBeDenied: boolean): Promise<(Found | null)[]>;
-  hasLease(id: bigint): Promise<boolean>;
-}
+import type { KeyValue } from '../api/gen/messages.ts';
+import { limits } from '../config.ts';
+import { mapKey } from '../lib/bytes.ts';
+import { Namespaces } from './namespaces.ts';
+import { type KeyRecord, type MissingValues, recordNameOf, type Stored } from './record.ts';
+import { areCurrent, attributeKeyIn, attributesIn, namespaceOf, ownerOf } from './second_key.ts';
+import { Scanner, type Source } from './source.ts';
 
 /** A key in two states. null: there is no such key. */
 export interface KeyInBoth<T = KeyValue> {
@@ -31,22 +17,23 @@ export interface Owned {
   readonly owner: KeyValue;
 }
 
-/** Names are small, so one response takes this many. */
-const NAMES_MAX = 4_000;
-const NAMES_AT_ONCE = 500;
-const NAMES = { keysOnly: true, withoutCount: true } as const;
-const ZERO = Uint8Array.of(0);
+/** The read of a key on its own costs as much as this many keys in a page. */
+const READ_WORTH = 5;
 
-/** Makes records of the keys at one revision, although only the app knows its namespaces. */
+/** Makes records of the keys at one revision. */
 export class RecordReader {
   readonly #source: Source;
   readonly #revision: number;
-  #expected: string[] | null = null;
+  readonly #scanner: Scanner;
+  readonly #namespaces: Namespaces;
+  #expected: ReadonlySet<string> | null = null;
 
   /** @param revision 0: the current one */
   constructor(source: Source, revision: number) {
     this.#source = source;
     this.#revision = revision;
+    this.#scanner = new Scanner(source, revision);
+    this.#namespaces = new Namespaces(source, revision);
   }
 
   /** The stored keys, without their metadata. */
@@ -54,39 +41,53 @@ export class RecordReader {
     keys: readonly Uint8Array[],
     { keysOnly = false, mayBeDenied = false } = {},
   ): Promise<(KeyValue | null)[]> {
-    const revision = this.#revision;
-    const ranges = keys.map((key) => ({ key, revision, keysOnly, withDeadlines: true }));
-    return (await this.#source.read(ranges, mayBeDenied)).map((found) => found?.kvs[0] ?? null);
+    const names = keys.map(mapKey);
+    const found = new Map<string, KeyValue | null>(names.map((name) => [name, null]));
+    // Fewer keys take only one request anyway.
+    const sorted = found.size > limits.txnOpsMax ? [...found.keys()].sort() : [];
+    let reached = '';
+    for await (const page of this.#scanner.along(sorted, keysOnly, READ_WORTH)) {
+      this.#namespaces.note(sorted[0] as string, page);
+      for (const kv of page.kvs) {
+        const name = mapKey(kv.key);
+        if (found.has(name)) found.set(name, kv);
+      }
+      ({ reached } = page);
+    }
+    const rest = keys.filter((_, at) => reached === '' || (names[at] as string) > reached);
+    const how = { revision: this.#revision, keysOnly, withDeadlines: true };
+    const ranges = rest.map((key) => ({ key, ...how }));
+    for (const each of await this.#source.read(ranges, mayBeDenied)) {
+      for (const kv of each?.kvs ?? []) found.set(mapKey(kv.key), kv);
+    }
+    return names.map((name) => found.get(name) ?? null);
+  }
+
+  /** Shows the reader a page of a scan that has begun at this key, which saves it reads. */
+  note(from: Uint8Array, page: readonly KeyValue[]): void {
+    const last = page.at(-1);
+    if (last) this.#namespaces.note(mapKey(from), { kvs: page, reached: mapKey(last.key) });
   }
 
   /**
-   * Names all keys that the reader will describe. It finds their namespaces now, which takes far
-   * fewer reads for sorted names than for scattered ones.
+   * Names all keys that the reader will describe. It finds their namespaces now, which takes fewer
+   * reads for sorted names than for scattered ones.
    */
   async expect(sorted: readonly string[]): Promise<void> {
-    const found = new Set<string>();
-    for (let at = 0; at < sorted.length; at += NAMES_AT_ONCE) {
-      for (const each of await this.#namespacesOf(sorted.slice(at, at + NAMES_AT_ONCE)))
-        found.add(each);
-    }
-    this.#expected = [...found];
+    this.#expected = await this.#namespaces.of(sorted);
   }
 
   /** Adds their metadata to stored keys. */
   async describe<T extends KeyValue | null>(kvs: readonly T[]): Promise<(KeyRecord | T)[]> {
-    const names = kvs.flatMap((kv) => (kv ? mapKey(kv.key) : [])).sort();
-    return this.#describeIn(kvs, this.#expected ?? (await this.#namespacesOf(names)));
+    const names = () => kvs.flatMap((kv) => (kv ? mapKey(kv.key) : [])).sort();
+    return this.#describeIn(kvs, this.#expected ?? (await this.#namespaces.of(names())));
   }
 
   /** The records in a page of a range. */
   async recordsOf(page: readonly KeyValue[]): Promise<KeyRecord[]> {
     const owners = await this.#ownersOf(page);
-    const last = mapKey(page.at(-1)?.key ?? ZERO);
-    const namespaces = [...namespacesIn(page), ...(await this.#probe(prefixesOf(last)))];
-    return this.#describeIn(
-      page.filter((kv) => !owners.has(kv)),
-      namespaces,
-    );
+    if (page[0]) this.note(page[0].key, page);
+    return this.describe(page.filter((kv) => !owners.has(kv)));
   }
 
   /**
@@ -162,15 +163,14 @@ export class RecordReader {
       .filter((key) => !all.has(mapKey(key)) && mapKey(key).startsWith(mapKey(prefix)));
     for (const kv of await this.versions(missing)) if (kv) all.set(mapKey(kv.key), kv);
     for (const second of seconds) {
-      const owner = all.get(mapKey(ownerOf(second.key) ?? ZERO));
+      const owner = all.get(recordNameOf(second.key));
       if (owner === undefined) continue;
       all.set(mapKey(owner.key), joined(owner, second));
       all.delete(mapKey(second.key));
     }
-    return this.#describeIn(
-      [...all.values()],
-      await this.#probe(prefixesOf(mapKey(prefix)).slice(0, prefix.length)),
-    );
+    const shorter = prefix.length > 0 ? [mapKey(prefix.subarray(0, -1))] : [];
+    const namespaces = await new Namespaces(this.#source, this.#revision).of(shorter);
+    return this.#describeIn([...all.values()], namespaces);
   }
 
   /** A binary key of an app may look like a second key, so only one with a first key counts. */
@@ -181,45 +181,11 @@ export class RecordReader {
     return new Map(alike.flatMap((kv, at) => (owners[at] ? [[kv, owners[at]] as const] : [])));
   }
 
-  /**
-   * Second keys follow all names of their namespace. So those of some sorted names lie between the
-   * names, or their namespace is a prefix of the last one. Where the names are far apart, it costs
-   * less to try each prefix.
-   */
-  async #namespacesOf(names: readonly string[]): Promise<string[]> {
-    const [first = '', last = ''] = [names[0], names.at(-1)];
-    if (names.length < 2) return this.#probe(names.flatMap(prefixesOf));
-    const range = { key: bytesOfMapKey(first), rangeEnd: bytesOfMapKey(last), ...NAMES };
-    const limit = Math.min(NAMES_MAX, 8 * names.length);
-    const [found] = await this.#source.read([{ ...range, limit, revision: this.#revision }], true);
-    const reached = found?.more ? mapKey(found.kvs.at(-1)?.key ?? ZERO) : found ? last : first;
-    const rest = [reached, ...names.filter((name) => name > reached)];
-    return [...namespacesIn(found?.kvs ?? []), ...(await this.#probe(rest.flatMap(prefixesOf)))];
-  }
-
-  /** Those of the possible namespaces that have second keys. */
-  async #probe(possible: readonly string[]): Promise<string[]> {
-    const distinct = [...new Set(possible)];
-    const ranges = distinct.map((namespace) => {
-      const key = concatBytes([bytesOfMapKey(namespace), NOT_TEXT]);
-      return {
-        key,
-        rangeEnd: concatBytes([key, NOT_TEXT]),
-        limit: 1,
-        revision: this.#revision,
-        ...NAMES,
-      };
-    });
-    const found = await this.#source.read(ranges, true);
-    return distinct.filter((_, at) => found[at]?.kvs.length);
-  }
-
   async #describeIn<T extends KeyValue | null>(
     kvs: readonly T[],
-    namespaces: readonly string[],
+    known: ReadonlySet<string>,
   ): Promise<(KeyRecord | T)[]> {
-    const known = new Set(namespaces);
-    const lengths = [...new Set(namespaces.map(({ length }) => length))];
+    const lengths = [...new Set([...known].map(({ length }) => length))];
     const places = kvs.flatMap((kv, at) =>
       lengths.flatMap((length) => {
         const isIn = kv && length < kv.key.length && known.has(mapKey(kv.key.subarray(0, length)));
@@ -244,20 +210,6 @@ function joined(record: KeyRecord, second: KeyValue): KeyRecord {
   const isCurrent = areCurrent(second, record);
   if (stored === null || (!isCurrent && record.metadata)) return record;
   const { expiresMs, metadata } = isCurrent ? stored : {};
-  const namespaceBytes = namespaceOf(second).length;
+  const namespaceBytes = namespaceOf(second.key).length;
   return { ...record, expiresMs, metadata: { json: JSON.stringify(metadata), namespaceBytes } };
-}
-
-function namespaceOf({ key }: KeyValue): string {
-  return mapKey(key.subarray(0, key.indexOf(NOT_TEXT[0] as number)));
-}
-
-function namespacesIn(kvs: readonly KeyValue[]): string[] {
-  return kvs.filter(({ key }) => ownerOf(key) !== null).map(namespaceOf);
-}
-
-/** The namespaces in which a name, or one before it, may have a second key behind it. */
-function prefixesOf(name: string): string[] {
-  const [text = ''] = name.slice(0, NAMESPACE_BYTES_MAX).split(mapKey(NOT_TEXT));
-  return Array.from({ length: text.length + 1 }, (_, length) => text.slice(0, length));
 }

@@ -1,4 +1,4 @@
-import { concatBytes, textOrNull } from '../lib/bytes.ts';
+import { concatBytes, mapKey, textOrNull } from '../lib/bytes.ts';
 
 /**
  * How `edgetcd/kv` and `edgetcd/keyv` store what does not fit in a value: as JSON in a second key.
@@ -18,6 +18,11 @@ export const NOT_TEXT = Uint8Array.of(0xff);
 /** The key with the attributes of a key: it has {@link NOT_TEXT} behind the namespace. */
 export function attributeKeyIn(key: Uint8Array, namespaceBytes: number): Uint8Array {
   return concatBytes([key.subarray(0, namespaceBytes), NOT_TEXT, key.subarray(namespaceBytes)]);
+}
+
+/** The namespace of a second key, as a name. */
+export function namespaceOf(key: Uint8Array): string {
+  return mapKey(key.subarray(0, key.indexOf(NOT_TEXT[0] as number)));
 }
 
 /** Each possible namespace of a key costs a read, and real ones are short. */

@@ -6,13 +6,8 @@ import type { KeyValue } from '../../../shared/api/gen/messages.ts';
 import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { noLosses, withKnownEnds } from '../../../shared/records/ended_leases.ts';
-import {
-  type Found,
-  type Owned,
-  type Range,
-  RecordReader,
-  type Source,
-} from '../../../shared/records/record_reader.ts';
+import { type Owned, RecordReader } from '../../../shared/records/record_reader.ts';
+import type { Found, Range, Source } from '../../../shared/records/source.ts';
 
 /** The first of all keys, and the end of a range without one. */
 export const LEAST_KEY = 'AA==';
