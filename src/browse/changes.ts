@@ -16,7 +16,7 @@ import { chunksOf, sourceOf } from './records.ts';
 /** Differences between two states of keys. */
 
 const PROGRESS_KEYS = 500;
-/** Comparisons at the same time, so that the client and a distant member do not wait for each other. */
+/** Comparisons at the same time, so that the client does not wait for a distant member. */
 const LANES = 4;
 
 /** The records of a range that were written between two revisions, in pages. */

@@ -219,15 +219,15 @@ export class MultiRangeBuilder extends RangeBuilder<Record<string, string>> {
     const isReverse = request.sortOrder === 'DESCEND';
     const rest = cursor ? restAfter(cursor, isReverse, this.#range ?? space.all, space) : {};
     const { limit = 0 } = request;
-    const isLimit = Number.isSafeInteger(limit) && limit > 0;
-    for (let keys = isLimit ? limit : PAGE_KEYS; ; keys = Math.ceil(keys / 8)) {
+    for (let keys = Number.isSafeInteger(limit) && limit > 0 ? limit : PAGE_KEYS; ; ) {
       try {
         const { more, count: _, ...page } = await this.#list({ ...request, ...rest, limit: keys });
         const last = more && page.kvs.at(-1);
         return { ...page, cursor: last ? cursorAfter(last.keyBytes, isReverse) : null };
       } catch (error) {
-        const isTooLarge = (error as EtcdError).code === Code.resourceExhausted;
-        if (keys === 1 || !isTooLarge || isOverloaded(error)) throw error;
+        if ((error as EtcdError).code !== Code.resourceExhausted || keys === 1) throw error;
+        if (isOverloaded(error)) throw error;
+        keys = Math.ceil(keys / 8);
       }
     }
   }

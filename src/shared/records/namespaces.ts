@@ -48,7 +48,7 @@ export class Namespaces {
     return this.#found;
   }
 
-  /** Leaves out the names that the last scan has passed, and adds what remains possible for them. */
+  /** Leaves out the names that the last scan has passed, and adds what remains possible. */
   #unscanned(names: readonly string[], possible: Set<string>): readonly string[] {
     if (this.#scanned === null) return names;
     const [from, to] = this.#scanned;
