@@ -1,7 +1,6 @@
 import { ArrowLeft, Download, FolderOpen, History, Pencil, Trash2 } from 'lucide-preact';
 import type { RefObject } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { readRecord } from '../../browse/records.ts';
 import type { messages } from '../../client/index.ts';
 import { textOrNull } from '../../shared/lib/bytes.ts';
 import type { KeyRecord } from '../../shared/records/record.ts';
@@ -73,7 +72,11 @@ export function KeyPane({ name }: { readonly name: Uint8Array }) {
 
 /** Events have no metadata, so each version is read again. null until then. */
 function useDescribed(kv: messages.KeyValue | null | undefined): KeyRecord | null {
-  const { value } = useData(async (etcd) => kv && readRecord(etcd, kv.key), [kv?.modRevision]);
+  const { value } = useData(
+    // The first screen does not wait for the reader of records.
+    async (etcd) => kv && (await import('../../browse/records.ts')).readRecord(etcd, kv.key),
+    [kv?.modRevision],
+  );
   return value && value.modRevision === kv?.modRevision ? value : null;
 }
 
