@@ -140,7 +140,7 @@ export class Mirror {
         this.#waiting.shift();
       }
       const wanted = await this.#repeated(() => this.#copiesOf([...changes.values()], revision));
-      await this.#write(wanted, REVISION_BYTES_MAX);
+      await this.#write(wanted, REVISION_BYTES_MAX, revision !== next.revision);
       this.#revision = revision;
     }
   }
@@ -163,11 +163,15 @@ export class Mirror {
     ];
   }
 
-  /** It skips what the target has, so that two mirrors in opposite directions come to rest. */
-  async #write(wanted: readonly Wanted[], bytesMax = BYTES_MAX): Promise<void> {
+  /**
+   * It skips what the target has, so that two mirrors in opposite directions come to rest.
+   * @param isOrdered the changes are of several revisions
+   */
+  async #write(wanted: readonly Wanted[], bytesMax = BYTES_MAX, isOrdered = false): Promise<void> {
     const { target, txnOpsMax } = this.#plan;
     const options = {
       bytesMax,
+      isOrdered,
       operationsMax: Math.min(txnOpsMax, OPERATIONS_MAX),
       losses: this.losses,
     };

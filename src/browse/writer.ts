@@ -1,6 +1,7 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
 import { isError } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import { importLimits } from '../shared/config/import.ts';
 import { limits } from '../shared/config.ts';
 import { type Losses, noLosses } from '../shared/records/ended_leases.ts';
 import {
@@ -10,14 +11,16 @@ import {
   type OwnLease,
   operationCount,
   operationsOf,
+  recordNameOf,
   reversed,
   sizeOf,
 } from '../shared/records/record.ts';
 import type { Source } from '../shared/records/source.ts';
 import { outdated } from './changes.ts';
 import { halvesOf, hasCode, sourceOf } from './records.ts';
+import { WriteWindow } from './write_window.ts';
 
-/** Another client has changed a key since it was read. The changes before it are written. */
+/** Another client has changed a key since it was read. Other changes may be written. */
 export class KeysChangedError extends Error {
   override readonly name = 'KeysChangedError';
 
@@ -32,6 +35,12 @@ export const BYTES_MAX = 512 * 1024;
 
 /** Changes in parts, so that they need not all be in memory. */
 export type Parts<T> = AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
+
+/**
+ * A part is written before the next one is taken. But the parts that a function gives may be in
+ * flight together, except where it awaits the end of those that it has given.
+ */
+export type Supply<T> = Parts<T> | ((settled: () => Promise<void>) => Parts<T>);
 
 /** Changes that belong together may take a whole request. The writer halves one that is refused. */
 export function fitsWhole(operations: number, bytes: number): boolean {
@@ -48,29 +57,63 @@ export interface WriterOptions<T extends Change = Change> {
   readonly undo?: Change[] | undefined;
   /** Says what to write of a transaction in which keys have changed. Without it, the work ends. */
   readonly onConflict?: (changed: readonly T[], batch: readonly T[]) => Promise<readonly T[]>;
-  /** Runs after each transaction. @returns how many of its changes it has taken back */
-  readonly onWritten?: (batch: readonly T[], revision: number) => Promise<number>;
+  /** Runs after each transaction, in the order of the responses. */
+  readonly onWritten?: (batch: readonly T[], revision: number) => void;
+  /**
+   * Runs when all of the writer's transactions up to this revision are reported, and at the end.
+   * @returns how many of their changes it has taken back
+   */
+  readonly onReached?: (revision: number) => Promise<number>;
+  /** The transactions take effect in the order of their changes, so only one is in flight. */
+  readonly isOrdered?: boolean;
   readonly losses?: Losses;
   /** Of a transaction with several changes. */
   readonly bytesMax?: number;
   readonly operationsMax?: number;
 }
 
-/** Writes changes in transactions that fail if a key has changed since it was read. */
+/** Changes that are sent together. A conflict or a low limit makes several requests of them. */
+interface Flight {
+  /** Of its records. */
+  readonly names: ReadonlySet<string>;
+  readonly bytes: number;
+  /** It never rejects. */
+  readonly landed: Promise<void>;
+}
+
+interface Failed<T> {
+  readonly first: T | undefined;
+  /** How many changes were begun before it. */
+  readonly at: number;
+  readonly error: unknown;
+}
+
+/**
+ * Writes changes in transactions that fail if a key has changed since it was read. Several are in
+ * flight, but never two for one record: its metadata must not overtake its value.
+ */
 export class Writer<T extends Change = Change> {
+  /** Sent or left out, and of these the ones that have ended. */
+  begun = 0;
   done = 0;
   written = 0;
   /** Left out, because their deadline or their lease has ended. */
   expired = 0;
-  /** Of the transactions. */
+  /** Of the transactions, in the order of their responses. */
   readonly revisions: number[] = [];
-  /** The first change of the request that is in progress or next, if it is known. */
+  /** The first change of the request that has failed or is next, if it is known. */
   next: T | undefined;
+  /** How many requests have failed with an unknown outcome. */
+  lost = 0;
   readonly losses: Losses;
   readonly #etcd: Etcd;
   readonly #source: Source;
   readonly #all: number;
   readonly #options: WriterOptions<T>;
+  readonly #window = new WriteWindow();
+  readonly #flights = new Set<Flight>();
+  readonly #failures: Failed<T>[] = [];
+  #reached = 0;
 
   /** @param all how many changes there are at most */
   constructor(etcd: Etcd, all: number, options: WriterOptions<T> = {}) {
@@ -82,41 +125,116 @@ export class Writer<T extends Change = Change> {
   }
 
   /**
-   * @param progress runs after each request and each part. What it throws ends the work.
+   * However the work ends, no request is in flight afterwards, so the counts are exact.
+   * @param progress runs after responses, and after each part. What it throws ends the work.
    * @throws KeysChangedError
    */
-  async write(parts: Parts<T>, progress?: () => void): Promise<void> {
-    for await (const changes of parts) {
-      this.next = changes[0];
-      let at = 0;
-      do {
-        const batch = nextBatch(changes, at, this.#options);
-        await this.#commit(await this.#withoutEnded(batch));
-        at += batch.length;
-        this.done += batch.length;
-        this.next = changes[at];
-        progress?.();
-      } while (at < changes.length);
+  async write(supply: Supply<T>, progress: () => void = () => {}): Promise<void> {
+    const until = (isReady: () => boolean) => this.#waitUntil(isReady, progress);
+    const settled = () => until(() => this.#flights.size === 0);
+    const mayOverlap = typeof supply === 'function';
+    try {
+      for await (const changes of mayOverlap ? supply(settled) : supply) {
+        this.next = changes[0];
+        for (let at = 0; at < changes.length; ) {
+          const batch = nextBatch(changes, at, this.#options);
+          const names = new Set(batch.map(({ key }) => recordNameOf(key)));
+          const bytes = batch.reduce((sum, change) => sum + sizeOf(change), 0);
+          await until(() => this.#admits(names, bytes));
+          const flight: Flight = {
+            names,
+            bytes,
+            landed: this.#fly(batch).then(() => void this.#flights.delete(flight)),
+          };
+          this.#flights.add(flight);
+          at += batch.length;
+          this.next = changes[at];
+        }
+        if (changes.length === 0) progress();
+        // The later a part is taken, the more its supplier knows of conflicts.
+        await (mayOverlap ? until(() => this.#admits(new Set(), 0)) : settled());
+      }
+      await settled();
+    } catch (error) {
+      throw await this.#stop(error);
     }
+  }
+
+  #admits(names: ReadonlySet<string>, bytes: number): boolean {
+    const flights = [...this.#flights];
+    if (flights.length === 0) return true;
+    return (
+      flights.length < (this.#options.isOrdered ? 1 : this.#window.size) &&
+      flights.reduce((sum, each) => sum + each.bytes, bytes) <= importLimits.bytesInFlightMax &&
+      ![...names].some((name) => flights.some((each) => each.names.has(name)))
+    );
+  }
+
+  /** @throws the error of a request that has failed */
+  async #waitUntil(isReady: () => boolean, progress: () => void): Promise<void> {
+    for (;;) {
+      if (this.#failures[0]) throw this.#failures[0].error;
+      if (isReady()) break;
+      await Promise.race([...this.#flights].map(({ landed }) => landed));
+      await this.#report();
+      if (this.#failures.length === 0) progress();
+    }
+    // The last responses may have come while the supplier or the report was waiting.
+    if (this.#flights.size === 0) await this.#report();
+  }
+
+  async #report(): Promise<void> {
+    if (this.#window.known <= this.#reached) return;
+    this.#reached = this.#window.known;
+    const takenBack = await this.#options.onReached?.(this.#reached);
+    this.written -= takenBack ?? 0;
+  }
+
+  async #fly(batch: readonly T[]): Promise<void> {
+    const at = this.begun;
+    this.begun += batch.length;
+    try {
+      await this.#commit(await this.#withoutEnded(batch));
+      this.done += batch.length;
+    } catch (error) {
+      this.#failures.push({ first: batch[0], at, error });
+    }
+  }
+
+  /** Waits for the requests in flight. @returns the error that the user must know of */
+  async #stop(cause: unknown): Promise<unknown> {
+    await Promise.all([...this.#flights].map(({ landed }) => landed));
+    const failures = this.#failures.toSorted((a, b) => a.at - b.at);
+    const lost = failures.filter(({ error }) => (error as EtcdError).outcome === 'unknown');
+    this.lost = lost.length;
+    // Its error must not hide the first one. A further run of a plan checks those writes anyway.
+    await this.#report().catch(() => {});
+    const { first, error } = lost[0] ?? failures[0] ?? { first: this.next, error: cause };
+    this.next = first;
+    const isConflict = error instanceof KeysChangedError;
+    return isConflict ? new KeysChangedError(this.written, this.#all) : error;
   }
 
   async #commit(batch: readonly T[]): Promise<void> {
     if (batch.length === 0) return;
+    const sent = this.#window.begin(performance.now());
     const response = await this.#send(batch).catch((error: unknown) => {
+      this.#window.end(sent, null, performance.now());
       // The limits of the cluster may be below the usual ones.
       if (batch.length > 1 && hasCode(error, Code.invalidArgument)) return null;
       throw explained(error);
     });
-    if (response === null) for (const half of halvesOf(batch)) await this.#commit(half);
-    else if (!response.succeeded) await this.#commit(await this.#withoutConflicts(batch));
-    else {
-      const revision = response.header?.revision ?? 0;
-      this.revisions.push(revision);
-      this.#options.undo?.push(...batch.map((change) => reversed(change, revision, Date.now())));
-      this.written += batch.length;
-      const takenBack = await this.#options.onWritten?.(batch, revision);
-      this.written -= takenBack ?? 0;
+    if (response === null) {
+      for (const half of halvesOf(batch)) await this.#commit(half);
+      return;
     }
+    const revision = response.succeeded ? (response.header?.revision ?? 0) : null;
+    this.#window.end(sent, revision, performance.now());
+    if (revision === null) return this.#commit(await this.#withoutConflicts(batch));
+    this.revisions.push(revision);
+    this.#options.undo?.push(...batch.map((change) => reversed(change, revision, Date.now())));
+    this.written += batch.length;
+    this.#options.onWritten?.(batch, revision);
   }
 
   async #send(batch: readonly Change[]) {
@@ -177,7 +295,7 @@ export async function write(
 ): Promise<number> {
   const writer = new Writer(etcd, changes.length, { undo });
   await writer.write([changes]);
-  return writer.revisions.at(-1) ?? 0;
+  return writer.revisions.reduce((most, each) => Math.max(most, each), 0);
 }
 
 /** On etcd and earlier releases, a value that fits into a put may not fit beside its comparison. */

@@ -2,7 +2,7 @@ import { stillWanted } from '../browse/changes.ts';
 import { sourceOf } from '../browse/records.ts';
 import {
   KeysChangedError,
-  type Parts,
+  type Supply,
   skipConflicts,
   Writer,
   type WriterOptions,
@@ -25,7 +25,7 @@ export function doneAs(verb: string): Done {
 interface Writing<T extends Change> {
   readonly progress?: (writer: Writer<T>) => void;
   /** The changes, if they are checked on their way to the writer. */
-  readonly parts?: Parts<T>;
+  readonly parts?: Supply<T>;
   readonly hooks?: WriterOptions<T>;
 }
 

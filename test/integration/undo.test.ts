@@ -406,6 +406,18 @@ describe('an undo of transfers', () => {
     expect(Object.values(await etcd.getAll().strings()).join()).toBe('new,bad,bad,good,good');
   });
 
+  it('skips a large one whole after a conflict in its first transaction', async () => {
+    const { etcd, run, beforeWrites } = await start();
+    for (let i = 0; i < 8; i++) await set(etcd, 'v', numbered(100, 1_000 + 100 * i));
+    // Five small revisions come first, so that several transactions may be in flight.
+    for (let i = 0; i < 5; i++) await set(etcd, 'bad', numbered(100, 1_000 + 100 * i));
+    await etcd.delete().inRange({ start: 'a/1500', end: 'a/1800' });
+    let writes = 0;
+    beforeWrites(async () => void (++writes === 1 && (await etcd.put('a/1500', 'new'))));
+    expect((await run('undo 10..15 --whole-revisions')).errors).toContain('500 keys written');
+    expect(await etcd.getAll().count()).toBe(501);
+  });
+
   it('divides none between its transactions', async () => {
     const { etcd, run } = await start();
     for (let i = 0; i < 100; i++) await set(etcd, '', [`from/${i}`, `log/${i}`, `to/${i}`]);

@@ -1,6 +1,9 @@
 import type { Etcd } from '../../client/index.ts';
+import { importLimits } from '../../shared/config/import.ts';
 import { mapKey } from '../../shared/lib/bytes.ts';
 import { changedKeys } from '../history.ts';
+import { chunksOf } from '../records.ts';
+import type { Span } from '../spans.ts';
 import type { Plan, Step } from './plan.ts';
 
 /** A transaction of the plan has written the steps at these positions. */
@@ -67,16 +70,30 @@ export class Journal {
 
   /** Learns of the deletions up to a revision. It sends no request if nobody else has written. */
   async follow(etcd: Etcd, revision: number): Promise<void> {
-    let [first, last, hasGap] = [this.#followed + 1, revision, false];
-    while (first <= last && this.revisions.has(first)) first++;
-    while (first <= last && this.revisions.has(last)) last--;
     const deletions: [string, number][] = [];
-    for await (const page of changedKeys(etcd, this.#plan.keys, first, last)) {
-      hasGap ||= page.compactRevision > first;
-      for (const { type, kv } of page.changes) {
-        if (kv && type === 'DELETE') deletions.push([mapKey(kv.key), kv.modRevision]);
+    let hasGap = false;
+    const read = async ({ first, last }: Span): Promise<void> => {
+      for await (const page of changedKeys(etcd, this.#plan.keys, first, last)) {
+        hasGap ||= page.compactRevision > first;
+        for (const { type, kv } of page.changes) {
+          if (kv && type === 'DELETE') deletions.push([mapKey(kv.key), kv.modRevision]);
+        }
       }
+    };
+    for (const spans of chunksOf(this.#othersUpTo(revision), importLimits.writesInFlightMax)) {
+      await Promise.all(spans.map(read));
     }
     this.add({ revision, deletions, hasGap });
+  }
+
+  /** The revisions of other clients that were not searched yet. */
+  #othersUpTo(revision: number): Span[] {
+    const spans: Span[] = [];
+    for (let first = this.#followed + 1, at = first; at <= revision + 1; at++) {
+      if (at <= revision && !this.revisions.has(at)) continue;
+      if (first < at) spans.push({ first, last: at - 1 });
+      first = at + 1;
+    }
+    return spans;
   }
 }

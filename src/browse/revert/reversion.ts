@@ -7,7 +7,7 @@ import { outdated, stillWanted } from '../changes.ts';
 import { currentRevision } from '../keys.ts';
 import { sourceOf } from '../records.ts';
 import { spansOf, spansText } from '../spans.ts';
-import { skipConflicts, Writer, type WriterOptions } from '../writer.ts';
+import { type Supply, skipConflicts, Writer, type WriterOptions } from '../writer.ts';
 import type { Journal } from './journal.ts';
 import type { Plan, Step } from './plan.ts';
 import { transactionsOf } from './transactions.ts';
@@ -42,6 +42,8 @@ export class Reversion {
   readonly #revived: Step[] = [];
   /** These have the planned value after a deletion, and no record says who has written it. */
   readonly #doubtful: Step[] = [];
+  /** The transactions that the history has not been searched for yet, by their revisions. */
+  readonly #unchecked = new Map<number, readonly Step[]>();
   #found = 0;
   #creates = false;
 
@@ -95,26 +97,43 @@ export class Reversion {
   }
 
   /** For a writer with {@link hooks}. */
-  async *transactions(): AsyncGenerator<Step[], void> {
-    await this.#takeBack(this.#revived);
-    // The user may have taken long to agree.
-    if (this.#creates) await this.#follow();
-    for (const steps of transactionsOf(this.steps())) yield this.#open(steps);
-  }
+  readonly supply: Supply<Step> = (settled) => this.#transactions(settled);
 
   readonly hooks: WriterOptions<Step> = {
     onConflict: async (changed, batch) => {
       for (const step of await stillWanted(this.#source, changed)) this.#skip(step);
       return this.#open(batch.filter((step) => !changed.includes(step)));
     },
-    // No comparison shows that a missing key was created and deleted again. The history does.
-    onWritten: async (batch, revision) => {
+    onWritten: (batch, revision) => {
       this.#journal.add({ revision, steps: batch.map(({ at }) => at) });
       for (const { link } of batch) if (link) this.#begun.add(link.group);
-      if (this.#creates) await this.#journal.follow(this.#etcd, revision);
-      return this.#takeBack(batch.filter((step) => this.#revives(step)));
+      if (this.#creates) this.#unchecked.set(revision, batch);
+    },
+    // No comparison shows that a missing key was created and deleted again. The history does.
+    onReached: async (revision) => {
+      if (!this.#creates) return 0;
+      await this.#journal.follow(this.#etcd, revision);
+      const reached = [...this.#unchecked].filter(([at]) => at <= revision);
+      for (const [at] of reached) this.#unchecked.delete(at);
+      const steps = reached.flatMap(([, batch]) => batch);
+      return this.#takeBack(steps.filter((step) => this.#revives(step)));
     },
   };
+
+  async *#transactions(settled: () => Promise<void>): AsyncGenerator<Step[], void> {
+    await this.#takeBack(this.#revived);
+    // The user may have taken long to agree.
+    if (this.#creates) await this.#follow();
+    let last: number | undefined;
+    for (const steps of transactionsOf(this.steps())) {
+      const group = steps[0]?.link?.group;
+      // A conflict in the first transaction of a group still skips all of it.
+      const isUndecided = group !== undefined && group === last && !this.#begun.has(group);
+      if (this.#options.isWhole && isUndecided) await settled();
+      last = steps.at(-1)?.link?.group;
+      yield this.#open(steps);
+    }
+  }
 
   async #follow(): Promise<void> {
     const now = await currentRevision(this.#etcd, { key: this.#plan.keys.key });

@@ -87,9 +87,8 @@ async function writeFile(task: Task, file: KeyFile): Promise<void> {
   }
   const placeOf = ({ line }: Planned): string => ` in line ${line}`;
   let prefix: Uint8Array | undefined;
-  const onWritten = async (batch: readonly Planned[]) => {
+  const onWritten = (batch: readonly Planned[]) => {
     for (const { key } of batch) prefix = commonPrefix(prefix ?? key, key);
-    return 0;
   };
   await writeAll(task, planned ? [planned] : planParts(etcd, file), planned?.length ?? count, {
     placeOf,

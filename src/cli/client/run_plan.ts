@@ -70,7 +70,7 @@ export async function runPlan(task: Task, request: Request): Promise<void> {
     err.line(`the plan is in ${file.path} until the command is done`);
   }
   using _begun = file && !saved ? keepJournal(file, journal) : null;
-  await writeAll(task, file ? reversion.transactions() : [], summary.total, {
+  await writeAll(task, file ? reversion.supply : [], summary.total, {
     hooks: reversion.hooks,
     selection: () => selection,
     revisions: journal.revisions,

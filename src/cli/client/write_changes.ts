@@ -1,7 +1,7 @@
 import type { Progress } from '../../browse/changes.ts';
 import { hullOf, spansOf, spansText } from '../../browse/spans.ts';
 import { Summary } from '../../browse/summary.ts';
-import { KeysChangedError, type Parts, Writer, type WriterOptions } from '../../browse/writer.ts';
+import { KeysChangedError, type Supply, Writer, type WriterOptions } from '../../browse/writer.ts';
 import type { Change } from '../../shared/records/record.ts';
 import { asFailure, Exit, Failure } from '../failure.ts';
 import { commandFor } from '../shell_word.ts';
@@ -101,13 +101,12 @@ interface Writing<T extends Change> {
 }
 
 /**
- * @param parts of the changes, each of which is written before the next is taken
  * @param all how many changes there are at most
  * @throws Failure
  */
 export async function writeAll<T extends Change>(
   task: Task,
-  parts: Parts<T>,
+  parts: Supply<T>,
   all: number,
   writing: Writing<T>,
 ): Promise<void> {
@@ -115,14 +114,14 @@ export async function writeAll<T extends Change>(
   const writer = new Writer<T>(await task.etcd(), all, writing.hooks);
   const { placeOf = () => '', revisions = writer.revisions } = writing;
   let isInterrupted = false;
-  // The request in progress ends first, so that the count is exact. A second signal does not wait.
+  // The requests in flight end first, so that the count is exact. A second signal does not wait.
   const interrupt = (): void => {
     isInterrupted = true;
   };
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     await writer.write(parts, () => {
-      if (isInterrupted && writer.done < all) throw new Failure('interrupted', Exit.interrupted);
+      if (isInterrupted && writer.begun < all) throw new Failure('interrupted', Exit.interrupted);
       show(writer.written);
     });
     const { expired, written } = writer;
@@ -130,8 +129,9 @@ export async function writeAll<T extends Change>(
   } catch (error) {
     const failure = asFailure(error, task.hasWritten);
     if (failure === null || error instanceof KeysChangedError) throw error;
-    const { next, written } = writer;
-    const rest = next && failure.exit === Exit.unknown ? ', and perhaps those of that request' : '';
+    const { next, written, lost } = writer;
+    const requests = lost > 1 ? `that request and of ${lost - 1} more` : 'that request';
+    const rest = next && failure.exit === Exit.unknown ? `, and perhaps those of ${requests}` : '';
     const advice = failure.exit === Exit.interrupted ? 'Repeat' : 'Remove the cause and repeat';
     const lines = [
       failure.message,

@@ -64,7 +64,7 @@ export class Recovery {
     const write: Preview['write'] = async (verb) => {
       this.#begun = { plan, journal };
       const problem = await writeWithUndo(steps, doneAs(verb), {
-        parts: reversion.transactions(),
+        parts: reversion.supply,
         hooks: reversion.hooks,
       });
       for (const note of reversion.notes()) if (!notes.includes(note)) notify(note, null, true);

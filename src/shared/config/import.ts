@@ -25,6 +25,16 @@ export const importLimits = {
   pageBytesMax: 32 * MiB,
   /** Transactions of reads that a command sends at once. Together they are a quarter of a page. */
   readsInFlightMax: 8,
+  /** Transactions that a command writes at once. They keep a member busy from 100 ms away. */
+  writesInFlightMax: 16,
+  /** Their keys and values, of which gateway and member each hold several copies. */
+  bytesInFlightMax: 2 * MiB,
+  /** How long they may wait in a queue while another client writes, whose calls wait there too. */
+  sharedDelayMs: 25,
+  /** For how long such a write counts. */
+  sharedMs: 5_000,
+  /** The same delay without such writes. It bounds the wait of clients that only read. */
+  loneDelayMs: 500,
   /** A write takes at most so many times its size of the quota, with the history and free space. */
   storedFactor: 3,
   /** It also takes this much for each key: revisions, a deadline, and the headers of rows. */
