@@ -116,6 +116,7 @@ async function projectsOf(suite: string, groupOrder: number): Promise<Project[]>
       ...test,
       root,
       name: test?.name === undefined ? suite : `${suite}:${test.name}`,
+      setupFiles: ['test/support/fail_on_errors.ts', ...[test?.setupFiles ?? []].flat()],
       exclude: [...(test?.exclude ?? []), ...(QUICK ? NIGHTLY_FILES : [])],
       sequence: { groupOrder },
     },

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { allowErrors } from '../../test/support/error_logs.ts';
 import { builtModule } from '../../test/support/testing/build.ts';
 import { Code, Etcd, EtcdError } from '../client/index.ts';
 import type { Cluster, ClusterOptions } from './index.ts';
@@ -9,10 +10,7 @@ const clusters: Cluster[] = [];
 afterEach(() => Promise.all(clusters.splice(0).map((cluster) => cluster.close())));
 
 async function create(options?: ClusterOptions): Promise<Cluster> {
-  const startMs = performance.now();
   const cluster = await createCluster(options);
-  const ms = Math.round(performance.now() - startMs);
-  console.log(`createCluster: ${cluster.members.length} members in ${ms} ms`);
   clusters.push(cluster);
   return cluster;
 }
@@ -169,6 +167,7 @@ describe('a cluster in the process', () => {
     const root = cluster.client({ auth: { username: 'root', password: 'secret' } });
     await root.put('a').value('1');
     await expect(cluster.client().get('a').exec()).rejects.toThrow('user name is empty');
+    allowErrors(/ETCD_ELECTION_TIMEOUT must be a number/);
     const wrong = createCluster({ members: 1, variables: { ETCD_ELECTION_TIMEOUT: 'soon' } });
     await expect(wrong).rejects.toThrow('ETCD_ELECTION_TIMEOUT must be a number');
   });

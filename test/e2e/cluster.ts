@@ -8,6 +8,7 @@ import { planPeerPorts, planPorts, portIsFree } from '../../src/node/supervisor/
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
+import { watchErrors } from '../support/error_logs.ts';
 import { program } from '../support/node/program.ts';
 
 export interface LaunchOptions {
@@ -57,6 +58,7 @@ export class StartedProgram {
     };
     this.child.stdout?.on('data', collect);
     this.child.stderr?.on('data', collect);
+    watchErrors(this.child);
     // 'close' rather than 'exit', because it follows the last output.
     this.exited = once(this.child, 'close').then(() => this.child.exitCode);
   }

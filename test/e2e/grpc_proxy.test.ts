@@ -7,6 +7,7 @@ import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { watchErrors } from '../support/error_logs.ts';
 import { program } from '../support/node/program.ts';
 import { Certificates, hasOpenssl } from './certificates.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
@@ -53,6 +54,7 @@ async function startProxy(flags: readonly string[], endpoints = endpoint): Promi
   };
   child.stdout.on('data', collect);
   child.stderr.on('data', collect);
+  watchErrors(child);
   await eventually('the proxy serves', 20_000, () => output.includes('gRPC at'));
   return { port, child, output: () => output };
 }

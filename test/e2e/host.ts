@@ -4,6 +4,7 @@ import { basename, delimiter, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
+import { watchErrors } from '../support/error_logs.ts';
 import { eventually } from './cluster.ts';
 
 export type Environment = Readonly<Record<string, string>>;
@@ -50,6 +51,7 @@ export class Host {
     };
     child.stdout.on('data', collect);
     child.stderr.on('data', collect);
+    watchErrors(child);
     this.#child = child;
   }
 

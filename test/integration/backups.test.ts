@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readBackups } from '../../src/browse/backups.ts';
 import { backupName } from '../../src/shared/api/backup/backup.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { fakeBucket, withDigests } from '../support/testing/bucket.ts';
 import { NamedClusterSite, type Network, reliable } from '../support/testing/named_clusters.ts';
 
@@ -49,6 +50,7 @@ describe.each([1, 3])('a named cluster of %i', (members) => {
   const EDGETCD_CLUSTER_TEMPLATE = JSON.stringify({ members });
 
   it('saves a backup that was due during a deploy with a wrong setting', async () => {
+    allowErrors(/^--election-timeout/);
     const { site, clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE });
     await send('/clusters/a', {}, 'PUT');
     for (const ms of [20 * MINUTE_MS, DAY_MS - 40 * MINUTE_MS]) {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { addNewcomer, commands } from '../../src/cli/admin/move_command.ts';
 import { DeploymentClient } from '../../src/cli/snapshot/deployment_client.ts';
 import type { Task } from '../../src/cli/task.ts';
@@ -11,6 +11,7 @@ import { levelOf } from '../../src/shared/config/features.ts';
 import { readLeaseLimits } from '../../src/shared/config/reads/read_lease.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { ALL_CASES } from '../support/cases.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 import { OPERATOR_TOKEN, releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
@@ -18,11 +19,10 @@ const THREE = { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' };
 const STEP_MS = 400;
 
 // Each removed member logs its removal.
-beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}));
+allowErrors(/permanently removed/);
 
 const sites: NamedClusterSite[] = [];
 afterEach(() => {
-  vi.restoreAllMocks();
   for (const site of sites.splice(0)) site.close();
 });
 

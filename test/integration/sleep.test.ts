@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { withReplaced } from '../../src/shared/api/placement/move_plan.ts';
 import type { Cluster, ClusterOptions } from '../../src/testing/api.ts';
 import type { ClusterClock } from '../../src/testing/clock.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { builtModule } from '../support/testing/build.ts';
 import { NamedClusterSite, reliable } from '../support/testing/named_clusters.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
@@ -189,6 +190,7 @@ it('a learner that was removed before it could join stops its timers', async () 
 });
 
 it('a move ends without a request, although a deploy resets all members', async () => {
+  allowErrors(/permanently removed/);
   const release = await releaseOf();
   await using site = new Site(release);
   const etcd = site.client();

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { FakeMembers, OK } from '../../../test/support/gateway/fake_members.ts';
+import { FakeMembers, OK, OK_BODY } from '../../../test/support/gateway/fake_members.ts';
 import { METHODS } from '../../shared/api/methods.ts';
 
 const CORS = {
@@ -132,7 +132,7 @@ describe('methods', () => {
       'content-type': 'application/json',
       'grpc-metadata-content-type': 'application/grpc',
     });
-    expect(await response.text()).toBe('{"ok":true}');
+    expect(await response.text()).toBe(OK_BODY);
   });
 
   it("forwards a member's error unchanged", async () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   FakeMembers,
   OK,
+  OK_BODY,
   platformError,
   REFUSED,
 } from '../../../test/support/gateway/fake_members.ts';
@@ -96,7 +97,7 @@ describe('a waiting call', () => {
   it('is answered like a unary call if it finishes quickly', async () => {
     const members = new FakeMembers();
     const response = await members.post('/v3/lock/lock', '{"name":"YQ=="}');
-    expect(await response.text()).toBe('{"ok":true}');
+    expect(await response.text()).toBe(OK_BODY);
     expect(response.headers.get('cache-control')).toBeNull();
     expect(members.seen).toMatchObject([{ path: '/v3/lock/lock', delivery: 'wait' }]);
   });

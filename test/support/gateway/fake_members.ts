@@ -27,7 +27,9 @@ export interface Seen {
   readonly delivery?: Delivery;
 }
 
-export const OK: CallReply = { status: 200, body: '{"ok":true}', leader: null, retry: false };
+/** The gateway takes the provenance of a read from the header. */
+export const OK_BODY = '{"header":{"cluster_id":"1","revision":"9"},"ok":true}';
+export const OK: CallReply = { status: 200, body: OK_BODY, leader: null, retry: false };
 export const REFUSED: CallReply = { status: 503, body: '{"code":14}', leader: null, retry: true };
 
 /** The status of a member that no restore has stopped. */

@@ -1,6 +1,7 @@
 import { runInThisContext } from 'node:vm';
 import type { Plugin } from 'esbuild';
-import { onTestFinished, vi } from 'vitest';
+import { onTestFinished } from 'vitest';
+import { allowErrors } from '../error_logs.ts';
 import { workerSource } from './named_clusters.ts';
 
 /**
@@ -25,8 +26,7 @@ export async function useDefect(file: string, name: string): Promise<() => void>
     globals.loadWorker = sound;
   };
   onTestFinished(mend);
-  const logged = vi.spyOn(console, 'error').mockImplementation(() => {});
-  onTestFinished(() => logged.mockRestore());
+  allowErrors(/a defect/);
   globals.loadWorker = runInThisContext(
     `(() => {${await workerSource(defect)};return loadWorker})()`,
   );

@@ -1,8 +1,9 @@
-import { onTestFinished, vi } from 'vitest';
+import { onTestFinished } from 'vitest';
 import type { Etcd, EtcdError, PutBuilder } from '../../../src/client/index.ts';
 import { SnapshotStream } from '../../../src/shared/api/backup/snapshot_stream.ts';
 import { assert } from '../../../src/shared/lib/assert.ts';
 import { intBetween, type Prng } from '../../../src/shared/lib/prng.ts';
+import { allowErrors } from '../error_logs.ts';
 import { budgetCheck } from '../event_budget.ts';
 import { installed } from '../state/single.ts';
 import { OPERATOR_TOKEN, type Release, Site } from './site.ts';
@@ -52,7 +53,7 @@ export class SmallPlan {
     const usual = budgetCheck.limits;
     budgetCheck.limits = { ...SMALL_PLAN, ...SMALL_HEADROOM, freePlanBytes: bytesMax };
     // A member learns the limit by failing at it.
-    const errors = vi.spyOn(console, 'error').mockImplementation(() => {});
+    allowErrors(/SQLITE_FULL/);
     this.#prng = prng;
     this.site = new Site(release, members, {
       ETCD_ROOT_PASSWORD: 'secret',
@@ -69,7 +70,6 @@ export class SmallPlan {
     onTestFinished(async () => {
       await this.site[Symbol.asyncDispose]();
       budgetCheck.limits = usual;
-      errors.mockRestore();
     });
   }
 

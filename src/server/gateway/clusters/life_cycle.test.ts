@@ -27,8 +27,6 @@ async function live(here: FaultySite, client: number): Promise<void> {
   }
 }
 
-// Members and gateways log what the faults cause.
-beforeAll(() => void vi.spyOn(console, 'error').mockImplementation(() => {}));
 // The meter then saves every sample, of which none may follow a deletion.
 beforeAll(() => void vi.spyOn(Math, 'random').mockReturnValue(0));
 afterAll(() => vi.restoreAllMocks());

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { FakeMembers, OK } from '../../../../test/support/gateway/fake_members.ts';
+import { allowErrors } from '../../../../test/support/error_logs.ts';
+import { FakeMembers, OK, OK_BODY } from '../../../../test/support/gateway/fake_members.ts';
 
 const FAILED = { ...OK, status: 503, body: '{"code":14}' };
 const PUT = '/v3/kv/put';
@@ -44,8 +45,8 @@ describe('access log', () => {
     const response = await members('all').post(`${PUT}?key=secret`, '{}', {
       authorization: 'secret',
     });
-    expect(await response.text()).toBe('{"ok":true}');
-    expect(entries()).toMatchObject([{ status: 200, path: PUT, bytes: 11 }]);
+    expect(await response.text()).toBe(OK_BODY);
+    expect(entries()).toMatchObject([{ status: 200, path: PUT, bytes: OK_BODY.length }]);
     expect(response.headers.get('x-request-id')).toBe(entries()[0]?.['request_id']);
     expect(lines.join()).not.toContain('secret');
   });
@@ -64,7 +65,7 @@ describe('access log', () => {
   });
 
   it('rejects other levels', async () => {
-    vi.spyOn(console, 'error').mockImplementation(() => {});
+    allowErrors(/EDGETCD_ACCESS_LOG must be/);
     const response = await members('verbose').post(PUT);
     expect(await response.text()).toMatch(/EDGETCD_ACCESS_LOG must be one of off, errors, all/);
   });

@@ -1,4 +1,5 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { allowErrors } from '../../../../test/support/error_logs.ts';
 import { FakeMembers } from '../../../../test/support/gateway/fake_members.ts';
 import { METHODS } from '../../../shared/api/methods.ts';
 import { createRouter } from '../app.ts';
@@ -39,8 +40,8 @@ describe('the OpenAPI document', () => {
 
   it('has no operation that the gateway does not serve', async () => {
     const unserved: string[] = [];
-    // The fake members' replies are not what every route can read.
-    vi.spyOn(console, 'error').mockImplementation(() => {});
+    // The fake members' reply is no response to a transaction.
+    allowErrors(/responses is not iterable/);
     for (const { method, path } of operations) {
       const isSocket = method === 'get' && /^\/(raft|v3\/(?!keys))/.test(path);
       const headers = isSocket ? { upgrade: 'websocket' } : { 'content-type': 'application/json' };

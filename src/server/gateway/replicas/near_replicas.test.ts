@@ -24,11 +24,15 @@ function deployment(variables: Partial<GatewayEnv> = {}) {
   const send = async (path: string, init: RequestInit, continent = 'OC') => {
     members.seen.length = 0;
     const request = new Request(`http://edge${path}`, init);
-    await members.send(Object.defineProperty(request, 'cf', { value: { continent } }));
+    const cf = { value: { continent } };
+    const { status } = await members.send(Object.defineProperty(request, 'cf', cf));
+    expect(status).not.toBe(500);
     return members.asked;
   };
-  const post = (path: string, headers: Record<string, string>, continent = 'OC', body = '{}') =>
-    send(path, { method: 'POST', body, headers }, continent);
+  // No two reads are equal, or the gateway's cache would serve the second.
+  let reads = 0;
+  const post = (path: string, headers: Record<string, string>, continent = 'OC', body = '') =>
+    send(path, { method: 'POST', body: body || `{${' '.repeat(reads++)}}`, headers }, continent);
   return { members, send, post };
 }
 

@@ -1,4 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
+import { allowErrors } from '../../../../test/support/error_logs.ts';
 import { limits } from '../../../shared/config.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { ObjectPlatform } from '../platform/object_platform.ts';
@@ -25,7 +26,7 @@ it('closes the sockets that an object has kept after its cluster was deleted', a
 /** Starts a member on a storage that refuses writes. @returns why its instance ended */
 async function endsOfStart(variables: Record<string, string>) {
   vi.useFakeTimers();
-  vi.spyOn(console, 'error').mockImplementation(() => {});
+  allowErrors(/over the daily limit/, /^ETCD_SNAPSHOT_COUNT must be/);
   const exec = (query: string) => {
     if (!query.startsWith('SELECT')) throw new Error('over the daily limit');
     return { raw: () => [], toArray: () => [], rowsRead: 0, rowsWritten: 0 };
