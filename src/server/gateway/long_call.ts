@@ -4,6 +4,7 @@ import { encodeError } from '../../shared/api/errors/error_body.ts';
 import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../../shared/api/stream_call.ts';
 import { limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
+import { disconnect } from '../../shared/lib/disconnect.ts';
 import { pause, within } from '../../shared/lib/timers.ts';
 import type { Deployment } from './deployment.ts';
 import { methodResponse } from './http/responses.ts';
@@ -107,7 +108,7 @@ async function writeWhenDone(
     return writer.close().catch(() => {});
   }
   await pause(ERROR_LINGER_MS);
-  await writer.abort(new Error(body)).catch(() => {});
+  await writer.abort(disconnect(body)).catch(() => {});
 }
 
 function blanks(count: number): Uint8Array {

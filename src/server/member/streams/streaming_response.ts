@@ -2,6 +2,7 @@ import type { CallContext } from '../../../shared/api/call.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
+import { disconnect } from '../../../shared/lib/disconnect.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
 
 /**
@@ -108,7 +109,7 @@ export class StreamingResponse {
     const controller = this.#begin();
     this.#end();
     this.#queue = [];
-    controller.error(new Error(reason));
+    controller.error(disconnect(reason));
   }
 
   drained(callback: () => void): void {
