@@ -50,7 +50,7 @@ function adaptIdleTime(state: RaftState): void {
   if (hasPaid) state.trafficSinceMs = nowMs;
   const mostMs =
     nowMs < state.trafficSinceMs + sleepLimits.viewMs ? sleepLimits.viewPauseMs : Infinity;
-  state.idleMs = hasPaid ? 0 : Math.min(Math.max(2 * idleTimeMs(state), 4 * sleptMs), mostMs);
+  state.idleMs = hasPaid ? 0 : Math.max(2 * idleTimeMs(state), Math.min(4 * sleptMs, mostMs));
 }
 
 /** The time without work after which the leader ends this wake. */
