@@ -1,6 +1,8 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { VIEWS } from '../../bench/cold/view_list.ts';
 import type { Etcd } from '../../src/client/index.ts';
+import { ANONYMOUS } from '../../src/shared/api/call.ts';
+import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
 import { limits } from '../../src/shared/config.ts';
 import { Isolate } from '../../src/testing/platform/isolate.ts';
 import { eventsOf, WAIT } from '../support/testing/rooms.ts';
@@ -8,6 +10,8 @@ import { releaseOf, Site } from '../support/testing/site.ts';
 
 const release = await releaseOf();
 const EVICTED_MS = 30_000;
+const ROOT = { ...ANONYMOUS, admission: { role: 'root', issuedMs: null, expiresMs: null } };
+const [RANGE, READ] = ['/v3/kv/range', '{"key":"YQ==","serializable":true}'];
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -74,6 +78,31 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     log.mockClear();
     expect(await site.view(VIEWS.get)).toEqual(Array((members + 1) / 2).fill(''));
     expect(log).not.toHaveBeenCalled();
+  });
+
+  it('with a get writes nothing during the delay of features, and does not prolong it', async () => {
+    await using site = await evicted(members, { EDGETCD_FEATURE_DELAY: '72h' });
+    const level = async () => (await site.stub('m1').call(RANGE, READ, ROOT)).featureLevel;
+    for (let day = 0; day < 3; day++) {
+      expect((await site.view(VIEWS.get)).join('')).toBe('');
+      await site.view(VIEWS.put);
+      expect(await site.hurry(level())).toBeLessThan(FEATURE_LEVEL);
+      await site.clock.advance(24.2 * 3_600_000);
+    }
+    expect(await site.hurry(level())).toBe(FEATURE_LEVEL);
+  });
+
+  it('with puts at the pace of typing soon stays awake between them', async () => {
+    await using site = await evicted(members);
+    const typing = async (etcd: Etcd) => {
+      for (let i = 0; i < 10; i++) {
+        await etcd.put('a', 'x');
+        await new Promise<void>((resolve) => site.clock.after(300, resolve));
+      }
+    };
+    site.clock.lateMsMax = 0;
+    const [rows = ''] = await site.view(typing, 1_500);
+    expect(rows.match(/leader/g)?.length).toBeLessThanOrEqual(4);
   });
 
   it.each(['get', 'put'] as const)('with 30 times a %s leaves no socket open', async (name) => {

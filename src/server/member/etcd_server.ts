@@ -17,7 +17,7 @@ import { MemberSource } from './feed/member_source.ts';
 import { Pusher } from './feed/pusher.ts';
 import { initialMembers } from './identity.ts';
 import { LeaseIds } from './lease/lease_ids.ts';
-import { recordFounding } from './maintenance/feature_delay.ts';
+import { followEpoch, recordFounding } from './maintenance/feature_delay.ts';
 import { Move } from './membership/move.ts';
 import { eventsOf, type PartEvents } from './part_events.ts';
 import { nearestPeers } from './peers/nearest_peers.ts';
@@ -135,6 +135,7 @@ function nodeOptions(
     initialMembers: initialMembers(identity),
     initialAuth: config.initialAuth,
     initialLevel: (epoch) => recordFounding({ config, disk }, epoch),
+    epochWritten: (epoch, level) => followEpoch(disk, epoch, level),
     heartbeatIntervalMs: config.heartbeatIntervalMs,
     electionTimeoutMs: config.electionTimeoutMs,
     campaignsFirst: config.campaignsFirst,

@@ -23,6 +23,7 @@ export class FakeNode {
   isQuiescent = false;
   wakeElectionMs = 0;
   epoch = 1;
+  writtenEpoch = 0;
   /** The size of the writes in flight. */
   pendingBytes = 0;
   readonly proofs = new Proofs();

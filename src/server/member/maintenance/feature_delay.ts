@@ -2,6 +2,7 @@ import { FEATURE_LEVEL, heldLevel, levelBefore } from '../../../shared/config/fe
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
+type Disk = MemberEnvironment['disk'];
 type LevelEnvironment = Pick<MemberEnvironment, 'config' | 'disk'>;
 type DelayEnvironment = Pick<MemberEnvironment, 'config' | 'disk' | 'wallClockMs'>;
 
@@ -48,21 +49,35 @@ export function firstLevel({ disk }: LevelEnvironment): number | null {
  * object, and no object can tell whether a rollout is complete or will be rolled back. The member
  * therefore waits until it has run the release for a while, without an earlier one in between.
  *
- * Below its own level, every release raises the epoch at each start. An earlier one does not write
- * this row, so a gap reveals a rollback. Each instance that waits must call this once.
+ * Every release raises the epoch when it wakes, at the latest by the alarm for the end of the
+ * delay. An earlier one does not write this row, so a gap in the epochs reveals a rollback.
  *
+ * @param epoch the one in the database
  * @returns the end of the delay, by the wall clock
  */
 export function continueDelay(environment: DelayEnvironment, epoch: number): number {
   const { config, disk } = environment;
-  let sinceMs = environment.wallClockMs();
+  const sinceMs = delayedSinceMs(disk, epoch) ?? saveDelay(disk, epoch, environment.wallClockMs());
+  return sinceMs + config.featureDelayMs;
+}
+
+/** This instance has raised the epoch, which must leave no gap. */
+export function followEpoch(disk: Disk, epoch: number, featureLevel: number): void {
+  const sinceMs = featureLevel < FEATURE_LEVEL ? delayedSinceMs(disk, epoch - 1) : null;
+  if (sinceMs !== null) saveDelay(disk, epoch, sinceMs);
+}
+
+/** Null unless this release has written the epoch. */
+function delayedSinceMs(disk: Disk, epoch: number): number | null {
   const row = disk.loadValue('featureDelay');
-  if (row !== null) {
-    const reader = new BinaryReader(row);
-    const last = { level: reader.varint(), epoch: reader.varint(), sinceMs: reader.varint() };
-    if (last.level === FEATURE_LEVEL && last.epoch === epoch - 1) sinceMs = last.sinceMs;
-  }
+  if (row === null) return null;
+  const reader = new BinaryReader(row);
+  const last = { level: reader.varint(), epoch: reader.varint(), sinceMs: reader.varint() };
+  return last.level === FEATURE_LEVEL && last.epoch === epoch ? last.sinceMs : null;
+}
+
+function saveDelay(disk: Disk, epoch: number, sinceMs: number): number {
   const writer = new BinaryWriter().varint(FEATURE_LEVEL).varint(epoch);
   disk.saveValue('featureDelay', writer.varint(Math.floor(sinceMs)).finish());
-  return sinceMs + config.featureDelayMs;
+  return sinceMs;
 }

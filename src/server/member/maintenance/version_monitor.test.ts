@@ -4,7 +4,7 @@ import { FakeNode } from '../../../../test/support/member/fake_node.ts';
 import { runDue, suspend } from '../../../../test/support/member/tasks.ts';
 import { FEATURE_LEVEL, heldLevel } from '../../../shared/config/features.ts';
 import type { FrameReply } from '../../transport/frame.ts';
-import { encodeLevel, FIRST_LEVEL_ROW } from './feature_delay.ts';
+import { encodeLevel, FIRST_LEVEL_ROW, followEpoch } from './feature_delay.ts';
 import { VersionMonitor } from './version_monitor.ts';
 
 const MINUTE_MS = 60_000;
@@ -116,8 +116,10 @@ describe.runIf(BEFORE < FEATURE_LEVEL)('the features of a new release', () => {
     const node = new FakeNode(environment);
     const start = (hours: number, epoch: number) => {
       environment.timeMs = hours * HOUR_MS;
-      node.epoch = epoch;
-      return new VersionMonitor(environment, node.node);
+      node.writtenEpoch = epoch - 1;
+      const monitor = new VersionMonitor(environment, node.node);
+      followEpoch(environment.disk, epoch, node.machine.version.featureLevel);
+      return monitor;
     };
     const level = async (monitor: VersionMonitor) => {
       runDue(monitor, environment);

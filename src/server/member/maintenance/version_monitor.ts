@@ -42,7 +42,7 @@ export class VersionMonitor implements Part {
     this.#environment = environment;
     this.#node = node;
     this.#initialLevel = initialLevel(environment);
-    // An instance that never wakes must leave no gap in the epochs either.
+    // The delay begins with the first start of the release, also if no call wakes the member.
     this.#delayedUntilMs();
   }
 
@@ -70,7 +70,7 @@ export class VersionMonitor implements Part {
   #delayedUntilMs(): number | null {
     const level = Math.max(this.#initialLevel, this.#node.machine.version.featureLevel);
     if (level === FEATURE_LEVEL) return null;
-    this.#delayEndMs ??= continueDelay(this.#environment, this.#node.status.raft.epoch);
+    this.#delayEndMs ??= continueDelay(this.#environment, this.#node.writtenEpoch);
     return this.#environment.wallClockMs() < this.#delayEndMs ? this.#delayEndMs : null;
   }
 

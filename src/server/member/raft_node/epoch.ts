@@ -3,7 +3,6 @@
  * which the platform may leave running for a while. An instance that starts asleep writes that row
  * only when it wakes. Until the row is durable, a later instance may get the same epoch.
  */
-import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import type { Message } from '../../raft/message.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Ready } from '../../raft/ready.ts';
@@ -11,9 +10,9 @@ import type { StateMachine } from '../../state/state_machine.ts';
 
 type Group = Pick<Raft, 'isQuiescent'>;
 
-/** Below the level of the release, feature_delay.ts counts the starts by their epochs. */
-export function mayDeferEpoch(raft: Group, { version }: Pick<StateMachine, 'version'>): boolean {
-  return raft.isQuiescent && version.featureLevel === FEATURE_LEVEL;
+/** Without quorum reads, every call wakes the member. */
+export function mayDeferEpoch(raft: Group, machine: Pick<StateMachine, 'supports'>): boolean {
+  return raft.isQuiescent && machine.supports('quorumReads');
 }
 
 /** Whether the step does more than a sleeping member may do without an epoch of its own. */

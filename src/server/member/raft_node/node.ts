@@ -122,6 +122,11 @@ export class Node {
     this.#syncEpoch();
   }
 
+  /** The epoch in the database: that of the previous instance, until this one takes part. */
+  get writtenEpoch(): number {
+    return this.#raft.status.epoch - (this.#unwrittenEpoch === null ? 0 : 1);
+  }
+
   get machine(): StateMachine {
     return this.#applier.machine;
   }
@@ -427,7 +432,9 @@ export class Node {
   }
 
   #writeEpoch(): void {
-    if (this.#unwrittenEpoch !== null) this.#environment.disk.saveEpoch(this.#unwrittenEpoch);
+    if (this.#unwrittenEpoch === null) return;
+    this.#environment.disk.saveEpoch(this.#unwrittenEpoch);
+    this.#options.epochWritten?.(this.#unwrittenEpoch, this.machine.version.featureLevel);
     this.#unwrittenEpoch = null;
   }
 

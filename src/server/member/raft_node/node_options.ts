@@ -27,6 +27,8 @@ export interface NodeOptions extends CheckpointPolicy {
   readonly initialAuth?: InitialAuth | null;
   /** The feature level with which a lone founder begins; by default that of this release. */
   readonly initialLevel?: (epoch: number) => number;
+  /** Runs in the transaction in which this instance writes its epoch. */
+  readonly epochWritten?: (epoch: number, featureLevel: number) => void;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   /** See RaftOptions. */
