@@ -137,6 +137,8 @@ const nightlyTitles = NIGHTLY_TITLES.map(({ source }) => source).join('|');
 export default defineConfig({
   root,
   test: {
+    // Errors fail a test by themselves: see support/error_logs.ts.
+    silent: 'passed-only',
     sequence: { sequencer: LongestFirst },
     projects: suites.flat(),
     ...(QUICK && { testNamePattern: `^(?!.*(${nightlyTitles}))` }),

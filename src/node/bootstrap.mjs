@@ -27,8 +27,7 @@ const commands = {
   test: suite('unit'),
   'test:integration': suite('integration'),
   'test:sim': suite('sim'),
-  // Members log an invalid configuration, which many tests use on purpose.
-  'test:workerd': suite('workerd', '--silent=passed-only'),
+  'test:workerd': suite('workerd'),
   'test:e2e': suite('e2e'),
   'test:held-clock': suite('held-clock'),
   'test:upgrade': suite('upgrade'),

@@ -1,4 +1,4 @@
-import { convertV4MiniflareOptions, Miniflare } from 'miniflare';
+import { convertV4MiniflareOptions, Miniflare, type WorkerdStructuredLog } from 'miniflare';
 
 export type LaunchOptions = Parameters<typeof convertV4MiniflareOptions>[0];
 
@@ -14,5 +14,10 @@ export function redeploy(miniflare: Miniflare, options: LaunchOptions): Promise<
 
 /** Without `cf`, Miniflare would fetch the properties of a request from Cloudflare. */
 function withDefaults(options: LaunchOptions) {
-  return convertV4MiniflareOptions({ port: 0, cf: false, ...options });
+  return convertV4MiniflareOptions({ port: 0, cf: false, handleStructuredLogs, ...options });
+}
+
+/** Miniflare's own handler takes a warning for an error. */
+function handleStructuredLogs({ level, message }: WorkerdStructuredLog): void {
+  console[level === 'error' || level === 'warn' ? level : 'info'](message);
 }
