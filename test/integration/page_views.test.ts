@@ -85,7 +85,7 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     const level = async () => (await site.stub('m1').call(RANGE, READ, ROOT)).featureLevel;
     for (let day = 0; day < 3; day++) {
       expect((await site.view(VIEWS.get)).join('')).toBe('');
-      await site.view(VIEWS.put);
+      await site.view(VIEWS.put, 6_000);
       expect(await site.hurry(level())).toBeLessThan(FEATURE_LEVEL);
       await site.clock.advance(24.2 * 3_600_000);
     }
