@@ -3,11 +3,13 @@ import { Code, type Etcd } from '../../src/client/index.ts';
 import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
 import { type Backup, restore, save, throughEtcdFormat } from '../support/testing/backups.ts';
 import { releaseOf, Site } from '../support/testing/site.ts';
-import { PREVIOUS_FEATURE_LEVEL, withPrevious } from './release.ts';
+import { withPrevious } from './release.ts';
 
 /** Each way in which a cluster begins, with a downgrade, its cancellation and a rollback. */
 
-const [current, previous] = await Promise.all([releaseOf(), withPrevious(releaseOf)]);
+/** The last release with a lower feature level. */
+const [LOWER, LOWER_LEVEL] = ['a1222fb', 5];
+const [current, previous] = await Promise.all([releaseOf(), withPrevious(releaseOf, LOWER)]);
 const HOUR_MS = 3_600_000;
 const DELAY_MS = 73 * HOUR_MS;
 const LEASE_SECONDS = 100 * 3_600;
@@ -86,19 +88,19 @@ describe.each([1, 3])('with %i members, a cluster that is', (members) => {
     };
     const downgrade = (action: 'ENABLE' | 'CANCEL') =>
       site.hurry(etcd.maintenance.downgrade(action, '3.4'));
-    const first = way.isInsideDelay ? PREVIOUS_FEATURE_LEVEL : FEATURE_LEVEL;
+    const first = way.isInsideDelay ? LOWER_LEVEL : FEATURE_LEVEL;
     await reaches(first, 0);
     expect((await site.hurry(etcd.call('/v3/lease/timetolive', { ID }))).TTL).toBeGreaterThan(
       3_600,
     );
     await downgrade('ENABLE');
-    await reaches(PREVIOUS_FEATURE_LEVEL);
+    await reaches(LOWER_LEVEL);
     await downgrade('CANCEL');
     await reaches(first);
     await downgrade('ENABLE');
-    await reaches(PREVIOUS_FEATURE_LEVEL, DELAY_MS);
+    await reaches(LOWER_LEVEL, DELAY_MS);
     site.deploy(previous);
-    await reaches(PREVIOUS_FEATURE_LEVEL);
+    await reaches(LOWER_LEVEL);
     await downgrade('CANCEL');
     site.deploy(current);
     await site.hurry(etcd.put('awake', ''));
@@ -128,7 +130,7 @@ it.each([
   }
   await site.hurry(etcd.maintenance.downgrade('ENABLE', '3.4'));
   await site.hurry(etcd.maintenance.downgrade('CANCEL', '3.4'));
-  expect(await levelAfter(25)).toBe(way.waitsAgain ? PREVIOUS_FEATURE_LEVEL : FEATURE_LEVEL);
+  expect(await levelAfter(25)).toBe(way.waitsAgain ? LOWER_LEVEL : FEATURE_LEVEL);
   expect(await levelAfter(48)).toBe(FEATURE_LEVEL);
 });
 
@@ -140,5 +142,5 @@ it('a downgrade inside the delay needs all members, and says that a rollback doe
   await expect(site.hurry(etcd.maintenance.downgrade('ENABLE', '3.4'))).rejects.toMatchObject({
     code: Code.failedPrecondition,
   });
-  expect(await site.level()).toBe(PREVIOUS_FEATURE_LEVEL);
+  expect(await site.level()).toBe(LOWER_LEVEL);
 });
