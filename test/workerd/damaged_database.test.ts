@@ -2,6 +2,7 @@ import { abortAllDurableObjects, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { blobOf } from '../../src/server/storage/sql.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { get, post, put, readValue, until, untilWritable } from './client.ts';
 
 beforeEach(async () => {
@@ -42,6 +43,7 @@ async function expectRefused(reason: RegExp): Promise<void> {
 
 describe('a member whose database', () => {
   it('has another schema version starts only with the matching release', async () => {
+    allowErrors(/written by an earlier release/);
     await put('kept', 'yes', 'm3');
     await spoil((sql) => sql.exec("UPDATE meta SET value = 1 WHERE name = 'schemaVersion'"));
     await expectRefused(
@@ -53,6 +55,7 @@ describe('a member whose database', () => {
   });
 
   it('has a damaged log row refuses to start', async () => {
+    allowErrors(/^log row \d+ is damaged/);
     await put('kept', 'yes', 'm3');
     await spoil((sql) => {
       const last = sql.exec('SELECT first, body FROM log_1 ORDER BY first DESC LIMIT 1').one();

@@ -1,6 +1,7 @@
 import { abortAllDurableObjects, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { beforeAll, expect, it } from 'vitest';
+import { allowErrors } from '../support/error_logs.ts';
 import { get, post, put, readValue, until, untilWritable } from './client.ts';
 
 beforeAll(async () => {
@@ -12,6 +13,7 @@ beforeAll(async () => {
  * longer has. Its peers identify it by its database, and reject the new one.
  */
 it('peers reject a member that lost its database, and continue without it', async () => {
+  allowErrors(/has lost its data/);
   await put('kept', 'yes');
   const lost = env.MEMBER.getByName('edgetcd/m3');
   await runInDurableObject(lost, async (_, { storage }) => {

@@ -1,6 +1,7 @@
 import { abortAllDurableObjects, runInDurableObject } from 'cloudflare:test';
 import { env } from 'cloudflare:workers';
 import { beforeAll, expect, it } from 'vitest';
+import { allowErrors } from '../support/error_logs.ts';
 import { base64, post, put, readValue, until, untilWritable } from './client.ts';
 
 /** One sequence of changes to one cluster: every test depends on the previous ones. */
@@ -101,6 +102,7 @@ it('promotes the learner to a full member', async () => {
 });
 
 it('elects another leader after removing the leader, which stays removed', async () => {
+  allowErrors(/permanently removed/);
   const leader = await leaderName();
   const removed = (await members()).find(({ name }) => name === leader);
   const { status } = await change('remove', { ID: removed?.ID });
@@ -141,6 +143,7 @@ async function addAgain(name: string, formerId: string, isLearner = false): Prom
 }
 
 it('adds a removed member again with an empty database', async () => {
+  allowErrors(/permanently removed/);
   const present = new Set((await members()).map(({ name }) => name));
   const name = ['m1', 'm2', 'm3'].find((each) => !present.has(each)) ?? '';
   const learner = await addAgain(name, '', true);
@@ -161,6 +164,7 @@ it('adds a removed member again with an empty database', async () => {
 });
 
 it('a member that lost its database returns as a new one', async () => {
+  allowErrors(/has lost its data/, /permanently removed/);
   const [lost] = (await members()).filter(({ name }) => name !== 'm4');
   const { name = '', ID = '' } = lost ?? {};
   const stub = env.MEMBER.getByName(`edgetcd/${name}`);
