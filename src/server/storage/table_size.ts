@@ -1,5 +1,5 @@
 /** SQLite's page, and what its header leaves of a leaf and of an overflow page. */
-const PAGE_BYTES = 4_096;
+export const PAGE_BYTES = 4_096;
 const LEAF_BYTES = PAGE_BYTES - 8;
 const OVERFLOW_BYTES = PAGE_BYTES - 4;
 /** A leaf holds a record up to this size completely, and at least that much of a larger one. */
@@ -34,12 +34,17 @@ export function addRow(size: TableSize, key: number, blobBytes: number): void {
     size.freeBytes = LEAF_BYTES;
   }
   size.freeBytes -= cell;
-  size.bytes += Math.ceil((record - local) / OVERFLOW_BYTES) * PAGE_BYTES;
+  size.bytes += overflowBytes(record);
   size.rows++;
 }
 
+/** The pages for the part of a record that its leaf does not keep. */
+export function overflowBytes(record: number): number {
+  return Math.ceil((record - localBytes(record)) / OVERFLOW_BYTES) * PAGE_BYTES;
+}
+
 /** The leaf keeps the part of a large record that would not fill an overflow page, if it fits. */
-function localBytes(record: number): number {
+export function localBytes(record: number): number {
   if (record <= LOCAL_BYTES_MAX) return record;
   const rest = LOCAL_BYTES_MIN + ((record - LOCAL_BYTES_MIN) % OVERFLOW_BYTES);
   return rest <= LOCAL_BYTES_MAX ? rest : LOCAL_BYTES_MIN;

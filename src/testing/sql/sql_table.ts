@@ -1,4 +1,5 @@
 import type { SqlValue } from '../../server/storage/sql.ts';
+import { localBytes, overflowBytes, PAGE_BYTES } from '../../server/storage/table_size.ts';
 import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
 
 /** A key in the form that JavaScript compares in SQLite's order: BLOBs are strings of bytes. */
@@ -83,12 +84,14 @@ export function copyOf(value: SqlValue): SqlValue {
   return value === null || typeof value !== 'object' ? value : new Uint8Array(viewOf(value)).buffer;
 }
 
-const PAGE_BYTES = 4_096;
-
-/** About what SQLite takes for the row: a large one has pages of its own. */
+/**
+ * About what SQLite takes for the row. A member subtracts its log from the size of the database by
+ * SQLite's rules, and would count any excess here against its quota.
+ */
 function rowBytes(key: Key, value: SqlValue): number {
   const length = lengthOf(key) + lengthOf(value) + 12;
-  return length < PAGE_BYTES / 2 ? length : Math.ceil(length / PAGE_BYTES) * PAGE_BYTES;
+  const local = localBytes(length);
+  return (local < PAGE_BYTES / 2 ? local : PAGE_BYTES) + overflowBytes(length);
 }
 
 /** The length of text or bytes; numbers count as eight bytes. */

@@ -127,7 +127,9 @@ export class SmallPlan {
 
   /** The state in the operator's snapshot. */
   async rescued() {
-    const bytes = await this.site.hurry((await this.openSnapshot()).arrayBuffer());
+    const response = await this.openSnapshot();
+    if (!response.ok) throw new Error(`after ${this.failures} failures: ${await response.text()}`);
+    const bytes = await this.site.hurry(response.arrayBuffer());
     const file = new SnapshotStream();
     return installed([...file.push(new Uint8Array(bytes)), ...file.finish()]);
   }
