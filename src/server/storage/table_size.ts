@@ -1,10 +1,7 @@
-/** SQLite's page, and what its header leaves of a leaf and of an overflow page. */
-export const PAGE_BYTES = 4_096;
+import { localBytes, overflowBytes, PAGE_BYTES } from '../../shared/lib/sqlite_pages.ts';
+
+/** What its header leaves of a leaf. */
 const LEAF_BYTES = PAGE_BYTES - 8;
-const OVERFLOW_BYTES = PAGE_BYTES - 4;
-/** A leaf holds a record up to this size completely, and at least that much of a larger one. */
-const LOCAL_BYTES_MAX = PAGE_BYTES - 35;
-const LOCAL_BYTES_MIN = 489;
 /** The pointer to a leaf in the page above it. */
 const POINTER_BYTES = 10;
 
@@ -36,18 +33,6 @@ export function addRow(size: TableSize, key: number, blobBytes: number): void {
   size.freeBytes -= cell;
   size.bytes += overflowBytes(record);
   size.rows++;
-}
-
-/** The pages for the part of a record that its leaf does not keep. */
-export function overflowBytes(record: number): number {
-  return Math.ceil((record - localBytes(record)) / OVERFLOW_BYTES) * PAGE_BYTES;
-}
-
-/** The leaf keeps the part of a large record that would not fill an overflow page, if it fits. */
-export function localBytes(record: number): number {
-  if (record <= LOCAL_BYTES_MAX) return record;
-  const rest = LOCAL_BYTES_MIN + ((record - LOCAL_BYTES_MIN) % OVERFLOW_BYTES);
-  return rest <= LOCAL_BYTES_MAX ? rest : LOCAL_BYTES_MIN;
 }
 
 function varintBytes(value: number): number {

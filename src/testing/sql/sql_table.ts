@@ -1,6 +1,6 @@
 import type { SqlValue } from '../../server/storage/sql.ts';
-import { localBytes, overflowBytes, PAGE_BYTES } from '../../server/storage/table_size.ts';
 import { bytesOfMapKey, mapKey } from '../../shared/lib/bytes.ts';
+import { localBytes, overflowBytes, PAGE_BYTES } from '../../shared/lib/sqlite_pages.ts';
 
 /** A key in the form that JavaScript compares in SQLite's order: BLOBs are strings of bytes. */
 export type Key = string | number;
