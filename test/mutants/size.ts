@@ -40,8 +40,8 @@ export const SIZE_MUTANTS: readonly Mutant[] = [
     'scan-in-one-event',
     'a range never pauses',
     'state/mvcc/scan.ts',
-    'if (mvcc.budget.isSpent) yield;',
-    'if (mvcc.budget.isSpent && !MUTATED) yield;',
+    'return mvcc.budget.isSpent;',
+    'return mvcc.budget.isSpent && !MUTATED;',
   ),
   mutant(
     'snapshot-copies-tables',

@@ -8,7 +8,14 @@ import type {
   TableName,
   TableStore,
 } from '../../src/server/state/store/table_store.ts';
-import { type Counted, counted } from '../../src/server/state/store/table_store.ts';
+import {
+  type Counted,
+  counted,
+  type Ends,
+  endsOf,
+  firstRows,
+  within,
+} from '../../src/server/state/store/table_store.ts';
 import { UndoLog } from '../../src/server/state/store/undo_log.ts';
 import type { KnownLeader, ValueName } from '../../src/server/storage/member_disk.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
@@ -195,12 +202,22 @@ class InstanceStore implements TableStore {
     return this.#live.tables[table].get(key);
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
-    return keys.map((key) => this.get(table, key));
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+    return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 
-  scan(table: TableName, range: KeyRange, limit: number, reverse = false): Row[] {
-    return this.#live.tables[table].scan(range, limit, reverse);
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[] {
+    return this.getAll(table, keys, bytesMax).map(endsOf);
+  }
+
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse = false,
+    bytesMax?: number,
+  ): Row[] {
+    return firstRows(this.#live.tables[table].scan(range, limit, reverse), bytesMax);
   }
 
   countFirst(table: TableName, range: KeyRange, limit: number): Counted {

@@ -47,7 +47,11 @@ function* hasLeasedKey({ mvcc, leases }: Run, prefixes: readonly Uint8Array[]): 
   if (leases.count + leases.deadlines.count === 0) return false;
   let isFound = false;
   for (const prefix of prefixes) {
-    const scan = { range: prefixRange(prefix), revision: mvcc.revision };
+    const scan = {
+      range: prefixRange(prefix),
+      revision: mvcc.revision,
+      needOf: () => 'head' as const,
+    };
     yield* scanVersions(mvcc, scan, ({ lease }) => {
       isFound ||= lease !== 0n;
       return !isFound;

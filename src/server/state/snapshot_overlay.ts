@@ -4,11 +4,9 @@ import { compareBytes, concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.t
 import { ALL_KEYS, isInRange, keyAfter, prefixRange } from './mvcc/key_range.ts';
 import type { SnapshotRow } from './snapshot.ts';
 import type { GuardedStore } from './store/guarded_store.ts';
+import { FIRST_PAGE_ROWS, readPage } from './store/row_cursor.ts';
 import type { KeyRange, Row, TableName } from './store/table_store.ts';
 import { ALL_ROWS, TABLES } from './store/table_store.ts';
-
-/** The first page is small, because its rows may be large. */
-const FIRST_PAGE_ROWS = 16;
 
 /** The first byte of a saved row: whether the original row existed. */
 const ABSENT = Uint8Array.of(0);
@@ -130,24 +128,26 @@ export class SnapshotOverlays {
   *#rowsOf(snapshot: Open, table: TableName): Generator<SnapshotRow> {
     const { number, unread } = snapshot;
     const prefix = keptKey(number, table, EMPTY_BYTES);
-    let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax);
+    let pageRows = FIRST_PAGE_ROWS;
     for (let range = unread.get(table); range !== undefined; range = unread.get(table)) {
       if (snapshot.isCanceled) throw EtcdError.of('snapshotCanceled');
-      const now = this.#store.scan(table, range, pageRows);
+      const now = readPage(this.#store, table, range, pageRows);
       const start = keptKey(number, table, range.start);
       const end = range.end ? keptKey(number, table, range.end) : prefixRange(prefix).end;
-      const saved = snapshot.hasKept ? this.#store.scan('kept', { start, end }, pageRows) : [];
-      const kept = saved.map(({ key, value }) => ({ key: key.slice(prefix.length), value }));
-      const ends = [now, kept].flatMap((page) => (page.length < pageRows ? [] : page.slice(-1)));
-      const last = ends.map(({ key }) => key).sort(compareBytes)[0] ?? null;
-      const rows = merged(now, kept).filter(
+      const saved = snapshot.hasKept
+        ? readPage(this.#store, 'kept', { start, end }, pageRows)
+        : null;
+      const kept = saved?.rows.map(({ key, value }) => ({ key: key.slice(prefix.length), value }));
+      const ends = [now.cutAt, saved?.cutAt?.slice(prefix.length)].flatMap((key) => key ?? []);
+      const last = ends.sort(compareBytes)[0] ?? null;
+      const rows = merged(now.rows, kept ?? []).filter(
         ({ key }) => last === null || compareBytes(key, last) <= 0,
       );
       if (last === null) unread.delete(table);
       else unread.set(table, { start: keyAfter(last), end: range.end });
       for (const row of rows) yield [table, row];
       if (last !== null && this.#store.budget.isSpent) yield null;
-      pageRows = nextPageRows([...now, ...kept], pageRows);
+      pageRows = Math.min(...[now, saved].map((page) => (page?.cutAt ? page.nextRows : Infinity)));
     }
   }
 }
@@ -174,14 +174,6 @@ function merged(now: readonly Row[], kept: readonly Row[]): Row[] {
 
 function addOld(rows: Row[], { key, value }: Row): void {
   if (value[0] === PRESENT) rows.push({ key, value: value.slice(1) });
-}
-
-/** The number of rows that fit in the bytes of a page, judging by the previous page. */
-function nextPageRows(page: readonly Row[], pageRows: number): number {
-  let bytes = 0;
-  for (const { key, value } of page) bytes += key.length + value.length;
-  const fitting = Math.floor((limits.scanPageBytes * page.length) / Math.max(bytes, 1));
-  return Math.max(1, Math.min(4 * pageRows, fitting, limits.scanPageRowsMax));
 }
 
 function keptKey(number: number, table: TableName, key: Uint8Array): Uint8Array {

@@ -1,9 +1,20 @@
 import { limits } from '../../shared/config.ts';
-import type { Counted, KeyRange, Row, TableName, TableStore } from '../state/store/table_store.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { rangeBehind } from '../state/mvcc/key_range.ts';
+import {
+  type Counted,
+  type Ends,
+  HEAD_BYTES,
+  type KeyRange,
+  type Row,
+  TAIL_BYTES,
+  type TableName,
+  type TableStore,
+} from '../state/store/table_store.ts';
 import { headroomOf } from './database_probe.ts';
 import { keyFormOf } from './key_form.ts';
 import type { MetaTable } from './meta_table.ts';
-import { blobOf, type Sql, tableNames } from './sql.ts';
+import { blobOf, type Sql, type SqlValue, tableNames } from './sql.ts';
 
 /**
  * The state machine's tables in SQLite, with one column for the key (key_form.ts) and one for the
@@ -79,35 +90,84 @@ export class SqlTableStore implements TableStore {
     return row ? blobOf(row[0]) : null;
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
+  getAll(
+    table: TableName,
+    keys: readonly Uint8Array[],
+    bytesMax = ANY_BYTES,
+  ): (Uint8Array | null)[] {
+    return this.#select(table, 'values', keys, bytesMax).map((row) => row && blobOf(row[1]));
+  }
+
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax = ANY_BYTES): (Ends | null)[] {
+    return this.#select(table, 'ends', keys, bytesMax).map(
+      (row) => row && { head: blobOf(row[1]), tail: blobOf(row[2]), length: Number(row[3]) },
+    );
+  }
+
+  /** The row of each key, with the key as its first column. */
+  #select(
+    table: TableName,
+    columns: 'values' | 'ends',
+    keys: readonly Uint8Array[],
+    bytesMax: number,
+  ): (SqlValue[] | null)[] {
     const queries = this.#live.get(table);
     if (queries === undefined) return keys.map(() => null);
-    if (keys.length <= FEW) return keys.map((key) => this.get(table, key));
     const { nameOf, toSql } = queries.form;
+    const { one, several } = queries[columns];
     const wanted = keys.map(toSql);
-    const found = new Map<string | number, Uint8Array>();
+    if (keys.length <= FEW) return wanted.map((key) => this.#sql.row(one, key, bytesMax));
+    const found = new Map<string | number, SqlValue[]>();
     for (let at = 0; at < keys.length; at += PLACES) {
       const part = wanted.slice(at, at + PLACES);
       // The statement has a constant number of bindings, because the platform caches it.
       while (part.length < PLACES) part.push(null);
-      for (const [key = null, value] of this.#sql.rows(queries.getAll, ...part)) {
-        found.set(nameOf(key), blobOf(value));
+      for (const row of this.#sql.rows(several, ...part, bytesMax)) {
+        found.set(nameOf(row[0] ?? null), row);
       }
     }
     return wanted.map((key) => found.get(nameOf(key)) ?? null);
   }
 
-  scan(table: TableName, range: KeyRange, limit: number, reverse = false): Row[] {
+  /**
+   * The platform cannot close a cursor before its end, and an open one locks its table. So SQLite
+   * leaves out each row that exceeds its share of `bytesMax`, and those are read one by one.
+   */
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse = false,
+    bytesMax?: number,
+  ): Row[] {
     const queries = this.#live.get(table);
     if (queries === undefined) return [];
     const { form } = queries;
-    const start = form.toSql(range.start);
-    const end = range.end && form.toSql(range.end);
-    const rows =
-      end === null
-        ? this.#sql.rows(reverse ? queries.scanFromDown : queries.scanFrom, start, limit)
-        : this.#sql.rows(reverse ? queries.scanDown : queries.scan, start, end, limit);
-    return rows.map(([key, value]) => ({ key: form.fromSql(key), value: blobOf(value) }));
+    const share = bytesMax !== undefined && limit > 1 ? bytesMax / limit : null;
+    const scans = queries[share === null ? 'scans' : 'shortScans'][range.end ? 'between' : 'from'];
+    const bounds = (range.end ? [range.start, range.end] : [range.start]).map(form.toSql);
+    const bindings = share === null ? bounds : [share, share, ...bounds];
+    const rows: Row[] = [];
+    let bytes = 0;
+    for (const [key, value] of this.#sql.rows(
+      reverse ? scans.down : scans.up,
+      ...bindings,
+      limit,
+    )) {
+      const row =
+        key === null
+          ? this.#rowBehind(rows.at(-1), table, range, reverse)
+          : { key: form.fromSql(key), value: blobOf(value) };
+      rows.push(row);
+      bytes += row.key.length + row.value.length;
+      if (bytesMax !== undefined && bytes >= bytesMax) break;
+    }
+    return rows;
+  }
+
+  #rowBehind(last: Row | undefined, table: TableName, range: KeyRange, reverse: boolean): Row {
+    const rest = last ? rangeBehind(last.key, range, reverse) : range;
+    return must(this.scan(table, rest, 1, reverse)[0], 'the scan has met the row');
   }
 
   countFirst(table: TableName, range: KeyRange, limit: number): Counted {
@@ -248,6 +308,9 @@ const PLACES = 64;
 const FEW = 2;
 /** The log's budget is no larger than so many headrooms, and beyond it the member flushes. */
 const FAR_HEADROOMS = 8;
+const ANY_BYTES = 2 ** 31 - 1;
+/** SQLite finds the length of a BLOB without reading it. */
+const IS_SHORT = 'length(k) + length(v) <= ?';
 const LABEL_ROW = 'stageLabel';
 const PREFIX = 'state_';
 const SCRATCH_PREFIX = 'state_scratch_';
@@ -263,15 +326,26 @@ function queriesOf(prefix: string, table: TableName, generation: number) {
   const from = `FROM ${name} WHERE k >= ?`;
   const places = Array(PLACES).fill('?').join(', ');
   const between = `${from} AND k < ?`;
+  const byKeys = (columns: string) => ({
+    one: `SELECT ${columns} FROM ${name} WHERE k = ? AND length(v) <= ?`,
+    several: `SELECT ${columns} FROM ${name} WHERE k IN (${places}) AND length(v) <= ?`,
+  });
+  const ordered = (select: string) => ({
+    up: `${select} ORDER BY k LIMIT ?`,
+    down: `${select} ORDER BY k DESC LIMIT ?`,
+  });
+  const scansOf = (columns: string) => ({
+    from: ordered(`SELECT ${columns} ${from}`),
+    between: ordered(`SELECT ${columns} ${between}`),
+  });
   return {
     name,
     form: keyFormOf(table),
-    getAll: `SELECT k, v FROM ${name} WHERE k IN (${places})`,
     get: `SELECT v FROM ${name} WHERE k = ?`,
-    scan: `SELECT k, v ${between} ORDER BY k LIMIT ?`,
-    scanDown: `SELECT k, v ${between} ORDER BY k DESC LIMIT ?`,
-    scanFrom: `SELECT k, v ${from} ORDER BY k LIMIT ?`,
-    scanFromDown: `SELECT k, v ${from} ORDER BY k DESC LIMIT ?`,
+    values: byKeys('k, v'),
+    ends: byKeys(`k, substr(v, 1, ${HEAD_BYTES}), substr(v, -${TAIL_BYTES}), length(v)`),
+    scans: scansOf('k, v'),
+    shortScans: scansOf(`iif(${IS_SHORT}, k, NULL), iif(${IS_SHORT}, v, NULL)`),
     count: `SELECT count(*), max(k) FROM (SELECT k ${between} ORDER BY k LIMIT ?)`,
     countFrom: `SELECT count(*), max(k) FROM (SELECT k ${from} ORDER BY k LIMIT ?)`,
     insert: `INSERT OR REPLACE INTO ${name} VALUES (?, ?)`,

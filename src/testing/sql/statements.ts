@@ -51,6 +51,7 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
   ],
   [/^SELECT unixepoch\('subsec'\)$/, readClock],
   [/^SELECT count\(\*\), max\(k\) FROM \(SELECT k FROM (\w+)(.+) ORDER BY k LIMIT \?\)$/, count],
+  [/^SELECT iif\((.+), k, NULL\), iif\(\1, v, NULL\) (FROM .+)$/, selectShortRows],
   [/^SELECT (.+?) FROM (\w+)( WHERE .+?)?( ORDER BY \w+)?( DESC)?( LIMIT (?:\?|1))?$/, select],
 ];
 
@@ -121,7 +122,7 @@ function readClock(): Statement {
 
 function select(parts: readonly string[]): Statement {
   const [list = '', name = '', where = '', , isDown, limitText] = parts;
-  const columns = list.split(', ');
+  const columns = list.split(/, (?=[a-z])/);
   const matching = condition(where);
   return (database, bindings) => {
     const table = database.table(name);
@@ -131,6 +132,17 @@ function select(parts: readonly string[]): Statement {
     const chosen = isDown ? keys.reverse() : keys;
     const rows = chosen.slice(0, limit).map((key) => columns.map((each) => cell(table, each, key)));
     return found(columns, rows);
+  };
+}
+
+/** A row that is longer than the first binding has NULL in both columns. */
+function selectShortRows([, from]: readonly string[]): Statement {
+  const whole = compile(`SELECT k, v ${from}`);
+  return (database, [bytesMax, , ...bindings]) => {
+    const result = whole(database, bindings);
+    const isShort = ([key = null, value = null]: SqlValue[]) =>
+      lengthOf(key) + lengthOf(value) <= Number(bytesMax);
+    return { ...result, rows: result.rows.map((row) => (isShort(row) ? row : [null, null])) };
   };
 }
 
@@ -147,6 +159,12 @@ function count([name = '', where = '']: readonly string[]): Statement {
 }
 
 function cell(table: SqlTable, column: string, key: Key): SqlValue {
+  const [, from, length] = /^substr\(v, (-?\d+)(?:, (\d+))?\)$/.exec(column) ?? [];
+  if (from !== undefined) {
+    const start = Number(from) > 0 ? Number(from) - 1 : Number(from);
+    const value = table.column('v', key) as ArrayBuffer;
+    return value.slice(start, length === undefined ? undefined : start + Number(length));
+  }
   const measured = /^length\((\w+)\)$/.exec(column)?.[1];
   return measured ? lengthOf(table.column(measured, key)) : table.column(column, key);
 }
@@ -165,6 +183,7 @@ const otherNames: Condition = (table, names) => {
 /** Compiles a condition on the primary key. */
 function condition(where: string): Condition {
   if (where === '') return (table, rest) => ({ keys: table.keys({}), rest });
+  if (where.endsWith(IS_SHORT)) return shortValues(condition(where.slice(0, -IS_SHORT.length)));
   if (/^ WHERE k IN \((\?, )*\?\)$/.test(where)) return keysAmong;
   if (/^ WHERE name NOT IN \((\?, )*\?\)$/.test(where)) return otherNames;
   const [, column, operator, upper] =
@@ -178,6 +197,17 @@ function condition(where: string): Condition {
     if (operator === '<=') return { keys: table.keys({ last: key }), rest };
     const bounds = upper ? { start: key, end: table.keyOf(second) } : { start: key };
     return { keys: table.keys(bounds), rest };
+  };
+}
+
+const IS_SHORT = ' AND length(v) <= ?';
+
+/** Those of the matching rows whose value is no longer than the last binding. */
+function shortValues(matching: Condition): Condition {
+  return (table, bindings) => {
+    const { keys } = matching(table, bindings.slice(0, -1));
+    const isShort = (key: Key) => lengthOf(table.get(key) ?? null) <= Number(bindings.at(-1));
+    return { keys: keys.filter(isShort), rest: [] };
   };
 }
 

@@ -159,7 +159,7 @@ function searchKeys(
     begunCount++;
     keys++;
     let wanted = range.page?.keyCount ?? Number.POSITIVE_INFINITY;
-    for (const { key, lease, payloadBytes } of parts.mvcc.kv.scan(
+    for (const { key, lease, payloadBytes } of parts.mvcc.heads(
       range,
       range.page?.reverse,
       wanted,

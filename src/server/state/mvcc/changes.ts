@@ -132,8 +132,9 @@ class Page {
 
   /** @returns false if the change does not fit. The first one always does. */
   add(version: KeyVersion): boolean {
-    const previous = previousOf(this.#mvcc, version);
-    const kv = this.#keyValue(version);
+    const need = this.#request.keysOnly ? 'head' : 'value';
+    const previous = previousOf(this.#mvcc, version, need);
+    const kv = this.#keyValue(this.#mvcc.values.read(version, need));
     const prevKv = previous && this.#keyValue(previous);
     const payload = kv.key.length + kv.value.length + (prevKv?.value.length ?? 0);
     const bytes = this.#bytes + limits.changeBytes + payload;
@@ -156,7 +157,7 @@ class Page {
 
 /** A version that the walk has passed. */
 interface Visit extends Revision {
-  /** Null: of another key, or of an earlier page. */
+  /** Without a large value. Null: of another key, or of an earlier page. */
   readonly version: KeyVersion | null;
   readonly size: number;
 }
@@ -205,7 +206,7 @@ function* visitRange(mvcc: Mvcc, range: KeyRange, from: Revision): Generator<Vis
     // A compaction may have removed its large value since the row was read.
     if (revision < mvcc.compactRevision) return;
     const key = new BinaryReader(body).bytes();
-    const version = isInRange(key, range) ? mvcc.history.versionOf(record) : null;
+    const version = isInRange(key, range) ? mvcc.history.versionOf(record, 'head') : null;
     yield { revision, sub, version, size: version?.payloadBytes ?? body.length };
   }
 }
@@ -252,7 +253,8 @@ function recentVersion(
   return null;
 }
 
-function changeBefore(mvcc: Mvcc, { previous }: KeyVersion): KeyVersion | null {
+function changeBefore(mvcc: Mvcc, { key, previous }: KeyVersion): KeyVersion | null {
   if (previous === null || previous.revision < mvcc.compactRevision) return null;
-  return must(mvcc.history.at(previous), 'history is complete from the compact revision on');
+  const version = mvcc.history.at(key, previous, 'head');
+  return must(version, 'history is complete from the compact revision on');
 }

@@ -2,6 +2,7 @@ import { limits } from '../../../shared/config.ts';
 import { concatBytes, EMPTY_BYTES, equalBytes } from '../../../shared/lib/bytes.ts';
 import type { CompactionProgress, Meta } from '../meta.ts';
 import type { GuardedStore } from '../store/guarded_store.ts';
+import { readPage } from '../store/row_cursor.ts';
 import type { Row } from '../store/table_store.ts';
 import { packRows, recordsOf } from './history.ts';
 import { keyAfter } from './key_range.ts';
@@ -104,7 +105,7 @@ export class Compactor {
     for (const record of history.from(from.revision, from.sub)) {
       const { revision, sub } = record;
       if (revision > target) break;
-      const { key, deleted, previous } = history.versionOf(record);
+      const { key, deleted, previous } = history.versionOf(record, 'head');
       budget.chargeObjects(OBJECTS_PER_VERSION);
       if (previous !== null && previous.revision < target) obsolete.push(previous);
       if (deleted && revision < target) obsolete.push({ revision, sub });
@@ -188,7 +189,7 @@ export class Compactor {
   #finish(target: number): void {
     if (this.#deadCursor !== null) {
       const rest = { start: this.#deadCursor, end: null };
-      const keys = this.#store.scan('dead', rest, limits.scanPageRowsMax).map(({ key }) => key);
+      const keys = readPage(this.#store, 'dead', rest, Infinity).rows.map(({ key }) => key);
       this.#removeTombstones(keys, target);
       const last = keys.at(-1);
       this.#deadCursor = last ? keyAfter(last) : null;

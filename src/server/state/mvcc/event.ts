@@ -2,7 +2,14 @@ import { type Event, Event_EventType, type KeyValue } from '../../../shared/api/
 import type { Leases } from '../lease.ts';
 import type { Change } from './change.ts';
 import { fullVersion } from './key_index.ts';
-import { detached, type KeyVersion, type Revision, toKeyValue } from './key_version.ts';
+import {
+  detached,
+  type KeyVersion,
+  type Need,
+  type Revision,
+  revisionOf,
+  toKeyValue,
+} from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
 import type { Mvcc } from './mvcc.ts';
 import { decodeRecord } from './version_codec.ts';
@@ -29,10 +36,9 @@ export function hasPrevious(version: KeyVersion): boolean {
 }
 
 /** The live version before a change; null if there was none, or if it was compacted. */
-export function previousOf(mvcc: Mvcc, version: KeyVersion): KeyVersion | null {
-  if (version.previous === null || version.modRevision - 1 < mvcc.compactRevision) return null;
-  const previous = mvcc.history.at(version.previous);
-  return previous === null || previous.deleted ? null : previous;
+export function previousOf(mvcc: Mvcc, version: KeyVersion, need: Need): KeyVersion | null {
+  if (!hasPrevious(version) || version.modRevision - 1 < mvcc.compactRevision) return null;
+  return mvcc.history.before(version, need, 'earlier');
 }
 
 /**
@@ -68,7 +74,7 @@ export class EventReader {
   }
 
   complete(version: KeyVersion): KeyVersion {
-    return version.isApart ? this.#values.readOne(version) : version;
+    return this.#values.read(version);
   }
 
   /**
@@ -77,9 +83,10 @@ export class EventReader {
    */
   previous(version: KeyVersion, known: Change['previous'] = null): KeyVersion | null {
     if (!hasPrevious(version)) return null;
-    const found = fullVersion(known) ?? (known?.isApart && this.#values.find(version.key, known));
+    const found =
+      fullVersion(known) ?? (known?.isApart && this.#values.find(version.key, revisionOf(known)));
     if (found) return found;
-    const stored = version.previous && this.#mvcc.history.at(version.previous);
+    const stored = this.#mvcc.history.before(version, 'value', 'later');
     // A small value is a view of a whole row of history, which an event must not keep in memory.
     return stored === null || stored.isApart ? stored : detached(stored);
   }

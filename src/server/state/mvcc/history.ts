@@ -1,8 +1,7 @@
 import { limits } from '../../../shared/config.ts';
 import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
-import { EMPTY_BYTES, mapKey } from '../../../shared/lib/bytes.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
+import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import type { GuardedStore } from '../store/guarded_store.ts';
 import { ALL_ROWS, type Row } from '../store/table_store.ts';
 import { HistoryRow } from './history_row.ts';
@@ -10,12 +9,16 @@ import type { HistoryVersion } from './history_version.ts';
 import { keyAfter } from './key_range.ts';
 import {
   compareRevisions,
+  firstFrom,
   type HistoryRecord,
   type KeyVersion,
+  type Need,
   type Revision,
   revisionOf,
 } from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
+import { type Foresight, replacedBy } from './past/foresight.ts';
+import { HistoryCache } from './past/history_cache.ts';
 import {
   decodeRecord,
   encodeRecord,
@@ -35,46 +38,6 @@ export function recordsOf(row: Uint8Array): HistoryRecord[] {
 }
 
 const FIRST_ROW_BYTES = 4_096;
-
-/** A row with the revisions of its records, so that a single record can be decoded. */
-class IndexedRow {
-  readonly #row: Uint8Array;
-  readonly #places: Revision[] = [];
-  readonly #offsets: number[] = [];
-
-  constructor(row: Uint8Array) {
-    this.#row = row;
-    const reader = new BinaryReader(row);
-    while (!reader.done) {
-      this.#offsets.push(reader.offset);
-      this.#places.push({ revision: reader.varint(), sub: reader.varint() });
-      reader.skip();
-    }
-  }
-
-  get length(): number {
-    return this.#places.length;
-  }
-
-  get bytes(): number {
-    return this.#row.length + 64 * this.#places.length;
-  }
-
-  spans(place: Revision): boolean {
-    const first = this.#places[0];
-    const last = this.#places.at(-1);
-    if (first === undefined || last === undefined) return false;
-    return compareRevisions(first, place) <= 0 && compareRevisions(last, place) >= 0;
-  }
-
-  find(place: Revision): KeyVersion | null {
-    const at = indexOf(this.#places, place, (one) => one);
-    const offset = at < 0 ? undefined : this.#offsets[at];
-    if (offset === undefined) return null;
-    const reader = new BinaryReader(this.#row, offset);
-    return decodeRecord({ revision: reader.varint(), sub: reader.varint(), body: reader.bytes() });
-  }
-}
 
 /** Packs adjacent records into rows of about `limits.historyRowBytes`; a large one gets its own. */
 export function packRows(records: readonly HistoryRecord[]): Row[] {
@@ -121,16 +84,14 @@ export class History {
   #rows: HistoryRow[] = [];
   /** The size of the next row. The first one is small, because most instances write little. */
   #rowBytes = Math.min(FIRST_ROW_BYTES, limits.historyRowBytes);
-  readonly #cache: Cache<IndexedRow>;
-  /** The row of the last lookup, which a small cache may be unable to hold. */
-  #lastRow: IndexedRow | null = null;
+  readonly #cache: HistoryCache;
   /** The rows that {@link at} has read from the store. */
   rowsLookedUp = 0;
 
   constructor(store: GuardedStore, values: LargeValues, cacheBytesMax: number) {
     this.#store = store;
     this.#values = values;
-    this.#cache = new Cache(limits.historyCacheRowsMax, cacheBytesMax);
+    this.#cache = new HistoryCache(store.budget, cacheBytesMax);
   }
 
   get pendingBytes(): number {
@@ -177,21 +138,44 @@ export class History {
     }
   }
 
-  /** The version at exactly this revision, or null if it was compacted. */
-  at(place: Revision): KeyVersion | null {
-    const first = this.#pending[0];
-    if (first === undefined || compareRevisions(revisionOf(first), place) > 0) {
-      if (!this.#lastRow?.spans(place)) this.#lastRow = this.#rowOf(place);
-      const version = this.#lastRow?.find(place) ?? null;
-      if (version?.isApart) this.rowsLookedUp++;
-      return version && this.#values.readOne(version);
+  /** The version of the key at exactly this place, or null if it was compacted. */
+  at(
+    key: Uint8Array,
+    place: Revision,
+    need: Need = 'value',
+    foresight?: Foresight,
+  ): KeyVersion | null {
+    if (this.#isPending(place)) {
+      const version = this.#pending[this.#firstPending(place)];
+      return version && compareRevisions(revisionOf(version), place) === 0 ? version : null;
     }
-    return this.#pending[indexOf(this.#pending, place, revisionOf)] ?? null;
+    let record = this.#cache.find(place);
+    if (record === undefined) {
+      // A large version needs no row of history, which takes far longer to read than its own.
+      const large = this.#values.find(key, place, need);
+      this.rowsLookedUp++;
+      if (large !== null) return large;
+      const row = this.#scanBack(place);
+      record = row ? this.#cache.add(row, place, foresight) : null;
+    } else if (record !== null && need !== 'key' && isKeyRecord(record)) this.rowsLookedUp++;
+    return record && this.versionOf(record, need);
   }
 
-  /** The complete version of a record. */
-  versionOf(record: HistoryRecord): KeyVersion {
-    return this.#values.readOne(decodeRecord(record));
+  /**
+   * The version that this one has replaced, or null.
+   * @param next the changes that the caller will ask about after this one
+   */
+  before(version: KeyVersion, need: Need, next: 'later' | 'earlier'): KeyVersion | null {
+    if (version.previous === null) return null;
+    const changes = () =>
+      next === 'later'
+        ? this.from(version.modRevision, version.sub)
+        : this.backFrom(revisionOf(version));
+    return this.at(version.key, version.previous, need, replacedBy(changes));
+  }
+
+  versionOf(record: HistoryRecord, need: Need = 'value'): KeyVersion {
+    return this.#values.read(decodeRecord(record), need);
   }
 
   /** The record with everything that the table value has of it. */
@@ -202,14 +186,16 @@ export class History {
   /** Versions from the given place on, in order. Do not flush or compact while reading. */
   *from(revision: number, sub = 0): Generator<HistoryRecord> {
     for (const records of this.rowsFrom(revision, sub)) yield* records;
-    for (const version of this.#pending) {
-      if ((version.modRevision - revision || version.sub - sub) >= 0) yield version.record;
+    const pending = this.#pending;
+    for (let at = this.#firstPending({ revision, sub }); at < pending.length; at++) {
+      yield (pending[at] as HistoryVersion).record;
     }
   }
 
   /** The flushed ones of these versions, row by row. */
   *rowsFrom(revision: number, sub = 0): Generator<HistoryRecord[], undefined> {
     const place = { revision, sub };
+    if (this.#isPending(place)) return;
     const rowFrom = (start: Uint8Array) => this.#store.scan('history', { start, end: null }, 1)[0];
     let row = this.#scanBack(place) ?? rowFrom(EMPTY_BYTES);
     while (row !== undefined) {
@@ -257,7 +243,7 @@ export class History {
     if (this.#pending.length === 0) return;
     const rows = this.#rows.map(({ row }) => row);
     // The store may have an older version of the first row.
-    this.#cache.delete(mapKey(must(rows[0], 'what is pending is in a row').key));
+    this.#cache.forgetRow(must(rows[0], 'what is pending is in a row').key);
     this.#store.put('history', rows);
     this.writeLargeValues(0);
     this.#apart = [];
@@ -282,21 +268,18 @@ export class History {
   forget(): void {
     assert(this.#pending.length === 0, 'rows are forgotten before they are written');
     this.#cache.clear();
-    this.#lastRow = null;
     this.#rows = [];
   }
 
-  #rowOf(place: Revision): IndexedRow | null {
-    for (const [name, row] of this.#cache) {
-      if (row.spans(place)) return must(this.#cache.get(name), 'cached');
-    }
-    this.rowsLookedUp++;
-    const found = this.#scanBack(place);
-    if (found === undefined) return null;
-    const row = new IndexedRow(found.value);
-    this.#store.budget.chargeObjects(row.length / 4);
-    this.#cache.set(mapKey(found.key), row, row.bytes);
-    return row;
+  #isPending(place: Revision): boolean {
+    const [first] = this.#pending;
+    return first !== undefined && compareRevisions(revisionOf(first), place) <= 0;
+  }
+
+  /** The index of the first pending version at or after the place. */
+  #firstPending(place: Revision): number {
+    const pending = this.#pending;
+    return firstFrom(place, pending.length, (at) => revisionOf(pending[at] as HistoryVersion));
   }
 
   /** The last row that starts at or before the revision. */
@@ -312,23 +295,4 @@ function valueRow({ version }: { readonly version: HistoryVersion }): Row {
 
 function memoryOf({ bodyBytes }: HistoryVersion): number {
   return 64 + bodyBytes;
-}
-
-/** The index of the revision in a sorted list, or -1. */
-function indexOf<T>(
-  list: readonly T[],
-  place: Revision,
-  placeOfItem: (item: T) => Revision,
-): number {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const found = placeOfItem(must(list[middle], 'in the list'));
-    const order = compareRevisions(found, place);
-    if (order === 0) return middle;
-    if (order < 0) low = middle + 1;
-    else high = middle;
-  }
-  return -1;
 }

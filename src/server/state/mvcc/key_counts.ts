@@ -77,9 +77,10 @@ export class KeyCounts {
     return this.#growthsSince(revision, range)?.reduce((sum, { by }) => sum + by, 0) ?? null;
   }
 
-  /** False if no key of the range was deleted since: a read at that revision needs no tombstone. */
-  mayHaveDeleted(revision: number, range: KeyRange): boolean {
-    return this.#growthsSince(revision, range)?.some(({ by }) => by < 0) ?? true;
+  /** The sorted names in the range that may have been deleted since; null if they are unknown. */
+  deletedSince(revision: number, range: KeyRange): string[] | null {
+    const deletions = this.#growthsSince(revision, range)?.filter(({ by }) => by < 0);
+    return deletions ? [...new Set(deletions.map(({ name }) => name))].sort() : null;
   }
 
   #growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {

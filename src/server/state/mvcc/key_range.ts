@@ -53,6 +53,11 @@ export function isInRange(key: Uint8Array, { start, end }: KeyRange): boolean {
   return compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0);
 }
 
+/** The keys of the range that a scan in that direction meets after this one. */
+export function rangeBehind(key: Uint8Array, { start, end }: KeyRange, reverse = false): KeyRange {
+  return reverse ? { start, end: key } : { start: keyAfter(key), end };
+}
+
 /** The keys that are in both ranges, which may be none. */
 export function intersection(a: KeyRange, b: KeyRange): KeyRange {
   const endsFirst = a.end !== null && (b.end === null || compareBytes(a.end, b.end) < 0);

@@ -30,6 +30,12 @@ export interface KeyVersion {
   readonly isApart: boolean;
 }
 
+/**
+ * What a reader needs of a version. Of a large one it gets no more: for `key` only key, revision
+ * and `deleted`, and for `head` all but the value.
+ */
+export type Need = 'key' | 'head' | 'value';
+
 /** A record of history with its revision; the rest is decoded on demand. */
 export interface HistoryRecord extends Revision {
   readonly body: Uint8Array;
@@ -88,6 +94,21 @@ export function revisionOf({
 /** Compares two revisions: negative, zero or positive. */
 export function compareRevisions(a: Revision, b: Revision): number {
   return a.revision - b.revision || a.sub - b.sub;
+}
+
+/** In a sorted list, the index of the first place at or after the given one. */
+export function firstFrom(
+  place: Revision,
+  length: number,
+  placeAt: (index: number) => Revision,
+): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareRevisions(placeAt(middle), place) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** The approximate size of a version in memory and in a row. */

@@ -1,11 +1,11 @@
 import { limits } from '../../../shared/config.ts';
-import { must } from '../../../shared/lib/assert.ts';
 import { MalformedError } from '../../../shared/lib/binary.ts';
 import { ownBytes } from '../../../shared/lib/bytes.ts';
+import { READ_AHEAD_ROWS, readAheadBytes } from '../store/read_ahead.ts';
 import type { Row, TableStore } from '../store/table_store.ts';
-import type { KeyMeta } from './key_index.ts';
-import { type KeyVersion, revisionOf } from './key_version.ts';
-import { decodeRest, historyKey, isUnread } from './version_codec.ts';
+import { keyAfter } from './key_range.ts';
+import { type KeyVersion, type Need, type Revision, revisionOf } from './key_version.ts';
+import { decodeEnds, decodeRest, historyKey, lacks, unreadVersion } from './version_codec.ts';
 
 /**
  * Rows of the table value have one exact number for a revision and a change in it. Transactions are
@@ -48,31 +48,60 @@ export class LargeValues {
     this.#store.put('value', rows);
   }
 
-  /** The same versions, with what this table has of them. */
-  read(versions: readonly KeyVersion[]): readonly KeyVersion[] {
-    const unread = versions.filter(isUnread);
-    if (unread.length === 0) return versions;
-    const keys = unread.map((version) => historyKey(revisionOf(version)));
-    const rows = this.#store.getAll('value', keys);
-    let at = 0;
-    return versions.map((version) => {
-      return isUnread(version) ? completed(version, rows[at++] ?? null) : version;
-    });
+  /** The version with what the reader needs of it. */
+  read(version: KeyVersion, need: Need = 'value'): KeyVersion {
+    if (!lacks(version, need)) return version;
+    const [found] = this.#readAll([version], need);
+    if (found) return found;
+    const { modRevision, sub } = version;
+    throw new MalformedError(`the table value has no row for revision ${modRevision}.${sub}`);
   }
 
   /** The version of a key at that place; null if it has no row in the table. */
-  find(key: Uint8Array, { modRevision, sub }: KeyMeta): KeyVersion | null {
-    const row = this.#store.get('value', historyKey({ revision: modRevision, sub }));
-    return row && decodeRest({ key: ownBytes(key), modRevision, sub }, row);
+  find(key: Uint8Array, place: Revision, need: Need = 'value'): KeyVersion | null {
+    if (!this.exist || place.sub > SUB_MAX || place.revision > REVISION_MAX) return null;
+    const unread = unreadVersion(ownBytes(key), place);
+    if (need !== 'key') return this.#readAll([unread], need)[0] ?? null;
+    const start = historyKey(place);
+    return this.#store.countFirst('value', { start, end: keyAfter(start) }, 1).count
+      ? unread
+      : null;
   }
 
-  readOne(version: KeyVersion): KeyVersion {
-    return isUnread(version) ? must(this.read([version])[0], 'one version') : version;
+  /**
+   * For a caller that reads these versions in their order. It reads several in one statement while
+   * they prove short, because a statement costs more than a short row.
+   * @param needOf is asked again when it is the turn of a version
+   */
+  reader(versions: readonly KeyVersion[], needOf: (version: KeyVersion) => Need) {
+    const ahead = new Map<KeyVersion, KeyVersion>();
+    let [at, count] = [0, 1];
+    return (version: KeyVersion): KeyVersion => {
+      const need = version.isApart ? needOf(version) : 'key';
+      if (!lacks(version, need)) return version;
+      if (count > 1 && !ahead.has(version)) {
+        at = Math.max(at, versions.indexOf(version, at));
+        const isAlike = (each: KeyVersion) => lacks(each, need) && needOf(each) === need;
+        const next = versions[at] === version ? versions.slice(at, at + count).filter(isAlike) : [];
+        const found = this.#readAll(next, need, readAheadBytes());
+        ahead.clear();
+        for (const [i, each] of next.entries()) ahead.set(each, found[i] ?? each);
+      }
+      const read = this.read(ahead.get(version) ?? version, need);
+      count = read.payloadBytes > readAheadBytes() ? 1 : Math.min(2 * count, READ_AHEAD_ROWS);
+      return read;
+    };
   }
-}
 
-function completed(version: KeyVersion, row: Uint8Array | null): KeyVersion {
-  if (row !== null) return decodeRest(version, row);
-  const { modRevision, sub } = version;
-  throw new MalformedError(`the table value has no row for revision ${modRevision}.${sub}`);
+  #readAll(versions: readonly KeyVersion[], need: Need, bytesMax?: number): (KeyVersion | null)[] {
+    const keys = versions.map((version) => historyKey(revisionOf(version)));
+    const versionOf = (i: number) => versions[i] as KeyVersion;
+    return need === 'value'
+      ? this.#store
+          .getAll('value', keys, bytesMax)
+          .map((row, i) => row && decodeRest(versionOf(i), row))
+      : this.#store
+          .getEnds('value', keys, bytesMax)
+          .map((ends, i) => ends && decodeEnds(versionOf(i), ends));
+  }
 }

@@ -18,10 +18,10 @@ import { ALL_KEYS } from './key_range.ts';
 import { type KeyVersion, revisionOf, tombstone } from './key_version.ts';
 import type { LargeValues } from './large_values.ts';
 import { PageCounts } from './page_counts.ts';
-import { mergeByKey } from './past/version_batches.ts';
+import { batchesOf } from './past/version_batches.ts';
 import { ResponseRoom } from './response_room.ts';
 import { RevisionInfos } from './revision_info.ts';
-import { VERSION_CODEC } from './version_codec.ts';
+import { lacks, VERSION_CODEC } from './version_codec.ts';
 
 type MvccMeta = Pick<
   Meta,
@@ -63,7 +63,7 @@ export class Mvcc {
   readonly history: History;
   readonly budget: Budget;
   readonly infos: RevisionInfos;
-  readonly #values: LargeValues;
+  readonly values: LargeValues;
   readonly #index: KeyIndex;
   readonly counts: KeyCounts;
   readonly pageCounts: PageCounts;
@@ -93,14 +93,14 @@ export class Mvcc {
   ) {
     const codec = {
       ...VERSION_CODEC,
-      complete: (versions: readonly KeyVersion[]) => values.read(versions),
+      complete: (version: KeyVersion) => values.read(version),
       find: (key: Uint8Array) => {
         const indexed = this.#index.get(key);
-        return indexed?.isApart ? values.find(key, indexed) : null;
+        return indexed?.isApart ? values.find(key, revisionOf(indexed)) : null;
       },
     };
     this.budget = store.budget;
-    this.#values = values;
+    this.values = values;
     this.#takenCount = meta.unfinished?.changes.count ?? 0;
     this.kv = new BufferedTable(store, 'kv', codec, undoLog, {
       entriesMax: options.memory.kvCacheEntriesMax,
@@ -240,11 +240,29 @@ export class Mvcc {
     return held === undefined ? (this.#index.get(key) ?? this.#read(key, name).value) : held.value;
   }
 
+  /** The live version of a key, without a large value. */
+  head(key: Uint8Array): KeyVersion | null {
+    const name = mapKey(key);
+    return (this.kv.cached(name) ?? this.#read(key, name)).value;
+  }
+
+  /** The same for the keys of a range. @param wanted see `BufferedTable.scan` */
+  *heads(range: KeyRange, reverse = false, wanted?: number): Generator<KeyVersion> {
+    for (const batch of batchesOf(this.kv.scan(range, reverse, wanted), wanted)) {
+      const read = this.values.reader(batch, () => 'head');
+      for (const version of batch) yield read(version);
+    }
+  }
+
   /** Reads a row once for a command that compares the key and then writes it. */
-  #read(key: Uint8Array, name: string): CacheEntry<KeyVersion> {
-    if (this.#lastRead?.name !== name) this.#lastRead = this.kv.read(key, name);
+  #read(key: Uint8Array, name: string, whole = false): CacheEntry<KeyVersion> {
+    if (this.#lastRead?.name !== name) {
+      this.#lastRead = this.kv.read(key, name, whole ? undefined : this.#readHead);
+    }
     return this.#lastRead;
   }
+
+  readonly #readHead = (version: KeyVersion) => this.values.read(version, 'head');
 
   /** @param whole whether the caller needs the complete previous version in any case */
   put(key: Uint8Array, { value, lease, hasDeadline = false }: NewValue, whole = false): Change {
@@ -266,7 +284,7 @@ export class Mvcc {
       value,
       previous: before && revisionOf(before),
       payloadBytes,
-      isApart: this.#values.takes(payloadBytes, revision, this.#nextSub),
+      isApart: this.values.takes(payloadBytes, revision, this.#nextSub),
     };
     const change = this.#record(draft, old, name);
     if (dead) this.tombstones.set(key, null, dead, name);
@@ -305,10 +323,11 @@ export class Mvcc {
       if (indexed !== null && (isSpared || !this.#options.needsPrevKv(name))) {
         return { slot: this.kv.unloaded(name), old: indexed };
       }
-      slot = this.#read(key, name);
+      slot = this.#read(key, name, whole);
     }
-    const old = slot.value;
-    return { slot, old: old !== null && old.payloadBytes > room ? metaOf(old) : old };
+    const old = whole && slot.value ? this.values.read(slot.value) : slot.value;
+    const isKept = old === null || (old.payloadBytes <= room && !lacks(old, 'value'));
+    return { slot, old: isKept ? old : metaOf(old) };
   }
 
   /** @throws EtcdError when the revision cannot be read */
@@ -322,10 +341,9 @@ export class Mvcc {
     return { currentRevision: this.#revision, compactRevision: this.#compactRevision };
   }
 
-  /** The latest version of a key, which may be a tombstone. */
+  /** The latest version of a key, which may be a tombstone, without a large value. */
   latestOf(key: Uint8Array): KeyVersion | null {
-    const name = mapKey(key);
-    return this.kv.get(key, name) ?? this.tombstones.get(key, name);
+    return this.head(key) ?? this.tombstones.get(key);
   }
 
   flush(): void {
@@ -353,12 +371,6 @@ export class Mvcc {
 
   #grow(name: string, by: number): void {
     if (by !== 0) this.counts.grow(this.#revision + 1, name, by);
-  }
-
-  /** Merges the tables kv and dead in key order. No key is in both. */
-  newestOfAll(range: KeyRange, reverse = false, wanted?: number): Generator<KeyVersion> {
-    const live = this.kv.scan(range, reverse, wanted);
-    return this.#someDead ? mergeByKey(this.tombstones.scan(range, reverse), live, reverse) : live;
   }
 }
 

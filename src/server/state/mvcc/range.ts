@@ -5,14 +5,15 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
-import { bytesOfMapKey } from '../../../shared/lib/bytes.ts';
+import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { Run } from '../run.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import { asksForEnd, CreationOrder } from './creation_order.ts';
 import { keyRangeOf } from './key_range.ts';
-import { type KeyVersion, toKeyValue } from './key_version.ts';
+import { type KeyVersion, type Need, toKeyValue } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { CutPage } from './page_counts.ts';
 import { Ranking } from './ranking.ts';
@@ -54,7 +55,7 @@ function response(kvs: KeyValue[], more: boolean, count: number): RangeResponse 
 
 function readKey({ mvcc, room }: Run, request: RangeRequest): RangeResponse {
   if (request.countOnly) return response([], false, mvcc.summary(request.key) === null ? 0 : 1);
-  const version = mvcc.newest(request.key);
+  const version = request.keysOnly ? mvcc.head(request.key) : mvcc.newest(request.key);
   if (version === null) return response([], false, 0);
   if (!passes(version, request)) return response([], false, 1);
   const kv = toKeyValue(version, request.keysOnly, request.withDeadlines);
@@ -82,13 +83,20 @@ function* readInKeyOrder(
   /** The first key after a full page, whether or not it passes the filters. */
   let cut = null as Pick<CutPage, 'nextKey' | 'passed'> | null;
   let more = false;
-  yield* scanVersions(mvcc, { range, revision, reverse, wanted: limit + 1 }, (version) => {
+  const needOf = (version: KeyVersion): Need => {
+    if (!passesMod(version, request)) return 'key';
+    if (request.minCreateRevision || request.maxCreateRevision) return 'head';
+    return kvs.length === limit ? 'key' : needFor(request);
+  };
+  yield* scanVersions(mvcc, { range, revision, reverse, wanted: limit + 1, needOf }, (version) => {
     if (kvs.length === limit) cut ??= { nextKey: version.key, passed: seen };
     if (++seen <= 2) firstKeys.push(version.key);
     if (!passes(version, request)) return true;
     more = cut !== null;
-    if (!more) kvs.push(room.keep(toKeyValue(version, request.keysOnly, request.withDeadlines)));
-    return !more && !room.isExceeded;
+    if (more) return false;
+    const shown = mvcc.values.read(version, needFor(request));
+    kvs.push(room.keep(toKeyValue(shown, request.keysOnly, request.withDeadlines)));
+    return !room.isExceeded;
   });
   if (!more || cut === null) return response(kvs, false, seen);
   const page = { range, revision, reverse, firstKeys, ...cut };
@@ -107,20 +115,36 @@ function* readSorted(
   const ranking = new Ranking(request, limit, room, (key, place) => {
     // A comparison cannot pause, so it must not search for the version.
     const newest = mvcc.newest(key);
-    const version = newest?.modRevision === place.revision ? newest : mvcc.history.at(place);
+    const version = newest?.modRevision === place.revision ? newest : mvcc.history.at(key, place);
     return must(version, 'a key of the range has a version').value;
   });
+  const need = request.sortTarget === SortTarget.VALUE ? 'value' : needFor(request);
   const orders = asksForEnd(request) ? mvcc.creationOrders : null;
   const kept = orders?.find(range);
   if (kept && kept.since <= revision) {
     const { names, more, count } = kept.select(request, revision);
-    yield* rankKeys(mvcc, names, revision, ranking);
+    yield* rankKeys(mvcc, names, revision, ranking, need);
     return response(ranking.result(), more, count);
+  }
+  const isFewOfMany = limit <= limits.scanPageRowsMax && request.sortTarget !== SortTarget.VALUE;
+  if (isFewOfMany && need === 'value' && mvcc.values.exist) {
+    // Only the first keys need their values.
+    const keys = { ...request, keysOnly: true };
+    const first = yield* readSorted(mvcc, range, revision, keys, limit, mvcc.responseRoom());
+    yield* rankKeys(
+      mvcc,
+      first.kvs.map(({ key }) => mapKey(key)),
+      revision,
+      ranking,
+      need,
+    );
+    return { ...first, kvs: ranking.result() };
   }
   const order = orders && new CreationOrder(range, revision);
   let passed = 0;
   let count = 0;
-  yield* scanVersions(mvcc, { range, revision }, (version) => {
+  const needOf = (version: KeyVersion) => (passesMod(version, request) ? need : 'key');
+  yield* scanVersions(mvcc, { range, revision, needOf }, (version) => {
     count++;
     order?.collect(version);
     if (!passes(version, request)) return true;
@@ -139,23 +163,38 @@ function* rankKeys(
   names: readonly string[],
   revision: number,
   ranking: Ranking,
+  need: Need,
 ): Sliced<void> {
   for (const [at, key] of names.map(bytesOfMapKey).entries()) {
     if (at > 0 && mvcc.budget.isSpent) yield;
-    const newest = mvcc.newest(key);
+    const isPresent = revision === mvcc.currentRevision && need === 'value';
+    const newest = isPresent ? mvcc.newest(key) : mvcc.head(key);
     const isSame = newest !== null && newest.modRevision <= revision;
-    const version = isSame ? newest : yield* versionAt(mvcc, key, revision);
+    const version = isSame
+      ? mvcc.values.read(newest, need)
+      : yield* versionAt(mvcc, key, revision, need);
     ranking.add(must(version, 'a key of the order has a version'));
     mvcc.budget.chargeObjects(1);
   }
 }
 
-function passes({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+function needFor({ keysOnly }: RangeRequest): Need {
+  return keysOnly ? 'head' : 'value';
+}
+
+function passesMod({ modRevision }: KeyVersion, request: RangeRequest): boolean {
+  const { minModRevision, maxModRevision } = request;
   return (
     (minModRevision === 0n || modRevision >= minModRevision) &&
-    (maxModRevision === 0n || modRevision <= maxModRevision) &&
-    (minCreateRevision === 0n || createRevision >= minCreateRevision) &&
-    (maxCreateRevision === 0n || createRevision <= maxCreateRevision)
+    (maxModRevision === 0n || modRevision <= maxModRevision)
+  );
+}
+
+function passes(version: KeyVersion, request: RangeRequest): boolean {
+  const { minCreateRevision, maxCreateRevision } = request;
+  return (
+    passesMod(version, request) &&
+    (minCreateRevision === 0n || version.createRevision >= minCreateRevision) &&
+    (maxCreateRevision === 0n || version.createRevision <= maxCreateRevision)
   );
 }

@@ -1,29 +1,25 @@
-import { equalBytes } from '../../../shared/lib/bytes.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { KeyRange } from '../store/table_store.ts';
-import { keyAfter } from './key_range.ts';
-import type { KeyVersion } from './key_version.ts';
+import { keyAfter, rangeBehind } from './key_range.ts';
+import type { KeyVersion, Need } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { CutPage } from './page_counts.ts';
-import { visitPastVersions } from './past/past_versions.ts';
-import { TombstoneSearch } from './past/tombstone_search.ts';
-import { batchesOf, mergeByKey } from './past/version_batches.ts';
+import { NewestVersions } from './past/newest_versions.ts';
+import { type Past, PastVersions } from './past/past_versions.ts';
+import { batchesOf } from './past/version_batches.ts';
 
 /**
- * Reads of a range at a fixed revision, in slices. Commands may run in a pause, so each slice opens
- * its own scan of the tables. The caller keeps compaction from passing the revision.
+ * Reads of a range at a fixed revision, in slices. Commands may run in a pause. The batch of keys
+ * that a scan holds stays valid, but behind it the scan opens the tables again. The caller keeps
+ * compaction from passing the revision.
  */
 
-export interface Scan {
+export interface Scan extends Past {
   readonly range: KeyRange;
-  readonly revision: number;
-  readonly reverse?: boolean;
   /** The approximate number of versions that the caller will read. */
   readonly wanted?: number;
-  /** The caller also gets the deletions, as far as they are not removed. */
-  readonly withTombstones?: boolean;
-  /** The caller only counts, so any live version of a key will do. */
-  readonly onlyCounts?: boolean;
+  /** What the caller needs of a large version, judged by key and revision. By default all. */
+  readonly needOf?: (version: KeyVersion) => Need;
 }
 
 /** @returns whether the scan goes on */
@@ -31,74 +27,51 @@ type Visit = (version: KeyVersion) => boolean;
 
 /** Visits the version that each key had at the revision, in key order. */
 export function* scanVersions(mvcc: Mvcc, scan: Scan, visit: Visit): Sliced<void> {
-  let search: TombstoneSearch | null = null;
-  for (let rest = scan; ; ) {
-    if (search === null && lacksTombstones(mvcc, rest)) {
-      search = new TombstoneSearch(mvcc, rest.range, scan.revision, scan.reverse);
+  const newest = new NewestVersions(mvcc, scan);
+  let { range: rest, wanted } = scan;
+  for (;;) {
+    const { versions, lastKey } = yield* newest.open(rest, wanted);
+    let last = lastKey;
+    for (const batch of batchesOf(versions, wanted, scan.revision)) {
+      if (wanted !== undefined) wanted = Math.max(1, wanted - batch.length);
+      const visiting = visitBatch(mvcc, scan, batch, visit);
+      const first = visiting.next();
+      if (!first.done) yield;
+      if (!(first.done ? first.value : yield* visiting)) return;
+      const { key } = batch.at(-1) as KeyVersion;
+      const hasBetterWay = newest.hasPassed(batch, rangeBehind(key, rest, scan.reverse));
+      if (first.done && !hasBetterWay && !isSpent(mvcc)) continue;
+      last = key;
+      break;
     }
-    let last: Uint8Array | null;
-    if (scan.revision >= mvcc.currentRevision && !scan.withTombstones) {
-      last = scanPresent(mvcc, rest, visit);
-    } else last = yield* scanPast(mvcc, rest, visit, search);
     if (last === null) return;
-    if (search?.lastKey && equalBytes(last, search.lastKey)) search = null;
-    const { start, end } = rest.range;
-    rest = { ...scan, range: scan.reverse ? { start, end: last } : { start: keyAfter(last), end } };
-    if (mvcc.budget.isSpent) yield;
+    rest = rangeBehind(last, rest, scan.reverse);
+    if (isSpent(mvcc)) yield;
   }
 }
 
-/** Whether the scan may need a tombstone that only history has. */
-function lacksTombstones(mvcc: Mvcc, { range, revision }: Scan): boolean {
-  if (revision >= mvcc.unindexedRevision) return false;
-  const isOneKey = range.end !== null && equalBytes(range.end, keyAfter(range.start));
-  const live = isOneKey ? mvcc.summary(range.start) : null;
-  if (live !== null && live.createRevision <= revision) return false;
-  return mvcc.counts.mayHaveDeleted(revision, range);
+function isSpent(mvcc: Mvcc): boolean {
+  return mvcc.budget.isSpent;
 }
 
-/** @returns the key behind which the scan continues; null at its end */
-function scanPresent(mvcc: Mvcc, scan: Scan, visit: Visit): Uint8Array | null {
-  for (const version of mvcc.kv.scan(scan.range, scan.reverse, scan.wanted)) {
-    if (!visit(version)) return null;
-    mvcc.budget.chargeObjects(1);
-    if (mvcc.budget.isSpent) return version.key;
-  }
-  return null;
-}
-
-function* scanPast(
-  mvcc: Mvcc,
-  scan: Scan,
-  visit: Visit,
-  search: TombstoneSearch | null,
-): Sliced<Uint8Array | null> {
-  const { revision, reverse, wanted, withTombstones, onlyCounts } = scan;
-  const found = search && (yield* search.find(scan.range));
-  const { range } = search ?? scan;
-  const indexed =
-    withTombstones || mvcc.counts.mayHaveDeleted(revision, range)
-      ? mvcc.newestOfAll(range, reverse, wanted)
-      : mvcc.kv.scan(range, reverse, wanted);
-  const newest = found ? mergeByKey(found.values(), indexed, reverse) : indexed;
-  // A live key has existed since its creation, however often it has changed.
-  const willDo = ({ deleted, createRevision, modRevision }: KeyVersion) =>
-    (onlyCounts && !deleted ? createRevision : modRevision) <= revision;
-  const visitLive: Visit = (version) => (version.deleted && !withTombstones) || visit(version);
-  const end = search?.lastKey ?? null;
-  for (const batch of batchesOf(newest, wanted)) {
-    const last = batch.at(-1)?.key ?? end;
-    const visiting = visitPastVersions(mvcc, batch, revision, willDo, visitLive);
-    const first = visiting.next();
-    if (!first.done) {
-      yield;
-      return (yield* visiting) ? last : null;
+/** @param batch the newest versions of some keys @returns false once a visit does */
+function* visitBatch(mvcc: Mvcc, scan: Scan, batch: KeyVersion[], visit: Visit): Sliced<boolean> {
+  const { revision, withTombstones, needOf = () => 'value' } = scan;
+  const hasChanged = batch.some(({ modRevision }) => modRevision > revision);
+  const past = hasChanged ? yield* PastVersions.of(mvcc, batch, scan) : null;
+  mvcc.budget.chargeObjects(batch.length);
+  for (let versions = past ? yield* past.next() : batch; versions; ) {
+    const read = mvcc.values.reader(versions, needOf);
+    let isFirst = true;
+    for (const version of versions) {
+      if (version.deleted && !withTombstones) continue;
+      if (!isFirst && isSpent(mvcc)) yield;
+      isFirst = false;
+      if (!visit(read(version))) return false;
     }
-    if (!first.value) return null;
-    mvcc.budget.chargeObjects(batch.length);
-    if (mvcc.budget.isSpent) return last;
+    versions = past && (yield* past.next());
   }
-  return end;
+  return true;
 }
 
 /** The live version of one key at a revision. */
@@ -106,10 +79,11 @@ export function* versionAt(
   mvcc: Mvcc,
   key: Uint8Array,
   revision: number,
+  need: Need,
 ): Sliced<KeyVersion | null> {
   const found: KeyVersion[] = [];
   const range = { start: key, end: keyAfter(key) };
-  yield* scanVersions(mvcc, { range, revision, wanted: 1 }, (version) => {
+  yield* scanVersions(mvcc, { range, revision, wanted: 1, needOf: () => need }, (version) => {
     found.push(version);
     return false;
   });
@@ -129,7 +103,8 @@ export function* countKeys(mvcc: Mvcc, range: KeyRange, revision: number): Slice
     rest = { start: next, end: range.end };
     yield;
   }
-  yield* scanVersions(mvcc, { range: rest, revision, onlyCounts: true }, () => ++total > 0);
+  const scan: Scan = { range: rest, revision, onlyCounts: true, needOf: () => 'key' };
+  yield* scanVersions(mvcc, scan, () => ++total > 0);
   return total;
 }
 

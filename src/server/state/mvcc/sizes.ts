@@ -27,7 +27,7 @@ export class Sizes {
   /** About what the keys from this one on would take without their history. */
   live(start: Uint8Array): SizeSlice<Uint8Array> {
     let [bytes, keys] = [0, 0];
-    for (const version of this.#mvcc.kv.scan({ start, end: null }, false, limits.scanPageRowsMax)) {
+    for (const version of this.#mvcc.heads({ start, end: null }, false, limits.scanPageRowsMax)) {
       // A small version is both in its key's row and in history.
       bytes += sizeOf(version) + (version.isApart ? 0 : version.payloadBytes);
       if (++keys >= limits.scanPageRowsMax || bytes >= limits.scanPageBytes) {
@@ -47,8 +47,8 @@ export class Sizes {
     const { history } = this.#mvcc;
     let [bytes, readBytes, changes, next] = [0, 0, 0, from];
     for (const record of history.from(from.revision, from.sub)) {
-      const version = history.versionOf(record);
-      const replaced = version.previous && history.at(version.previous);
+      const version = history.versionOf(record, 'head');
+      const replaced = history.before(version, 'head', 'later');
       if (replaced) bytes += storedBytesMax(replaced);
       if (version.deleted) bytes += 2 * storedBytesMax(version);
       if (record.sub === 0) bytes += REVISION_INFO_BYTES;

@@ -31,7 +31,8 @@ function* holds(mvcc: Mvcc, compare: Compare, revision: number): Sliced<boolean>
   }
   const range = keyRangeOf(key, compare.rangeEnd);
   let isMatch = matches(compare, null);
-  yield* scanVersions(mvcc, { range, revision }, (version) => {
+  const needOf = () => (target === Target.VALUE ? 'value' : 'head');
+  yield* scanVersions(mvcc, { range, revision, needOf }, (version) => {
     isMatch = matches(compare, version);
     return isMatch;
   });

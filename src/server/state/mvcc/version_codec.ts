@@ -1,13 +1,15 @@
 import { varintSize } from '../../../shared/api/protobuf/wire.ts';
 import { assert } from '../../../shared/lib/assert.ts';
-import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
+import { BinaryReader, BinaryWriter, MalformedError } from '../../../shared/lib/binary.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import type { RowCodec } from '../store/row_codec.ts';
+import type { Ends } from '../store/table_store.ts';
 import { HistoryVersion } from './history_version.ts';
 import {
   detached,
   type HistoryRecord,
   type KeyVersion,
+  type Need,
   type Revision,
   sizeOf,
   tombstone,
@@ -57,11 +59,43 @@ export function decodeRest(
   return readVersion(new BinaryReader(rest), key, { revision: modRevision, sub }, true);
 }
 
+/** Decodes the ends of such a row: the version has all but its value. */
+export function decodeEnds(version: KeyVersion, { head, tail, length }: Ends): KeyVersion {
+  const reader = new BinaryReader(head);
+  const flags = reader.varint();
+  const [createRevision, count] = [reader.varint(), reader.varint()];
+  const lease = flags & HAS_LEASE ? reader.int64() : 0n;
+  const valueBytes = reader.varint();
+  const previousBytes = length - reader.offset - valueBytes;
+  if (previousBytes < 1 || previousBytes > tail.length) throw new MalformedError('a row is cut');
+  return {
+    key: version.key,
+    deleted: false,
+    createRevision,
+    modRevision: version.modRevision,
+    sub: version.sub,
+    version: count,
+    lease,
+    hasDeadline: (flags & HAS_DEADLINE) !== 0,
+    value: EMPTY_BYTES,
+    previous: readPrevious(new BinaryReader(tail, tail.length - previousBytes)),
+    payloadBytes: version.key.length + valueBytes,
+    isApart: true,
+  };
+}
+
+/** Whether the version lacks something that the reader needs. */
+export function lacks(version: KeyVersion, need: Need): boolean {
+  if (!version.isApart || need === 'key') return false;
+  if (isUnread(version)) return true;
+  return need === 'value' && version.key.length + version.value.length < version.payloadBytes;
+}
+
 /**
  * Whether only the place and the key of the version are known. A complete version may lack a create
  * revision too: earlier releases imported the mark of etcd's --bump-revision as the empty key.
  */
-export function isUnread({ isApart, createRevision }: KeyVersion): boolean {
+function isUnread({ isApart, createRevision }: KeyVersion): boolean {
   return isApart && createRevision === 0;
 }
 
@@ -208,7 +242,8 @@ function readVersion(
   };
 }
 
-function unreadVersion(key: Uint8Array, { revision, sub }: Revision): KeyVersion {
+/** A live version of which only the key and the place are known. */
+export function unreadVersion(key: Uint8Array, { revision, sub }: Revision): KeyVersion {
   return {
     key,
     deleted: false,

@@ -1,4 +1,3 @@
-import { limits } from '../../../shared/config.ts';
 import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryWriter, MalformedError } from '../../../shared/lib/binary.ts';
 import { bytesOfMapKey, mapKey, ownBytes } from '../../../shared/lib/bytes.ts';
@@ -6,6 +5,7 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import { ALL_KEYS, isEmptyRange, isInRange, keyAfter } from '../mvcc/key_range.ts';
 import { lowerBound } from './binary_search.ts';
 import { Doorkeeper } from './doorkeeper.ts';
+import { Gaps } from './gaps.ts';
 import {
   type CacheEntry,
   type CacheLimits,
@@ -14,6 +14,7 @@ import {
 } from './generational_cache.ts';
 import { ReadAhead } from './read_ahead.ts';
 import type { RowCodec } from './row_codec.ts';
+import { RowCursor } from './row_cursor.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
 import { ALL_ROWS } from './table_store.ts';
 import type { UndoLog } from './undo_log.ts';
@@ -30,14 +31,8 @@ export interface PartialCount {
   readonly next: Uint8Array | null;
 }
 
-/** A scan starts with few rows, because they may be large, and reads more once they prove small. */
-const FIRST_PAGE_ROWS = 16;
-
 /** After so many changes without a scan, it is cheaper to sort all names than to insert each. */
 const INSERTIONS_MAX = 1_024;
-
-/** Rows whose values are read together from another table. Their size is known only afterwards. */
-const COMPLETED_ROWS = 32;
 
 /**
  * A table of the store, with the changes since the last flush in memory. Reads see both. A flush
@@ -57,6 +52,7 @@ export class BufferedTable<T> {
   #order: string[] | null = null;
   /** Names that were inserted into it since the last scan. */
   #inserted = 0;
+  readonly #gaps = new Gaps();
   #readAhead: ReadAhead | null = null;
   #bytes = 0;
 
@@ -103,10 +99,15 @@ export class BufferedTable<T> {
     return newSlot<T>(name, null, true);
   }
 
-  /** Reads the entry from the store. */
-  read(key: Uint8Array, name: string): CacheEntry<T> {
-    const slot = newSlot(name, this.#codec.find?.(key) ?? this.#readRow(key));
-    if (this.#doorkeeper?.knows(key)) this.#slots.cache(slot);
+  /**
+   * Reads the entry from the store.
+   * @param outline reads less of another table than the codec does. Its result is not cached.
+   */
+  read(key: Uint8Array, name: string, outline?: (value: T) => T): CacheEntry<T> {
+    const row = (outline ? null : this.#codec.find?.(key)) ?? this.#readRow(key);
+    const slot = newSlot(name, row && ((outline ?? this.#codec.complete)?.(row) ?? row));
+    const isWhole = !outline || slot.value === row;
+    if (isWhole && this.#doorkeeper?.knows(key)) this.#slots.cache(slot);
     return slot;
   }
 
@@ -123,36 +124,68 @@ export class BufferedTable<T> {
     this.#undoLog.record(() => {
       this.#bytes -= this.#rowBytes(slot);
       slot.value = old;
+      this.#gaps.clear();
       if (wasDirty) this.#bytes += this.#rowBytes(slot);
       else this.#forgetChange(slot);
     });
     if (wasDirty) this.#bytes -= this.#rowBytes(slot);
     else this.#makeDirty(slot);
     slot.value = value;
+    if (value !== null) this.#gaps.split(slot.name);
     this.#bytes += this.#rowBytes(slot);
     this.#slots.account(this.#slots.sizeOf(slot));
   }
 
   /**
-   * The values of the range in key order, read in bounded pages. The table must not change
-   * meanwhile.
+   * The values of the range in key order, as their rows have them. It reads bounded pages, and
+   * merges the changes into them. The table must not change meanwhile.
    * @param wanted the approximate number of values that the caller will read
    */
-  *scan(range: KeyRange, reverse = false, wanted = Number.POSITIVE_INFINITY): Generator<T> {
-    for (const page of this.#pages(range, reverse, wanted)) {
-      for (const { value } of page) yield value;
+  scan(range: KeyRange, reverse = false, wanted?: number): Generator<T> {
+    return this.#merged(range, reverse, wanted, (_, value) => value);
+  }
+
+  /** The same with their keys. */
+  entries(range: KeyRange, wanted?: number): Generator<TableEntry<T>> {
+    return this.#merged(range, false, wanted, (key, value) => ({ key, value }));
+  }
+
+  keys(range: KeyRange, wanted?: number): Generator<Uint8Array> {
+    return this.#merged(range, false, wanted, (key) => key);
+  }
+
+  *#merged<U>(
+    range: KeyRange,
+    reverse: boolean,
+    wanted = Number.POSITIVE_INFINITY,
+    pick: (key: Uint8Array, value: T) => U,
+  ): Generator<U> {
+    const rows = new RowCursor(this.#store, this.#table, range, reverse, wanted);
+    const { names, from, to } = this.#dirtyNames(range);
+    /** The first deleted key behind the last live one. */
+    let deleted: string | null = null;
+    for (let at = reverse ? to - 1 : from; ; ) {
+      const name = at >= from && at < to ? names[at] : undefined;
+      const row = rows.peek();
+      const rowName = row && name !== undefined ? mapKey(row.key) : '';
+      if (row && (name === undefined || (reverse ? rowName > name : rowName < name))) {
+        deleted = null;
+        yield pick(row.key, this.#decode(row.key, rows.take().value));
+        continue;
+      }
+      if (name === undefined) return;
+      const { value } = must(this.#slots.find(name), 'dirty slots are not forgotten');
+      if (value === null) {
+        deleted ??= name;
+        const { start, end } = this.#gaps.add(deleted, name);
+        rows.skip({ start: bytesOfMapKey(start), end: bytesOfMapKey(end) });
+        at = reverse ? lowerBound(names, start) - 1 : lowerBound(names, end);
+        continue;
+      }
+      deleted = null;
+      at += reverse ? -1 : 1;
+      yield pick(row && rowName === name ? rows.take().key : bytesOfMapKey(name), value);
     }
-  }
-
-  /** Keys and values of the range. @param wanted see {@link scan} */
-  *entries(range: KeyRange, wanted = Number.POSITIVE_INFINITY): Generator<TableEntry<T>> {
-    for (const page of this.#pages(range, false, wanted)) yield* page;
-  }
-
-  /** The keys of the range, without what another table has of their values. */
-  *keys(range: KeyRange, wanted = Number.POSITIVE_INFINITY): Generator<Uint8Array> {
-    const pages = this.#pages(range, false, wanted, (page) => page);
-    for (const page of pages) for (const { key } of page) yield key;
   }
 
   /** Yields the keys. If the caller reads their rows, the table reads several at a time. */
@@ -180,7 +213,8 @@ export class BufferedTable<T> {
     let { count, last } = this.#store.countFirst(this.#table, range, rowsMax);
     const behind = last !== null && count === rowsMax ? keyAfter(last) : null;
     const next = behind && isInRange(behind, range) ? behind : null;
-    for (const name of this.#dirtyNames({ start: range.start, end: next ?? range.end }, false)) {
+    const { names, from, to } = this.#dirtyNames({ start: range.start, end: next ?? range.end });
+    for (const name of names.slice(from, to)) {
       const slot = must(this.#slots.find(name), 'dirty slots are not forgotten');
       count += (slot.value === null ? 0 : 1) - (slot.stored ? 1 : 0);
     }
@@ -220,6 +254,7 @@ export class BufferedTable<T> {
 
   #forgetChanges(): void {
     this.#slots.flushed();
+    this.#gaps.clear();
     this.#dirty = [];
     this.#order = null;
     this.#bytes = 0;
@@ -240,9 +275,7 @@ export class BufferedTable<T> {
 
   #readRow(key: Uint8Array): T | null {
     const row = this.#readAhead ? this.#readAhead.get(key) : this.#store.get(this.#table, key);
-    if (row === null) return null;
-    const [whole = null] = this.#complete([this.#decode(ownBytes(key), row)]);
-    return whole;
+    return row && this.#decode(ownBytes(key), row);
   }
 
   #decode(key: Uint8Array, row: Uint8Array): T {
@@ -253,94 +286,14 @@ export class BufferedTable<T> {
     }
   }
 
-  #complete(values: readonly T[]): readonly T[] {
-    return this.#codec.complete?.(values) ?? values;
-  }
-
-  #completePage(page: TableEntry<T>[]): TableEntry<T>[] {
-    const values = page.map(({ value }) => value);
-    const whole = this.#complete(values);
-    if (whole === values) return page;
-    return page.map(({ key }, i) => ({ key, value: must(whole[i], 'one for each row') }));
-  }
-
-  /**
-   * Reads the store page by page and merges the changes into it.
-   * @param complete reads what another table has of the values
-   */
-  *#pages(
-    range: KeyRange,
-    reverse: boolean,
-    wanted: number,
-    complete = (page: TableEntry<T>[]) => this.#completePage(page),
-  ): Generator<TableEntry<T>[]> {
-    if (isEmptyRange(range)) return;
-    const names = this.#dirtyNames(range, reverse);
-    const last = { bytes: 0 };
-    let at = 0;
-    for (const rows of this.#storedPages(range, reverse, wanted, last)) {
-      const page: TableEntry<T>[] = [];
-      for (const { key, value } of rows) {
-        const rowName = at < names.length ? mapKey(key) : '';
-        let name = names[at];
-        while (name !== undefined && (reverse ? name > rowName : name < rowName)) {
-          this.#pushDirty(page, name);
-          name = names[++at];
-        }
-        if (name === rowName) continue;
-        page.push({ key, value: this.#decode(key, value) });
-      }
-      last.bytes = 0;
-      for (let from = 0; from < page.length; from += COMPLETED_ROWS) {
-        const whole = complete(page.slice(from, from + COMPLETED_ROWS));
-        for (const { value } of whole) last.bytes += this.#codec.sizeOf(value);
-        yield whole;
-      }
-    }
-    const rest: TableEntry<T>[] = [];
-    for (const name of names.slice(at)) this.#pushDirty(rest, name);
-    yield rest;
-  }
-
-  #pushDirty(page: TableEntry<T>[], name: string): void {
-    const value = this.#slots.find(name)?.value ?? null;
-    if (value !== null) page.push({ key: bytesOfMapKey(name), value });
-  }
-
-  /**
-   * Pages grow while values are small.
-   * @param last the caller sets the size of each page in memory before it reads the next one
-   */
-  *#storedPages(
-    range: KeyRange,
-    reverse: boolean,
-    wanted: number,
-    last: { readonly bytes: number },
-  ): Generator<Row[]> {
-    let { start, end } = range;
-    let pageRows = Math.min(FIRST_PAGE_ROWS, limits.scanPageRowsMax, Math.max(1, wanted));
-    let left = wanted;
-    for (;;) {
-      const page = this.#store.scan(this.#table, { start, end }, pageRows, reverse);
-      yield page;
-      const lastRow = page.at(-1);
-      if (lastRow === undefined || page.length < pageRows) return;
-      if (reverse) end = lastRow.key;
-      else start = keyAfter(lastRow.key);
-      const fitting = Math.floor((limits.scanPageBytes * page.length) / Math.max(last.bytes, 1));
-      left = Math.max(left - page.length, FIRST_PAGE_ROWS);
-      pageRows = Math.max(1, Math.min(pageRows * 4, fitting, left, limits.scanPageRowsMax));
-    }
-  }
-
-  #dirtyNames({ start, end }: KeyRange, reverse: boolean): string[] {
-    if (this.#dirty.length === 0) return [];
+  /** The names of the dirty entries, sorted, and where those of the range begin and end. */
+  #dirtyNames({ start, end }: KeyRange): { names: readonly string[]; from: number; to: number } {
+    if (this.#dirty.length === 0) return { names: [], from: 0, to: 0 };
     this.#inserted = 0;
     this.#order ??= this.#dirty.map(({ name }) => name).sort((a, b) => (a < b ? -1 : 1));
-    const from = lowerBound(this.#order, mapKey(start));
-    const to = end === null ? this.#order.length : lowerBound(this.#order, mapKey(end));
-    const names = this.#order.slice(from, Math.max(from, to));
-    return reverse ? names.reverse() : names;
+    const names = this.#order;
+    const to = end === null ? names.length : lowerBound(names, mapKey(end));
+    return { names, from: lowerBound(names, mapKey(start)), to };
   }
 
   #makeDirty(slot: CacheEntry<T>): void {

@@ -1,6 +1,7 @@
 import { MalformedError } from '../../../shared/lib/binary.ts';
 import { Budget, COUNTED_PER_ROW } from './budget.ts';
-import type { Counted, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { bytesOf } from './table_store.ts';
 
 /** The database has failed. Unlike an error of a command, this stops the member. */
 export class StorageError extends Error {
@@ -32,14 +33,27 @@ export class GuardedStore implements TableStore {
     return value;
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
-    const values = guard(() => this.#store.getAll(table, keys));
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+    const values = guard(() => this.#store.getAll(table, keys, bytesMax));
     for (const value of values) this.budget.chargeRows(1, value?.length);
     return values;
   }
 
-  scan(table: TableName, range: KeyRange, limit: number, reverse?: boolean): Row[] {
-    const rows = guard(() => this.#store.scan(table, range, limit, reverse));
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[] {
+    const found = guard(() => this.#store.getEnds(table, keys, bytesMax));
+    // SQLite walks all pages of the row, which takes half as long as to read it.
+    for (const ends of found) this.budget.chargeRows(1, (ends?.length ?? 0) / 2);
+    return found;
+  }
+
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse?: boolean,
+    bytesMax?: number,
+  ): Row[] {
+    const rows = guard(() => this.#store.scan(table, range, limit, reverse, bytesMax));
     this.#charge(rows);
     return rows;
   }
@@ -93,9 +107,7 @@ export class GuardedStore implements TableStore {
   }
 
   #charge(rows: readonly Row[]): void {
-    let bytes = 0;
-    for (const { key, value } of rows) bytes += key.length + value.length;
-    this.budget.chargeRows(Math.max(1, rows.length), bytes);
+    this.budget.chargeRows(Math.max(1, rows.length), bytesOf(rows));
   }
 }
 

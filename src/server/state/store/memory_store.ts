@@ -1,6 +1,7 @@
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import { lowerBound } from './binary_search.ts';
-import type { Counted, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { endsOf, firstRows, within } from './table_store.ts';
 
 interface MemoryTable {
   readonly rows: Map<string, Uint8Array>;
@@ -33,11 +34,21 @@ export class MemoryTableStore implements TableStore {
     return this.#live.get(table)?.rows.get(mapKey(key)) ?? null;
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
-    return keys.map((key) => this.get(table, key));
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+    return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 
-  scan(table: TableName, range: KeyRange, limit: number, reverse = false): Row[] {
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[] {
+    return this.getAll(table, keys, bytesMax).map(endsOf);
+  }
+
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse = false,
+    bytesMax?: number,
+  ): Row[] {
     const found = this.#live.get(table);
     if (found === undefined) return [];
     const { names, from, to } = span(found, range);
@@ -49,7 +60,7 @@ export class MemoryTableStore implements TableStore {
       const value = found.rows.get(name);
       if (value !== undefined) rows.push({ key: bytesOfMapKey(name), value });
     }
-    return rows;
+    return firstRows(rows, bytesMax);
   }
 
   count(table: TableName, range: KeyRange): number {

@@ -2,7 +2,12 @@ import { limits } from '../../../shared/config.ts';
 import type { TableName, TableStore } from './table_store.ts';
 
 /** As many rows as one statement reads. */
-const ROWS_MAX = 64;
+export const READ_AHEAD_ROWS = 64;
+
+/** A longer row is read alone, in its turn. So the rows of one statement fit in a page. */
+export function readAheadBytes(): number {
+  return limits.scanPageBytes / READ_AHEAD_ROWS;
+}
 
 /**
  * Reads the rows of a list of keys several at a time, while its caller handles one key after the
@@ -17,6 +22,8 @@ export class ReadAhead {
   /** The rows of the keys from that position on. */
   #from = 0;
   #rows: readonly (Uint8Array | null)[] = [];
+  /** Longer rows are missing among them. */
+  #bytesMax: number | undefined;
 
   constructor(store: TableStore, table: TableName, keys: readonly Uint8Array[]) {
     this.#store = store;
@@ -28,13 +35,13 @@ export class ReadAhead {
   get(key: Uint8Array): Uint8Array | null {
     if (key !== this.#keys[this.at]) return this.#store.get(this.#table, key);
     if (this.at >= this.#from + this.#rows.length) {
-      // Rows may be large, so it reads more only after they have proved small.
-      const bytes = this.#rows.reduce((sum, row) => sum + (row?.length ?? 0), 0);
-      const count = 2 * bytes > limits.scanPageBytes ? 1 : 2 * this.#rows.length + 1;
-      const keys = this.#keys.slice(this.at, this.at + Math.min(count, ROWS_MAX));
-      this.#rows = this.#store.getAll(this.#table, keys);
+      const count = Math.min(2 * this.#rows.length + 1, READ_AHEAD_ROWS);
+      const keys = this.#keys.slice(this.at, this.at + count);
+      this.#bytesMax = count > 1 ? readAheadBytes() : undefined;
+      this.#rows = this.#store.getAll(this.#table, keys, this.#bytesMax);
       this.#from = this.at;
     }
-    return this.#rows[this.at - this.#from] ?? null;
+    const row = this.#rows[this.at - this.#from] ?? null;
+    return row === null && this.#bytesMax ? this.#store.get(this.#table, key) : row;
   }
 }

@@ -4,8 +4,8 @@ import type { BinaryWriter } from '../../../shared/lib/binary.ts';
 export interface RowCodec<T> {
   write(writer: BinaryWriter, value: T): void;
   decode(key: Uint8Array, row: Uint8Array): T;
-  /** Reads what another table has of these values. Absent if rows are always complete. */
-  complete?(values: readonly T[]): readonly T[];
+  /** Reads what another table has of the value of one key. Absent if rows are always complete. */
+  readonly complete?: (value: T) => T;
   /** Reads a complete value from the other table alone; null if that needs the row. */
   find?(key: Uint8Array): T | null;
   /** The approximate size in memory. */

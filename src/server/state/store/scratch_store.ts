@@ -1,8 +1,9 @@
 import { assert } from '../../../shared/lib/assert.ts';
 import { compareBytes, EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { MemoryTableStore } from './memory_store.ts';
-import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
-import { type Counted, counted } from './table_store.ts';
+import { RowCursor } from './row_cursor.ts';
+import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import { endsOf, firstRows, within } from './table_store.ts';
 
 /** An entry of a map, with a string and a buffer. */
 const ROW_BYTES = 250;
@@ -29,18 +30,32 @@ export class ScratchStore implements TableStore {
     return written ?? (this.#isHidden(table, key) ? null : this.#base.get(table, key));
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[] {
-    return keys.map((key) => this.get(table, key));
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+    return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 
-  scan(table: TableName, range: KeyRange, limit: number, reverse = false): Row[] {
-    const written = this.#written.scan(table, range, limit, reverse);
-    const rows = [...this.#scanBase(table, range, limit, reverse), ...written];
-    return rows.sort((a, b) => (reverse ? -1 : 1) * compareBytes(a.key, b.key)).slice(0, limit);
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[] {
+    return this.getAll(table, keys, bytesMax).map(endsOf);
+  }
+
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse = false,
+    bytesMax?: number,
+  ): Row[] {
+    const written = this.#written.scan(table, range, limit, reverse, bytesMax);
+    const rows = [...this.#scanBase(table, range, limit, reverse, bytesMax), ...written];
+    rows.sort((a, b) => (reverse ? -1 : 1) * compareBytes(a.key, b.key));
+    return firstRows(rows.slice(0, limit), bytesMax);
   }
 
   countFirst(table: TableName, range: KeyRange, limit: number): Counted {
-    return counted(this.scan(table, range, limit));
+    const rows = new RowCursor(this, table, range, false, limit);
+    let [count, last] = [0, null as Uint8Array | null];
+    for (; count < limit && rows.peek() !== undefined; count++) last = rows.take().key;
+    return { count, last };
   }
 
   put(table: TableName, rows: readonly Row[]): void {
@@ -88,18 +103,22 @@ export class ScratchStore implements TableStore {
     if (this.#base.get(table, key) !== null) this.#hidden.put(table, [{ key, value: EMPTY_BYTES }]);
   }
 
-  /** At least `limit` rows of the base that are not hidden, or all of them. */
-  #scanBase(table: TableName, range: KeyRange, limit: number, reverse: boolean): Row[] {
+  /** The first rows of the base that are not hidden. */
+  #scanBase(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse: boolean,
+    bytesMax = Number.POSITIVE_INFINITY,
+  ): Row[] {
     const visible: Row[] = [];
     if (this.#cleared.has(table)) return visible;
-    for (let rest = range; visible.length < limit; ) {
-      const page = this.#base.scan(table, rest, limit + 1, reverse);
-      // A range includes its start and not its end, so a forward scan reads one row again.
-      const next = page[limit]?.key;
-      const taken = reverse ? page : page.slice(0, limit);
-      for (const row of taken) if (!this.#isHidden(table, row.key)) visible.push(row);
-      if (next === undefined) break;
-      rest = reverse ? { start: rest.start, end: next } : { start: next, end: rest.end };
+    const rows = new RowCursor(this.#base, table, range, reverse, limit);
+    for (let bytes = 0; visible.length < limit && bytes < bytesMax && rows.peek(); ) {
+      const row = rows.take();
+      if (this.#isHidden(table, row.key)) continue;
+      visible.push(row);
+      bytes += row.key.length + row.value.length;
     }
     return visible;
   }

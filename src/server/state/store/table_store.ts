@@ -57,13 +57,38 @@ export interface Counted {
   readonly last: Uint8Array | null;
 }
 
+/** The fields before a long value in its row, and those behind it, fit in so many bytes. */
+export const HEAD_BYTES = 40;
+export const TAIL_BYTES = 16;
+
+/** The first and the last bytes of a row's value. Those of a short one overlap. */
+export interface Ends {
+  readonly head: Uint8Array;
+  readonly tail: Uint8Array;
+  readonly length: number;
+}
+
 export interface TableStore {
   /** The value as bytes that the caller may keep; null when there is no such row. */
   get(table: TableName, key: Uint8Array): Uint8Array | null;
-  /** The values of several rows, in the order of the keys; null where there is no such row. */
-  getAll(table: TableName, keys: readonly Uint8Array[]): (Uint8Array | null)[];
-  /** Up to `limit` rows in key order, as a complete list: no cursor stays open. */
-  scan(table: TableName, range: KeyRange, limit: number, reverse?: boolean): Row[];
+  /**
+   * The values of several rows, in the order of the keys; null where there is no such row.
+   * @param bytesMax a longer value is not read, and is null too
+   */
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[];
+  /** The same with only the ends of each value. */
+  getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[];
+  /**
+   * Up to `limit` rows in key order, as a complete list: no cursor stays open.
+   * @param bytesMax the list ends with the row that makes its keys and values this long
+   */
+  scan(
+    table: TableName,
+    range: KeyRange,
+    limit: number,
+    reverse?: boolean,
+    bytesMax?: number,
+  ): Row[];
   /** Counts up to `limit` rows without reading them. */
   countFirst(table: TableName, range: KeyRange, limit: number): Counted;
   /** Inserts or replaces rows; each counts as one row written. */
@@ -84,6 +109,32 @@ export interface TableStore {
   stageClear(): void;
   /** Replaces the live tables by the staged ones, which are empty afterwards. */
   stageInstall(): void;
+}
+
+export function bytesOf(rows: readonly Row[]): number {
+  let bytes = 0;
+  for (const { key, value } of rows) bytes += key.length + value.length;
+  return bytes;
+}
+
+// The rest is for stores whose rows are in memory.
+
+export function within(value: Uint8Array | null, bytesMax = Infinity): Uint8Array | null {
+  return value !== null && value.length <= bytesMax ? value : null;
+}
+
+export function endsOf(value: Uint8Array | null): Ends | null {
+  if (value === null) return null;
+  return { head: value.slice(0, HEAD_BYTES), tail: value.slice(-TAIL_BYTES), length: value.length };
+}
+
+export function firstRows(rows: Row[], bytesMax = Infinity): Row[] {
+  let bytes = 0;
+  const last = rows.findIndex(({ key, value }) => {
+    bytes += key.length + value.length;
+    return bytes >= bytesMax;
+  });
+  return last < 0 ? rows : rows.slice(0, last + 1);
 }
 
 export function counted(rows: readonly Row[]): Counted {

@@ -60,7 +60,7 @@ export class Tree {
   }
 
   isEmpty(directory: string): boolean {
-    return this.children(directory).next().done === true;
+    return this.#table.keys(prefixRange(levelPrefix(directory, 1)), 1).next().done === true;
   }
 
   set(path: string, node: StoredNode): void {
