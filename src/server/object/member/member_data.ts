@@ -116,6 +116,7 @@ export class MemberData {
         const { members, confIndex } = this.#owner.directory ?? { ...config, confIndex: -1 };
         return { members: members.map(({ name, url }) => ({ name, url })), confIndex };
       },
+      setTimer: platform.after,
       restart: (reason) => platform.restart(reason),
     });
   }

@@ -72,6 +72,8 @@ export interface RestoreEnvironment {
   readonly replaced: ReplacedState;
   /** The members of the cluster, and the entry that last changed them. */
   membership(): { readonly members: readonly RestoredMember[]; readonly confIndex: number };
+  /** @returns a function that cancels the timer */
+  setTimer(callback: () => void, ms: number): () => void;
   /** Ends this instance once the response is sent. The platform starts the next one. */
   restart(reason: string): void;
 }
@@ -108,6 +110,8 @@ export class InPlaceRestore {
   #receivedBytes = 0;
   /** The size above which a backup is refused. */
   #bytesMax = 0;
+  /** Cancels the timer that keeps this instance in memory. */
+  #mayLeave = () => {};
   /** The restore is installed or cancelled, and this instance is about to end. */
   #isOver = false;
   /** Resolves when no copy answers from the old data any longer. */
@@ -169,7 +173,11 @@ export class InPlaceRestore {
       this.#state = this.#env.durability.transactionSync(install);
       return this.#end('the member starts with the restored data');
     }
+    this.#mayLeave();
     this.#write(plan.id, identity, part);
+    // The platform evicts an object that is idle for ten seconds, and the next instance would need
+    // the backup from its start. Parts may be further apart: on a slow link, or a busy machine.
+    if (!this.#isComplete) this.#mayLeave = this.#env.setTimer(() => {}, limits.restoreIdleMs);
     await this.#extendDeadline();
   }
 
