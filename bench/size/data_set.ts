@@ -1,7 +1,9 @@
+import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd, EtcdError, PutBuilder } from '../../src/client/index.ts';
 import { Code } from '../../src/shared/api/errors/client_errors.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
+import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { inParallel } from '../scale/http.ts';
 
 export const smallBytes = 100;
@@ -14,7 +16,7 @@ const txnPutsMax = 125;
 const txnBytesMax = 512 * 1024;
 const writers = 2;
 
-/** The keys of the benchmark: it writes them, and knows what each must hold. */
+/** The keys of the benchmark: it writes them in random order, and knows what each must hold. */
 export class DataSet {
   readonly keys: number;
   /** How far the current step is. */
@@ -39,8 +41,10 @@ export class DataSet {
     const etcd = this.#etcd;
     const grant = () => etcd.lease(daySeconds, { keepalive: false }).grant();
     const leases = await Promise.all(Array.from({ length: leaseCount }, grant));
-    await this.#write(this.keys, smallBytes, (i) => {
-      const put = etcd.put(keyOf(i)).value(textOf(i, smallBytes));
+    const order = shuffled(this.keys);
+    await this.#write(this.keys, smallBytes, (turn) => {
+      const i = order[turn] as number;
+      const put = etcd.put(keyOf(i)).value(textOf(i, bytesOf(i)));
       const lease = i % mixKeys === 0 && leases[(i / mixKeys) % leaseCount];
       if (lease) return put.lease(lease);
       return i % mixKeys === 1 && hasDeadlines ? put.ttl(daySeconds) : put;
@@ -76,7 +80,7 @@ export class DataSet {
         await etcd.put('other', '');
       }
       for (const kv of page.kvs) {
-        const isRight = kv.key === keyOf(i) && kv.string() === textOf(i, smallBytes);
+        const isRight = kv.key === keyOf(i) && kv.string() === textOf(i, bytesOf(i));
         assert(isRight && Boolean(kv.lease) === i % mixKeys < 2, `${keyOf(i)} is lost or wrong`);
         i++;
       }
@@ -126,8 +130,26 @@ export class DataSet {
   }
 }
 
+/** An id of 32 hexadecimal digits. The ids sort like their numbers. */
 export function keyOf(i: number): string {
-  return `k/${String(i).padStart(8, '0')}`;
+  const rest = createHash('md5').update(String(i)).digest('hex').slice(8);
+  return `k/${(512 * i).toString(16).padStart(8, '0')}${rest}`;
+}
+
+/** Most values have 20 to 180 bytes, one in fifty 1 to 3 kB, and a few neighbours 300 kB. */
+function bytesOf(i: number): number {
+  if (i % 100_000 < 10) return 300_000;
+  return i % 50 === 7 ? 1_000 + (i % 2_001) : 20 + ((37 * i) % 161);
+}
+
+function shuffled(count: number): Uint32Array {
+  const [prng, order] = [seededPrng(count), new Uint32Array(count)];
+  for (let i = 0; i < count; i++) {
+    const other = intBetween(prng, 0, i);
+    order[i] = order[other] as number;
+    order[other] = i;
+  }
+  return order;
 }
 
 function textOf(i: number, bytes: number): string {
