@@ -124,7 +124,7 @@ function* searchInSlices(
   ranges: readonly KeyRange[],
   nowMs: number,
 ): Sliced<readonly bigint[]> {
-  const { deadlines, mvcc } = parts;
+  const { deadlines } = parts;
   const [set, ids] = [setOf(ranges), new Set<bigint>()];
   const lateCount = deadlines.lateCount(nowMs);
   let [rest, nextId] = [ranges, 0n as bigint | null];
@@ -132,11 +132,11 @@ function* searchInSlices(
     yield;
     // A write has added an overdue key, which the search may have passed.
     if (deadlines.lateCount(nowMs) !== lateCount) return overdueIn(parts, set, nowMs);
-    const stop = searchKeys(parts, rest, nowMs, ids);
+    // The keys have had their first turn already.
+    nextId = searchDeadlines(parts, ranges, nowMs, ids, nextId);
+    const stop = nextId === null ? null : searchKeys(parts, rest, nowMs, ids);
     if (stop === null) break;
     rest = [...stop.unread, ...rest.slice(stop.begunCount)];
-    mvcc.budget.renew();
-    nextId = searchDeadlines(parts, ranges, nowMs, ids, nextId);
   }
   return [...ids];
 }
