@@ -1,15 +1,13 @@
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
-import { rangeBehind } from '../state/mvcc/key_range.ts';
-import {
-  type Counted,
-  type Ends,
-  HEAD_BYTES,
-  type KeyRange,
-  type Row,
-  TAIL_BYTES,
-  type TableName,
-  type TableStore,
+import { concatBytes } from '../../shared/lib/bytes.ts';
+import type {
+  Counted,
+  Ends,
+  KeyRange,
+  Row,
+  TableName,
+  TableStore,
 } from '../state/store/table_store.ts';
 import { headroomOf } from './database_probe.ts';
 import { keyFormOf } from './key_form.ts';
@@ -166,7 +164,8 @@ export class SqlTableStore implements TableStore {
   }
 
   #rowBehind(last: Row | undefined, table: TableName, range: KeyRange, reverse: boolean): Row {
-    const rest = last ? rangeBehind(last.key, range, reverse) : range;
+    const start = last && !reverse ? concatBytes([last.key, Uint8Array.of(0)]) : range.start;
+    const rest = { start, end: last && reverse ? last.key : range.end };
     return must(this.scan(table, rest, 1, reverse)[0], 'the scan has met the row');
   }
 
@@ -326,6 +325,7 @@ function queriesOf(prefix: string, table: TableName, generation: number) {
   const from = `FROM ${name} WHERE k >= ?`;
   const places = Array(PLACES).fill('?').join(', ');
   const between = `${from} AND k < ?`;
+  const { valueHeadBytes, valueTailBytes } = limits;
   const byKeys = (columns: string) => ({
     one: `SELECT ${columns} FROM ${name} WHERE k = ? AND length(v) <= ?`,
     several: `SELECT ${columns} FROM ${name} WHERE k IN (${places}) AND length(v) <= ?`,
@@ -343,7 +343,7 @@ function queriesOf(prefix: string, table: TableName, generation: number) {
     form: keyFormOf(table),
     get: `SELECT v FROM ${name} WHERE k = ?`,
     values: byKeys('k, v'),
-    ends: byKeys(`k, substr(v, 1, ${HEAD_BYTES}), substr(v, -${TAIL_BYTES}), length(v)`),
+    ends: byKeys(`k, substr(v, 1, ${valueHeadBytes}), substr(v, -${valueTailBytes}), length(v)`),
     scans: scansOf('k, v'),
     shortScans: scansOf(`iif(${IS_SHORT}, k, NULL), iif(${IS_SHORT}, v, NULL)`),
     count: `SELECT count(*), max(k) FROM (SELECT k ${between} ORDER BY k LIMIT ?)`,

@@ -5,6 +5,9 @@ export const largeValueLimits = {
    * row in the pages of the tables of keys, and gives the rest whole pages of 4 KiB.
    */
   largeVersionBytes: 900,
+  /** In the row of a large version, the numbers before its value and behind it fit in these. */
+  valueHeadBytes: 40,
+  valueTailBytes: 16,
   /**
    * Large values are written in parts of this size as they come, because a flush that writes all of
    * them blocks the member for 60 ms.

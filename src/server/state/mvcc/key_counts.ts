@@ -1,7 +1,7 @@
-import { bytesOfMapKey, mapKey } from "../../../shared/lib/bytes.ts";
-import { lowerBound } from "../store/binary_search.ts";
-import type { PartialCount } from "../store/buffered_table.ts";
-import type { KeyRange } from "../store/table_store.ts";
+import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
+import { lowerBound } from '../store/binary_search.ts';
+import type { PartialCount } from '../store/buffered_table.ts';
+import type { KeyRange } from '../store/table_store.ts';
 
 /** Beyond this many fences, or characters in them, every second one is dropped. */
 const FENCES_MAX = 1_024;
@@ -18,9 +18,9 @@ const UNKNOWN = Number.NaN;
 
 /** A key was created or deleted. */
 interface Growth {
-	readonly revision: number;
-	readonly name: string;
-	readonly by: number;
+  readonly revision: number;
+  readonly name: string;
+  readonly by: number;
 }
 
 /**
@@ -32,167 +32,126 @@ interface Growth {
  * know between them. It never reads outside its range, so a part there may stay unknown.
  */
 export class KeyCounts {
-	/** Of all keys. */
-	total: number;
-	/** The first name of each part, sorted. */
-	#fences: string[] = [""];
-	#counts: number[];
-	#fenceChars = 0;
-	/** The latest creations and deletions, by which a count at an earlier revision differs. */
-	#growths: Growth[] = [];
-	#growthChars = 0;
-	/** All growths of later revisions are remembered. */
-	#knownSince: number;
+  /** Of all keys. */
+  total: number;
+  /** The first name of each part, sorted. */
+  #fences: string[] = [''];
+  #counts: number[];
+  #fenceChars = 0;
+  /** The latest creations and deletions, by which a count at an earlier revision differs. */
+  #growths: Growth[] = [];
+  #growthChars = 0;
+  /** All growths of later revisions are remembered. */
+  #knownSince: number;
 
-	constructor(keyCount: number, revision: number) {
-		this.total = keyCount;
-		this.#counts = [keyCount];
-		this.#knownSince = revision;
-	}
+  constructor(keyCount: number, revision: number) {
+    this.total = keyCount;
+    this.#counts = [keyCount];
+    this.#knownSince = revision;
+  }
 
-	/** @param countInStore counts the first keys of a range in the tables, with unflushed changes */
-	count(
-		{ start, end }: KeyRange,
-		countInStore: (range: KeyRange) => PartialCount,
-	): PartialCount {
-		const from = mapKey(start);
-		const to = end === null ? null : mapKey(end);
-		// Clients name all keys like this. Only an import can have left a key before it, the empty one.
-		if (from === "\0" && to === null) {
-			return {
-				count: this.total - this.#countInPart("", from, countInStore).count,
-				next: null,
-			};
-		}
-		let count = 0;
-		let rest: Uint8Array | null = null;
-		for (
-			let low: string | null = from;
-			low !== null && (to === null || low < to);
-		) {
-			const next: string | null = this.#fences[this.#partOf(low) + 1] ?? null;
-			const high: string | null =
-				next === null || (to !== null && to < next) ? to : next;
-			const part = this.#countInPart(low, high, countInStore);
-			count += part.count;
-			rest = part.next;
-			low = rest === null ? high : null;
-		}
-		this.#thin();
-		return { count, next: rest };
-	}
+  /** @param countInStore counts the first keys of a range in the tables, with unflushed changes */
+  count({ start, end }: KeyRange, countInStore: (range: KeyRange) => PartialCount): PartialCount {
+    const from = mapKey(start);
+    const to = end === null ? null : mapKey(end);
+    // Clients name all keys like this. Only an import can have left a key before it, the empty one.
+    if (from === '\0' && to === null) {
+      return {
+        count: this.total - this.#countInPart('', from, countInStore).count,
+        next: null,
+      };
+    }
+    let count = 0;
+    let rest: Uint8Array | null = null;
+    for (let low: string | null = from; low !== null && (to === null || low < to); ) {
+      const next: string | null = this.#fences[this.#partOf(low) + 1] ?? null;
+      const high: string | null = next === null || (to !== null && to < next) ? to : next;
+      const part = this.#countInPart(low, high, countInStore);
+      count += part.count;
+      rest = part.next;
+      low = rest === null ? high : null;
+    }
+    this.#thin();
+    return { count, next: rest };
+  }
 
-	/** By how much the count of the range has grown since that revision; null if it is unknown. */
-	growthSince(revision: number, range: KeyRange): number | null {
-		return (
-			this.#growthsSince(revision, range)?.reduce(
-				(sum, { by }) => sum + by,
-				0,
-			) ?? null
-		);
-	}
+  /** By how much the count of the range has grown since that revision; null if it is unknown. */
+  growthSince(revision: number, range: KeyRange): number | null {
+    return this.#growthsSince(revision, range)?.reduce((sum, { by }) => sum + by, 0) ?? null;
+  }
 
-	/** The sorted names in the range that may have been deleted since; null if they are unknown. */
-	deletedSince(revision: number, range: KeyRange): string[] | null {
-		const deletions = this.#growthsSince(revision, range)?.filter(
-			({ by }) => by < 0,
-		);
-		return deletions
-			? [...new Set(deletions.map(({ name }) => name))].sort()
-			: null;
-	}
+  /** The sorted names in the range that may have been deleted since; null if they are unknown. */
+  deletedSince(revision: number, range: KeyRange): string[] | null {
+    const deletions = this.#growthsSince(revision, range)?.filter(({ by }) => by < 0);
+    return deletions ? [...new Set(deletions.map(({ name }) => name))].sort() : null;
+  }
 
-	#growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {
-		if (revision < this.#knownSince) return null;
-		const from = mapKey(start);
-		const to = end === null ? null : mapKey(end);
-		return this.#growths
-			.slice(
-				this.#growths.findLastIndex((growth) => growth.revision <= revision) +
-					1,
-			)
-			.filter(({ name }) => name >= from && (to === null || name < to));
-	}
+  #growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {
+    if (revision < this.#knownSince) return null;
+    const from = mapKey(start);
+    const to = end === null ? null : mapKey(end);
+    return this.#growths
+      .slice(this.#growths.findLastIndex((growth) => growth.revision <= revision) + 1)
+      .filter(({ name }) => name >= from && (to === null || name < to));
+  }
 
-	/** A command creates or deletes a key in that revision, or takes that back. */
-	grow(revision: number, name: string, by: number): void {
-		this.total += by;
-		const part = this.#partOf(name);
-		this.#counts[part] = (this.#counts[part] as number) + by;
-		this.#growths.push({ revision, name, by });
-		this.#growthChars += name.length;
-		if (
-			this.#growths.length <= GROWTHS_MAX &&
-			this.#growthChars <= GROWTH_CHARS_MAX
-		)
-			return;
-		const dropped = this.#growths.splice(
-			0,
-			Math.ceil(this.#growths.length / 2),
-		);
-		for (const growth of dropped) {
-			this.#growthChars -= growth.name.length;
-			this.#knownSince = growth.revision;
-		}
-	}
+  /** A command creates or deletes a key in that revision, or takes that back. */
+  grow(revision: number, name: string, by: number): void {
+    this.total += by;
+    const part = this.#partOf(name);
+    this.#counts[part] = (this.#counts[part] as number) + by;
+    this.#growths.push({ revision, name, by });
+    this.#growthChars += name.length;
+    if (this.#growths.length <= GROWTHS_MAX && this.#growthChars <= GROWTH_CHARS_MAX) return;
+    const dropped = this.#growths.splice(0, Math.ceil(this.#growths.length / 2));
+    for (const growth of dropped) {
+      this.#growthChars -= growth.name.length;
+      this.#knownSince = growth.revision;
+    }
+  }
 
-	#partOf(name: string): number {
-		const at = lowerBound(this.#fences, name);
-		return this.#fences[at] === name ? at : at - 1;
-	}
+  #partOf(name: string): number {
+    const at = lowerBound(this.#fences, name);
+    return this.#fences[at] === name ? at : at - 1;
+  }
 
-	/** Counts a range that lies within one part, and makes it a part of its own. */
-	#countInPart(
-		from: string,
-		to: string | null,
-		countInStore: (range: KeyRange) => PartialCount,
-	): PartialCount {
-		const part = this.#partOf(from);
-		const whole = this.#counts[part] as number;
-		const left = from === this.#fences[part] ? [] : [from];
-		const partEnd = this.#fences[part + 1] ?? null;
-		const isKnown = left.length === 0 && to === partEnd && !Number.isNaN(whole);
-		if (isKnown) return { count: whole, next: null };
-		const end = to === null ? null : bytesOfMapKey(to);
-		const counted = countInStore({ start: bytesOfMapKey(from), end });
-		const { count: inside, next } = counted;
-		const reached = next === null ? to : mapKey(next);
-		const right = reached === null || reached === partEnd ? [] : [reached];
-		const fences = [...left, ...right];
-		if (
-			fences.length === 2 &&
-			Math.max(inside, counted.passed ?? 0) < FENCED_KEYS_MIN
-		)
-			return counted;
-		const outside = () => (fences.length === 2 ? UNKNOWN : whole - inside);
-		this.#fences.splice(part + 1, 0, ...fences);
-		this.#counts.splice(
-			part,
-			1,
-			...left.map(outside),
-			inside,
-			...right.map(outside),
-		);
-		for (const name of fences) this.#fenceChars += name.length;
-		return counted;
-	}
+  /** Counts a range that lies within one part, and makes it a part of its own. */
+  #countInPart(
+    from: string,
+    to: string | null,
+    countInStore: (range: KeyRange) => PartialCount,
+  ): PartialCount {
+    const part = this.#partOf(from);
+    const whole = this.#counts[part] as number;
+    const left = from === this.#fences[part] ? [] : [from];
+    const partEnd = this.#fences[part + 1] ?? null;
+    const isKnown = left.length === 0 && to === partEnd && !Number.isNaN(whole);
+    if (isKnown) return { count: whole, next: null };
+    const end = to === null ? null : bytesOfMapKey(to);
+    const counted = countInStore({ start: bytesOfMapKey(from), end });
+    const { count: inside, next } = counted;
+    const reached = next === null ? to : mapKey(next);
+    const right = reached === null || reached === partEnd ? [] : [reached];
+    const fences = [...left, ...right];
+    if (fences.length === 2 && Math.max(inside, counted.passed ?? 0) < FENCED_KEYS_MIN)
+      return counted;
+    const outside = () => (fences.length === 2 ? UNKNOWN : whole - inside);
+    this.#fences.splice(part + 1, 0, ...fences);
+    this.#counts.splice(part, 1, ...left.map(outside), inside, ...right.map(outside));
+    for (const name of fences) this.#fenceChars += name.length;
+    return counted;
+  }
 
-	#thin(): void {
-		while (
-			this.#fences.length > FENCES_MAX ||
-			this.#fenceChars > FENCE_CHARS_MAX
-		) {
-			const counts: number[] = [];
-			for (const [at, count] of this.#counts.entries()) {
-				if (at % 2 === 0) counts.push(count);
-				else counts.push((counts.pop() as number) + count);
-			}
-			this.#counts = counts;
-			this.#fences = this.#fences.filter((_, at) => at % 2 === 0);
-			this.#fenceChars = this.#fences.reduce(
-				(chars, name) => chars + name.length,
-				0,
-			);
-		}
-	}
+  #thin(): void {
+    while (this.#fences.length > FENCES_MAX || this.#fenceChars > FENCE_CHARS_MAX) {
+      const counts: number[] = [];
+      for (const [at, count] of this.#counts.entries()) {
+        if (at % 2 === 0) counts.push(count);
+        else counts.push((counts.pop() as number) + count);
+      }
+      this.#counts = counts;
+      this.#fences = this.#fences.filter((_, at) => at % 2 === 0);
+      this.#fenceChars = this.#fences.reduce((chars, name) => chars + name.length, 0);
+    }
+  }
 }

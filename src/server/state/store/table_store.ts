@@ -1,3 +1,5 @@
+import { limits } from '../../../shared/config.ts';
+
 /**
  * The ordered tables below the state machine: SQLite in a Durable Object (storage/), or a map in
  * memory for tests and the simulator. All calls are synchronous. The writes of a turn become
@@ -56,10 +58,6 @@ export interface Counted {
   /** The key of the last one; null if there is none. */
   readonly last: Uint8Array | null;
 }
-
-/** The fields before a long value in its row, and those behind it, fit in so many bytes. */
-export const HEAD_BYTES = 40;
-export const TAIL_BYTES = 16;
 
 /** The first and the last bytes of a row's value. Those of a short one overlap. */
 export interface Ends {
@@ -125,7 +123,11 @@ export function within(value: Uint8Array | null, bytesMax = Infinity): Uint8Arra
 
 export function endsOf(value: Uint8Array | null): Ends | null {
   if (value === null) return null;
-  return { head: value.slice(0, HEAD_BYTES), tail: value.slice(-TAIL_BYTES), length: value.length };
+  return {
+    head: value.slice(0, limits.valueHeadBytes),
+    tail: value.slice(-limits.valueTailBytes),
+    length: value.length,
+  };
 }
 
 export function firstRows(rows: Row[], bytesMax = Infinity): Row[] {
