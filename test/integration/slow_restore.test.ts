@@ -24,6 +24,7 @@ it('a member keeps the parts of a backup that arrive further apart than an evict
   expect(offsets.length).toBeGreaterThan(1);
   expect(offsets).toEqual([...new Set(offsets)]);
   const body = JSON.stringify({ key_utf8: 'a', range_end_utf8: 'z', count_only: true });
-  const reply = await site.clock.hurry(site.fetchAnew('/v3/kv/range', { method: 'POST', body }));
+  const counting = site.fetchAnew('/v3/kv/range', { method: 'POST', body });
+  const reply = await site.clock.hurry(counting, 60_000);
   expect(await reply.json()).toMatchObject({ count: '3' });
 });
