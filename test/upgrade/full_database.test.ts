@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { receiveBackup } from '../../src/server/state/restore.ts';
 import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { storedRows, storedSnapshot } from '../support/state/stored.ts';
 import { releaseOf } from '../support/testing/site.ts';
 import { SMALL_PLAN, SmallPlan } from '../support/testing/small_plan.ts';
@@ -63,6 +64,7 @@ describe('after a deletion in a full database, the earlier release', () => {
   const refusal = /a later release .*\(schema version 5/;
 
   it('refuses the rows without harm, until they are compacted', async () => {
+    allowErrors(/written by a later release/);
     const plan = new SmallPlan(current, seededPrng(1), 1, { EDGETCD_RECLAIM_SPACE: 'none' });
     const { etcd, site } = plan;
     await plan.fill('k:');

@@ -19,7 +19,7 @@ function filled(): Single {
   return member;
 }
 
-it('the previous release refuses half a deletion, and agrees with all of it', () => {
+it('the previous release finishes or refuses half a deletion, and agrees with all of it', () => {
   const member = filled();
   const store = new MemoryTableStore();
   store.restore(member.store.image());
@@ -29,8 +29,10 @@ it('the previous release refuses half a deletion, and agrees with all of it', ()
   useSmallSlices();
   const interrupted = new StateMachine(store);
   while (!interrupted.isTorn) interrupted.apply(entry);
-  expect(() => new previous.StateMachine(store)).toThrow(/a later release/);
-  applyWhole(new StateMachine(store), entry);
+  // Long entries came with the release of level 6.
+  const refuses = PREVIOUS_FEATURE_LEVEL < 6;
+  if (refuses) expect(() => new previous.StateMachine(store)).toThrow(/a later release/);
+  applyWhole(new (refuses ? StateMachine : previous.StateMachine)(store), entry);
   const rolledBack = new previous.StateMachine(store);
   expect([rolledBack.chain, rolledBack.keyCount]).toEqual([member.machine.chain, 0]);
 });

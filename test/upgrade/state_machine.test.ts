@@ -5,7 +5,6 @@ import { MemoryTableStore } from '../../src/server/state/store/memory_store.ts';
 import { encodeCommand } from '../../src/shared/api/command.ts';
 import { LEVEL_MARK } from '../../src/shared/api/protobuf/command_codec.ts';
 import { ETCD_CLUSTER_VERSION } from '../../src/shared/config/etcd_version.ts';
-import { FEATURE_LEVEL } from '../../src/shared/config/features.ts';
 import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { put } from '../support/state/single.ts';
 import { RandomCommands, type Schema } from './random_commands.ts';
@@ -81,9 +80,10 @@ it('members of both releases skip new commands that land behind a downgrade', as
     new StateMachine(new MemoryTableStore()),
     new previous.StateMachine(new previous.MemoryTableStore()),
   ];
+  const nextLevel = BigInt(PREVIOUS_FEATURE_LEVEL + 1);
   const entries = [
     { request: SET_LEVEL },
-    { request: { case: 'put', value: put('a') }, onlyInTerm: LEVEL_MARK + BigInt(FEATURE_LEVEL) },
+    { request: { case: 'put', value: put('a') }, onlyInTerm: LEVEL_MARK + nextLevel },
   ] as const;
   entries.forEach((fields, at) => {
     const data = encodeCommand({ memberId: 'm1', epoch: 1n, sequence: BigInt(at + 1), ...fields });

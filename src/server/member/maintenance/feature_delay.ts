@@ -52,12 +52,20 @@ export function firstLevel({ disk }: LevelEnvironment): number | null {
  * Every release raises the epoch when it wakes, at the latest by the alarm for the end of the
  * delay. An earlier one does not write this row, so a gap in the epochs reveals a rollback.
  *
- * @param epoch the one in the database
+ * @param epoch of this instance
+ * @param writtenEpoch the one in the database
  * @returns the end of the delay, by the wall clock
  */
-export function continueDelay(environment: DelayEnvironment, epoch: number): number {
+export function continueDelay(
+  environment: DelayEnvironment,
+  epoch: number,
+  writtenEpoch: number,
+): number {
   const { config, disk } = environment;
-  const sinceMs = delayedSinceMs(disk, epoch) ?? saveDelay(disk, epoch, environment.wallClockMs());
+  // An instance that woke at the level of its release has not followed, and may see a downgrade.
+  const sinceMs =
+    delayedSinceMs(disk, writtenEpoch) ??
+    saveDelay(disk, writtenEpoch, delayedSinceMs(disk, epoch - 1) ?? environment.wallClockMs());
   return sinceMs + config.featureDelayMs;
 }
 

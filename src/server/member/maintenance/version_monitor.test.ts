@@ -116,7 +116,7 @@ describe.runIf(BEFORE < FEATURE_LEVEL)('the features of a new release', () => {
     const node = new FakeNode(environment);
     const start = (hours: number, epoch: number) => {
       environment.timeMs = hours * HOUR_MS;
-      node.writtenEpoch = epoch - 1;
+      [node.epoch, node.writtenEpoch] = [epoch, epoch - 1];
       const monitor = new VersionMonitor(environment, node.node);
       followEpoch(environment.disk, epoch, node.machine.version.featureLevel);
       return monitor;

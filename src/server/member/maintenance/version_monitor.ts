@@ -70,7 +70,12 @@ export class VersionMonitor implements Part {
   #delayedUntilMs(): number | null {
     const level = Math.max(this.#initialLevel, this.#node.machine.version.featureLevel);
     if (level === FEATURE_LEVEL) return null;
-    this.#delayEndMs ??= continueDelay(this.#environment, this.#node.writtenEpoch);
+    const node = this.#node;
+    this.#delayEndMs ??= continueDelay(
+      this.#environment,
+      node.status.raft.epoch,
+      node.writtenEpoch,
+    );
     return this.#environment.wallClockMs() < this.#delayEndMs ? this.#delayEndMs : null;
   }
 
