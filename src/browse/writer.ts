@@ -1,6 +1,6 @@
 import { Code, type Etcd, EtcdError } from '../client/index.ts';
 import { isError } from '../shared/api/errors/classify.ts';
-import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import { TOO_LARGE } from '../shared/api/errors/client_errors.ts';
 import { importLimits } from '../shared/config/import.ts';
 import { limits } from '../shared/config.ts';
 import { type Losses, noLosses } from '../shared/records/ended_leases.ts';
@@ -300,8 +300,8 @@ export async function write(
 
 /** On etcd and earlier releases, a value that fits into a put may not fit beside its comparison. */
 function explained(error: unknown): unknown {
-  const [code, message] = CLIENT_ERRORS.requestTooLarge;
-  if (!isError(error, CLIENT_ERRORS.requestTooLarge)) return error;
+  const [code, message] = [Code.invalidArgument, TOO_LARGE];
+  if (!isError(error, [code, message])) return error;
   const parts = 'values, keys and the check against other writes';
   return new EtcdError(code, `${message}: ${parts} must fit into ETCD_MAX_REQUEST_BYTES`);
 }

@@ -154,12 +154,15 @@ export class Role {
   }
 }
 
-const TYPES = { Read: 'READ', Write: 'WRITE', Readwrite: 'READWRITE' } as const;
 const KINDS = { READ: 'Read', WRITE: 'Write', READWRITE: 'Readwrite' } as const;
 
 /** A permission as etcd's API has it. */
 export function permissionOf(permission: PermissionKind, scope: PermissionScope) {
-  return { permType: TYPES[permission], ...encodedScope(scope) };
+  // A missing type would mean READ, whereas the server refuses an unknown one.
+  return {
+    permType: permission.toUpperCase() as Uppercase<PermissionKind>,
+    ...encodedScope(scope),
+  };
 }
 
 function encodedScope(scope: PermissionScope): EncodedRange {

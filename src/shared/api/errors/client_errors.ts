@@ -44,8 +44,6 @@ export const CLIENT_ERRORS = {
   ],
   leaseNotFound: [Code.notFound, 'etcdserver: requested lease not found'],
   leaseExists: [Code.failedPrecondition, 'etcdserver: lease already exists'],
-  requestTooLarge: [Code.invalidArgument, 'etcdserver: request is too large'],
-  tooManyRequests: [Code.resourceExhausted, TOO_MANY],
   noLeader: [Code.unavailable, 'etcdserver: no leader'],
   notCapable: [Code.unavailable, 'etcdserver: not capable'],
   learnerUnsupported: [Code.unavailable, 'etcdserver: rpc not supported for learner'],
@@ -71,6 +69,9 @@ export const CLIENT_ERRORS = {
   electionNoLeader: [Code.unknown, 'election: no leader'],
   sessionExpired: [Code.unknown, 'mutex: session is expired'],
 } as const satisfies Record<string, readonly [Code, string]>;
+
+/** The command line and the console act on this error, but the library does not. */
+export const TOO_LARGE = 'etcdserver: request is too large';
 
 /** What the client adds to `userEmpty`. The command line has advice of its own. */
 export const LOGIN_ADVICE =

@@ -1,6 +1,6 @@
 import { constantError } from '../../lib/error.ts';
 import { isError } from './classify.ts';
-import { CLIENT_ERRORS, CLOSED, Code } from './client_errors.ts';
+import { CLIENT_ERRORS, CLOSED, Code, TOO_LARGE, TOO_MANY } from './client_errors.ts';
 import { LIMIT_ERRORS } from './limit_errors.ts';
 import { outcomeOfError } from './outcome.ts';
 
@@ -12,6 +12,8 @@ export { Code } from './client_errors.ts';
  */
 export const ERRORS = {
   ...CLIENT_ERRORS,
+  requestTooLarge: [Code.invalidArgument, TOO_LARGE],
+  tooManyRequests: [Code.resourceExhausted, TOO_MANY],
   ...LIMIT_ERRORS,
 
   // Keys and values.
@@ -234,6 +236,11 @@ export const ERRORS = {
     Code.permissionDenied,
     'edgetcd: authentication is not enabled, so only the role root exists: add a user with ' +
       "the role's name and enable authentication, see docs/operation/authentication.md",
+  ],
+  roleWithoutUser: [
+    Code.permissionDenied,
+    'edgetcd: permission denied: the role of a binding acts as the user of its name, and there is ' +
+      'no such user: add it, and grant it a role, see docs/operation/authentication.md',
   ],
   roleWithoutTemplate: [
     Code.permissionDenied,
