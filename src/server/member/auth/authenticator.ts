@@ -123,6 +123,10 @@ export class Authenticator {
       }
       case 'admitted': {
         this.admissions.check(credential);
+        const isOwn = this.#environment.config.definition === null;
+        if (isOwn && credential.role !== 'root' && auth.user(credential.role) === null) {
+          throw EtcdError.of('roleWithoutUser');
+        }
         const user = { username: credential.role, authRevision: BigInt(auth.revision) };
         return callerOf(credential, user);
       }
