@@ -1,5 +1,6 @@
 import type { BackupReport } from '../../browse/backups.ts';
 import type { ReplicaState } from '../../browse/cost.ts';
+import type { ReleaseReport } from '../../browse/releases.ts';
 import type { messages } from '../../client/index.ts';
 import { locationInUrl } from '../../shared/api/placement/peer_url.ts';
 
@@ -29,6 +30,7 @@ export interface ClusterView {
   /** Also from the metrics. */
   readonly replicas?: readonly ReplicaState[];
   readonly backups?: BackupReport | null;
+  readonly deployed?: ReleaseReport | null;
 }
 
 export interface Quorum {

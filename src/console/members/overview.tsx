@@ -4,7 +4,7 @@ import { type ClusterView, titleOf } from './cluster_view.ts';
 
 /** The cluster as a whole: its leader, and how much of its quota the fullest member uses. */
 export function Overview({ cluster }: { readonly cluster: ClusterView }) {
-  const { members, leader, quotaBytes: quota = 0 } = cluster;
+  const { members, leader, deployed, quotaBytes: quota = 0 } = cluster;
   const [fullest] = members
     .flatMap(({ status }) => (typeof status === 'object' && status !== null ? [status] : []))
     .sort((a, b) => b.dbSizeInUse - a.dbSizeInUse);
@@ -22,6 +22,8 @@ export function Overview({ cluster }: { readonly cluster: ClusterView }) {
           </Fact>
         )}
         {cluster.backups?.isHealthy && <Fact name="Backups">{cluster.backups.text}</Fact>}
+        {deployed && <Fact name="Release">edgetcd {deployed.releases.join(' and ')}</Fact>}
+        {deployed?.level && <Fact name="Feature level">{deployed.level}</Fact>}
       </dl>
       {quota > 0 && (
         <>

@@ -1,6 +1,7 @@
 import { useCallback, useState } from 'preact/hooks';
 import { type BackupReport, readBackups } from '../../browse/backups.ts';
 import { type ReplicaState, readCost } from '../../browse/cost.ts';
+import { type ReleaseReport, readReleases } from '../../browse/releases.ts';
 import { Code, type Etcd, EtcdError, type messages } from '../../client/index.ts';
 import { problemOf } from '../connection.ts';
 import { useReading } from '../ui/use_data.ts';
@@ -49,11 +50,13 @@ async function readCluster(
   let quotaBytes = 0;
   let replicas: readonly ReplicaState[] = [];
   let backups: BackupReport | null = null;
+  let deployed: ReleaseReport | null = null;
   const showAll = (): void =>
     show({
       ...viewOf(members, statuses, alarms, places),
       replicas,
       backups,
+      deployed,
       ...(quotaBytes > 0 && { quotaBytes }),
     });
   showAll();
@@ -73,6 +76,7 @@ async function readCluster(
     const metrics = await etcd.maintenance.metrics(options).catch(() => '');
     quotaBytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics)?.[1]);
     backups = readBackups(metrics);
+    deployed = readReleases(metrics);
     const cost = readCost(metrics);
     replicas = cost.replicas;
     const placed = kindOf(members) === 'objects' ? cost.members : [];

@@ -3,6 +3,7 @@ import type { HostLocation } from '../api/placement/location.ts';
 import type { MemberHint } from '../api/placement/member_hint.ts';
 import { billedUnits, billing, prices, usageLimits } from '../config/prices.ts';
 import type { Activity } from './activity.ts';
+import type { MemberRelease } from './releases.ts';
 
 /** The events that come to an object, by the label `kind` of edgetcd_requests_total. */
 export const EVENTS = [
@@ -46,6 +47,8 @@ export interface MemberUsage {
   readonly activity?: Activity;
   /** Absent without a bucket. */
   readonly backups?: BackupHealth | undefined;
+  /** Absent in earlier releases. */
+  readonly release?: MemberRelease;
   /** Where the replicas are that have followed this member. */
   readonly replicas?: readonly HostLocation[];
 }

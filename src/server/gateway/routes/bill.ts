@@ -6,6 +6,7 @@ import { renderBackups } from '../../../shared/metrics/backups.ts';
 import { renderBill } from '../../../shared/metrics/deployment_bill.ts';
 import { renderMembers } from '../../../shared/metrics/deployment_members.ts';
 import { renderReplicas } from '../../../shared/metrics/deployment_replicas.ts';
+import { renderReleases } from '../../../shared/metrics/releases.ts';
 import type { MemberUsage } from '../../../shared/metrics/usage.ts';
 import type { Cluster } from '../cluster_members.ts';
 
@@ -33,7 +34,7 @@ export async function billOf(cluster: Cluster, endpoint: string | null): Promise
   const bill = renderBill(usages, endpoint === null, replicas);
   const members = renderMembers(usages, (member) => cluster.placeOf(member));
   const backups = renderBackups([...usages.values()].flatMap((usage) => usage?.backups ?? []));
-  return bill + members + backups + renderReplicas(replicas);
+  return bill + members + backups + renderReleases(usages) + renderReplicas(replicas);
 }
 
 /** Has neither field if the member is unreachable, or of a release without this request. */

@@ -1,3 +1,4 @@
+import type { Levels } from '../../../shared/metrics/releases.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -28,6 +29,10 @@ export class Maintenance {
       ...(backupBucket ? [new BackupTask(environment, node, backupBucket)] : []),
     ];
     if (quotaNotice !== null) environment.log('warn', quotaNotice);
+  }
+
+  get levels(): Levels {
+    return this.#versionMonitor.levels;
   }
 
   /** Responds to a peer's call, or returns null if the call is not about maintenance. */

@@ -2,6 +2,7 @@ import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
+import type { Levels } from '../../../shared/metrics/releases.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { compareVersions } from '../../state/cluster_version.ts';
@@ -59,6 +60,12 @@ export class VersionMonitor implements Part {
   /** The highest level that this member lets the cluster use now. */
   get acceptedLevel(): number {
     return this.#delayedUntilMs() === null ? FEATURE_LEVEL : this.#initialLevel;
+  }
+
+  /** For the metrics. */
+  get levels(): Levels {
+    const { featureLevel: current, downgradeTarget } = this.#node.machine.version;
+    return { current, heldUntilMs: this.#delayedUntilMs(), isDowngraded: downgradeTarget !== null };
   }
 
   /** The response to {@link FEATURE_LEVEL_PATH}. Earlier releases know only the first number. */

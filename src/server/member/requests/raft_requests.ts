@@ -15,7 +15,7 @@ import type { Idempotency } from '../../../shared/api/gen/command_pb.ts';
 import type { IdempotencyKey } from '../../../shared/api/idempotency.ts';
 import { writesOf } from '../../../shared/api/txn_operations.ts';
 import { withinQuota } from '../../../shared/config/disk.ts';
-import { isEnabled } from '../../../shared/config/features.ts';
+import { isEnabled, levelOf } from '../../../shared/config/features.ts';
 import { READ_LEASE_WAIT_MS_MAX } from '../../../shared/config/reads/read_lease.ts';
 import { requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
@@ -72,6 +72,7 @@ export class RaftRequests {
   readonly #sealKeeper: SealKeeper;
   readonly #keyExpirer: KeyExpirer;
   #digests: IdempotencyDigests | null = null;
+  #hasWarned = false;
 
   constructor(
     environment: MemberEnvironment,
@@ -212,6 +213,7 @@ export class RaftRequests {
       );
       throw EtcdError.of(isGuarded ? 'leaseProvided' : 'deadlinesUnsupported');
     }
+    if (!machine.supports('ensureTtl')) this.#warnOfEnsureTtl(request);
     const idempotency = key && this.#digestsOf(key, sent, context);
     if (key && !machine.supports('idempotencyKeys')) {
       if (key.since > 0) throw EtcdError.of('idempotencyKeyForgotten');
@@ -223,6 +225,18 @@ export class RaftRequests {
       const isOvertaken = outcome.error === STALE_TERM.error;
       done(isOvertaken ? { error: EtcdError.of('notCapable') } : outcome);
     });
+  }
+
+  /** An error would stop a rate limit that works, for the days after an upgrade or a downgrade. */
+  #warnOfEnsureTtl(request: CommandRequest): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = writesOf(request).some((write) => 'ensureTtl' in write && write.ensureTtl);
+    if (!this.#hasWarned) return;
+    const level = `feature level ${levelOf('ensureTtl')}: \`edgetcd doctor\` says when that begins`;
+    this.#environment.log(
+      'warn',
+      `an increment has ensure_ttl, which has no effect below ${level}`,
+    );
   }
 
   /** Counts the leases of a guest's command until it ends. @throws EtcdError */

@@ -4,6 +4,7 @@ import { PROBE_PATH } from '../../../shared/api/limit_probes.ts';
 import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { type Activity, ASLEEP } from '../../../shared/metrics/activity.ts';
 import { unhealthyReply } from '../../../shared/metrics/health.ts';
+import type { Levels } from '../../../shared/metrics/releases.ts';
 import { backupHealth, decodeBackupRecord } from '../../member/maintenance/backup_record.ts';
 import { recordedSuccessors } from '../../member/membership/forwarding.ts';
 import { REMOVED } from '../../member/peers/peer_identity.ts';
@@ -56,7 +57,9 @@ export class InspectionEndpoint {
     if (refusal !== null) return refusal;
     const successors = isScrape ? recordedSuccessors(platform.sql) : null;
     if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
-    if (path === '/usage') return usageReply(meter, await this.#activity(), this.#backups());
+    if (path === '/usage') {
+      return usageReply(meter, await this.#activity(), this.#backups(), this.#levels());
+    }
     if (!this.#object.isOpen) {
       if (isScrape) return serveSleeping(meter);
       await this.#object.open();
@@ -77,6 +80,11 @@ export class InspectionEndpoint {
     if (!bucketIn(this.#env, jurisdiction, jurisdictionOf(this.#env))) return undefined;
     const row = hasMetaTable(sql) ? new MetaTable(sql).bytes('backups') : null;
     return backupHealth(decodeBackupRecord(row), Date.now());
+  }
+
+  #levels(): Levels | undefined {
+    const { status } = this.#lifecycle;
+    return this.#object.isOpen && 'server' in status ? status.server.maintenance.levels : undefined;
   }
 
   async #activity(): Promise<Activity> {

@@ -6,6 +6,8 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import { AlarmType, RangeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { ETCD_VERSION } from '../../../shared/config/etcd_version.ts';
+import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import { RELEASE } from '../../../shared/config/release.ts';
 import { requestTimeoutMs } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import type { Activity } from '../../../shared/metrics/activity.ts';
@@ -16,6 +18,7 @@ import {
   unhealthyReply,
 } from '../../../shared/metrics/health.ts';
 import { METRICS_CONTENT_TYPE } from '../../../shared/metrics/member_metrics.ts';
+import type { Levels } from '../../../shared/metrics/releases.ts';
 import type { MemberUsage } from '../../../shared/metrics/usage.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
 import { reportedVersion } from '../../state/cluster_version.ts';
@@ -104,8 +107,10 @@ export function usageReply(
   meter: MetricsRecorder,
   activity: Activity,
   backups?: MemberUsage['backups'],
+  levels?: Levels,
 ): PlainReply {
-  const usage: MemberUsage = { ...meter.usage.usage, activity, backups };
+  const release = { name: RELEASE, knownLevel: FEATURE_LEVEL, levels };
+  const usage: MemberUsage = { ...meter.usage.usage, activity, backups, release };
   const body = JSON.stringify(usage);
   return { status: 200, contentType: 'application/json', body };
 }
