@@ -8,6 +8,7 @@ export {
   createGateway,
   type Gateway,
   type GatewayOptions,
+  type MountOptions,
 } from './server/gateway/app.ts';
 export type { ClusterTarget } from './server/gateway/clusters/cluster_router.ts';
 export type { GatewayEnv as Env, MemberNamespace } from './server/gateway/gateway_config.ts';

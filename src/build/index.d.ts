@@ -14,7 +14,7 @@ export interface Env {
   readonly ALLOW_NONE_AUTHENTICATION?: string;
   /** The roles that a binding to `EtcdService` may take: `root,app`. The first is the default. */
   readonly EDGETCD_BINDING_ROLES?: string;
-  /** The secret that opens all named clusters, and creates, lists and deletes them. */
+  /** The secret that opens the owner's route, backups, restores and all named clusters. */
   readonly EDGETCD_OPERATOR_TOKEN?: string;
 }
 
@@ -63,15 +63,26 @@ export interface Invocation {
 /** What your Worker says about its calls. */
 export type BindingOptions = Invocation | (Invocation & ClusterTarget);
 
+/** What your Worker says about a visitor's request that it passes on. */
+export type MountOptions = BindingOptions & {
+  /** The start of the request's path, below which the gateway serves: `/etcd`. */
+  readonly path?: string;
+};
+
 /** Serves the cluster to clients. Its methods can be passed on without their object. */
 export interface Gateway {
   /**
    * Serves a request, whose path begins with `/v3/`, `/v2/`, `/health` or the like.
    * @param context the platform's context, or the cluster and the rights of the request
    */
-  fetch(request: Request, env: Env, context?: BindingOptions | object): Promise<Response>;
+  fetch(request: Request, env: Env, context?: MountOptions | object): Promise<Response>;
   /** Connects a client in the same Worker, as its option `binding`. */
   binding(env: Env, options?: BindingOptions): Fetcher;
+  /**
+   * Serves the owner's route: pass it every request whose path begins with `/edgetcd/`. It is closed
+   * until the secret EDGETCD_OPERATOR_TOKEN has 32 characters, and then serves that token alone.
+   */
+  operate(request: Request, env: Env, context?: Invocation['context']): Promise<Response>;
 }
 
 /** The gateway for a Worker of one's own. Create it once, outside of the request handler. */

@@ -1,4 +1,4 @@
-import { GATEWAY, type LinkedGateway } from '../testing/gateway_link.ts';
+import { type Door, GATEWAY, type LinkedGateway } from '../testing/gateway_link.ts';
 
 /**
  * `edgetcd` in Node, which has no `cloudflare:workers`. A test can import a Worker that contains
@@ -16,19 +16,21 @@ interface Env {
 }
 
 /** @throws TypeError at once, because a client would repeat a failed request until its deadline */
-function binding(env: Env | undefined, context?: object) {
+function link(door: Door, env: Env | undefined, context?: object) {
   const gateway = env?.MEMBER?.[GATEWAY];
   if (env === undefined || gateway === undefined) throw new TypeError(ADVICE);
   return {
     fetch: (input: string | URL | Request, init?: RequestInit) =>
-      gateway(input, init, env, context),
+      gateway(input, init, env, context, door),
   };
 }
 
 const linked = {
   fetch: async (request: Request, env: Env, context?: object) =>
-    binding(env, context).fetch(request),
-  binding,
+    link('fetch', env, context).fetch(request),
+  binding: (env: Env, options?: object) => link('binding', env, options),
+  operate: async (request: Request, env: Env, context?: object) =>
+    link('operate', env, context).fetch(request),
 };
 
 export const createGateway = real?.createGateway ?? (() => linked);

@@ -1,7 +1,7 @@
-import { isClusterUrl } from '../shared/api/clusters/url.ts';
 import { Code } from '../shared/api/errors/client_errors.ts';
 import { formatRevision } from '../shared/api/freshness.ts';
 import type { RangeRequest, RangeResponse, UnaryMethods } from '../shared/api/gen/messages.ts';
+import { opensByToken } from '../shared/api/owner_route.ts';
 import { Auth } from './auth.ts';
 import { platformClock } from './clock.ts';
 import { Cluster } from './cluster.ts';
@@ -208,7 +208,7 @@ function channelOf(url: string, options: EtcdOptions): Channel {
   const newSession = (preferred: string | undefined, http = newHttp()) => {
     const query = preferred ? `?prefer=${preferred}` : '';
     const open: typeof openAt = (at, protocols) => openAt(at + query, protocols);
-    return new SessionChannel(target, open, isClusterUrl(url) ? http : null);
+    return new SessionChannel(target, open, opensByToken(url) ? http : null);
   };
   // A replica cannot tell whether the cluster has a leader.
   const ofWatches = prefer === 'reads' && !options.requireLeader ? 'watches' : prefer;

@@ -275,6 +275,8 @@ export const limits = {
   authTokenCacheBytesMax: 512 * 1_024,
   /** A token is a name, two numbers and a signature. */
   authTokenCharsMax: 4_096,
+  /** Nothing limits the guesses at the owner's route. So many hex digits have 128 bits. */
+  ownerSecretCharsMin: 32,
   /** How often a leader removes expired tokens. */
   authTokenSweepMs: 30_000,
   /** etcd's --max-learners: each costs the leader as much traffic as a voter. */

@@ -27,7 +27,7 @@ function callsOf(door: string): string[] {
 
 /** The doors behind each route of the gateway, or the test that covers a route without rules. */
 const ROUTES: Record<string, readonly string[] | string> = {
-  'POST /v3/*': ['Hono JSON', 'Node fast path', 'service binding'],
+  'POST /v3/*': ['Hono JSON', 'Node fast path', 'service binding', "owner's route"],
   'PUT /v3/*': 'the handler of POST, for a write with an idempotency key',
   'GET /v3/*': ['WebSocket', 'server-sent events', 'session', 'gRPC'],
   'ALL /v3/keys': ['keys at URLs', 'keys at URLs, by the front'],

@@ -18,6 +18,8 @@ import { OPERATOR_TOKEN, Site } from './site.ts';
 /** A user who has lost a right may use it for the bound of its reads. */
 const BOUND_MS = 1_000;
 
+const NOT_THE_OWNER = { refuses: () => true, refusal: /the owner's route takes only the secret/ };
+
 const sites: Site[] = [];
 const ending = new AbortController();
 
@@ -77,9 +79,16 @@ async function check(site: Site, situation: Situation, isLimit: boolean): Promis
       const own = kinds.filter((_, kind) => !situation.input || kind === i % kinds.length);
       const near = (door.isNear ? own : []).map(([kind, freshness]) => ({
         name: `${name}, ${kind}`,
+        situation,
         ...nearReads(door, caller, { ...freshness, ...situation.freshness }),
       }));
-      return [...near, { name, ...door.open({ ...caller, token }) }];
+      const opened = door.open({ ...caller, token });
+      if (!door.isOwners) return [...near, { name, situation, ...opened }];
+      if (!isLimit) return [{ name, situation: { ...situation, ...NOT_THE_OWNER }, ...opened }];
+      // The owner is root, whose calls would change the cluster under the other doors.
+      const calls = opened.calls.filter(({ needs }) => needs !== 'root');
+      const refuses = situation.isAboutGuests ? () => false : situation.refuses;
+      return [{ name, situation: { ...situation, refuses }, ...opened, calls }];
     });
   const faults: string[] = [];
   if (revoke !== undefined) {
@@ -88,7 +97,7 @@ async function check(site: Site, situation: Situation, isLimit: boolean): Promis
     await sleep(BOUND_MS);
   }
   if (situation.history) faults.push(...(await checkHistory(site, situation)));
-  for (const { name, calls, close } of doors) {
+  for (const { name, calls, close, situation } of doors) {
     for (const call of calls) {
       const fault = await faultOf(call, situation);
       if (fault !== null) faults.push(`${name}, ${call.name}: ${fault}`);

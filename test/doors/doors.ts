@@ -1,5 +1,6 @@
 import type { Freshness } from '../../src/shared/api/freshness.ts';
 import { takesFreshness } from '../../src/shared/api/methods.ts';
+import { OWNER_PATH } from '../../src/shared/api/owner_route.ts';
 import type { Target } from '../system/doors/door.ts';
 import type { OpenDoor, Visitor } from './call.ts';
 import { byIpv6 } from './listeners.ts';
@@ -23,6 +24,8 @@ export interface Door {
   readonly isNear?: true;
   /** The visitor has no token, but a service binding with the role of that token. */
   readonly isBound?: true;
+  /** It lies behind the owner's route, which refuses every token but the operator's. */
+  readonly isOwners?: true;
   /** Whether only the operator gets as far as the limits of the visitor's cluster. */
   readonly needsOperator?: (visitor: Visitor) => boolean;
 }
@@ -43,6 +46,10 @@ export const DOORS: Record<string, Door> = {
   'operator routes': { shape: 'deployed', open: operatorRoutes, needsOperator: () => true },
   'service binding': { shape: 'deployed', open: json, isNear: true, isBound: true },
   'service binding, session': { shape: 'deployed', open: session, isBound: true },
+  "owner's route": ofOwner(json),
+  "owner's route, WebSocket": ofOwner(webSocket),
+  "owner's route, keys at URLs": ofOwner(keysAtUrls),
+  "owner's route, operator routes": ofOwner(operatorRoutes),
   'Node fast path': { shape: 'start', open: json, isNear: true },
   'keys at URLs, by the front': { shape: 'start', open: keysAtUrls, isNear: true },
   gRPC: { shape: 'start', open: grpc, isNear: true },
@@ -50,6 +57,11 @@ export const DOORS: Record<string, Door> = {
   'gRPC at a Unix socket': { shape: 'listeners', open: grpc },
   'gRPC by IPv6 at 0.0.0.0': { shape: 'listeners', open: (visitor) => grpc(byIpv6(visitor)) },
 };
+
+function ofOwner(open: Door['open']): Door {
+  const below = (visitor: Visitor) => open({ ...visitor, url: visitor.url + OWNER_PATH });
+  return { shape: 'deployed', open: below, isOwners: true, needsOperator: () => true };
+}
 
 /** Otherwise the gateway takes a watch to a replica. */
 export function atMember<T extends Target>(target: T): T {

@@ -13,6 +13,8 @@ export interface Situation {
   readonly watchesGoOn?: true;
   /** The refusal is that of a token, which a service binding does not have. */
   readonly isAboutToken?: true;
+  /** The rule spares root. */
+  readonly isAboutGuests?: true;
   readonly input?: Partial<Input>;
   /** Replaces parts of what the near reads ask for. */
   readonly freshness?: Freshness;
@@ -198,6 +200,19 @@ export const LIMIT_RULES: Record<string, Record<string, Arrange>> = {
       const visitor = await site.addCluster(undefined, { requests_per_second: 1 });
       const refusal = /too many requests for this cluster/;
       return { visitor, isBurst: true, refuses: byMember, refusal };
+    },
+  },
+  "guests' share of leases": {
+    async 'a named cluster'(site) {
+      const bytes = 128_000;
+      const visitor = await site.addCluster(undefined, { bytes });
+      // The share is a quarter, and the leases of root count too.
+      for (let count = 0; count < bytes / limits.leaseBytes / 4; count += 50) {
+        const grant = () => site.v3(visitor, 'lease/grant', { TTL: 3_600 });
+        await Promise.all(Array.from({ length: 50 }, grant));
+      }
+      const refuses = ({ name }: Call) => /lease\/(grant|hold)$/.test(name);
+      return { visitor, isAboutGuests: true, refuses, refusal: /too many requests/ };
     },
   },
   size: {

@@ -26,7 +26,7 @@ const SHAPES = { deployed: Deployment, start: LocalCluster, listeners: Listeners
 export type ShapeName = keyof typeof SHAPES;
 
 export const PASSWORD = 'the-password-of-the-doors';
-export const OPERATOR_TOKEN = 'the-operator-of-the-doors';
+export const OPERATOR_TOKEN = 'the-operator-of-the-table-of-doors';
 const CLUSTER_KEY = 'the key by which the test of the doors signs tokens';
 
 const env = {

@@ -133,7 +133,10 @@ export class HttpChannel implements Channel {
     const init = { method, headers, body: body as string, signal };
     // A browser completes such a request after its page has closed, as for `revoke` on `pagehide`.
     const outlasts = path === '/v3/lease/revoke' && { keepalive: true };
-    return this.#fetcher.fetch(this.#url + path, { ...init, ...outlasts });
+    // The members' URLs need the path that a router in front of the gateway may remove.
+    const base = path.startsWith('/v3/cluster/') && /\w(\/.*)/.exec(this.#url);
+    const query = base ? `?base=${base[1]}` : '';
+    return this.#fetcher.fetch(this.#url + path + query, { ...init, ...outlasts });
   }
 
   /** @throws EtcdError when the text is not JSON, and so not from an etcd server */

@@ -34,7 +34,7 @@ export class SessionChannel implements Channel {
 
   /**
    * @param url of the endpoint, without a trailing slash
-   * @param http the same endpoint, if it is a named cluster
+   * @param http the same endpoint, if it is a named cluster or the owner's route
    */
   constructor(url: string, open: OpenSocket, http: Channel | null = null) {
     this.#url = url + SESSION_PATH;

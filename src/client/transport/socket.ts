@@ -34,8 +34,8 @@ export interface SocketLike {
 }
 
 /**
- * Opens a WebSocket to a URL. The protocols carry the token to a named cluster, and otherwise there
- * are none.
+ * Opens a WebSocket to a URL. The protocols carry the token to a named cluster or the owner's
+ * route, and otherwise there are none.
  */
 export type OpenSocket = (url: string, protocols: string[]) => SocketLike | Promise<SocketLike>;
 

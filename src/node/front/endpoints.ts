@@ -3,7 +3,7 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { connect, isIP, type Socket, type SocketConstructorOpts } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
-import { AT_ROOT_HEADER, isClusterUrl } from '../../shared/api/clusters/url.ts';
+import { AT_ROOT_HEADER } from '../../shared/api/clusters/url.ts';
 import { httpLimits } from '../../shared/config/http.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
@@ -59,7 +59,7 @@ export class Endpoint {
   /** @param headers alternating names and values, with the Host */
   request(method: string, target: string, headers: readonly string[]): ClientRequest {
     const path = this.#parsed.pathname.replace(/\/$/, '') + target;
-    const all = isClusterUrl(this.url) ? [...headers, AT_ROOT_HEADER, '1'] : headers;
+    const all = this.#parsed.pathname.length > 1 ? [...headers, AT_ROOT_HEADER, '1'] : headers;
     return request({ method, path, headers: all, agent: this.#agent });
   }
 

@@ -8,6 +8,7 @@ import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
 import { LIMITS_QUERY } from '../../shared/api/limit_probes.ts';
 import { PORT_HEADER } from '../../shared/api/member_port.ts';
 import { methodOf, waits } from '../../shared/api/methods.ts';
+import { OWNER_PATH } from '../../shared/api/owner_route.ts';
 import { limits } from '../../shared/config.ts';
 import { SettingsError } from '../../shared/lib/env_reader.ts';
 import { unhealthyReply } from '../../shared/metrics/health.ts';
@@ -24,12 +25,19 @@ import { idlePolicy } from './heartbeats.ts';
 import { isLogged, logged } from './http/access_log.ts';
 import { type BodyBounds, discardBody, readText } from './http/body.ts';
 import { mayUseCookie, restrictOrigins } from './http/cors.ts';
-import { complaintAboutPage, refusedPage } from './http/foreign_page.ts';
+import { complaintAboutPage, refusedAtMount, refusedPage } from './http/foreign_page.ts';
 import { sized } from './http/head.ts';
 import { rejectHost } from './http/host_whitelist.ts';
 import { LargeBodies } from './http/large_bodies.ts';
 import { unrouted } from './http/not_found.ts';
-import { KEYS_PATH, requestPath, requestQuery, warnOfSlashes } from './http/path.ts';
+import {
+  below,
+  KEYS_PATH,
+  rawPath,
+  requestPath,
+  requestQuery,
+  warnOfSlashes,
+} from './http/path.ts';
 import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
 import { rejectAtPort } from './http/restricted_port.ts';
@@ -48,6 +56,7 @@ import { answerWebRpc, isWebRpc, preflight } from './routes/connect.ts';
 import { showMembers } from './routes/members_page.ts';
 import { hasSecret, requireMetricsAccess } from './routes/metrics_auth.ts';
 import { restoreMember, saveMember } from './routes/operator_routes.ts';
+import { admitOwner } from './routes/owner_route.ts';
 import { forwardToMember } from './routes/peer_route.ts';
 import { PLAIN_PATHS, plainAnswer, probeLimits } from './routes/status_routes.ts';
 import { withTlsFiles } from './routes/tls_files.ts';
@@ -71,19 +80,25 @@ export interface GatewayOptions {
 /** What the embedding Worker says about its calls. */
 export type BindingOptions = Invocation | (Invocation & ClusterTarget);
 
+/** What it says about a visitor's request that it passes on. */
+export type MountOptions = BindingOptions & {
+  /** The start of the request's path, below which the gateway serves: `/etcd`. */
+  readonly path?: string;
+};
+
 /** What the entrypoint for service bindings says about a call. */
 interface ServiceCall extends Invocation {
   readonly bindingProps: unknown;
 }
 
+type Given = ExecutionContext | MountOptions | ServiceCall;
+
 export interface Gateway {
-  fetch(
-    request: Request,
-    env: GatewayEnv,
-    context?: ExecutionContext | BindingOptions | ServiceCall,
-  ): Promise<Response>;
+  fetch(request: Request, env: GatewayEnv, context?: Given): Promise<Response>;
   /** Connects a client in the same Worker, as a service binding to another one would. */
   binding(env: GatewayEnv, options?: BindingOptions): Pick<Fetcher, 'fetch'>;
+  /** Serves the owner's route, below /edgetcd/: all clusters, for the operator token alone. */
+  operate(request: Request, env: GatewayEnv, context?: Invocation['context']): Promise<Response>;
 }
 
 /**
@@ -92,33 +107,20 @@ export interface Gateway {
  */
 export function createGateway(options: GatewayOptions = {}): Gateway {
   const deployments = new Deployments();
-  const siteOf = (env: GatewayEnv) => deployments.of(env);
-  const { app, clusters } = createRouter(deployments, options);
-  rehearse(app.router);
-  const route = async (
-    request: Request,
-    env: GatewayEnv,
-    given: ExecutionContext | BindingOptions | ServiceCall = {},
-  ): Promise<Response> => {
-    const invocation = 'waitUntil' in given ? { context: given } : given;
-    setInvocation(request, invocation);
-    const context = workerContext(invocation);
-    if ('bindingProps' in given) {
-      const served = clusters.serveBinding(request, env, given.bindingProps);
-      return completed(served.catch(failure), context);
-    }
-    if (isTarget(given)) {
-      return completed(clusters.serveFor(request, env, given).catch(failure), context);
-    }
-    const refused = await refusal(request, env, siteOf).catch(failure);
-    return refused ?? completed(app.fetch(request, env), context);
-  };
-  const serve: Gateway['fetch'] = async (request, env, context) => {
+  const router = createRouter(deployments, options);
+  rehearse(router.app.router);
+  const route = doorsOf(router, deployments);
+  const serve = async (door: keyof Gateway, request: Request, env: GatewayEnv, given?: Given) => {
     const startMs = Date.now();
-    const response = await route(request, env, context);
+    const invocation = given && 'waitUntil' in given ? { context: given } : (given ?? {});
+    setInvocation(request, invocation);
+    const served = route(door, request, env, invocation).catch(failure);
+    const response = await completed(served, workerContext(invocation));
     if (response.status >= 400) await discardBody(request);
     if (request.method === 'GET' || request.method === 'HEAD') forbidCaching(response);
-    if (env.ETCD_CORS) restrictOrigins(response, request.headers.get('origin'), env.ETCD_CORS);
+    const origin = request.headers.get('origin');
+    if (door === 'operate') restrictOrigins(response, null, '');
+    else if (env.ETCD_CORS) restrictOrigins(response, origin, env.ETCD_CORS);
     const requestId = givenRequestId(request.headers);
     if (isLogged(env, request, response.status)) {
       return logged(request, response, requestId ?? crypto.randomUUID(), startMs);
@@ -127,15 +129,44 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     return response;
   };
   return {
-    // Calls by `binding` do not pass the edge.
     fetch: (request, env, context) => {
-      if (env.EDGETCD_DEVELOPMENT === 'yes') warnOfSlashes(request);
-      return serve(request, env, context);
+      if (env.EDGETCD_DEVELOPMENT !== 'yes') return serve('fetch', request, env, context);
+      // Calls by `binding` do not pass the edge.
+      warnOfSlashes(request);
+      // `edgetcd dev` names one URL, whether the Worker is an app or the gateway alone.
+      const isOwner = rawPath(request).startsWith(`${OWNER_PATH}/`) && !isMount(context);
+      return serve(isOwner ? 'operate' : 'fetch', request, env, context);
     },
     binding: (env, given) => ({
-      fetch: (input, init) => fetchEmbedded((request) => serve(request, env, given), input, init),
+      fetch: (input, init) =>
+        fetchEmbedded((request) => serve('binding', request, env, given), input, init),
       [BINDING_TARGET]: { env, cluster: given && 'cluster' in given ? given.cluster : null },
     }),
+    operate: (request, env, context) => serve('operate', request, env, { context }),
+  };
+}
+
+/** Gives a request the rights of the way by which it has come, and routes it. */
+function doorsOf({ app, clusters }: ReturnType<typeof createRouter>, deployments: Deployments) {
+  const siteOf = (env: GatewayEnv) => deployments.of(env);
+  return async (
+    door: keyof Gateway,
+    request: Request,
+    env: GatewayEnv,
+    given: MountOptions | ServiceCall,
+  ): Promise<Response> => {
+    if (door === 'operate') {
+      const owner = admitOwner(request, env);
+      if (!('role' in owner)) return owner;
+      return below(request, OWNER_PATH, () => clusters.serveAll(request, env, owner, true));
+    }
+    if ('bindingProps' in given) return clusters.serveBinding(request, env, given.bindingProps);
+    const enter = async () => {
+      if (!isTarget(given)) return (await refusal(request, env, siteOf)) ?? app.fetch(request, env);
+      const refused = door === 'fetch' ? refusedAtMount(request, env) : null;
+      return refused ?? clusters.serveFor(request, env, given, door === 'binding');
+    };
+    return given.path ? below(request, given.path.replace(/\/$/, ''), enter) : enter();
   };
 }
 
@@ -186,6 +217,10 @@ function isTarget(given: object): given is ClusterTarget {
   return 'cluster' in given || 'role' in given;
 }
 
+function isMount(given: Given = {}): boolean {
+  return 'path' in given || isTarget(given);
+}
+
 /** The error for a request whose port, host or page may not use the deployment; null if it may. */
 async function refusal(
   request: Request,
@@ -208,8 +243,8 @@ async function refusal(
 }
 
 /** The platform may drop a request whose client has gone, unless it is asked to wait. */
-function completed<T>(response: T | Promise<T>, context: Invocation['context']): T | Promise<T> {
-  context?.waitUntil(Promise.resolve(response).catch(() => undefined));
+function completed<T>(response: Promise<T>, context: Invocation['context']): Promise<T> {
+  context?.waitUntil(response.catch(() => undefined));
   return response;
 }
 

@@ -4,14 +4,20 @@ import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { methodOf } from '../../shared/api/methods.ts';
 import { SESSION_PATH } from '../../shared/api/session/methods.ts';
 import type { Deployment } from './deployment.ts';
+import { baseOf, requestQuery } from './http/path.ts';
 
 const HOST = /^([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i;
+const STATED_PATH = /^base=((?:\/[\w.~%-]+){1,16})$/;
 
 /**
  * The URL at which the caller has reached the cluster. The headers of a proxy need no trust,
  * because only this caller gets the URL back.
  */
-export function clientUrlOf({ url, headers }: Request, { path = '' }: Deployment): string {
+export function clientUrlOf(request: Request, site: Deployment): string {
+  const { url, headers } = request;
+  // A router may have removed the start of the path, which then only the client knows.
+  const path =
+    STATED_PATH.exec(requestQuery(request))?.[1] ?? (baseOf(request) || (site.path ?? ''));
   const forwarded = (name: string, form: RegExp) =>
     form.exec(headers.get(`x-forwarded-${name}`)?.split(',')[0]?.trim() ?? '')?.[0];
   const { protocol, host } = new URL(url);

@@ -144,8 +144,8 @@ export class Deployment extends Shape {
       import { withReleases } from ${JSON.stringify(beside('releases.ts'))};
       import { withFaults } from ${JSON.stringify(beside('faulty_platform.ts'))};
       import { withConditions } from ${JSON.stringify(conditionsModule)};
-      import { withBindings } from ${JSON.stringify(beside('bound_worker.ts'))};
-      const worker = withReleases(own, next);
+      import { withBindings, withOwnerRoute } from ${JSON.stringify(beside('bound_worker.ts'))};
+      const worker = withReleases(withOwnerRoute(own), withOwnerRoute(next));
       const { default: gateway, EtcdMember } = withFaults(withConditions(worker));
       export * from ${JSON.stringify(own)};
       export default withBindings(gateway);

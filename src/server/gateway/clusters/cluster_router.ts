@@ -12,7 +12,7 @@ import { type BodyBounds, readText } from '../http/body.ts';
 import { CORS_HEADERS } from '../http/cors.ts';
 import { unrouted } from '../http/not_found.ts';
 import { Parameters } from '../http/parameters.ts';
-import { rawPath, requestPath, requestQuery } from '../http/path.ts';
+import { below, rawPath, requestPath, requestQuery, startOfPath } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
 import { REVISION_HEADER } from '../keys/key_responses.ts';
 import { operatorRefusal } from '../routes/operator_routes.ts';
@@ -61,15 +61,22 @@ export class ClusterRouter {
   }
 
   /**
-   * @param bound the rights of a service binding, which replace the credential of the request
+   * @param bound the rights of a binding or of the owner, instead of the request's credential
+   * @param isOwner the Worker's own code needs no setting for a named cluster, so its owner must
+   *   reach them without one
    * @throws EtcdError
    */
-  async fetch(request: Request, env: GatewayEnv, bound?: Admission): Promise<Response> {
+  async fetch(
+    request: Request,
+    env: GatewayEnv,
+    bound?: Admission,
+    isOwner = false,
+  ): Promise<Response> {
     const site = this.#deployments.of(env);
     const { access, url } = site.settings.named;
     const [, first, name, operation] = rawPath(request).split('/');
     if (first !== 'clusters') return unrouted(request, requestPath(request));
-    if (access === 'off' && url === null) {
+    if (access === 'off' && url === null && !isOwner) {
       const way = 'the variable EDGETCD_CLUSTERS of a deployment enables them';
       throw new EtcdError(Code.notFound, `edgetcd: there are no named clusters here: ${way}`);
     }
@@ -84,19 +91,27 @@ export class ClusterRouter {
     const path = PREFIX + name;
     const members = site.settings.named.admitsUsers ? site.cluster.names : [];
     const laterTokens = { isOpen: access === 'open', members };
-    const response = await inside(request, name, () =>
+    return below(request, path, () =>
       this.#serveNamed(request, env, name, admission, bound ? { path } : { path, laterTokens }),
     );
-    const location = response.headers.get('location');
-    if (location?.startsWith('/')) response.headers.set('location', PREFIX + name + location);
-    return response;
   }
 
-  /** Serves a request that the embedding Worker has authorized. @throws EtcdError */
-  async serveFor(request: Request, env: GatewayEnv, target: ClusterTarget): Promise<Response> {
+  /**
+   * Serves a request that the embedding Worker has authorized.
+   * @param isClient it comes by `gateway.binding`, and is no visitor's request at a mount
+   * @throws EtcdError
+   */
+  async serveFor(
+    request: Request,
+    env: GatewayEnv,
+    target: ClusterTarget,
+    isClient: boolean,
+  ): Promise<Response> {
     const admission = target.role === undefined ? null : admitAs(target.role, target.sub);
     // A name that is undefined by mistake must not lead to the deployment's own cluster.
     const cluster = 'cluster' in target ? (target.cluster ?? '') : null;
+    const opensAll = isClient && cluster === null && admission?.role === 'root';
+    if (opensAll) return this.serveAll(request, env, admission);
     return this.#serveAs(request, env, cluster, admission);
   }
 
@@ -104,9 +119,20 @@ export class ClusterRouter {
   async serveBinding(request: Request, env: GatewayEnv, props: unknown): Promise<Response> {
     const { bindingRoles } = this.#deployments.of(env).settings;
     const { admission, cluster } = admitService(props, bindingRoles);
-    const isNamedByPath = cluster === null && `${rawPath(request)}/`.startsWith(PREFIX);
-    if (isNamedByPath) return this.fetch(request, env, admission);
+    if (cluster === null) return this.serveAll(request, env, admission);
     return this.#serveAs(request, env, cluster, admission);
+  }
+
+  /** Serves a caller with these rights in whichever cluster its path names. @throws EtcdError */
+  serveAll(
+    request: Request,
+    env: GatewayEnv,
+    admission: Admission,
+    isOwner = false,
+  ): Response | Promise<Response> {
+    const isNamed = `${rawPath(request)}/`.startsWith(PREFIX);
+    if (isNamed) return this.fetch(request, env, admission, isOwner);
+    return this.#serveAs(request, env, null, admission);
   }
 
   /** @param cluster null: the deployment's own */
@@ -157,7 +183,11 @@ export class ClusterRouter {
     }
     if (bound) checkRoot(bound);
     else await this.#access.checkAll(request, prefix, this.#deployments.of(env));
-    const administration = new ClusterAdministration(this.#clustersOf(env));
+    const clusters = this.#clustersOf(env);
+    // A list must not create the directory of a deployment that may never need one.
+    const isOff = this.#deployments.of(env).settings.named.access === 'off';
+    if (isOff && !(await clusters.exist())) return json(200, { clusters: [] });
+    const administration = new ClusterAdministration(clusters);
     const page = await administration.list(prefix, after, Number(limit));
     return json(200, page);
   }
@@ -273,23 +303,6 @@ async function forward(
   }
 }
 
-/**
- * Hides the first part of the path from the routes. A new Request with another URL would lose the
- * signal that the client has disconnected.
- */
-async function inside<T>(request: Request, name: string, serve: () => T): Promise<Awaited<T>> {
-  const start = startOfPath(request);
-  const value =
-    request.url.slice(0, start) + request.url.slice(start + PREFIX.length + name.length);
-  Object.defineProperty(request, 'url', { value, configurable: true });
-  try {
-    return await serve();
-  } finally {
-    // The log has the complete path.
-    Reflect.deleteProperty(request, 'url');
-  }
-}
-
 /** The v2 API has users of its own, so it cannot act as one of v3. @throws EtcdError */
 function checkApi(request: Request, admission: Admission | null): void {
   if (admission === null || admission.role === 'root' || !isV2(request)) return;
@@ -305,10 +318,6 @@ function checkRoot({ role }: Admission): void {
 
 function isV2(request: Request): boolean {
   return /^\/v2(\/|$)/.test(requestPath(request));
-}
-
-function startOfPath({ url }: Request): number {
-  return url.indexOf('/', url.indexOf('://') + 3);
 }
 
 function readCopy(text: string): { readonly to: string; readonly revision: string | null } {

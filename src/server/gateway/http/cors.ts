@@ -61,10 +61,16 @@ export function mayUseCookie(request: Request, allowed: string | undefined): boo
   return isListed(origin, items);
 }
 
+/** Whether the list in ETCD_CORS has the origin, or `*`. */
+export function allowsOrigin(origin: string, allowed: string): boolean {
+  const items = allowed.split(',').map((item) => item.trim());
+  return items.includes('*') || isListed(origin, items);
+}
+
 /**
  * etcd requires a port in every item of the list, but browsers omit the default port of the scheme.
  */
-export function isListed(origin: string, items: readonly string[]): boolean {
+function isListed(origin: string, items: readonly string[]): boolean {
   return items.includes(origin) || items.some((item) => originOf(item) === origin);
 }
 

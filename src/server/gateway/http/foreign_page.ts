@@ -5,7 +5,8 @@ import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 import { ANYWHERE, callWithFailover } from '../member_call.ts';
 import { PLAIN_PATHS } from '../routes/status_routes.ts';
-import { isListed } from './cors.ts';
+import { allowsOrigin } from './cors.ts';
+import { rejectHost } from './host_whitelist.ts';
 import { requestPath } from './path.ts';
 import { errorResponse } from './responses.ts';
 
@@ -53,6 +54,40 @@ export async function refusedPage(
   if (isHarmless(request)) return null;
   const site = siteOf(env);
   if (!site.settings.open || (await requiresLogin(site))) return null;
+  return denial(complaint);
+}
+
+/**
+ * The error for a page that may not use a mount; null if it may. A mount gives its role to every
+ * request, so headers of CORS are not enough: a browser sends a write, and opens a WebSocket,
+ * before it sees them.
+ */
+export function refusedAtMount(request: Request, env: GatewayEnv): Response | null {
+  const { ETCD_CORS: origins, ETCD_HOST_WHITELIST: hosts } = env;
+  const isLoopback = env.EDGETCD_LOOPBACK_ONLY === 'yes';
+  if (!isLoopback && !origins) return null;
+  const origin = request.headers.get('origin');
+  // The Worker may give a request of its own any URL.
+  if ((origin === null && !request.headers.has('host')) || isHarmless(request)) return null;
+  if (isLoopback) {
+    const complaint = complaintAboutPage(request, env);
+    if (complaint !== null) return denial(complaint);
+    return hosts ? rejectHost(request, hosts) : null;
+  }
+  if (origin === null || isOwnPage(request) || allowsOrigin(origin, origins ?? '')) return null;
+  return denial(`pages of ${origin} may not use this cluster: ETCD_CORS lists those that may`);
+}
+
+/** Whether the request comes from no page, or from one of the site that it is sent to. */
+export function isOwnPage({ url, headers }: Request): boolean {
+  const origin = headers.get('origin');
+  if (origin === null) return true;
+  // The Worker may have given the request another URL.
+  const hosts = [new URL(url).host, headers.get('host')];
+  return URL.canParse(origin) && hosts.includes(new URL(origin).host);
+}
+
+function denial(complaint: string): Response {
   return errorResponse(new EtcdError(Code.permissionDenied, `edgetcd: ${complaint}`));
 }
 
@@ -64,8 +99,7 @@ function isHarmless(request: Request): boolean {
 }
 
 function isTrusted(origin: string, origins = '', hosts = ''): boolean {
-  const items = origins.split(',').map((item) => item.trim());
-  if (items.includes('*') || isListed(origin, items)) return true;
+  if (allowsOrigin(origin, origins)) return true;
   if (!URL.canParse(origin)) return false;
   const host = new URL(origin).hostname;
   return isThisMachine(host) || hosts.split(',').some((item) => item.trim() === host);

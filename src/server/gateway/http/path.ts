@@ -69,3 +69,44 @@ function decoded(path: string): string {
     return path; // A stray percent sign matches no route.
   }
 }
+
+const BASE = Symbol('base');
+
+type Mounted = Request & { [BASE]?: string };
+
+/**
+ * Hides the first part of the path from the routes. A new Request with another URL would lose the
+ * signal that the client has disconnected. A request outside of the prefix stays as it is.
+ */
+export async function below(
+  request: Mounted,
+  prefix: string,
+  serve: () => Response | Promise<Response>,
+): Promise<Response> {
+  if (prefix === '' || !rawPath(request).startsWith(`${prefix}/`)) return serve();
+  const { url, [BASE]: outer = '' } = request;
+  const start = startOfPath(request);
+  const show = (value: string, base: string) => {
+    Object.defineProperty(request, 'url', { value, configurable: true });
+    request[BASE] = base;
+  };
+  show(url.slice(0, start) + url.slice(start + prefix.length), outer + prefix);
+  try {
+    const response = await serve();
+    const location = response.headers.get('location');
+    if (location?.startsWith('/')) response.headers.set('location', prefix + location);
+    return response;
+  } finally {
+    // The log has the complete path.
+    show(url, outer);
+  }
+}
+
+/** All that {@link below} hides of the path. */
+export function baseOf(request: Mounted): string {
+  return request[BASE] ?? '';
+}
+
+export function startOfPath({ url }: Request): number {
+  return url.indexOf('/', url.indexOf('://') + 3);
+}

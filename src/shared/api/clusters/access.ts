@@ -36,7 +36,7 @@ export async function accessOf(
   { operatorToken, key, isOpen, sponsorOf }: AccessRules,
 ): Promise<Access> {
   if (token !== null && operatorToken !== null && equalSecrets(token, operatorToken)) {
-    return { isGranted: true, admission: { ...admitAs('root'), secret: digestOf(operatorToken) } };
+    return { isGranted: true, admission: asOperator(operatorToken) };
   }
   const signed = token && key !== null && isJwt(token) ? await verify(token, key, cluster) : null;
   if (signed !== null && typeof signed === 'object') return { isGranted: true, admission: signed };
@@ -44,6 +44,11 @@ export async function accessOf(
   const sponsor = token === null ? null : await sponsorOf(token);
   if (sponsor === null) return { isGranted: false, problem: signed };
   return { isGranted: true, admission: { ...admitAs('root'), sponsor } };
+}
+
+/** The rights of the operator token. They end on open connections when a deploy replaces it. */
+export function asOperator(token: string): Admission {
+  return { ...admitAs('root'), secret: digestOf(token) };
 }
 
 /** Names a secret. */
