@@ -1,9 +1,14 @@
 import type { Clock, Etcd, EtcdOptions } from '../client/index.ts';
 
 export interface ClusterOptions {
-  /** The number of members: 3 if not set. */
+  /**
+   * The path of the Worker's wrangler file. The cluster then has the variables and the members of
+   * that file, and is closed as in production. Without it, the cluster is open to every client.
+   */
+  readonly config?: string;
+  /** The number of members: that of `config`, or else 3. */
   readonly members?: 1 | 3 | 5;
-  /** The variables of the deployment, as in wrangler.toml. */
+  /** The variables and secrets of the deployment. They replace those of `config`. */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
@@ -33,8 +38,8 @@ export interface Cluster {
   /** For code under test that creates its own client: `new Etcd({ binding })`. */
   readonly binding: ClusterBinding;
   /**
-   * A binding to the entrypoint `EtcdService` with these props. The variable EDGETCD_BINDING_ROLES
-   * is `root` unless the test sets it.
+   * A binding to the entrypoint `EtcdService` with these props. Without `config`, the variable
+   * EDGETCD_BINDING_ROLES is `root` unless the test sets it.
    */
   service(props?: { role?: string; sub?: string; cluster?: string }): ClusterBinding;
   /** For a Worker under test that has edgetcd inside: `worker.fetch(request, cluster.env)`. */
@@ -42,7 +47,10 @@ export interface Cluster {
   readonly clock: TestClock;
   /** The names of the members. */
   readonly members: readonly string[];
-  /** Opens a client of the cluster. It is closed with the cluster. */
+  /**
+   * Opens a client of the cluster. It is closed with the cluster. With `config` and without `auth`,
+   * it has the role root.
+   */
   client(options?: Omit<EtcdOptions, 'endpoints' | 'binding'>): Etcd;
   /**
    * The name of the leader. During an election, the clock moves forward to its end.

@@ -2,13 +2,12 @@ import { Etcd, type EtcdOptions } from '../client/index.ts';
 import type { CallContext, MemberRpc } from '../shared/api/call.ts';
 import type { Cluster, ClusterBinding, ClusterEnv, ClusterOptions } from './api.ts';
 import { ClusterClock } from './clock.ts';
+import { variablesIn } from './configuration.ts';
 import { Deployment } from './platform/deployment.ts';
 
-/** The variables of a cluster, unless the test sets them. */
+/** The variables of every cluster, unless the test sets them. */
 const VARIABLES = {
   EDGETCD_CLUSTER: 'edgetcd',
-  ALLOW_NONE_AUTHENTICATION: 'yes',
-  EDGETCD_BINDING_ROLES: 'root',
   EDGETCD_FEATURE_DELAY: '0',
   ETCD_LOG_LEVEL: 'error',
   EDGETCD_ACCESS_LOG: 'off',
@@ -19,22 +18,27 @@ const ELECTION_MS_MAX = 30_000;
 /** The pause between two attempts, by the clock of the cluster. */
 const PAUSE_MS = 50;
 
-const ANYBODY: CallContext = { token: null, timeoutMs: null, requireLeader: false };
+const AS_ROOT: CallContext = {
+  token: null,
+  timeoutMs: null,
+  requireLeader: false,
+  admission: { role: 'root', issuedMs: null, expiresMs: null },
+};
 
 /** Starts a cluster in this process. The promise resolves when it has a leader and serves. */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const { members = 3, variables = {} } = options;
-  if (![1, 3, 5].includes(members)) {
+  const { config, members = config === undefined ? 3 : undefined, variables = {} } = options;
+  if (members !== undefined && ![1, 3, 5].includes(members)) {
     throw new TypeError(`the option members is ${members}: it must be 1, 3 or 5`);
   }
-  const founders = Array.from({ length: members }, (_, i) => `m${i + 1}=do://m${i + 1}`);
-  const { ALLOW_NONE_AUTHENTICATION: isOpen = 'yes' } = variables;
-  const cluster = new InProcessCluster({
+  const founders = Array.from({ length: members ?? 0 }, (_, i) => `m${i + 1}=do://m${i + 1}`);
+  const all = {
     ...VARIABLES,
-    EDGETCD_CLUSTERS: isOpen === 'yes' ? 'open' : 'on',
-    ETCD_INITIAL_CLUSTER: founders.join(),
+    ...(config === undefined ? openVariables(variables) : await variablesIn(config)),
+    ...(members && { ETCD_INITIAL_CLUSTER: founders.join() }),
     ...variables,
-  });
+  };
+  const cluster = new InProcessCluster(all, config !== undefined);
   try {
     await cluster.serving();
     return cluster;
@@ -44,9 +48,14 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
   }
 }
 
+/** The variables of a cluster without a wrangler file, which every client may use. */
+function openVariables({ ALLOW_NONE_AUTHENTICATION = 'yes' }: Readonly<Record<string, string>>) {
+  const EDGETCD_CLUSTERS = ALLOW_NONE_AUTHENTICATION === 'yes' ? 'open' : 'on';
+  return { ALLOW_NONE_AUTHENTICATION, EDGETCD_CLUSTERS, EDGETCD_BINDING_ROLES: 'root' };
+}
+
 interface Variables extends Readonly<Record<string, string>> {
   readonly EDGETCD_CLUSTER: string;
-  readonly ETCD_INITIAL_CLUSTER: string;
 }
 
 class InProcessCluster implements Cluster {
@@ -57,16 +66,23 @@ class InProcessCluster implements Cluster {
   /** What the names of the objects begin with. */
   readonly #prefix: string;
   readonly #clients = new Set<Etcd>();
+  /** The binding of {@link client}. */
+  readonly #own: ClusterBinding;
 
-  constructor(variables: Variables) {
+  /** @param isClosed the test's own calls need a role */
+  constructor(variables: Variables, isClosed: boolean) {
     const deployment = new Deployment(this.clock, variables);
     this.#deployment = deployment;
     this.env = deployment.env;
     this.#prefix = `${variables.EDGETCD_CLUSTER}/`;
-    for (const founder of variables.ETCD_INITIAL_CLUSTER.split(',')) {
+    for (const founder of (variables['ETCD_INITIAL_CLUSTER'] || 'default').split(',')) {
       deployment.object(this.#prefix + founder.split('=')[0]);
     }
     this.binding = { fetch: (input, init) => deployment.fetch(input, init) };
+    const root = { role: 'root', context: { waitUntil: () => {} } };
+    this.#own = isClosed
+      ? { fetch: (input, init) => deployment.fetch(input, init, this.env, root, 'binding') }
+      : this.binding;
   }
 
   get members(): readonly string[] {
@@ -81,8 +97,8 @@ class InProcessCluster implements Cluster {
   }
 
   client(options: Omit<EtcdOptions, 'endpoints' | 'binding'> = {}): Etcd {
-    const { binding, clock } = this;
-    const client = new Etcd({ clock, ...options, binding });
+    const binding = options.auth ? this.binding : this.#own;
+    const client = new Etcd({ clock: this.clock, ...options, binding });
     this.#clients.add(client);
     return client;
   }
@@ -90,7 +106,7 @@ class InProcessCluster implements Cluster {
   async leader(): Promise<string> {
     await this.serving();
     for (const name of this.#running) {
-      const { leader } = await this.#stub(name).call('/v3/maintenance/status', '{}', ANYBODY);
+      const { leader } = await this.#stub(name).call('/v3/maintenance/status', '{}', AS_ROOT);
       if (leader === name) return name;
     }
     throw new Error('no member of the cluster leads');
@@ -129,10 +145,10 @@ class InProcessCluster implements Cluster {
     const read = async (): Promise<string | null> => {
       // A read alone would leave a sleeping cluster without its leader.
       await (
-        await this.binding.fetch('http://etcd/v3/cluster/member/list', { method: 'POST' })
+        await this.#own.fetch('http://etcd/v3/cluster/member/list', { method: 'POST' })
       ).text();
       const init = { method: 'POST', body: '{"key":"AA=="}' };
-      const response = await this.binding.fetch('http://etcd/v3/kv/range', init);
+      const response = await this.#own.fetch('http://etcd/v3/kv/range', init);
       // Any other status is a member's response too, such as one that asks for a token.
       if (response.status < 500) return null;
       const { error } = (await response.json()) as { readonly error: string };

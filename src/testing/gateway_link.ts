@@ -4,10 +4,14 @@
  */
 export const GATEWAY = Symbol.for('edgetcd.gateway');
 
+/** The method of the gateway that the Worker has called. */
+export type Door = 'fetch' | 'binding' | 'operate';
+
 /** Serves a request as the gateway of a Worker with this environment. */
 export type LinkedGateway = (
   input: string | URL | Request,
   init: RequestInit | undefined,
   env: object,
   context: object | undefined,
+  door: Door,
 ) => Promise<Response>;

@@ -24,6 +24,7 @@ function deployedAs(name: string): Release {
     return {
       ...worker,
       default: {
+        ...worker.default,
         fetch: (request, env, context) => worker.default.fetch(request, named(env), context),
       },
       EtcdMember: new Proxy(worker.EtcdMember, {

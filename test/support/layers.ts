@@ -63,7 +63,10 @@ export const layers: Readonly<Record<string, Layer>> = {
     packages: [node, 'ws'],
   },
   'cli/conditions': { values: ['api', 'config'], types: ['gateway', 'worker'] },
-  'cli/init': { values: ['config', 'node/common'], packages: [node, 'jsonc-parser', 'smol-toml'] },
+  'cli/init': {
+    values: ['api', 'config', 'node/common'],
+    packages: [node, 'jsonc-parser', 'smol-toml'],
+  },
   'node/tools': { values: ['node/toolchain'], packages: [node] },
   'node/toolchain': { values: [], packages: [node] },
   'cli/snapshot': {
@@ -116,7 +119,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   // The app brings the client.
   'client/adapters': { values: ['api', 'config', 'records'], types: ['client'] },
   // The build adds the Worker.
-  testing: { values: ['client'], types: ['api', 'storage'] },
+  testing: {
+    values: ['client'],
+    types: ['api', 'storage'],
+    packages: ['jsonc-parser', 'smol-toml'],
+  },
   gateway: {
     values: ['api', 'config', 'metrics', 'v2/gateway'],
     packages: [hashes, 'hono'],

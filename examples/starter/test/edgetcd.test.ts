@@ -2,7 +2,7 @@ import { createCluster } from 'edgetcd/testing';
 import { expect, it } from 'vitest';
 
 it('stores a value until its lease ends', async () => {
-  const cluster = await createCluster();
+  const cluster = await createCluster({ config: 'wrangler.toml' });
   const etcd = cluster.client();
   await etcd.put('greeting', 'hello', { ttl: 60 });
   expect(await etcd.get('greeting')).toBe('hello');

@@ -4,7 +4,7 @@ import { countVisit } from '../src/visits.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await createCluster();
+  cluster = await createCluster({ config: 'wrangler.toml' });
 });
 afterAll(() => cluster.close());
 

@@ -1,7 +1,7 @@
 import type { MemberRpc } from '../../shared/api/call.ts';
 import type { ClusterEnv } from '../api.ts';
 import type { ClusterClock } from '../clock.ts';
-import { GATEWAY, type LinkedGateway } from '../gateway_link.ts';
+import { type Door, GATEWAY, type LinkedGateway } from '../gateway_link.ts';
 import { cuttable, WorkerRequest, WorkerResponse } from './http.ts';
 import { Isolate } from './isolate.ts';
 import { MemberObject } from './member_object.ts';
@@ -64,6 +64,7 @@ export class Deployment {
     env: object = this.env,
     // Work after the response goes on here in any case.
     context: object = { waitUntil: () => {} },
+    door: Door = 'fetch',
   ): Promise<Response> {
     const caller = init.signal ?? (input instanceof Request ? input.signal : null);
     caller?.throwIfAborted();
@@ -82,8 +83,11 @@ export class Deployment {
     };
     try {
       const request = new WorkerRequest(input, { ...init, signal });
+      const gateway = this.#gateway.worker.default;
       const response = await Promise.race([
-        this.#gateway.worker.default.fetch(request, env, context),
+        door === 'binding'
+          ? gateway.binding(env, context).fetch(request)
+          : gateway[door](request, env, context),
         new Promise<never>((_, reject) => {
           signal.addEventListener('abort', () => reject(signal.reason));
         }),

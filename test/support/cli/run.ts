@@ -52,6 +52,8 @@ export async function recordingServer(response: object | string = {}, status = 2
     const sent = url?.endsWith('/authenticate')
       ? { token: `of ${JSON.parse(body).name}` }
       : response;
+    // Any gateway has this header, so the command does not ask whether it has reached an app.
+    out.setHeader('access-control-allow-headers', 'accept, content-type, authorization');
     out.writeHead(status).end(typeof sent === 'string' ? sent : JSON.stringify(sent));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -9,6 +9,7 @@ import { Etcd, type EtcdOptions } from '../../../src/client/index.ts';
 import { ANONYMOUS } from '../../../src/shared/api/call.ts';
 import { assert, must } from '../../../src/shared/lib/assert.ts';
 import { ClusterClock } from '../../../src/testing/clock.ts';
+import type { Door } from '../../../src/testing/gateway_link.ts';
 import { Deployment } from '../../../src/testing/platform/deployment.ts';
 import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
 import { checkedBudget } from './budget_plugin.ts';
@@ -91,6 +92,16 @@ export class Site {
     return { fetch: (input, init) => this.#deployment.fetch(input, init, undefined, { role }) };
   }
 
+  /** A method of the gateway, as an embedding Worker calls it with these options. */
+  door(door: Door, options?: object): Pick<Deployment, 'fetch'> {
+    return { fetch: (to, init) => this.#deployment.fetch(to, init, undefined, options, door) };
+  }
+
+  /** The names of the objects that a request has reached. */
+  get reached(): string[] {
+    return this.#deployment.objects.map(({ name }) => name);
+  }
+
   /** Moves the clock for as long as the work waits for timers. */
   hurry<T>(work: PromiseLike<T>): Promise<T> {
     return this.clock.hurry(Promise.resolve(work), 60_000);
@@ -130,13 +141,14 @@ export class Site {
       .featureLevel;
   }
 
-  async url(): Promise<string> {
+  /** @param worker serves the port; the first call decides */
+  async url(worker = this.binding): Promise<string> {
     this.#server ??= createServer(async (request, out) => {
       const body = await buffer(request);
       const { method, headers } = request;
       const init = { method, headers, ...(body.length > 0 && { body }) } as RequestInit;
-      const reply = await this.binding.fetch(`http://etcd${request.url}`, init).catch(() => null);
-      if (reply === null) return void out.destroy();
+      const reply = await worker.fetch(`http://etcd${request.url}`, init).catch(() => null);
+      if (reply === null || out.destroyed) return void out.destroy();
       out.writeHead(reply.status, Object.fromEntries(reply.headers));
       // The stream of a watch breaks when the cluster closes.
       pipeline(Readable.from(reply.body ?? []), out, () => {});
