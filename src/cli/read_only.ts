@@ -7,7 +7,7 @@ import type { Fetch } from './http_fetch.ts';
  */
 function isReading(url: string, { method = 'GET', body }: RequestInit = {}): boolean {
   if (method === 'GET') return true;
-  const path = /\/v3\/.*$/.exec(url)?.[0] ?? '';
+  const path = /\/v3\/[^?]*/.exec(url)?.[0] ?? '';
   if (path === '/v3/kv/txn')
     return !/"request_(put|increment|delete_range|txn)"/.test(String(body));
   // The request for the list of alarms is empty.

@@ -24,13 +24,19 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
       streams.out.line(`edgetcd ${release()}, compatible with etcd ${ETCD_VERSION}`);
       return 0;
     }
-    if ('name' in found) return (await runCommand(found, streams, started)) ?? 0;
+    if ('name' in found) {
+      const exit = (await runCommand(found, streams, started)) ?? 0;
+      const advice = exit === 0 ? null : await adviceOn(started.task);
+      if (advice !== null) throw advice;
+      return exit;
+    }
     streams.out.line(overviewOf(found));
     return 0;
   } catch (error) {
+    const cause = (await adviceOn(started.task)) ?? error;
     const failure = isLikeEtcd
-      ? await failureLikeEtcd(error, started.task)
-      : asFailure(error, started.task?.hasWritten);
+      ? await failureLikeEtcd(cause, started.task)
+      : asFailure(cause, started.task?.hasWritten);
     if (failure === null) throw error;
     const { message, exit } = failure;
     streams.out.flush();
@@ -40,6 +46,12 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
     streams.out.flush();
     streams.err.flush();
   }
+}
+
+/** The better error for a command that has failed because its endpoint is an app; or null. */
+async function adviceOn(task: Task | undefined): Promise<Failure | null> {
+  const target = task?.targets.splice(0).find(({ replies }) => replies.areForeign);
+  return target ? (await import('./endpoint_advice.ts')).adviceOnEndpoint(target) : null;
 }
 
 /** Only an unknown word below a group of etcdctl is an error of etcdctl's. */

@@ -115,7 +115,8 @@ it('login tries a token and saves it, with the files of TLS', async () => {
   const flags = `--token secret --cluster room --cacert ${relative('.', cacert)}`;
   await run(`login ${url} --as p ${flags}`, environment);
   const request = 'POST /clusters/room/v3/maintenance/status';
-  expect(requests).toMatchObject([{ request, token: 'secret' }]);
+  const probe = { request: 'GET /edgetcd/version', token: undefined };
+  expect(requests).toMatchObject([probe, { request, token: 'secret' }]);
   expect(readProfiles(environment).profiles).toEqual({
     p: { endpoints: [url], cluster: 'room', token: 'secret', cacert },
   });

@@ -5,17 +5,24 @@ import { textValue } from '../node/common/flag_values.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
 import { nameProblem } from '../shared/api/clusters/definition.ts';
 import { clusterUrl } from '../shared/api/clusters/url.ts';
+import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import { CommandError, type CommandLine, type Environment } from '../shared/lib/command.ts';
+import { findDevServer } from './dev_server.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
 import { ALL_MEMBERS } from './global_flags.ts';
 import { type Fetch, fetchWith, socketUrl, tlsOf } from './http_fetch.ts';
 import type { Parsed } from './parsed.ts';
 import { type Profile, profileFor } from './profiles.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
+import { Replies } from './replies.ts';
 import { loginOf, type Streams } from './terminal.ts';
 
 /** How to reach a cluster. It has a name if a saved profile is a part of it. */
-export type Access = Profile & { readonly name?: string | undefined };
+export type Access = Profile & {
+  readonly name?: string | undefined;
+  /** The cluster is that of `edgetcd dev`, and replaces this current profile, if there is one. */
+  readonly dev?: { readonly hidden: string | undefined };
+};
 
 /**
  * What the flags and their variables say, apart from the endpoints.
@@ -47,34 +54,43 @@ export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Log
   return token ? { token } : null;
 }
 
-/** The cluster of a command. Flags and variables count before the profile. @throws Failure */
+/**
+ * The cluster of a command. Flags and variables count first, then the project's `edgetcd dev`, then
+ * the current profile.
+ * @param isOperator the command accepts the operator's token also outside of the owner's route
+ * @throws Failure
+ */
 export function resolveAccess(
   parsed: Parsed,
   environment: Environment,
-  operatorToken?: string,
+  isOperator = false,
 ): Access {
   const { line, typed } = parsed;
   // An empty variable of a script must not lead to the current profile.
   const hasEndpoints = line.has('endpoints') || typed.has('endpoints');
   if (hasEndpoints && !line.has('endpoints')) throw badArguments('--endpoints is empty');
-  const profile = profileFor(environment, line.optional('profile', textValue), hasEndpoints);
-  const { cluster, ...tls } = accessOf(line);
-  const { user, password, password_command, token } =
-    givenLogin(parsed, operatorToken) ?? profile ?? {};
-  const named = cluster === ALL_MEMBERS ? environment['EDGETCD_NAMED_CLUSTER'] : cluster;
-  return {
-    ...profile,
-    ...tls,
-    endpoints:
-      profile === null || hasEndpoints
-        ? line.value('endpoints', textValue).split(',').filter(Boolean)
-        : profile.endpoints,
-    cluster: named || profile?.cluster,
-    user,
-    password,
-    password_command,
-    token,
-  };
+  const chosen = line.optional('profile', textValue);
+  const profile = profileFor(environment, chosen, hasEndpoints);
+  const { cluster: flagged, ...tls } = accessOf(line);
+  const cluster = flagged === ALL_MEMBERS ? environment['EDGETCD_NAMED_CLUSTER'] : flagged;
+  const endpoints =
+    profile === null || hasEndpoints
+      ? line.value('endpoints', textValue).split(',').filter(Boolean)
+      : profile.endpoints;
+  const dev = chosen === null ? findDevServer(process.cwd()) : null;
+  if (dev !== null && (!hasEndpoints || endpoints.join() === dev.url)) {
+    // The variables of the shell have the secrets of another cluster.
+    const login = typed.has('user') || typed.has('token') ? givenLogin(parsed) : null;
+    const own = { endpoints: [dev.url], cluster: cluster || undefined };
+    return { ...tls, ...own, ...(login ?? { token: dev.token }), dev: { hidden: profile?.name } };
+  }
+  // Another Worker's secret in the shell must not replace the one that `login` has saved.
+  const isOwner = endpoints.some((url) => isOwnerUrl(url.replace(/\/+$/, '')));
+  const takesSecret = isOwner ? profile?.token === undefined : isOperator;
+  const secret = takesSecret ? environment['EDGETCD_OPERATOR_TOKEN'] : undefined;
+  const { user, password, password_command, token } = givenLogin(parsed, secret) ?? profile ?? {};
+  const login = { user, password, password_command, token };
+  return { ...profile, ...tls, endpoints, cluster: cluster || profile?.cluster, ...login };
 }
 
 /** A cluster as a command reaches it: with its login, its certificates, and its limit to reads. */
@@ -85,6 +101,7 @@ export class Target {
   readonly fetch: Fetch;
   /** Whether the command has sent a request that may change something. */
   hasWritten = false;
+  readonly replies = new Replies();
   readonly #streams: Streams;
   readonly #timeoutMs: number;
   readonly #question: string;
@@ -101,7 +118,7 @@ export class Target {
     this.#timeoutMs = timeoutMs;
     this.#question = question;
     this.tls = tlsOf(access);
-    this.fetch = beforeWrites(fetchWith(access, this.tls), () => {
+    this.fetch = beforeWrites(this.replies.observe(fetchWith(access, this.tls)), () => {
       if (isReadonly) throw readOnlyError(name ?? '');
       this.hasWritten = true;
       if (name && streams.err.isTerminal) streams.err.text(`profile ${name}: ${this.endpoints}\n`);
@@ -113,10 +130,15 @@ export class Target {
     return this.access.endpoints;
   }
 
+  /** The URLs of the endpoints. @throws Failure */
+  get deploymentUrls(): string[] {
+    return this.endpoints.map((endpoint) => this.#urlOf(endpoint));
+  }
+
   /** The URLs of the cluster, with the path of a named one. @throws Failure */
   get urls(): string[] {
     const { cluster } = this.access;
-    const urls = this.endpoints.map((endpoint) => this.#urlOf(endpoint));
+    const urls = this.deploymentUrls;
     return cluster === undefined ? urls : urls.map((url) => clusterUrl(url, cluster));
   }
 
@@ -151,6 +173,12 @@ export class Target {
   auth(): Promise<AuthOptions | null> {
     this.#auth ??= this.#readAuth();
     return this.#auth;
+  }
+
+  /** For a route that needs no login, but may lie behind the owner's route or a guard. */
+  get tokenHeader(): Record<string, string> {
+    const { token } = this.access;
+    return token === undefined ? {} : { authorization: token };
   }
 
   /** The given token or a new one, for a request without the client. @throws EtcdError */

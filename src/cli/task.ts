@@ -3,7 +3,7 @@ import { Exit, Failure } from './failure.ts';
 import { FORMATS, type Format } from './global_flags.ts';
 import type { Output } from './output.ts';
 import type { Parsed } from './parsed.ts';
-import { resolveAccess, Target } from './target.ts';
+import { type Access, resolveAccess, Target } from './target.ts';
 import type { Streams } from './terminal.ts';
 
 /** One run of a command: its arguments, its output and its cluster. */
@@ -19,6 +19,8 @@ export class Task implements Parsed, Streams {
   readonly format: Format;
   readonly isHex: boolean;
   readonly timeoutMs: number;
+  /** All that the command has used. */
+  readonly targets: Target[] = [];
   #target: Target | null = null;
 
   constructor({ line, args, rest, typed }: Parsed, { out, err, input, environment }: Streams) {
@@ -42,14 +44,22 @@ export class Task implements Parsed, Streams {
 
   /** The cluster that flags, variables and the profile name. @throws Failure */
   get target(): Target {
-    this.#target ??= new Target(resolveAccess(this, this.environment), this, this.timeoutMs);
+    this.#target ??= this.targetOf(resolveAccess(this, this.environment));
     return this.#target;
   }
 
   /** The same cluster, for requests that also accept the operator's token. @throws Failure */
   asOperator(): Target {
-    const token = this.environment['EDGETCD_OPERATOR_TOKEN'];
-    return new Target(resolveAccess(this, this.environment, token), this, this.timeoutMs);
+    return this.targetOf(resolveAccess(this, this.environment, true));
+  }
+
+  /** @throws Failure */
+  targetOf(access: Access): Target {
+    const hidden = this.targets.length === 0 ? access.dev?.hidden : undefined;
+    if (hidden) this.err.line(`edgetcd dev runs here: --profile ${hidden} selects that profile`);
+    const target = new Target(access, this, this.timeoutMs);
+    this.targets.push(target);
+    return target;
   }
 
   get hasWritten(): boolean {

@@ -50,9 +50,13 @@ const CTRL_C = '\u0003';
 const BACKSPACES = ['\u007f', '\b'];
 
 /** Asks for a password, which stays invisible. @throws Failure without a terminal */
-export async function readSecret({ input, err }: Streams, question: string): Promise<string> {
+export async function readSecret(
+  { input, err }: Streams,
+  question: string,
+  instead = 'the password: use --user name:password',
+): Promise<string> {
   if (!input.isTTY || !input.setRawMode) {
-    throw badArguments('there is no terminal to ask for the password: use --user name:password');
+    throw badArguments(`there is no terminal to ask for ${instead}`);
   }
   // First, because the terminal shows what the user types before.
   input.setRawMode(true);

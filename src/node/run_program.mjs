@@ -7,12 +7,14 @@ import { delimiter, dirname } from 'node:path';
  * that started this one by {@link runWithNode} is killed.
  * @param {string} program
  * @param {readonly string[]} args
- * @param {import('node:child_process').SpawnOptions} options
+ * @param {import('node:child_process').SpawnOptions & { onMessage?: Function }} options
  * @returns {Promise<number>} its exit code
  */
-export function runProgram(program, args, options = {}) {
+export function runProgram(program, args, { onMessage, ...options } = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: 'inherit', ...options });
+    const stdio = onMessage ? ['inherit', 'inherit', 'inherit', 'ipc'] : 'inherit';
+    const child = spawn(program, args, { stdio, ...options });
+    if (onMessage) child.on('message', onMessage);
     const pass = (signal) => child.kill(signal);
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
     for (const signal of signals) process.on(signal, pass);

@@ -55,7 +55,9 @@ export const commands: Commands = {
       OPERATOR_TOKEN_FLAG,
     ],
     formats: FORMATS,
-    notes: ['The endpoints have no default. For a federation, give the one of each member.'],
+    notes: [
+      'It needs a profile, `edgetcd dev` or --endpoints: for a federation, those of all members.',
+    ],
     examples: [
       'restore --endpoints https://edgetcd.example.workers.dev --backup latest',
       'restore --endpoints https://edgetcd.example.workers.dev --all',
@@ -90,8 +92,8 @@ async function restoreInPlace(task: Task): Promise<void> {
   if (line.has('in-place') && !line.isOn('in-place')) line.refuse('--in-place cannot be false');
   const bumpRevision = line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX));
   const target = task.asOperator();
-  const { name, token = '' } = target.access;
-  if (!line.has('endpoints') && name === undefined) line.refuse('--endpoints is missing');
+  const { name, dev, token = '' } = target.access;
+  if (!line.has('endpoints') && name === undefined && !dev) line.refuse('--endpoints is missing');
   if (token === '') line.refuse('--token is missing: it is the secret EDGETCD_OPERATOR_TOKEN');
   if (isAll && (target.urls.length > 1 || target.urls.some(isClusterUrl))) {
     line.refuse('--all needs the URL of one Worker, and no --cluster');

@@ -1,6 +1,8 @@
 import { ConsoleServer } from '../../node/proxy/console_server.ts';
+import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import type { Commands } from '../command.ts';
+import { adviceOnEndpoint, checkOwner } from '../endpoint_advice.ts';
 import { badArguments, Failure } from '../failure.ts';
 import type { Task } from '../task.ts';
 
@@ -32,9 +34,17 @@ async function runConsole(task: Task): Promise<void> {
   }
   const { target } = task;
   const user = (await target.auth())?.username ?? null;
-  const token = renewed(() => target.token());
-  // A wrong password is reported here, and not to the page.
-  await token();
+  const logIn = renewed(() => target.token());
+  // A wrong password, secret or endpoint is reported here, and not to the page.
+  await logIn();
+  const [first = ''] = target.deploymentUrls;
+  if (isOwnerUrl(first)) await checkOwner(target, first);
+  const advice = await adviceOnEndpoint(target);
+  if (advice !== null) throw advice;
+  const token = async () => {
+    const bare = await logIn();
+    return bare && target.replies.scheme + bare;
+  };
   const console = {
     warning: (text: string): void => {
       task.err.line(text);

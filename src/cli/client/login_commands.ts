@@ -1,10 +1,12 @@
 import { resolve } from 'node:path';
+import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import type { Commands } from '../command.ts';
+import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
 import { asFailure, badArguments, Exit } from '../failure.ts';
 import { type Profile, profilesPath, readProfiles, writeProfiles } from '../profiles.ts';
-import { accessOf, givenLogin, Target } from '../target.ts';
+import { accessOf, givenLogin, type Target } from '../target.ts';
 import type { Task } from '../task.ts';
-import { loginOf } from '../terminal.ts';
+import { loginOf, readSecret } from '../terminal.ts';
 
 export const commands: Commands = {
   login: {
@@ -18,8 +20,10 @@ export const commands: Commands = {
     notes: [
       'It tries the connection first. Without a URL it switches to a profile that exists. A token,',
       'or a password without a command, is saved in a file that only you can read.',
+      "At a Worker with the owner's route it asks for EDGETCD_OPERATOR_TOKEN, unless that is set.",
     ],
     examples: [
+      'login https://my-worker.example.workers.dev --as prod',
       'login https://etcd.example.com --as prod --user ann --password-command "pass etcd/prod"',
       'login --as dev',
     ],
@@ -74,8 +78,9 @@ async function login(task: Task): Promise<void> {
     err.line(`${name} is the current profile`);
     return;
   }
-  const profile = await profileOf(task, urls.split(','));
-  await tryConnection(new Target({ ...profile, name }, task, task.timeoutMs));
+  const given = await profileOf(task, urls.split(','));
+  const target = task.targetOf({ ...given, name });
+  const profile = (await asOwner(task, target, given)) ?? (await tried(target, given));
   writeProfiles(environment, { current: name, profiles: { ...profiles, [name]: profile } });
   err.line(`${name} is the current profile, saved in ${profilesPath(environment)}`);
 }
@@ -101,8 +106,29 @@ async function profileOf(task: Task, endpoints: readonly string[]): Promise<Prof
   return { ...base, user: login.username, password: login.password };
 }
 
+/** The profile for the owner's route, if the URL is that of a Worker with one. @throws Failure */
+async function asOwner(task: Task, target: Target, given: Profile): Promise<Profile | null> {
+  const [url = '', ...others] = target.deploymentUrls;
+  const isWorker = others.length === 0 && (isOwnerUrl(url) || new URL(url).pathname === '/');
+  const route = isWorker && given.user === undefined ? await findOwnerRoute(target, url) : null;
+  if (route === null) return null;
+  const [variable, instead] = ['EDGETCD_OPERATOR_TOKEN', 'the secret: set EDGETCD_OPERATOR_TOKEN'];
+  const token =
+    givenLogin(task, task.environment[variable])?.token ??
+    (await readSecret(task, `${variable} of the Worker: `, instead));
+  const profile = { ...given, endpoints: [route], token };
+  try {
+    await checkOwner(task.targetOf(profile), route);
+    return profile;
+  } catch (refusal) {
+    // The Worker may serve the API at its root too, for the tokens of its users.
+    if (route === url || given.token === undefined) throw refusal;
+    return tried(target, given).catch(() => Promise.reject(refusal));
+  }
+}
+
 /** Checks that the cluster responds and accepts the login. @throws EtcdError */
-async function tryConnection(target: Target): Promise<void> {
+async function tried(target: Target, profile: Profile): Promise<Profile> {
   const etcd = await target.etcd();
   await etcd.maintenance.status().catch(async (error: unknown) => {
     // The operator's token opens the list of named clusters, but not the deployment's own cluster.
@@ -112,4 +138,5 @@ async function tryConnection(target: Target): Promise<void> {
       .next()
       .catch(() => Promise.reject(error));
   });
+  return profile;
 }

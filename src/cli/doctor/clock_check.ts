@@ -67,7 +67,7 @@ function readingsOf(samples: readonly Sample[], name: keyof Clocks): Reading[] {
 /** Ends early if the gateway does not reach that member, as in a federation. */
 async function sample(task: Task, [url, member]: Source, windowMs: number): Promise<Sample[]> {
   const samples: Sample[] = [];
-  const headers = { 'x-etcd-endpoint': member };
+  const headers = { 'x-etcd-endpoint': member, ...task.target.tokenHeader };
   for (const endMs = performance.now() + windowMs; performance.now() < endMs; ) {
     const sentMs = performance.now();
     const init = { headers, signal: AbortSignal.timeout(task.timeoutMs) };

@@ -1,5 +1,8 @@
 import { readBackups } from '../../browse/backups.ts';
+import { type ReleaseReport, readReleases } from '../../browse/releases.ts';
 import { EtcdError, type messages } from '../../client/index.ts';
+import { release } from '../../node/common/version.ts';
+import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
 import { parseDuration } from '../../shared/lib/duration.ts';
 import { counted, durationText, sizeText } from '../client/go_text.ts';
@@ -57,7 +60,7 @@ async function doctor(task: Task): Promise<number> {
   // Each further request would wait for a leader until its timeout.
   if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
-  await checkBackups(task, report);
+  await checkMetrics(task, report);
   if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
   if (isThorough) {
     const { checkThoroughly } = await import('./thorough_check.ts');
@@ -146,7 +149,9 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
   });
   await report.optional('access', async () => {
     if (await etcd.auth.enabled()) report.line('ok', 'users must log in');
-    else {
+    else if (task.target.deploymentUrls.every(isOwnerUrl)) {
+      report.line('ok', "there are no logins: the Worker's routes and bindings decide on access");
+    } else {
       const command = commandFor(task, ['auth', 'enable'], []);
       report.line('note', `everybody who reaches the cluster may write: see ${command}`);
     }
@@ -162,18 +167,27 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
   });
 }
 
-/** Only the metrics tell. In a federation, only those of the leader do. */
-async function checkBackups(task: Task, report: Report): Promise<void> {
+/** The release and the backups. In a federation, only the leader's metrics have the backups. */
+async function checkMetrics(task: Task, report: Report): Promise<void> {
   for (const endpoint of task.target.endpoints) {
     const etcd = await task.target.clientOf([endpoint]);
     try {
-      const backups = readBackups(await etcd.maintenance.metrics());
+      const metrics = await etcd.maintenance.metrics();
+      const [deployed, backups] = [readReleases(metrics), readBackups(metrics)];
+      if (deployed) reportReleases(deployed, report);
       if (backups) report.line(backups.isHealthy ? 'ok' : 'FAIL', `backups: ${backups.text}`);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      report.line('note', `backups: the metrics cannot be read: ${reasonOf(error)}`);
+      report.line('note', `release and backups: the metrics cannot be read: ${reasonOf(error)}`);
     }
   }
+}
+
+function reportReleases({ releases, level, isWaiting }: ReleaseReport, report: Report): void {
+  const isOwn = releases.join() === release();
+  const own = isOwn ? '' : `, and this program is ${release()}`;
+  report.line(isOwn ? 'ok' : 'note', `the members run edgetcd ${releases.join(' and ')}${own}`);
+  if (level !== null) report.line(isWaiting ? 'note' : 'ok', `the feature level is ${level}`);
 }
 
 /** All members must have the same keys at one revision. */

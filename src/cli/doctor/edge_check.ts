@@ -3,7 +3,8 @@ import type { Report } from './report.ts';
 
 /** Finds out whether the way to the gateway merges slashes. Like etcd, it redirects such a path. */
 export async function checkSlashes(task: Task, report: Report): Promise<void> {
-  const init = { redirect: 'manual', signal: AbortSignal.timeout(task.timeoutMs) } as const;
+  const [headers, signal] = [task.target.tokenHeader, AbortSignal.timeout(task.timeoutMs)];
+  const init = { redirect: 'manual', headers, signal } as const;
   const response = await task.target
     .fetch(`${task.target.urls[0]}//version`, init)
     .catch(() => null);

@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import { type Change, ManualEdit } from './change.ts';
 
 const EXPORT = "export { EtcdMember } from 'edgetcd';";
-const SOURCE = /\.(m?[jt]s|[jt]sx)$/;
+export const SOURCE = /\.(m?[jt]s|[jt]sx)$/;
 
 /** The main module that takes the place of one in a framework's package. */
 export const OWN_MAIN = 'src/worker.ts';

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { templateDirectory } from '../../node/tools.ts';
 import { writeChange } from './change.ts';
 import { nextSteps } from './next_steps.ts';
+import { ROUTE_BY_HAND } from './owner_route.ts';
 import { planProject } from './plan.ts';
 
 let directory = '';
@@ -15,7 +16,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-const plan = () => planProject(directory, templateDirectory, '^1.2.3');
+const wholePlan = () => planProject(directory, templateDirectory, '^1.2.3');
+
+/** Most Workers of these tests have no handler that could take the owner's route. */
+function plan() {
+  const { changes, manual } = wholePlan();
+  return { changes, manual: manual.filter((step) => step !== ROUTE_BY_HAND) };
+}
 
 function write(files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) {
@@ -273,5 +280,34 @@ enabled = true
     const { changes, manual } = plan();
     expect(manual).toEqual([expect.stringMatching(reason)]);
     expect(changes.find(({ path }) => path === 'w.js')).toBeUndefined();
+  });
+});
+
+describe("the owner's route of an existing project", () => {
+  const toml = 'main = "src/w.ts"\ncompatibility_date = "2026-12-01"\n';
+
+  it.each([
+    [
+      'export default {\n  async fetch(req: Request, bindings: Env) {\n    return go();\n  },\n};\n',
+      "Env) {\n    if (new URL(req.url).pathname.startsWith('/edgetcd/')) return gateway.operate(req, bindings as never);\n    return go();",
+    ],
+    [
+      'const etcd = createGateway();\nconst api = new Hono();\napi.use(login);\nexport default api;\n',
+      "api.all('/edgetcd/*', (c) => etcd.operate(c.req.raw, c.env));\napi.use(login);",
+    ],
+  ])('is added once, before the other routes of %j', (source, routed) => {
+    write({ 'wrangler.toml': toml, 'src/w.ts': source });
+    apply();
+    expect(read('src/w.ts')).toContain(routed);
+    expect(read('src/w.ts').match(/= createGateway\(/g)).toHaveLength(1);
+    expect(wholePlan()).toEqual({ changes: [], manual: [] });
+  });
+
+  it('is shown for a Worker of another form, until one of its files has it', () => {
+    write({ 'wrangler.toml': toml, 'src/w.ts': "export { default } from './app.ts';\n" });
+    apply();
+    expect(wholePlan()).toEqual({ changes: [], manual: [ROUTE_BY_HAND] });
+    write({ 'src/app.ts': 'export default { fetch: gateway.operate };\n' });
+    expect(wholePlan().manual).toEqual([]);
   });
 });

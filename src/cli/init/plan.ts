@@ -1,9 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, dirname, join, posix } from 'node:path';
 import { applyEdits, modify } from 'jsonc-parser';
 import { CONFIGURATIONS, TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
 import { type Change, ManualEdit } from './change.ts';
-import { exportMember } from './main_module.ts';
+import { exportMember, isPackageEntry, OWN_MAIN, SOURCE } from './main_module.ts';
+import { isOperable, ROUTE_BY_HAND, withOwnerRoute } from './owner_route.ts';
 import { readTypedConfiguration } from './typed_config.ts';
 import { configureWorker } from './wrangler_config.ts';
 
@@ -75,6 +76,7 @@ export function planProject(directory: string, template: string, spec: string): 
     if (change.adds === null || !read(change.path)?.includes('\r\n')) return change;
     return { ...change, content: change.content.replace(/\r?\n/g, '\r\n') };
   };
+  const project = { directory, read, manual };
   const fromTemplate = (path: string): string => readFileSync(join(template, path), 'utf8');
 
   const configuration = [...CONFIGURATIONS, TYPED_CONFIGURATION].find(
@@ -92,7 +94,7 @@ export function planProject(directory: string, template: string, spec: string): 
       const content = fromTemplate(path).replace('my-worker', nameOf(directory));
       if (read(path) === null) changes.push({ path, content, adds: null });
     }
-    if (own !== null) attempt(() => [exportMember(MAIN, read)]);
+    if (own !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
     return { changes, manual };
   }
   attempt(() => {
@@ -104,9 +106,39 @@ export function planProject(directory: string, template: string, spec: string): 
     manual.push(...rest.manual);
     if (change !== null) changes.push(withLineEnds(change));
     const exported = exportMember(main, read);
-    return [exported, ...(exported === null ? [] : planFirstTest(read, fromTemplate(FIRST_TEST)))];
+    const own = configuration === TYPED_CONFIGURATION ? '' : `{ config: '${configuration}' }`;
+    const test = fromTemplate(FIRST_TEST).replace("{ config: 'wrangler.toml' }", own);
+    const routed = planMain(main, exported, project);
+    return [routed, ...(exported === null ? [] : planFirstTest(read, test))];
   });
   return { changes, manual };
+}
+
+interface Project {
+  readonly directory: string;
+  readonly read: (path: string) => string | null;
+  readonly manual: string[];
+}
+
+/** Adds the owner's route to the change of the main module, or else to what the user must do. */
+function planMain(main: string | null, exported: Change | null, project: Project): Change | null {
+  const { directory, read, manual } = project;
+  const path = exported?.path ?? posix.normalize(isPackageEntry(main) ? OWN_MAIN : (main ?? ''));
+  const text = exported?.content ?? read(path) ?? '';
+  // A Worker often has its routes in other files of its folder.
+  const folder = join(directory, dirname(path));
+  const isListed = dirname(path) !== '.' && existsSync(folder);
+  const others = (isListed ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [])
+    .filter((name) => SOURCE.test(name) && !name.includes('node_modules'))
+    .map((name) => read(join(dirname(path), name)) ?? '');
+  if ([text, ...others].some(isOperable)) return exported;
+  const content = withOwnerRoute(path, text);
+  if (content === null) {
+    manual.push(ROUTE_BY_HAND);
+    return exported;
+  }
+  const route = "the owner's route, which is closed until you set its secret";
+  return { path, content, adds: exported?.adds ? `${exported.adds}, ${route}` : route };
 }
 
 function planFirstTest(read: (path: string) => string | null, content: string): Change[] {

@@ -5,7 +5,7 @@ import { projectConfiguration } from '../../node/common/wrangler_files.ts';
 import { conditionsModule } from '../../node/tools.ts';
 import { DEFAULTS, readConditions } from '../conditions/conditions.ts';
 import { mainModule } from '../init/wrangler_config.ts';
-import { ownConfiguration } from './wrangler.ts';
+import { flagValue, ownConfiguration } from './wrangler.ts';
 
 const FLAG = '--conditions';
 
@@ -58,12 +58,4 @@ function parsed<T>(file: string, parse: (text: string) => T): T {
   } catch (error) {
     throw new StartError(`${file}: ${messageOf(error)}`);
   }
-}
-
-/** The value of a flag, as `--flag value` or `--flag=value`; null if it is not set. */
-function flagValue(args: readonly string[], flag: string): string | null {
-  const at = args.findIndex((arg) => arg === flag || arg.startsWith(`${flag}=`));
-  const arg = args[at];
-  if (arg === undefined) return null;
-  return arg === flag ? (args[at + 1] ?? '') : arg.slice(flag.length + 1);
 }

@@ -32,13 +32,19 @@ const WRANGLER_DEFAULTS = {
 
 /**
  * Runs a command of wrangler on the Worker of this project, or outside of one on edgetcd alone.
+ * @param onMessage gets what wrangler tells the program that has started it
  * @returns the exit code
  */
-export async function runWrangler(name: string, args: readonly string[]): Promise<number> {
+export async function runWrangler(
+  name: string,
+  args: readonly string[],
+  onMessage?: (message: unknown) => void,
+): Promise<number> {
   const directory = await toolDirectory('wrangler');
   const program = join(directory, 'node_modules', 'wrangler', 'bin', 'wrangler.js');
   return runProgram(process.execPath, [program, name, ...args, ...placeOf(name, args)], {
     env: { ...WRANGLER_DEFAULTS, ...process.env },
+    onMessage,
   });
 }
 
@@ -60,4 +66,12 @@ function placeOf(name: string, args: readonly string[]): string[] {
   // By default wrangler keeps the data beside the configuration, which an update replaces.
   const isKept = name !== 'dev' || has(/^--persist-to(=|$)/);
   return isKept ? configuration : [...configuration, '--persist-to', join('.wrangler', 'state')];
+}
+
+/** The value of a flag, as `--flag value` or `--flag=value`; null if it is not set. */
+export function flagValue(args: readonly string[], flag: string): string | null {
+  const at = args.findIndex((arg) => arg === flag || arg.startsWith(`${flag}=`));
+  const arg = args[at];
+  if (arg === undefined) return null;
+  return arg === flag ? (args[at + 1] ?? '') : arg.slice(flag.length + 1);
 }

@@ -3,6 +3,7 @@ import type { Command } from '../../shared/lib/command.ts';
 import type { Commands, LocalCommand } from '../command.ts';
 import { usesVite } from '../init/next_steps.ts';
 import { withConditions } from './conditions_option.ts';
+import { ownerOfDev } from './dev_owner.ts';
 import { runWrangler, WRANGLER_FLAGS, WRANGLER_NOTES } from './wrangler.ts';
 
 const DEV: Command = {
@@ -32,6 +33,7 @@ const DEV: Command = {
   ],
   notes: [
     ...WRANGLER_NOTES,
+    "While it runs, the other commands in the project's folder reach its cluster without flags.",
     'With several --config flags, wrangler sets the variables only in the first Worker.',
   ],
   examples: ['npm run dev', 'npm run dev -- --port 8080 --var ETCD_LOG_LEVEL:debug'],
@@ -91,5 +93,7 @@ function dev(argv: readonly string[]): Promise<number> {
     variables.push('--var', 'EDGETCD_FEATURE_DELAY:0');
   }
   if (isOnLoopback(argv)) variables.push('--var', 'EDGETCD_LOOPBACK_ONLY:yes');
-  return runWrangler('dev', [...withConditions(argv), ...variables]);
+  const owner = ownerOfDev(argv);
+  variables.push(...(owner?.args ?? []));
+  return runWrangler('dev', [...withConditions(argv), ...variables], owner?.onMessage);
 }
