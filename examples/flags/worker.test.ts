@@ -11,12 +11,12 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 /** A browser that keeps its cookie. */
-function visitor() {
+function visitor(token = 'editor', FLAGS_TOKEN = 'editor') {
   let cookie = '';
   return async (method: string, path: string, value?: unknown) => {
     const body = value === undefined ? null : JSON.stringify(value);
-    const init = { method, body, headers: { cookie } };
-    const response = await app.request(path, init, { ETCD: cluster.service() });
+    const init = { method, body, headers: { cookie, authorization: `Bearer ${token}` } };
+    const response = await app.request(path, init, { ETCD: cluster.service(), FLAGS_TOKEN });
     cookie = response.headers.get('set-cookie')?.split(';')[0] ?? cookie;
     return response;
   };
@@ -45,6 +45,14 @@ it('writes, reads and deletes flags', async () => {
   expect((await send('DELETE', '/flags/share')).status).toBe(200);
   expect((await send('DELETE', '/flags/share')).status).toBe(404);
   expect((await send('GET', '/flags/share')).status).toBe(404);
+});
+
+it('lets nobody write without the token, nor while there is none', async () => {
+  for (const method of ['PUT', 'DELETE']) {
+    expect((await visitor('guess')(method, '/flags/dark', false)).status).toBe(401);
+    expect((await visitor('guess', '')(method, '/flags/dark', false)).status).toBe(403);
+  }
+  expect(await (await visitor('guess')('GET', '/flags/dark')).json()).toBe(true);
 });
 
 it('shows a change to its author at once, and to others within ten seconds', async () => {

@@ -1,5 +1,6 @@
 import { Etcd, type Fetcher } from 'edgetcd/client';
 import { type Context, Hono } from 'hono';
+import { bearerAuth } from 'hono/bearer-auth';
 import { getCookie, setCookie } from 'hono/cookie';
 import { streamSSE } from 'hono/streaming';
 import { page } from './page.ts';
@@ -7,6 +8,8 @@ import { page } from './page.ts';
 interface Env {
   /** The deployment of edgetcd, as a service binding. */
   readonly ETCD: Fetcher;
+  /** The secret of those who may change flags. Without it, nobody may. */
+  readonly FLAGS_TOKEN?: string;
 }
 
 interface App {
@@ -18,6 +21,13 @@ const PREFIX = 'flags/';
 const COOKIE = 'revision';
 
 const app = new Hono<App>();
+
+/** The binding has the role root, so this Worker decides who may write. */
+app.on(['PUT', 'DELETE'], '/flags/*', async (c, next) => {
+  const token = c.env.FLAGS_TOKEN;
+  if (!token) return c.text('Set the secret FLAGS_TOKEN to change flags.', 403);
+  return bearerAuth<App>({ token })(c, next);
+});
 
 /**
  * A connection belongs to the request that opened it, so each request creates a client. The cookie

@@ -9,12 +9,13 @@ const LIKES_PER_MINUTE = 5;
 
 const gateway = createGateway();
 const app = new Hono<{
-  Bindings: Env & { EDGETCD_CLUSTER_KEY: string; TOKEN_SECONDS: string };
+  Bindings: Env & { EDGETCD_CLUSTER_KEY: string; TOKEN_SECONDS: string; TRUST_NAMES?: string };
   Variables: { jwtPayload: { cluster: string; sub: string } };
 }>();
 
-/** Believes every name. Your app takes `sub` from its own login instead. */
+/** Believes every name, but only under `npm run dev`. Your app takes `sub` from its own login. */
 app.post('/token/:cluster/:sub{\\w{1,20}}', async (c) => {
+  if (c.env.TRUST_NAMES !== 'yes') return c.text('Add your login to /token first.', 403);
   const iat = Math.floor(Date.now() / 1000);
   const claims = { ...c.req.param(), role: 'guest', iat, exp: iat + Number(c.env.TOKEN_SECONDS) };
   return c.text(await sign(claims, c.env.EDGETCD_CLUSTER_KEY));

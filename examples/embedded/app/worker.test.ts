@@ -14,5 +14,6 @@ it('counts every vote', async () => {
   const send = (method: string, path: string) =>
     app.fetch(new Request(`http://poll${path}`, { method }), { STORE: cluster.service() });
   await Promise.all(['/tea', '/tea', '/coffee', '/tea'].map((path) => send('POST', path)));
+  expect((await send('POST', '/other')).status).toBe(404);
   expect(await (await send('GET', '/')).json()).toEqual({ coffee: 1, tea: 3 });
 });
