@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
-import { LANGUAGES, Reader } from './reader.ts';
+import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
 /** Runs the examples of the manual: see docs/internals/development.md. */
 
@@ -34,11 +34,21 @@ describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) 
 
   for (const block of examplesOf(page)) {
     const { prints, streams, file, 'not run': reason } = block.directives;
+    const { code, language } = block;
+    const isRun = reason === undefined && file === undefined;
+    // The other examples of the guide create a client of their own, or use none.
+    const usesClient = language === 'ts' && /\betcd\b/.test(code) && !/const etcd =/.test(code);
+    if (isRun && (isWorker(code) || (page.startsWith('docs/guide/') && usesClient))) {
+      it.each(SHAPES)(`line ${block.line}, %s`, async (shape) => {
+        expect(await reader.runInWorker(block, page, shape)).toContain(prints ?? streams ?? '');
+      });
+      if (isWorker(code)) continue;
+    }
     it(`line ${block.line}`, async ({ skip }) => {
       skip(reason !== undefined, reason);
       if (file !== undefined) return reader.save(file, block.code);
       expect(LANGUAGES).toContain(block.language);
-      expect(await reader.run(block, page)).toContain(prints ?? streams ?? '');
+      expect(await reader.run(block)).toContain(prints ?? streams ?? '');
     });
   }
 });
@@ -46,9 +56,18 @@ describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) 
 it.each([
   ['sh', 'curl http://127.0.0.1:2379/v3/kv/put -d {}\ntrue'],
   ['ts', "await etcd.put('', 'a key is required');"],
-  ['ts', "export default { fetch: () => new Response('', { status: 500 }) };"],
 ])('an example fails: %s %s', async (language, code) => {
-  await expect(
-    reader.run({ line: 1, language, code, directives: {} }, 'README.md'),
-  ).rejects.toThrow('failed');
+  await expect(reader.run({ line: 1, language, code, directives: {} })).rejects.toThrow('failed');
+});
+
+it.each(SHAPES)('an example fails in a Worker that is %s', async (shape) => {
+  const code = "await etcd.cluster('needs-a-setting').put('a', '1');";
+  const block = { line: 1, language: 'ts', code, directives: {} };
+  await expect(reader.runInWorker(block, 'README.md', shape)).rejects.toThrow('failed');
+});
+
+it('the check of the limit on invocations passes where nothing enforces it', async () => {
+  const page = 'docs/operation/cloudflare.md';
+  const [check] = examplesOf(page).filter(({ code }) => isWorker(code));
+  expect(check && (await reader.runInWorker(check, page, 'bound'))).toBe('40 calls passed');
 });

@@ -16,7 +16,7 @@ export function pagesIn(folder: string): string[] {
 }
 
 const BLOCK = /^((?:<!-- .* -->\n)*)( *)```(\w*)\n([\s\S]*?)^\2```$/gm;
-const DIRECTIVES = ['given', 'prints', 'streams', 'file', 'not run'] as const;
+const DIRECTIVES = ['given', 'prints', 'streams', 'fails', 'file', 'not run'] as const;
 type Directive = (typeof DIRECTIVES)[number];
 
 export interface Block {

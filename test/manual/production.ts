@@ -31,18 +31,26 @@ interface Site {
 const SHARED_SECRETS = { EDGETCD_CLUSTER_KEY: 'k'.repeat(32) };
 const settingsOf = (page: string) => parse(firstBlock(page, 'toml')) as Partial<Configuration>;
 
+/** As wrangler bundles a Worker. */
+function bundled(contents: string, resolveDir: string): string {
+  const [script] = buildSync({
+    stdin: { contents, loader: 'ts', resolveDir },
+    bundle: true,
+    format: 'esm',
+    conditions: ['workerd'],
+    alias: { buffer: 'node:buffer' },
+    external: ['cloudflare:*', 'node:*'],
+    write: false,
+  }).outputFiles;
+  return script?.text ?? '';
+}
+
 /** Runs a deployment with its own configuration and a root password, and a Worker that binds it. */
 export function inProduction({ project, script, toml, page, source }: Site) {
   const file = (path: string) => readFileSync(join(project, path), 'utf8');
   const own = parse(file(toml)) as unknown as Configuration;
   const { services, vars } = { ...settingsOf('README.md'), ...settingsOf(page) } as Configuration;
   const [{ binding, service, entrypoint }] = services;
-  const stdin = {
-    contents: source ?? firstBlock('README.md', 'ts'),
-    loader: 'ts',
-    resolveDir: project,
-  } as const;
-  const [app] = buildSync({ stdin, bundle: true, format: 'esm', write: false }).outputFiles;
   const common = { modules: true as const, compatibilityDate: own.compatibility_date };
   const store = {
     ...common,
@@ -63,14 +71,50 @@ export function inProduction({ project, script, toml, page, source }: Site) {
     ...common,
     name: 'app',
     routes: ['app/*'],
-    script: app?.text ?? '',
+    script: bundled(source ?? firstBlock('README.md', 'ts'), project),
     bindings: SHARED_SECRETS,
     serviceBindings,
   };
   const miniflare = launchMiniflare({ workers: [store, bound] });
   return {
     fetch: (url: string) => miniflare.dispatchFetch(url),
+    scheduled: async () => (await miniflare.getWorker('app')).scheduled(),
     text: async (url: string) => (await miniflare.dispatchFetch(url)).text(),
+    [Symbol.asyncDispose]: () => miniflare.dispose(),
+  };
+}
+
+/** The page's Worker gets the client's binding as the quick start makes it. */
+const EMBEDDING = `
+  import { createGateway } from 'edgetcd';
+  export { EtcdMember } from 'edgetcd';
+  const gateway = createGateway();
+  const bound = (env, more) => ({ ...env, ETCD: gateway.binding(env, { role: 'root', ...more }) });
+  export default {
+    fetch: (request, env, ctx) => example.fetch(request, bound(env, { request }), ctx),
+    scheduled: (event, env, ctx) => example.scheduled(event, bound(env), ctx),
+  };`;
+
+/** Runs the Worker with the cluster inside, and with the settings that `edgetcd init` writes. */
+export function embedded({
+  project,
+  page,
+  source,
+}: Required<Pick<Site, 'project' | 'page' | 'source'>>) {
+  const own = parse(read('examples/starter/wrangler.toml')) as unknown as Configuration;
+  const contents = source.replace(/^export default /m, 'const example = ') + EMBEDDING;
+  const miniflare = launchMiniflare({
+    name: 'app',
+    modules: true,
+    script: bundled(contents, project),
+    compatibilityDate: own.compatibility_date,
+    compatibilityFlags: own.compatibility_flags,
+    bindings: { ...own.vars, ...settingsOf(page).vars, ...SHARED_SECRETS, ETCD_LOG_LEVEL: 'error' },
+    durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true } },
+  });
+  return {
+    fetch: (url: string) => miniflare.dispatchFetch(url),
+    scheduled: async () => (await miniflare.getWorker('app')).scheduled(),
     [Symbol.asyncDispose]: () => miniflare.dispose(),
   };
 }

@@ -11,7 +11,7 @@ import { sendSignal } from '../../src/node/supervisor/process.ts';
 import { workerBundle } from '../../src/node/worker_bundle.mjs';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { type Block, read, root } from './markdown.ts';
-import { inProduction } from './production.ts';
+import { embedded, inProduction } from './production.ts';
 
 export const LANGUAGES = ['sh', 'ts', 'js'];
 const PORTS = ['2379', '22379', '32379'];
@@ -26,6 +26,29 @@ const BUNDLES = {
   'client/adapters/kv': 'src/client/adapters/kv.ts',
   'client/adapters/keyv': 'src/client/adapters/keyv.ts',
 };
+
+export const SHAPES = ['bound', 'embedded'] as const;
+type Shape = (typeof SHAPES)[number];
+
+export const isWorker = (code: string): boolean => /^export default /m.test(code);
+
+/** Puts statements that use `etcd` into a Worker, which responds with what they log. */
+function workerOf(source: string, isEndless: boolean): string {
+  if (isWorker(source)) return source;
+  const imports = /^import .*\n/gm;
+  return `import { Etcd } from 'edgetcd/client';
+import { format } from 'node:util';
+${source.match(imports)?.join('') ?? ''}
+export default { async fetch(request, env) {
+  const [etcd, lines] = [new Etcd({ binding: env.ETCD }), []];
+  const { promise: logged, resolve } = Promise.withResolvers();
+  const console = { log: (...values) => resolve(lines.push(format(...values))) };
+  const done = (async () => { ${source.replace(imports, '')} })();
+  await ${isEndless ? 'Promise.race([done, logged])' : 'done'};
+  ${source.includes('console.log') ? 'await logged;' : ''}
+  return new Response(lines.join('\\n'));
+} };`;
+}
 
 /** Runs examples as a reader would: in a directory of its own, against a running cluster. */
 export class Reader {
@@ -72,14 +95,13 @@ export class Reader {
   }
 
   /** @returns the output of the example @throws if it fails */
-  async run({ language, code, directives }: Block, page: string): Promise<string> {
+  async run({ language, code, directives }: Block): Promise<string> {
     const source = `${directives.given ?? ''}\n${code}`.replace(
       /127\.0\.0\.1:(\d+)/g,
       (address, port: string) =>
         new URL(must(this.#endpoints[PORTS.indexOf(port)], `${address} is a member`)).host,
     );
     if (language === 'sh') return this.#shell(source, directives.streams);
-    if (/^export default /m.test(source)) return this.#worker(source, page);
     this.save('example.js', (await transform(source, { loader: 'ts', target: 'es2022' })).code);
     const flags = ['--experimental-eventsource', '--import', './globals.js', 'example.js'];
     return this.#execute(process.execPath, flags, directives.streams);
@@ -102,18 +124,18 @@ export class Reader {
     return this.#execute('bash', ['-e', '-o', 'pipefail', '-c', script], until);
   }
 
-  async #worker(source: string, page: string): Promise<string> {
+  /** Runs the example in a Worker with production's settings. @returns the body of its response */
+  async runInWorker({ code, directives }: Block, page: string, shape: Shape): Promise<string> {
+    const source = workerOf(`${directives.given ?? ''}\n${code}`, 'streams' in directives);
     const script = 'node_modules/edgetcd/dist/index.js';
-    await using site = inProduction({
-      project: this.#directory,
-      script,
-      toml: 'store.toml',
-      page,
-      source,
-    });
+    const options = { project: this.#directory, script, toml: 'store.toml', page, source };
+    await using site = shape === 'bound' ? inProduction(options) : embedded(options);
     const response = await site.fetch('http://app/');
     const body = await response.text();
     assert(response.ok, `the example failed with ${response.status}: ${body}`);
+    if (/async scheduled\(/.test(source)) {
+      assert((await site.scheduled()).outcome === 'ok', 'the cron trigger of the example runs');
+    }
     return body;
   }
 
