@@ -70,10 +70,11 @@ function OpenCluster() {
     <div class="open-cluster card">
       <LockOpen size={24} aria-hidden />
       <div>
-        <h2>This cluster is open</h2>
+        <h2>This cluster has no logins</h2>
         <p>
-          Everybody who can reach it may read and write all keys. That is fine on your own machine.
-          For others, add roles and users, give your programs a login, then enable authentication.
+          Everybody who can reach it may read and write all keys. That is fine on your own machine,
+          and inside a Worker that lets only its own code and its owner in. For others, add roles
+          and users, give your programs a login, then enable authentication.
         </p>
         {!isEditing.value && <p class="muted">Allow editing to begin.</p>}
       </div>
