@@ -17,6 +17,9 @@ import { get, put } from '../e2e/client.ts';
 import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
 import { inProduction } from '../manual/production.ts';
+import { Account } from './account.ts';
+import { Owner } from './owner.ts';
+import { SYMPTOMS } from './symptoms.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const workshop = mkdtempSync(join(tmpdir(), 'edgetcd-package-'));
@@ -226,39 +229,95 @@ it.each([
   expect(run(directory, manager, 'run', 'check')).toContain('API version');
 });
 
-it('the quick start works as written, and its Worker in production', async () => {
-  const [page, project] = ['docs/quick-start.md', join(workshop, 'my-worker')];
-  mkdirSync(project);
-  for (const { language, code, directives } of blocksOf(read(page))) {
-    const { file, prints = '', streams, 'not run': reason } = directives;
-    if (file !== undefined) writeFileSync(join(project, file), code);
-    if (language !== 'sh' || reason !== undefined) continue;
-    if (streams === undefined) {
-      const script = code.replace('edgetcd deploy', '$& --dry-run --outdir built');
-      expect(run(project, 'sh', '-ec', script)).toContain(prints);
-      continue;
-    }
-    const port = String(await freeFirstPort());
-    const [, program = '', ...args] = `${code} --port ${port} --inspector-port 0`.split(/\s+/);
-    const server = new StartedProgram(
-      join(project, 'node_modules/.bin', program),
-      args,
-      {},
-      project,
-    );
-    try {
-      await server.waitFor(/Ready on/, 120_000);
-      expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe(streams);
-    } finally {
-      await server.stop('SIGINT');
-    }
-  }
-  await using site = inProduction({
-    project,
-    script: 'built/index.js',
-    toml: 'wrangler.toml',
-    page,
+/** Replaces the tarball with one of another build. @returns the id of that build */
+function packNextBuild(id: string): string {
+  const directory = mkdtempSync(join(workshop, 'next-'));
+  const next = [...id].reverse().join('');
+  const script = `tar xzf "$0" && grep -rl ${id} package | xargs sed -i s/${id}/${next}/g && tar czf "$0" package`;
+  run(directory, 'sh', '-ec', script, tarball);
+  return next;
+}
+
+describe("the quick start's user", () => {
+  const project = join(workshop, 'my-worker');
+  let owner: Owner;
+  let source = '';
+  beforeAll(async () => {
+    mkdirSync(project);
+    const account = new Account(project, await freeFirstPort());
+    owner = new Owner(project, account, withoutNpm(process.env));
   });
-  expect(await site.text('http://store/')).toBe('visit 1');
-  expect(await site.text('http://app/')).toBe('visit 2');
+  afterAll(() => owner.account.close());
+
+  it('follows it as written, and its Worker serves another one in production', async () => {
+    const page = 'docs/quick-start.md';
+    let server: StartedProgram | undefined;
+    try {
+      for (const block of blocksOf(read(page))) {
+        const { streams } = block.directives;
+        if (block.code.includes('edgetcd deploy')) await server?.stop('SIGINT');
+        if (streams === undefined) {
+          await owner.follow(block);
+          continue;
+        }
+        const port = String(await freeFirstPort(1));
+        const [, program = '', ...args] = `${block.code} --port ${port} --inspector-port 0`.split(
+          /\s+/,
+        );
+        server = new StartedProgram(join(project, 'node_modules/.bin', program), args, {}, project);
+        await server.waitFor(/Ready on/, 120_000);
+        expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe(streams);
+        expect(
+          await owner.run(
+            'npx edgetcd snapshot local.db && cd src && ../node_modules/.bin/edgetcd ls',
+          ),
+        ).toContain('visits');
+      }
+    } finally {
+      await server?.stop('SIGINT');
+    }
+    source = readFileSync(join(project, 'src/index.ts'), 'utf8');
+    expect(await owner.visit()).toBe(1);
+    expect((await owner.atRoute('/v3/keys/visits')).status).toBe(403);
+    await using site = inProduction({
+      project,
+      script: 'built/index.js',
+      toml: 'wrangler.toml',
+      page,
+    });
+    expect(await site.text('http://store/')).toBe('visit 1');
+    expect(await site.text('http://app/')).toBe('visit 2');
+  });
+
+  it('goes to production as written, and upgrades the package', async () => {
+    const [, id = ''] = /\+(\w{8})$/m.exec(await owner.run('npx edgetcd version')) ?? [];
+    const next = packNextBuild(id);
+    let output = '';
+    for (const block of blocksOf(read('docs/operation/production.md'))) {
+      output += await owner.follow(block);
+    }
+    expect(output).toMatch(
+      new RegExp(`members run edgetcd \\S+${id}\\n.*members run edgetcd \\S+${next}\\n`, 's'),
+    );
+    expect(await owner.visit()).toBe(2);
+  }, 900_000);
+
+  const sections = read('docs/operation/recovery.md').split(/^## /m).slice(1);
+  const titleOf = (section: string) => section.slice(0, section.indexOf('\n'));
+
+  it('finds each symptom of this test in the manual, and no other', () => {
+    expect(sections.map(titleOf)).toEqual(Object.keys(SYMPTOMS));
+  });
+
+  it.each(sections.map((section) => [titleOf(section), section]))(
+    'recovers as written: %s',
+    async (title, section) => {
+      await must(SYMPTOMS[title], 'the test knows the symptom')(owner, async (variables) => {
+        let output = '';
+        for (const block of blocksOf(section)) output += await owner.follow(block, variables);
+        return output;
+      });
+      expect(readFileSync(join(project, 'src/index.ts'), 'utf8')).toBe(source);
+    },
+  );
 });

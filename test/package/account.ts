@@ -1,0 +1,134 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { Miniflare } from 'miniflare';
+import { parse } from 'smol-toml';
+import { assert, must } from '../../src/shared/lib/assert.ts';
+import { launchMiniflare, redeploy } from '../support/miniflare.ts';
+
+interface Configuration {
+  readonly compatibility_date: string;
+  readonly compatibility_flags: string[];
+  readonly vars: Record<string, string>;
+  readonly r2_buckets?: { binding: string; bucket_name: string }[];
+}
+
+/**
+ * A stand-in for a Cloudflare account with one Worker, under Miniflare. A deploy takes what
+ * wrangler has built, and the project's wrangler.toml. Secrets, buckets and objects outlast it.
+ */
+export class Account {
+  readonly url: string;
+  /** The secrets, and the variables that a test adds. They count from the next change. */
+  readonly secrets = new Map<string, string>();
+  readonly #project: string;
+  readonly #port: number;
+  readonly #buckets = new Set<string>();
+  readonly #server: Server;
+  #versions: { readonly script: string; readonly toml: string }[] = [];
+  #deletions = 0;
+  #miniflare: Miniflare | null = null;
+
+  constructor(project: string, port: number) {
+    this.#project = project;
+    this.#port = port;
+    this.url = `http://127.0.0.1:${port}`;
+    this.#server = createServer(async (request, response) => {
+      const words = (request.url ?? '').split('/').slice(1);
+      await this.#obey(words, (await text(request)).trim()).then(
+        () => response.end(),
+        (error) => response.writeHead(500).end(`${error}`),
+      );
+    }).listen(0, '127.0.0.1');
+  }
+
+  /** A shell function that sends here the commands which need an account. The others are real. */
+  async shell(): Promise<string> {
+    if (!this.#server.listening) await once(this.#server, 'listening');
+    const { port } = this.#server.address() as AddressInfo;
+    const send = `curl --silent --show-error --fail-with-body http://127.0.0.1:${port}`;
+    return `npx() {
+      case "$*" in
+        'edgetcd deploy') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
+        'edgetcd wrangler secret put '*) ${send}/secret/$5 --data-binary @- ;;
+        'edgetcd wrangler r2 bucket create '*) ${send}/bucket/$6 ;;
+        'edgetcd wrangler rollback') ${send}/rollback ;;
+        'edgetcd wrangler '*) echo "the account does not know: $*"; return 1 ;;
+        *) "node_modules/.bin/$1" "\${@:2}" ;;
+      esac
+    }`;
+  }
+
+  get script(): string {
+    return must(this.#versions.at(-1), 'the Worker is deployed').script;
+  }
+
+  deploy(script = this.script): Promise<void> {
+    this.#versions.push({ script, toml: this.#file('wrangler.toml') });
+    return this.#run();
+  }
+
+  /** Deletes the Worker with its objects and secrets. */
+  async delete(): Promise<void> {
+    await this.#miniflare?.dispose();
+    this.#miniflare = null;
+    this.#versions = [];
+    this.#deletions++;
+    this.secrets.clear();
+  }
+
+  async close(): Promise<void> {
+    this.#server.close();
+    await this.delete();
+  }
+
+  async #obey([command, name = '']: string[], input: string): Promise<void> {
+    if (command === 'bucket') return void this.#buckets.add(name);
+    if (command === 'deploy') return this.deploy(this.#file('built/index.js'));
+    if (command === 'secret') this.secrets.set(name, input);
+    else this.#versions.pop();
+    return this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { script, toml } = must(this.#versions.at(-1), 'the Worker is deployed');
+    const { vars, r2_buckets: buckets = [], ...own } = parse(toml) as unknown as Configuration;
+    assert(
+      buckets.every((each) => this.#buckets.has(each.bucket_name)),
+      'the buckets exist',
+    );
+    const unsafeUniqueKey = `worker-${this.#deletions}`;
+    const options = {
+      name: 'my-worker',
+      modules: true as const,
+      script,
+      compatibilityDate: own.compatibility_date,
+      compatibilityFlags: own.compatibility_flags,
+      bindings: { ...vars, ...OF_THE_TEST, ...Object.fromEntries(this.secrets) },
+      durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true, unsafeUniqueKey } },
+      r2Buckets: Object.fromEntries(buckets.map((each) => [each.binding, each.bucket_name])),
+      resourcePersistencePath: join(this.#project, '..', 'account'),
+      host: '127.0.0.1',
+      port: this.#port,
+      // The symptoms are errors.
+      handleStructuredLogs: () => {},
+    };
+    if (this.#miniflare === null) this.#miniflare = launchMiniflare(options);
+    else await redeploy(this.#miniflare, options);
+    await this.#miniflare.ready;
+  }
+
+  #file(path: string): string {
+    return readFileSync(join(this.#project, path), 'utf8');
+  }
+}
+
+/** A test cannot wait a day for a backup, or fill 2 GiB. Only conditions emulate a location. */
+const OF_THE_TEST = {
+  EDGETCD_BACKUP_INTERVAL: '5s',
+  ETCD_QUOTA_BACKEND_BYTES: '4000000',
+  ETCD_LOCATION_HINTS: 'm1=oc,m2=oc,m3=oc',
+};
