@@ -43,6 +43,7 @@ import { errorResponse, methodResponse, notExecutedResponse } from './http/respo
 import { rejectAtPort } from './http/restricted_port.ts';
 import { type Invocation, setInvocation, workerContext } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
+import { renewByCall } from './lone_renewal.ts';
 import { respondWhenDone } from './long_call.ts';
 import { openEvents } from './lost_events.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
@@ -266,6 +267,9 @@ async function method(
     const read = called.kind === 'bidi_streaming' ? readPieces : readText;
     const given = await read(request, bounds);
     const body = typeof given === 'string' ? knownBody(site.cluster, called, given) : given;
+    const renewed =
+      typeof body === 'string' && (await renewByCall(request, site, { path, body, context }));
+    if (renewed) return renewed;
     const idle = idlePolicy(
       request,
       site.settings,

@@ -207,14 +207,16 @@ async function watched(
   // A short deadline must leave time to send the batch, and then the call alone.
   const checkMs = Math.min(batchLimits.checkMs, leftMs / 4);
   let first = result;
-  const endMs = isRead(path) ? leftMs : Math.min(leftMs, batchLimits.lostMs);
+  // The only stream in a batch is a keepalive, which may be sent twice.
+  const isRepeatable = isRead(path) || methodOf(path)?.kind === 'bidi_streaming';
+  const endMs = isRepeatable ? leftMs : Math.min(leftMs, batchLimits.lostMs);
   for (let waitedMs = 0; waitedMs < endMs; waitedMs += checkMs) {
     // Beats before this point say nothing about the time that follows.
     const { beats } = batch;
     const settled = await within(checkMs, first);
     if (settled !== 'late') return settled;
     if (flush() || batch.beats > beats) continue;
-    if (isRead(path)) return undefined;
+    if (isRepeatable) return undefined;
     if (repeat && first === result)
       first = Promise.race([result, repeat().then((r) => r ?? result)]);
   }

@@ -88,10 +88,12 @@ describe('the table of methods', () => {
     expect(pathsOf(({ learner, effect }) => learner && effect === 'write')).toEqual([]);
   });
 
-  test('batches only unary calls that can be repeated if the batch is lost', () => {
+  test('batches only calls that can be repeated if the batch is lost', () => {
     const isSafe = ({ kind, effect, keyedAs }: Method) =>
       kind === 'unary' && (effect === 'read' || keyedAs);
-    expect(pathsOf((method) => method.batch && !isSafe(method))).toEqual([]);
+    // A second renewal does no harm, and the gateway batches only a stream of one request.
+    const others = pathsOf((method) => method.batch && !isSafe(method));
+    expect(others).toEqual(['/v3/lease/keepalive']);
   });
 
   test('agrees with the generated copy of the client', () => {

@@ -117,7 +117,12 @@ const TABLE: readonly Row[] = [
     { ...WRITE, needs: 'quorum', keyedAs: 'leaseGrant' },
   ],
   ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', { ...URGENT, needs: 'quorum' }],
-  ['/v3/lease/keepalive', Lease.method.leaseKeepAlive, 'user', { ...URGENT, front: 'fast' }],
+  [
+    '/v3/lease/keepalive',
+    Lease.method.leaseKeepAlive,
+    'user',
+    { ...URGENT, needs: 'quorum', batch: true, front: 'fast' },
+  ],
   ['/v3/lease/timetolive', Lease.method.leaseTimeToLive, 'user', { ...READ, forwarded: true }],
   ['/v3/lease/leases', Lease.method.leaseLeases, 'user', READ],
   ['/v3/cluster/member/add', Cluster.method.memberAdd, 'admin', LEADER_WRITE],

@@ -10,6 +10,7 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
+import { REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
@@ -26,6 +27,11 @@ export function leaseService(member: RunningMember): Route[] {
     unary(Lease.method.leaseRevoke, (value, context) =>
       member.commit({ case: 'leaseRevoke', value }, context),
     ),
+    // A stream of one request: see gateway/lone_renewal.ts.
+    unary(Lease.method.leaseKeepAlive, async ({ ID }, context) => {
+      const TTL = await inTime(member, renew(member, ID, context), context);
+      return { header: member.header(), ID, TTL };
+    }),
     unary(Lease.method.leaseTimeToLive, async (request, context) => {
       if (!member.lessor.leading)
         return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
@@ -85,9 +91,9 @@ export function leaseKeepAlive(member: RunningMember): StreamRoute {
     return {
       receive({ ID }) {
         if (open >= limits.streamRequestsMax) throw EtcdError.of('tooManyStreamRequests');
-        member.machine.authorizer.checkLeaseKeys(member.caller(context), ID, 'write');
+        const renewed = renew(member, ID, context);
         open++;
-        responded = Promise.all([renew(member, ID, context), responded]).then(([TTL]) => {
+        responded = Promise.all([renewed, responded]).then(([TTL]) => {
           open--;
           sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
         });
@@ -101,7 +107,25 @@ export function leaseKeepAlive(member: RunningMember): StreamRoute {
   });
 }
 
+/** Ends a call at the deadline of its client, as a stream ends. */
+function inTime<T>(
+  member: RunningMember,
+  work: Promise<T>,
+  { timeoutMs }: CallContext,
+): Promise<T> {
+  const { environment } = member;
+  // The gateway has the same bound: a renewal ends by itself long before.
+  if (timeoutMs === null || timeoutMs > REPEAT_MS_MAX) return work;
+  let cancel = () => {};
+  const late = new Promise<never>((_, reject) => {
+    cancel = environment.setTimer(() => reject(EtcdError.of('deadlineExceeded')), timeoutMs);
+  });
+  return Promise.race([work, late]).finally(cancel);
+}
+
+/** @throws EtcdError at once if the user lacks the permission */
 function renew(member: RunningMember, id: bigint, context: CallContext): Promise<bigint> {
+  member.machine.authorizer.checkLeaseKeys(member.caller(context), id, 'write');
   const { requests, leaseRenewer } = member;
   if (!requests.guestLeases.isGuest(context) || member.machine.lease(id))
     return leaseRenewer.renew(id);
