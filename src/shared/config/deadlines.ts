@@ -21,7 +21,8 @@ export const deadlineLimits = {
   sweepMs: 20 * 60_000,
   /**
    * A sweep deletes this many keys in a command, and a member flushes after so many expiries. Other
-   * requests wait for both, three times over if the members share an isolate.
+   * requests wait for both, three times over if the members share an isolate. The only member of a
+   * cluster fills its commands, because each costs as much as a hundred keys.
    */
   expiriesPerSlice: 64,
   unflushedExpiriesMax: 1_024,

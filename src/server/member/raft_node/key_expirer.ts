@@ -132,7 +132,8 @@ export class KeyExpirer {
       const step = () => {
         const ids = node.guard(() => node.machine.reads.overdueIn(null, timeMs));
         if (!ids?.length) return resolve();
-        const slice = ids.slice(0, limits.expiriesPerSlice);
+        const isAlone = node.machine.members().length === 1;
+        const slice = isAlone ? ids : ids.slice(0, limits.expiriesPerSlice);
         this.expire(slice, timeMs, (error) => (error ? resolve() : environment.nextSlice(step)));
       };
       step();
