@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { messageOf, StartError } from '../src/node/common/start_error.ts';
 import { measureBounds } from './bounds/bounds.ts';
 import { builtinGenerator } from './builtin.ts';
+import { measureBulk } from './bulk/bulk.ts';
 import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
@@ -39,7 +40,9 @@ const sameCtrlCMs = 300;
 async function main(argv: readonly string[], signal: AbortSignal): Promise<void> {
   const options = readOptions(argv);
   if (options === null) return console.log(help);
-  const rival = options.against ?? (options.rival === 'never' ? null : etcdVersion());
+  const etcd = options.rival === 'never' ? null : etcdVersion();
+  // Only --bulk compares with both.
+  const rival = options.bulk === null ? (options.against ?? etcd) : etcd;
   if (rival === null && options.rival === 'always') throw new UsageError('etcd is not on the PATH');
   const generator = (options.builtin ? null : findWrk()) ?? builtinGenerator;
   const facts = machineFacts(rival, options.objects ? objectsGenerator : generator);
@@ -80,6 +83,11 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
   if (options.deadlines !== null) {
     const table = await measureDeadlines(options.deadlines, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${table}`);
+  }
+  if (options.bulk !== null) {
+    const bulk = { keys: options.bulk, against: options.against, withEtcd: rival !== null };
+    const table = await measureBulk(bulk, signal, progress);
+    return console.log(`\n${renderFacts({ ...facts, generator: 'node:http' })}\n\n${table}`);
   }
   if (options.full !== null) return console.log(await measureFull(options.full, signal, progress));
   if (options.size !== null) {

@@ -63,6 +63,8 @@ export interface Options {
   readonly full: number | null;
   /** The keys of `--deadlines`, which replaces the usual comparison; null: no `--deadlines`. */
   readonly deadlines: number | null;
+  /** The keys of `--bulk`, which replaces the usual comparison; null: no `--bulk`. */
+  readonly bulk: number | null;
   /** The options of `--clusters`, which replaces the usual comparison; null: no `--clusters`. */
   readonly clusters: ClustersOptions | null;
   /** The options of `--overload`, which replaces the usual comparison; null: no `--overload`. */
@@ -249,6 +251,13 @@ npm run bench -- --overload [flags]   sends three times the capacity to the depl
   --waiters N[,N...]      (default: 400,1000,4000)
   --deleted-keys N        (default: 1000000)
 
+npm run bench -- --bulk N             imports, exports, restores by undo, loads and expires N keys
+                                      at one member, renews N / 10 leases, and prints round trips,
+                                      seconds and CPU time in Markdown. Linux only
+
+  --against DIRECTORY     measure another checkout too, beside etcd
+  --vs-etcd, --no-etcd    as above
+
 npm run bench -- --deadlines N        lets N keys expire at once at three members in one isolate, and
                                       prints rows, memory and the latency of other gets
 
@@ -314,6 +323,7 @@ const flags = {
   full: { type: 'string' },
   members: { type: 'string', default: '1' },
   deadlines: { type: 'string' },
+  bulk: { type: 'string' },
   clusters: { type: 'string' },
   'snapshot-mb': { type: 'string', default: '500' },
   overload: { type: 'boolean', default: false },
@@ -336,7 +346,7 @@ export function readOptions(argv: readonly string[]): Options | null {
   if (values['vs-etcd'] && values['no-etcd']) {
     throw new UsageError('--vs-etcd and --no-etcd exclude each other');
   }
-  if (values['vs-etcd'] && values.against !== undefined) {
+  if (values['vs-etcd'] && values.against !== undefined && values.bulk === undefined) {
     throw new UsageError('--vs-etcd and --against exclude each other');
   }
   const objects = values.kinds === 'objects';
@@ -388,6 +398,7 @@ export function readOptions(argv: readonly string[]): Options | null {
       values.deadlines === undefined
         ? null
         : intIn(values.deadlines, 1_000, 10_000_000, '--deadlines'),
+    bulk: values.bulk === undefined ? null : intIn(values.bulk, 1_000, 1_000_000, '--bulk'),
     clusters: values.clusters === undefined ? null : clustersOptions(values, values.clusters),
     overload: values.overload ? overloadOptions(values) : null,
   };
