@@ -66,6 +66,7 @@ export interface Entry {
 }
 
 const BLOCK_BYTES = 64 * 1024;
+const encoder = new TextEncoder();
 
 export const LINE_END = /\r\n?|\n/g;
 
@@ -114,8 +115,12 @@ export class Source {
 
   /** @throws ImportError where an encoder would write a replacement character */
   utf8(at: number, text: string): Uint8Array {
-    if (!/\p{Surrogate}/u.test(text)) return this.#packed(utf8(text));
-    throw this.error(at, 'the text has half of a surrogate pair, which UTF-8 cannot hold');
+    if (/\p{Surrogate}/u.test(text)) {
+      throw this.error(at, 'the text has half of a surrogate pair, which UTF-8 cannot hold');
+    }
+    if (text.length > BLOCK_BYTES / 16) return utf8(text);
+    // A character takes at most three bytes.
+    return this.#take(encoder.encodeInto(text, this.#room(3 * text.length)).written);
   }
 
   /** Accepts it without its padding, too. @throws ImportError */
@@ -132,14 +137,22 @@ export class Source {
   /** A buffer of its own takes more memory than a usual key or value, so these share blocks. */
   #packed(bytes: Uint8Array): Uint8Array {
     if (bytes.length > BLOCK_BYTES / 16) return bytes;
-    if (this.#used + bytes.length > BLOCK_BYTES) {
+    this.#room(bytes.length).set(bytes);
+    return this.#take(bytes.length);
+  }
+
+  /** The free part of a block, with at least so many bytes. */
+  #room(bytes: number): Uint8Array {
+    if (this.#used + bytes > BLOCK_BYTES) {
       this.#block = new Uint8Array(BLOCK_BYTES);
       this.#used = 0;
     }
-    const from = this.#used;
-    this.#block.set(bytes, from);
-    this.#used += bytes.length;
-    return this.#block.subarray(from, this.#used);
+    return this.#block.subarray(this.#used);
+  }
+
+  #take(bytes: number): Uint8Array {
+    this.#used += bytes;
+    return this.#block.subarray(this.#used - bytes, this.#used);
   }
 }
 
