@@ -5,6 +5,7 @@ import { type Membership, MemberTable } from '../../src/server/state/member_tabl
 import type {
   KeyRange,
   Row,
+  ShortValue,
   TableName,
   TableStore,
 } from '../../src/server/state/store/table_store.ts';
@@ -202,7 +203,7 @@ class InstanceStore implements TableStore {
     return this.#live.tables[table].get(key);
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): ShortValue[] {
     return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 

@@ -11,7 +11,7 @@ import {
   TABLES,
   type TableStore,
 } from '../../src/server/state/store/table_store.ts';
-import { EMPTY_BYTES, utf8 } from '../../src/shared/lib/bytes.ts';
+import { compareBytes, EMPTY_BYTES, utf8 } from '../../src/shared/lib/bytes.ts';
 import { Single } from '../support/state/single.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
@@ -241,6 +241,17 @@ describe('the number of rows written', () => {
       expect(store.getAll('dead', keys)).toEqual(rows.map(({ value }) => value));
       expect(scratch.rowsWritten(() => store.delete('dead', keys.slice(1)))).toBe(149);
       expect(store.scan('dead', { start: EMPTY_BYTES, end: null }, 9)).toEqual(rows.slice(0, 1));
+    }));
+
+  it('is the same for new neighbours, which share statements, and for keys among others', () =>
+    inScratch('store-cost-neighbours', (scratch) => {
+      const store = scratch.store();
+      const rows = many(300).sort((a, b) => compareBytes(a.key, b.key));
+      store.put('kv', rows.slice(0, 1));
+      for (const half of [rows.filter((_, i) => i % 2 === 1), rows.filter((_, i) => i % 2 === 0)]) {
+        expect(scratch.rowsWritten(() => store.put('kv', half))).toBe(150);
+      }
+      expect(store.scan('kv', { start: EMPTY_BYTES, end: null }, 301)).toEqual(rows);
     }));
 
   it('is small and constant for clearing a table or installing a snapshot', () =>

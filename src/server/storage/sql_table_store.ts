@@ -6,6 +6,7 @@ import type {
   Ends,
   KeyRange,
   Row,
+  ShortValue,
   TableName,
   TableStore,
 } from '../state/store/table_store.ts';
@@ -88,16 +89,13 @@ export class SqlTableStore implements TableStore {
     return row ? blobOf(row[0]) : null;
   }
 
-  getAll(
-    table: TableName,
-    keys: readonly Uint8Array[],
-    bytesMax = ANY_BYTES,
-  ): (Uint8Array | null)[] {
-    return this.#select(table, 'values', keys, bytesMax).map((row) => row && blobOf(row[1]));
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax = ANY_BYTES): ShortValue[] {
+    const rows = this.#select(table, 'values', keys, (some) => [bytesMax, ...some]);
+    return rows.map((row) => row && (row[1] === null ? undefined : blobOf(row[1])));
   }
 
   getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax = ANY_BYTES): (Ends | null)[] {
-    return this.#select(table, 'ends', keys, bytesMax).map(
+    return this.#select(table, 'ends', keys, (some) => [...some, bytesMax]).map(
       (row) => row && { head: blobOf(row[1]), tail: blobOf(row[2]), length: Number(row[3]) },
     );
   }
@@ -107,20 +105,20 @@ export class SqlTableStore implements TableStore {
     table: TableName,
     columns: 'values' | 'ends',
     keys: readonly Uint8Array[],
-    bytesMax: number,
+    bindingsOf: (keys: readonly SqlValue[]) => SqlValue[],
   ): (SqlValue[] | null)[] {
     const queries = this.#live.get(table);
     if (queries === undefined) return keys.map(() => null);
     const { nameOf, toSql } = queries.form;
     const { one, several } = queries[columns];
     const wanted = keys.map(toSql);
-    if (keys.length <= FEW) return wanted.map((key) => this.#sql.row(one, key, bytesMax));
+    if (keys.length <= FEW) return wanted.map((key) => this.#sql.row(one, ...bindingsOf([key])));
     const found = new Map<string | number, SqlValue[]>();
     for (let at = 0; at < keys.length; at += PLACES) {
       const part = wanted.slice(at, at + PLACES);
       // The statement has a constant number of bindings, because the platform caches it.
       while (part.length < PLACES) part.push(null);
-      for (const row of this.#sql.rows(several, ...part, bytesMax)) {
+      for (const row of this.#sql.rows(several, ...bindingsOf(part))) {
         found.set(nameOf(row[0] ?? null), row);
       }
     }
@@ -253,7 +251,8 @@ export class SqlTableStore implements TableStore {
 
   /**
    * One statement for each row: for an INSERT of several rows SQLite first copies every page that
-   * it changes to a statement journal. Tombstones are the exception, because many share a page.
+   * it changes to a statement journal. The exceptions share their pages: tombstones, and sorted
+   * keys with no stored one between them.
    */
   #insert(
     tables: Map<TableName, Queries>,
@@ -269,14 +268,22 @@ export class SqlTableStore implements TableStore {
       this.#sql.run(`CREATE TABLE IF NOT EXISTS ${queries.name} ${queries.form.columns}`);
       tables.set(table, queries);
     }
-    const { form, insert, insertAll } = queries;
-    let at = 0;
-    for (; table === 'dead' && at + PLACES / 2 <= rows.length; at += PLACES / 2) {
+    const { form, insert, insertAll, count } = queries;
+    let missesLeft = table === 'kv' ? MISSES_MAX : 0;
+    const areNeighbours = (part: readonly Row[]): boolean => {
+      const [first, last] = [part[0], part[PLACES / 2 - 1]];
+      if (!first || !last) return false;
+      if (missesLeft === 0) return table === 'dead';
+      const [between] = this.#sql.row(count, form.toSql(first.key), form.toSql(last.key), 1) ?? [];
+      if (between) missesLeft--;
+      return !between;
+    };
+    for (let at = 0; at < rows.length; at += PLACES / 2) {
       const part = rows.slice(at, at + PLACES / 2);
-      this.#sql.run(insertAll, ...part.flatMap(({ key, value }) => [form.toSql(key), value]));
+      if (areNeighbours(part)) {
+        this.#sql.run(insertAll, ...part.flatMap(({ key, value }) => [form.toSql(key), value]));
+      } else for (const { key, value } of part) this.#sql.run(insert, form.toSql(key), value);
     }
-    for (const { key, value } of at === 0 ? rows : rows.slice(at))
-      this.#sql.run(insert, form.toSql(key), value);
   }
 
   #label(label: string | null): void {
@@ -303,6 +310,8 @@ export class SqlTableStore implements TableStore {
 
 /** The rows that one statement gets. The platform allows 100 bindings. */
 const PLACES = 64;
+/** A flush that has met a stored key between its own so often looks for no more neighbours. */
+const MISSES_MAX = 2;
 /** So many rows cost less one by one than 64 bindings. */
 const FEW = 2;
 /** The log's budget is no larger than so many headrooms, and beyond it the member flushes. */
@@ -326,9 +335,9 @@ function queriesOf(prefix: string, table: TableName, generation: number) {
   const places = Array(PLACES).fill('?').join(', ');
   const between = `${from} AND k < ?`;
   const { valueHeadBytes, valueTailBytes } = limits;
-  const byKeys = (columns: string) => ({
-    one: `SELECT ${columns} FROM ${name} WHERE k = ? AND length(v) <= ?`,
-    several: `SELECT ${columns} FROM ${name} WHERE k IN (${places}) AND length(v) <= ?`,
+  const byKeys = (columns: string, more = '') => ({
+    one: `SELECT ${columns} FROM ${name} WHERE k = ?${more}`,
+    several: `SELECT ${columns} FROM ${name} WHERE k IN (${places})${more}`,
   });
   const ordered = (select: string) => ({
     up: `${select} ORDER BY k LIMIT ?`,
@@ -342,8 +351,11 @@ function queriesOf(prefix: string, table: TableName, generation: number) {
     name,
     form: keyFormOf(table),
     get: `SELECT v FROM ${name} WHERE k = ?`,
-    values: byKeys('k, v'),
-    ends: byKeys(`k, substr(v, 1, ${valueHeadBytes}), substr(v, -${valueTailBytes}), length(v)`),
+    values: byKeys('k, iif(length(v) <= ?, v, NULL)'),
+    ends: byKeys(
+      `k, substr(v, 1, ${valueHeadBytes}), substr(v, -${valueTailBytes}), length(v)`,
+      ' AND length(v) <= ?',
+    ),
     scans: scansOf('k, v'),
     shortScans: scansOf(`iif(${IS_SHORT}, k, NULL), iif(${IS_SHORT}, v, NULL)`),
     count: `SELECT count(*), max(k) FROM (SELECT k ${between} ORDER BY k LIMIT ?)`,

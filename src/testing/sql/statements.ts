@@ -51,6 +51,7 @@ const FORMS: readonly (readonly [RegExp, (parts: readonly string[]) => Statement
   ],
   [/^SELECT unixepoch\('subsec'\)$/, readClock],
   [/^SELECT count\(\*\), max\(k\) FROM \(SELECT k FROM (\w+)(.+) ORDER BY k LIMIT \?\)$/, count],
+  [/^SELECT k, iif\(length\(v\) <= \?, v, NULL\) (FROM .+)$/, selectShortValues],
   [/^SELECT iif\((.+), k, NULL\), iif\(\1, v, NULL\) (FROM .+)$/, selectShortRows],
   [/^SELECT (.+?) FROM (\w+)( WHERE .+?)?( ORDER BY \w+)?( DESC)?( LIMIT (?:\?|1))?$/, select],
 ];
@@ -132,6 +133,19 @@ function select(parts: readonly string[]): Statement {
     const chosen = isDown ? keys.reverse() : keys;
     const rows = chosen.slice(0, limit).map((key) => columns.map((each) => cell(table, each, key)));
     return found(columns, rows);
+  };
+}
+
+/** A value that is longer than the first binding is NULL. */
+function selectShortValues([from]: readonly string[]): Statement {
+  const whole = compile(`SELECT k, v ${from}`);
+  return (database, [bytesMax, ...bindings]) => {
+    const result = whole(database, bindings);
+    const short = (value: SqlValue) => (lengthOf(value) <= Number(bytesMax) ? value : null);
+    return {
+      ...result,
+      rows: result.rows.map(([key = null, value = null]) => [key, short(value)]),
+    };
   };
 }
 

@@ -99,7 +99,7 @@ export class LargeValues {
     return need === 'value'
       ? this.#store
           .getAll('value', keys, bytesMax)
-          .map((row, i) => row && decodeRest(versionOf(i), row))
+          .map((row, i) => (row ? decodeRest(versionOf(i), row) : null))
       : this.#store
           .getEnds('value', keys, bytesMax)
           .map((ends, i) => ends && decodeEnds(versionOf(i), ends));

@@ -254,6 +254,17 @@ export class Mvcc {
     }
   }
 
+  /** Does synchronous work that writes these keys. It reads the rows of several at a time. */
+  writing<R>(keys: readonly Uint8Array[], work: () => R): R {
+    let unknown: Uint8Array[] | undefined;
+    const isKnown = (key: Uint8Array) => this.kv.cached(mapKey(key))?.value ?? this.#index.get(key);
+    const list = () => {
+      unknown ??= keys.filter((key) => !isKnown(key));
+      return unknown;
+    };
+    return this.kv.expecting(list, () => this.tombstones.expecting(list, work));
+  }
+
   /** Reads a row once for a command that compares the key and then writes it. */
   #read(key: Uint8Array, name: string, whole = false): CacheEntry<KeyVersion> {
     if (this.#lastRead?.name !== name) {

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { eventsFrom, withEvents } from '../../../../test/support/state/events.ts';
 import {
   brief,
@@ -228,4 +228,28 @@ describe('txn', () => {
     expect(hasPut(txn({ success: [ops.txn({ failure: [ops.put('a')] })] }))).toBe(true);
     expect(hasPut(txn({ success: [ops.delete('a')] }))).toBe(false);
   });
+});
+
+it('a transaction with many writes reads their rows together, and sees each as it is', () => {
+  const member = new Single();
+  const names = Array.from({ length: 90 }, (_, i) => `k${100 + i}`);
+  // A third of the keys is live, a third deleted, and a third new.
+  for (const [i, name] of names.entries()) if (i % 3 < 2) member.put(name, 'old');
+  for (const [i, name] of names.entries()) if (i % 3 === 1) member.delete(name);
+  member.machine.flush();
+  member.restart();
+  const [get, getAll] = [vi.spyOn(member.store, 'get'), vi.spyOn(member.store, 'getAll')];
+  const compare = names.map((name, i) => ({
+    key: utf8(name),
+    target: Target.VERSION,
+    targetUnion: { case: 'version', value: i % 3 === 0 ? 1n : 0n } as const,
+  }));
+  const success = names.map((name) => ops.put(name, 'new'));
+  expect(member.txn({ compare, success })).toMatchObject({ succeeded: true });
+  // The store in memory reads several rows one by one.
+  const listed = getAll.mock.calls.flatMap(([, keys]) => keys).length;
+  expect([getAll.mock.calls.length, get.mock.calls.length - listed]).toEqual([4, 0]);
+  const kvs = names.map((_, i) => ({ version: i % 3 === 0 ? 2n : 1n }));
+  expect(member.range('k', 'l')).toMatchObject({ kvs });
+  expect(member.found('k101', '', { revision: 61n })).toEqual(['k101=old']);
 });

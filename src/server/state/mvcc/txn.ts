@@ -35,6 +35,28 @@ export function* evaluateTxn(
   request: TxnRequest,
   keptBytesMax = Number.POSITIVE_INFINITY,
 ): Sliced<TxnResponse> {
+  const work = evaluateSteps(run, request, keptBytesMax);
+  if (request.success.length < MANY_OPERATIONS) return yield* work;
+  // Only in the first slice, because the tables may be flushed in a pause.
+  const first = run.mvcc.writing(singleKeysOf(request.success), () => work.next());
+  if (first.done) return first.value;
+  yield;
+  return yield* work;
+}
+
+/** The rows of fewer keys cost less one by one. */
+const MANY_OPERATIONS = 16;
+
+function singleKeysOf(ops: readonly RequestOp[]): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  for (const { request } of ops) {
+    const isSingle = request.case === 'requestDeleteRange' && request.value.rangeEnd.length === 0;
+    if (isSingle || request.case === 'requestPut') keys.push(request.value.key);
+  }
+  return keys;
+}
+
+function* evaluateSteps(run: Run, request: TxnRequest, keptBytesMax: number): Sliced<TxnResponse> {
   const path = yield* choosePath(run, request);
   if (!run.isResumed) checkPath(run, path, keptBytesMax);
   return yield* execute(run, path);

@@ -1,3 +1,4 @@
+import { limits } from '../../../shared/config.ts';
 import { assert, must } from '../../../shared/lib/assert.ts';
 import { BinaryWriter, MalformedError } from '../../../shared/lib/binary.ts';
 import { bytesOfMapKey, mapKey, ownBytes } from '../../../shared/lib/bytes.ts';
@@ -12,7 +13,7 @@ import {
   GenerationalCache,
   UNCACHED,
 } from './generational_cache.ts';
-import { ReadAhead } from './read_ahead.ts';
+import { READ_AHEAD_ROWS, ReadAhead } from './read_ahead.ts';
 import type { RowCodec } from './row_codec.ts';
 import { RowCursor } from './row_cursor.ts';
 import type { KeyRange, Row, TableName, TableStore } from './table_store.ts';
@@ -106,7 +107,7 @@ export class BufferedTable<T> {
    * @param outline reads less of another table than the codec does. Its result is not cached.
    */
   read(key: Uint8Array, name: string, outline?: (value: T) => T): CacheEntry<T> {
-    const row = (outline ? null : this.#codec.find?.(key)) ?? this.#readRow(key);
+    const row = (outline ? null : this.#codec.find?.(key)) ?? this.#readRow(key, name);
     const slot = newSlot(name, row && ((outline ?? this.#codec.complete)?.(row) ?? row));
     const isWhole = !outline || slot.value === row;
     if (isWhole && this.#doorkeeper?.knows(key)) this.#slots.cache(slot);
@@ -192,13 +193,21 @@ export class BufferedTable<T> {
 
   /** Yields the keys. If the caller reads their rows, the table reads several at a time. */
   *readingAhead(keys: readonly Uint8Array[]): Generator<Uint8Array> {
-    const ahead = new ReadAhead(this.#store, this.#table, keys);
-    this.#readAhead = ahead;
+    const outer = this.#readAhead;
+    if (keys.length > 1) this.#readAhead = new ReadAhead(this.#store, this.#table, () => keys);
     try {
-      for (const key of keys) {
-        yield key;
-        ahead.at++;
-      }
+      yield* keys;
+    } finally {
+      this.#readAhead = outer;
+    }
+  }
+
+  /** The same for synchronous work that will need all of these keys, in their order. */
+  expecting<R>(list: () => readonly Uint8Array[], work: () => R): R {
+    const count = Math.min(READ_AHEAD_ROWS, limits.scanPageRowsMax);
+    this.#readAhead = new ReadAhead(this.#store, this.#table, list, count);
+    try {
+      return work();
     } finally {
       this.#readAhead = null;
     }
@@ -279,8 +288,10 @@ export class BufferedTable<T> {
     return { key, value: writer.buffer.subarray(start, writer.length) };
   }
 
-  #readRow(key: Uint8Array): T | null {
-    const row = this.#readAhead ? this.#readAhead.get(key) : this.#store.get(this.#table, key);
+  #readRow(key: Uint8Array, name: string): T | null {
+    const row = this.#readAhead
+      ? this.#readAhead.get(key, name)
+      : this.#store.get(this.#table, key);
     return row && this.#decode(ownBytes(key), row);
   }
 

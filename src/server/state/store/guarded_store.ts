@@ -1,6 +1,14 @@
 import { MalformedError } from '../../../shared/lib/binary.ts';
 import { Budget, COUNTED_PER_ROW } from './budget.ts';
-import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type {
+  Counted,
+  Ends,
+  KeyRange,
+  Row,
+  ShortValue,
+  TableName,
+  TableStore,
+} from './table_store.ts';
 import { bytesOf } from './table_store.ts';
 
 /** The database has failed. Unlike an error of a command, this stops the member. */
@@ -33,7 +41,7 @@ export class GuardedStore implements TableStore {
     return value;
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): ShortValue[] {
     const values = guard(() => this.#store.getAll(table, keys, bytesMax));
     for (const value of values) this.budget.chargeRows(1, value?.length);
     return values;

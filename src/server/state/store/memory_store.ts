@@ -1,6 +1,14 @@
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
 import { lowerBound } from './binary_search.ts';
-import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type {
+  Counted,
+  Ends,
+  KeyRange,
+  Row,
+  ShortValue,
+  TableName,
+  TableStore,
+} from './table_store.ts';
 import { endsOf, firstRows, within } from './table_store.ts';
 
 interface MemoryTable {
@@ -34,7 +42,7 @@ export class MemoryTableStore implements TableStore {
     return this.#live.get(table)?.rows.get(mapKey(key)) ?? null;
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): ShortValue[] {
     return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 

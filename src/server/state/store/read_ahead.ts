@@ -1,5 +1,6 @@
 import { limits } from '../../../shared/config.ts';
-import type { TableName, TableStore } from './table_store.ts';
+import { mapKey } from '../../../shared/lib/bytes.ts';
+import type { ShortValue, TableName, TableStore } from './table_store.ts';
 
 /** As many rows as one statement reads. */
 export const READ_AHEAD_ROWS = 64;
@@ -16,32 +17,46 @@ export function readAheadBytes(): number {
 export class ReadAhead {
   readonly #store: TableStore;
   readonly #table: TableName;
-  readonly #keys: readonly Uint8Array[];
-  /** The position of the key that the caller handles. */
-  at = 0;
-  /** The rows of the keys from that position on. */
-  #from = 0;
-  #rows: readonly (Uint8Array | null)[] = [];
-  /** Longer rows are missing among them. */
-  #bytesMax: number | undefined;
+  readonly #list: () => readonly Uint8Array[];
+  #keys: readonly Uint8Array[] = [];
+  /** The position of each key, by its name. */
+  #places: ReadonlyMap<string, number> | null = null;
+  /** By position. About a page of them stays, for a caller that passes the keys twice. */
+  #rows: ShortValue[] = [];
+  #bytes = 0;
+  /** The position behind the rows that were read, and how many the next statement reads. */
+  #end = 0;
+  #count: number;
 
-  constructor(store: TableStore, table: TableName, keys: readonly Uint8Array[]) {
+  /** @param count of the first statement. The later ones grow. */
+  constructor(store: TableStore, table: TableName, list: () => readonly Uint8Array[], count = 1) {
     this.#store = store;
     this.#table = table;
-    this.#keys = keys;
+    this.#list = list;
+    this.#count = count;
   }
 
-  /** The row of the current key, or of any other. */
-  get(key: Uint8Array): Uint8Array | null {
-    if (key !== this.#keys[this.at]) return this.#store.get(this.#table, key);
-    if (this.at >= this.#from + this.#rows.length) {
-      const count = Math.min(2 * this.#rows.length + 1, READ_AHEAD_ROWS);
-      const keys = this.#keys.slice(this.at, this.at + count);
-      this.#bytesMax = count > 1 ? readAheadBytes() : undefined;
-      this.#rows = this.#store.getAll(this.#table, keys, this.#bytesMax);
-      this.#from = this.at;
+  /** The row of a key of the list, or of any other. The table must not have been flushed since. */
+  get(key: Uint8Array, name: string): Uint8Array | null {
+    if (this.#places === null) {
+      this.#keys = this.#list();
+      this.#places = new Map(this.#keys.map((each, at) => [mapKey(each), at]));
     }
-    const row = this.#rows[this.at - this.#from] ?? null;
-    return row === null && this.#bytesMax ? this.#store.get(this.#table, key) : row;
+    const at = this.#places.get(name);
+    if (at !== undefined && at >= this.#end) this.#readFrom(at);
+    const row = at === undefined ? undefined : this.#rows[at];
+    return row === undefined ? this.#store.get(this.#table, key) : row;
+  }
+
+  #readFrom(at: number): void {
+    if (this.#bytes > limits.scanPageBytes / 2) [this.#rows, this.#bytes] = [[], 0];
+    const keys = this.#keys.slice(at, at + this.#count);
+    const bytesMax = keys.length > 1 ? readAheadBytes() : undefined;
+    this.#end = at;
+    for (const row of this.#store.getAll(this.#table, keys, bytesMax)) {
+      this.#rows[this.#end++] = row;
+      this.#bytes += row?.length ?? 0;
+    }
+    this.#count = Math.min(2 * this.#count + 1, READ_AHEAD_ROWS);
   }
 }

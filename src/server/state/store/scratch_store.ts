@@ -2,7 +2,15 @@ import { assert } from '../../../shared/lib/assert.ts';
 import { compareBytes, EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { MemoryTableStore } from './memory_store.ts';
 import { RowCursor } from './row_cursor.ts';
-import type { Counted, Ends, KeyRange, Row, TableName, TableStore } from './table_store.ts';
+import type {
+  Counted,
+  Ends,
+  KeyRange,
+  Row,
+  ShortValue,
+  TableName,
+  TableStore,
+} from './table_store.ts';
 import { endsOf, firstRows, within } from './table_store.ts';
 
 /** An entry of a map, with a string and a buffer. */
@@ -30,7 +38,7 @@ export class ScratchStore implements TableStore {
     return written ?? (this.#isHidden(table, key) ? null : this.#base.get(table, key));
   }
 
-  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[] {
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): ShortValue[] {
     return keys.map((key) => within(this.get(table, key), bytesMax));
   }
 

@@ -66,15 +66,15 @@ export interface Ends {
   readonly length: number;
 }
 
+/** Null: there is no such row. Undefined: it is too long, and was not read. */
+export type ShortValue = Uint8Array | null | undefined;
+
 export interface TableStore {
   /** The value as bytes that the caller may keep; null when there is no such row. */
   get(table: TableName, key: Uint8Array): Uint8Array | null;
-  /**
-   * The values of several rows, in the order of the keys; null where there is no such row.
-   * @param bytesMax a longer value is not read, and is null too
-   */
-  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Uint8Array | null)[];
-  /** The same with only the ends of each value. */
+  /** The values of several rows, in the order of the keys. @param bytesMax of each value */
+  getAll(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): ShortValue[];
+  /** The same with only the ends of each value. One that is too long is null too. */
   getEnds(table: TableName, keys: readonly Uint8Array[], bytesMax?: number): (Ends | null)[];
   /**
    * Up to `limit` rows in key order, as a complete list: no cursor stays open.
@@ -117,12 +117,12 @@ export function bytesOf(rows: readonly Row[]): number {
 
 // The rest is for stores whose rows are in memory.
 
-export function within(value: Uint8Array | null, bytesMax = Infinity): Uint8Array | null {
-  return value !== null && value.length <= bytesMax ? value : null;
+export function within(value: Uint8Array | null, bytesMax = Infinity): ShortValue {
+  return value === null || value.length <= bytesMax ? value : undefined;
 }
 
-export function endsOf(value: Uint8Array | null): Ends | null {
-  if (value === null) return null;
+export function endsOf(value: ShortValue): Ends | null {
+  if (!value) return null;
   return {
     head: value.slice(0, limits.valueHeadBytes),
     tail: value.slice(-limits.valueTailBytes),
