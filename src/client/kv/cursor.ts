@@ -22,7 +22,7 @@ export function restAfter(
   const bytes = decodeCanonical(text.padEnd(4 * Math.ceil(text.length / 4), '='));
   const last = bytes?.[0] === Number(isReverse) ? space.full(bytes.subarray(1)) : null;
   if (last === null || !contains(range, last) || (isReverse && equalBytes(last, range.key))) {
-    throw new TypeError('the cursor is not one that page() returned for these keys and this order');
+    throw new TypeError('the cursor is not for these keys and this order');
   }
   return isReverse
     ? { key: range.key, rangeEnd: last }
