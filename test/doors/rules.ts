@@ -211,7 +211,8 @@ export const LIMIT_RULES: Record<string, Record<string, Arrange>> = {
         const grant = () => site.v3(visitor, 'lease/grant', { TTL: 3_600 });
         await Promise.all(Array.from({ length: 50 }, grant));
       }
-      const refuses = ({ name }: Call) => /lease\/(grant|hold)$/.test(name);
+      // The table's proclamation names no living lease, so its write counts as a new one.
+      const refuses = ({ name }: Call) => /lease\/(grant|hold)$|proclaim$/.test(name);
       return { visitor, isAboutGuests: true, refuses, refusal: /too many requests/ };
     },
   },
