@@ -31,6 +31,7 @@ it('reads like a copy of its base, and leaves the base as it is', () => {
         const values = store.getAll('kv', [range.start, ...keys]);
         return [
           store.scan('kv', range, limit, reverse),
+          store.scan('kv', range, limit, reverse, 5),
           store.countFirst('kv', range, limit),
           values,
         ];

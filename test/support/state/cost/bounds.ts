@@ -87,7 +87,7 @@ export class Work {
   /** Either the old tombstones or the history since the revision, whichever is less. */
   #forTombstones() {
     const since = 1 + this.#historyAfter(this.#world.past) / limits.historyRowBytes;
-    const rows = Math.min(this.oldTombstones, 512 * since * this.requests);
+    const rows = Math.min(4 * this.oldTombstones, 512 * since * this.requests);
     return { rows, bytes: (rows / 64) * limits.historyRowBytes };
   }
 

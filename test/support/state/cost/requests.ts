@@ -30,6 +30,11 @@ function keysOf({ member }: World): Version[] {
 
 const liveKeysOf = (world: World) => keysOf(world).filter(({ deleted }) => !deleted);
 
+function versionAt(version: Version | undefined, revision: number): Version | undefined {
+  if (version && version.revision > revision) return versionAt(version.previous, revision);
+  return version?.deleted ? undefined : version;
+}
+
 /** A read at a revision looks at the versions of a key back to that revision. */
 function seeAt(work: Work, newest: Version, revision: number, need: 'count' | 'key' | 'value') {
   if (newest.deleted && newest.revision <= revision) {
@@ -51,13 +56,17 @@ function pages(world: World, work: Work, fields: Partial<RangeRequest>, pagesMax
   let [from, shown, more] = [FIRST, new Set<string>(), true];
   for (work.requests = 0; more && work.requests < pagesMax; work.requests++) {
     const page = world.member.read({ ...range(from, END), ...fields });
-    for (const { key } of page.kvs) shown.add(textOf(key));
+    for (const { key, value } of page.kvs) {
+      const { bytes } = must(versionAt(world.member.newest.get(textOf(key)), revision), 'a key');
+      assert(key.length + value.length === (fields.keysOnly ? key.length : bytes), 'a wrong value');
+      shown.add(textOf(key));
+    }
     from = `${textOf(page.kvs.at(-1)?.key ?? utf8(''))}\0`;
     ({ more } = page);
   }
+  // The first page has counted the keys that the others show.
+  if (work.requests > 1) for (const key of keys) seeAt(work, key, revision, 'count');
   const isSorted = fields.sortTarget !== undefined;
-  const isLive = (at?: Version): boolean =>
-    at !== undefined && (at.revision > revision ? isLive(at.previous) : !at.deleted);
   let isBehind = false;
   for (const key of keys) {
     const isShown = shown.has(key.name);
@@ -65,7 +74,7 @@ function pages(world: World, work: Work, fields: Partial<RangeRequest>, pagesMax
       seeAt(work, key, revision, isShown && !fields.keysOnly ? 'value' : 'key');
     else if (!fields.withoutCount) seeAt(work, key, revision, 'count');
     // The first key behind the page sets `more`.
-    isBehind ||= !isShown && isLive(key) && !key.name.endsWith('-brief');
+    isBehind ||= !isShown && versionAt(key, revision) !== undefined && !key.name.endsWith('-brief');
   }
 }
 

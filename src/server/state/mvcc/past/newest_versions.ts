@@ -9,8 +9,8 @@ import type { Past } from './past_versions.ts';
 import { TombstoneSearch } from './tombstone_search.ts';
 import { mergeByKey } from './version_batches.ts';
 
-/** So many rows of the table dead take as long to read as a row of history. */
-const TOMBSTONES_PER_ROW = 64;
+/** A row of the table dead takes as long to read as so many bytes of history. */
+const TOMBSTONE_BYTES = 1_024;
 
 /** The beginning of a range. Its versions are valid until the next pause. */
 export interface Part {
@@ -62,8 +62,8 @@ export class NewestVersions {
     if (withTombstones) return false;
     for (const { deleted, modRevision } of batch)
       if (deleted && modRevision <= revision) this.#passed++;
-    if (this.#passed < TOMBSTONES_PER_ROW) return false;
-    const bytes = (this.#passed / TOMBSTONES_PER_ROW) * limits.historyRowBytes;
+    const bytes = this.#passed * TOMBSTONE_BYTES;
+    if (bytes < limits.historyRowBytes) return false;
     this.#passed = 0;
     if (!this.#rival?.covers(rest))
       this.#rival = new TombstoneSearch(this.#mvcc, rest, this.#past, true);
