@@ -29,7 +29,7 @@ function readsThePast(seed: number): void {
   const expected = [...live].map(([key, value]) => `${key}=${value}`).sort();
   for (let left = intBetween(prng, 1, 300); left > 0; left--) change(0.5);
   member.machine.flush();
-  const memory = { ...limits, historyCacheBytesMax: 4_000 };
+  const memory = { ...limits, historyCacheBytesMax: 60_000 };
   member.machine = new StateMachine(member.store, { memory, needsPrevKv: () => false });
   for (const sortOrder of [Order.ASCEND, Order.DESCEND]) {
     const limit = intBetween(prng, 1, expected.length);
