@@ -1,6 +1,6 @@
 import { limits } from '../../../../src/shared/config.ts';
 import type { Cost, Version } from './metered_member.ts';
-import type { World } from './world.ts';
+import { OVERDUE_KEYS, type World } from './world.ts';
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -93,15 +93,17 @@ export class Work {
 
   /**
    * While many keys are overdue, a read looks at the deadlines, and at its keys twice more. Each
-   * counted page searches further keys. A page of restored rows may end with needless values.
+   * counted page searches further keys, and so does a deletion after each command of expiries.
+   * A page of restored rows may end with needless values.
    */
   #forShape(method: Method) {
     const { overdue, member } = this.#world.shape;
     const pageBytes = member === 'restored' ? 1.5 * limits.scanPageBytes * this.requests : 0;
     if (overdue === 'none') return { rows: 0, bytes: pageBytes };
     const deadlineRows = 32 * this.requests;
-    const further = method === 'range' ? limits.overdueSearchKeysMax * this.requests : 0;
-    const times = 2 + Math.min(this.requests, further / Math.max(1, this.rows));
+    const rounds = method === 'deletion' ? Math.ceil(OVERDUE_KEYS / limits.expiriesPerCommand) : 0;
+    const searches = method === 'range' ? this.requests : rounds;
+    const times = 2 + searches * Math.min(1, limits.overdueSearchKeysMax / Math.max(1, this.rows));
     const bytes = times * (this.bytes + pageBytes) + deadlineRows * limits.deadlineRowBytes;
     return { rows: 2 * times * this.rows + deadlineRows, bytes: bytes + pageBytes };
   }

@@ -9,6 +9,9 @@ import { MeteredMember } from './metered_member.ts';
 /** The requests are for the keys from the first of these up to the second. */
 export const [FIRST, END] = ['k/', 'k0'];
 
+/** More than one command expires. */
+export const OVERDUE_KEYS = 600;
+
 /** The values of a store take at most this much, so that a seed takes a fraction of a second. */
 const STORE_BYTES = 8_000_000;
 
@@ -74,7 +77,7 @@ export class World {
     for (const what of shape.later) this.#change(what, names);
     if (shape.overdue !== 'none') {
       const prefix = shape.overdue === 'among' ? FIRST : 'o/';
-      const brief = Array.from({ length: 600 }, () => this.#nameOf('-brief', prefix));
+      const brief = Array.from({ length: OVERDUE_KEYS }, () => this.#nameOf('-brief', prefix));
       this.#put(brief, () => 0, 1n);
     }
     if (shape.member === 'restored') member.restore();
