@@ -116,10 +116,7 @@ async function projectsOf(suite: string, groupOrder: number): Promise<Project[]>
       ...test,
       root,
       name: test?.name === undefined ? suite : `${suite}:${test.name}`,
-      setupFiles: [
-        ...(/unit|integration|workerd/.test(suite) ? ['test/support/fail_on_errors.ts'] : []),
-        ...[test?.setupFiles ?? []].flat(),
-      ],
+      setupFiles: ['test/support/fail_on_errors.ts', ...[test?.setupFiles ?? []].flat()],
       exclude: [...(test?.exclude ?? []), ...(QUICK ? NIGHTLY_FILES : [])],
       sequence: { groupOrder },
     },
