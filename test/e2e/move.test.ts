@@ -3,6 +3,7 @@ import type { Miniflare } from 'miniflare';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { eventually, Workshop } from './cluster.ts';
 import { runEdgetcd } from './edgetcd.ts';
@@ -54,6 +55,7 @@ async function names(): Promise<string[]> {
 }
 
 it('moves a deployment under writes, which stays found after a deploy and a restore', async () => {
+  allowErrors(/permanently removed/);
   await eventually('a put', 30_000, async () => (await asRoot('put', 'count', '0')).code === 0);
   using etcd = client();
   const plan = await asRoot('move', 'oc', '--dry-run');
