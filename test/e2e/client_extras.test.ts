@@ -118,7 +118,10 @@ describe.each(['ours', 'etcd'] as const)('with the cluster of %s', (name) => {
     await said(url, 'import', lines.join('\n'));
     await said(url, 'del --prefix many/');
     const log = (await said(url, 'log --prefix many/ -w json')).trimEnd().split('\n');
-    expect(log.map((line) => JSON.parse(line))).toMatchObject([
+    const changes = log.map((line) => JSON.parse(line));
+    // The import has several transactions in flight, which take effect in any order.
+    const puts = changes.splice(0, length).sort((a, b) => a.key.localeCompare(b.key));
+    expect([...puts, ...changes]).toMatchObject([
       ...keys.map((key) => ({ type: 'put', key, value: 'v' })),
       ...keys.map((key) => ({ type: 'delete', key, previous: 'v' })),
     ]);

@@ -45,7 +45,7 @@ export function beginScope(outer = announcements.length): () => void {
   };
 }
 
-const STACK_FRAME = /^(\S+ \| )? +at .*:\d+:\d+\)?$/;
+const STACK_FRAME = /^(\S+ \| )? +at .*(:\d+:\d+|<anonymous>)\)?$/;
 const ERROR_LINE = /\[ERROR\]|\bUncaught\b|^\S+ \| (\[?error\b|\S+:\d+: error)/;
 
 /**
