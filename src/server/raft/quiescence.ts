@@ -48,9 +48,12 @@ function adaptIdleTime(state: RaftState): void {
   const sleptMs = nowMs - quiescedMs;
   const hasPaid = sleptMs >= (state.options.wakeCostMs?.(isAlone(state)) ?? sleepLimits.wakeCostMs);
   if (hasPaid) state.trafficSinceMs = nowMs;
-  const mostMs =
-    nowMs < state.trafficSinceMs + sleepLimits.viewMs ? sleepLimits.viewPauseMs : Infinity;
-  state.idleMs = hasPaid ? 0 : Math.max(2 * idleTimeMs(state), Math.min(4 * sleptMs, mostMs));
+  const { viewMs, viewPauseMs } = sleepLimits;
+  const doubledMs = 2 * idleTimeMs(state);
+  // Pauses just above those of a view, as in typing, would each pay for a wake.
+  const youngMs = sleptMs < viewPauseMs ? Math.max(viewPauseMs, doubledMs) : viewPauseMs;
+  const mostMs = nowMs < state.trafficSinceMs + viewMs ? youngMs : Infinity;
+  state.idleMs = hasPaid ? 0 : Math.min(Math.max(doubledMs, 4 * sleptMs), mostMs);
 }
 
 /** The time without work after which the leader ends this wake. */

@@ -151,6 +151,10 @@ describe('a leader', () => {
       expect(series(sleepingLeader(), 5, 260)).toEqual([1, 0, 0, 0, 0]);
     });
 
+    test('sleeps only twice between calls at the pace of typing', () => {
+      expect(series(sleepingLeader(), 6, 300)).toEqual([1, 1, 0, 0, 0, 0]);
+    });
+
     test.each([500, 1_500])('stays awake in steady traffic with pauses of %i ms', (ms) => {
       const solo = sleepingLeader();
       series(solo, 3_000 / ms, ms);
