@@ -32,10 +32,18 @@ export async function findOwnerRoute(target: Target, url: string): Promise<strin
   return (await get(target, `${route}/version`))?.challenge === OWNER_CHALLENGE ? route : null;
 }
 
-/** Checks the token at the owner's route, also while no member responds. @throws Failure */
-export async function checkOwner(target: Target, route: string): Promise<void> {
+/**
+ * Checks the token at the owner's route, also while no member responds.
+ * @returns whether the Worker has responded @throws Failure
+ */
+export async function checkOwner(target: Target, route: string): Promise<boolean> {
+  // Node refuses other characters in a header, or encodes them differently for each method.
+  if (/[^ -~]/.test(target.access.token ?? '')) {
+    const way = 'remove its line break, or set one from `openssl rand -hex 32`';
+    throw new Failure(`the secret may have only printable ASCII characters: ${way}`, Exit.denied);
+  }
   const reply = await get(target, `${route}/openapi.json`, target.tokenHeader);
-  if (reply?.challenge !== OWNER_CHALLENGE) return;
+  if (reply?.challenge !== OWNER_CHALLENGE) return reply !== null;
   const { message } = JSON.parse(reply.text) as { readonly message: string };
   throw new Failure(`${route}: ${message.replace(/^edgetcd: /, '')}`, Exit.denied);
 }

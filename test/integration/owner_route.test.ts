@@ -145,6 +145,29 @@ describe("the owner's route", () => {
     expect((await app.run('login --as prod')).code).not.toBe(0);
   });
 
+  it('keeps the profile if the check of a new secret gets no response', async () => {
+    const app = new App();
+    const wrong = 'x'.repeat(32);
+    await app.url({
+      fetch: (url, init) =>
+        new Headers(init?.headers).get('authorization') === wrong
+          ? Promise.reject(new Error('the connection breaks'))
+          : app.door('operate').fetch(url, init),
+    });
+    await app.logIn();
+    const line = `login ${await app.open()} --as prod`;
+    const { code, errors } = await app.run(line, { EDGETCD_OPERATOR_TOKEN: wrong });
+    expect([code > 0, errors]).toEqual([true, expect.stringContaining('does not respond')]);
+    await app.output('put a 1');
+  });
+
+  it.each(['\n', '\r', 'ü', '秘'])('saves no secret that ends in %j', async (last) => {
+    const secret = { EDGETCD_OPERATOR_TOKEN: OPERATOR_TOKEN + last };
+    const app = new App(secret);
+    const { code, errors } = await app.run(`login ${await app.open()} --as prod`, secret);
+    expect([code > 0, errors]).toEqual([true, expect.stringContaining('printable ASCII')]);
+  });
+
   it.each(['ls', 'get a', 'cost', 'doctor', 'undo 2 --yes', 'snapshot FILE', 'console'])(
     'is shown by `%s` if the app lacks it',
     async (command) => {

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import type { Commands } from '../command.ts';
 import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
-import { asFailure, badArguments, Exit } from '../failure.ts';
+import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
 import { type Profile, profilesPath, readProfiles, writeProfiles } from '../profiles.ts';
 import { accessOf, givenLogin, type Target } from '../target.ts';
 import type { Task } from '../task.ts';
@@ -118,8 +118,8 @@ async function asOwner(task: Task, target: Target, given: Profile): Promise<Prof
     (await readSecret(task, `${variable} of the Worker: `, instead));
   const profile = { ...given, endpoints: [route], token };
   try {
-    await checkOwner(task.targetOf(profile), route);
-    return profile;
+    if (await checkOwner(task.targetOf(profile), route)) return profile;
+    throw new Failure(`${route} does not respond, so the secret is not saved: repeat the command`);
   } catch (refusal) {
     // The Worker may serve the API at its root too, for the tokens of its users.
     if (route === url || given.token === undefined) throw refusal;
