@@ -58,6 +58,8 @@ export async function adviceOnEndpoint(target: Target): Promise<Failure | null> 
   const { token } = target.access;
   const reply = await get(target, `${url}/version`, target.tokenHeader);
   if (reply === null || reply.status > 500 || reply.challenge === OWNER_CHALLENGE) return null;
+  // A proxy in front of a cluster may pass on only POST. The command's own error then says more.
+  if (reply.status === 405) return null;
   if (/"etcdserver"|"code":\d+,"message"|"message":"edgetcd: /.test(reply.text)) return null;
   const route = await findOwnerRoute(target, url);
   if (route !== null) {
