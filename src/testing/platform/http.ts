@@ -21,9 +21,10 @@ export class WorkerResponse extends Response {
   override readonly webSocket: WebSocket | null;
 
   constructor(body?: BodyInit | null, init: WorkerResponseInit = {}) {
-    const { webSocket = null, ...others } = init;
+    // The options may be another response, whose getters a spread would miss.
+    const { webSocket = null, status = 200, statusText = '', headers = {} } = init;
     // Node has no response with status 101.
-    super(body, webSocket === null ? others : { ...others, status: 200 });
+    super(body, { status: webSocket === null ? status : 200, statusText, headers });
     this.webSocket = webSocket;
     if (webSocket !== null) Object.defineProperty(this, 'status', { value: 101 });
   }
