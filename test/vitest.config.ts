@@ -24,6 +24,7 @@ const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files take longest, or mostly wait, during which other files can use the CPU. */
 const FIRST = [
   /\/(proxy_server|grpc_proxy|admission|member_process|client_suite|tidy|doors|sim_\w+)\.test\.ts$/,
+  /\/integration\/(app_model|full_database|size|overload)\.test\.ts$/,
   /\/(workerd\/(client|usage)|e2e\/(doctor|move|self_hosting|hibernation))\.test\.ts$/,
 ];
 

@@ -9,7 +9,7 @@ import { budgetCheck } from '../event_budget.ts';
 
 /** For the rest of the test, a store of a thousand keys needs as many slices as a large one. */
 export function useSmallSlices(slicePauseMsMin: number = limits.slicePauseMsMin): void {
-  const usual = { ...limits };
+  const [usual, usualOverrides] = [{ ...limits }, budgetCheck.limits];
   budgetCheck.limits = {
     slicePauseMsMin,
     overlayRowsMax: 64,
@@ -29,7 +29,7 @@ export function useSmallSlices(slicePauseMsMin: number = limits.slicePauseMsMin)
   };
   Object.assign(limits, budgetCheck.limits);
   onTestFinished(() => {
-    budgetCheck.limits = usual;
+    budgetCheck.limits = usualOverrides;
     Object.assign(limits, usual);
   });
 }
