@@ -9,10 +9,12 @@ interface BudgetCheck {
   readonly overruns: Error[];
   /** For the Workers that start from now on. */
   limits: object;
+  /** The limits of each bundle as they were before a test changed them. */
+  readonly defaults: WeakMap<object, object>;
 }
 
 const globals = globalThis as { budgetCheck?: BudgetCheck };
-globals.budgetCheck ??= { overruns: [], limits: {} };
+globals.budgetCheck ??= { overruns: [], limits: {}, defaults: new WeakMap() };
 
 /** The tests share it with the bundles of the Worker. */
 export const { budgetCheck } = globals;

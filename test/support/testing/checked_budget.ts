@@ -6,8 +6,10 @@ import { budgetCheck, EVENT_SLICES_MAX } from '../event_budget.ts';
 
 export { COUNTED_PER_ROW } from '../../../src/server/state/store/budget.ts';
 
-// Each instance of an object runs this module anew.
-Object.assign(limits, budgetCheck.limits);
+// Each instance of an object runs this module anew, but all instances of a bundle share `limits`.
+const defaults = budgetCheck.defaults.get(limits) ?? { ...limits };
+budgetCheck.defaults.set(limits, defaults);
+Object.assign(limits, defaults, budgetCheck.limits);
 
 /** The work of this instance since it last returned to its caller. */
 let slices = 0;
