@@ -87,10 +87,16 @@ export class EtcdServer extends RunningMember {
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
     });
     this.events = eventsOf([...parts, this.scheduler]);
-    this.#pusher.start();
-    this.node.start();
-    inBackground(this.compaction.run());
-    this.largeValues.run();
+    try {
+      this.#pusher.start();
+      node.start();
+      inBackground(this.compaction.run());
+      this.largeValues.run();
+    } catch (error) {
+      // The caller gets no server to stop, and the node has already scheduled its first turn.
+      node.stop();
+      throw error;
+    }
   }
 
   /** Serves a call that another member forwards. */
