@@ -168,6 +168,7 @@ describe.skipIf(withoutEtcd !== null || !hasEtcdctl)(`edgetcd and etcdctl${skipN
 
 it('edgetcd watch --progress-notify prints how far a watch is, as etcdctl 3.5 does', async () => {
   const server = createServer((_, response) => {
+    response.setHeader('grpc-metadata-content-type', 'application/grpc');
     response.write('{"result":{"header":{"revision":"4"},"created":true}}\n');
     response.write('{"result":{"header":{"revision":"7"}}}\n');
     response.end('{"result":{"canceled":true,"compact_revision":"9"}}\n');

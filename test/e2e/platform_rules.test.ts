@@ -13,6 +13,7 @@ import { conditionsModule } from '../../src/node/tools.ts';
 import { LIMITS_QUERY } from '../../src/shared/api/limit_probes.ts';
 import { platformLimits } from '../../src/shared/config/platform.ts';
 import { quietBindings } from '../support/deployment.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { Workshop } from './cluster.ts';
 import { openWebSocket } from './web_socket.ts';
@@ -130,6 +131,7 @@ it.each([
 ] as const)(
   'members that their %s have stopped serve after midnight, in a cluster of %i',
   async (kind, size) => {
+    allowErrors(/Exceeded allowed/);
     const dailyShare = 0.003;
     const members = ['m1', 'm2', 'm3'].slice(0, size).map((name) => `${name}=do://${name}`);
     const url = await start(

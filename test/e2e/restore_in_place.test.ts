@@ -8,6 +8,7 @@ import { snapshotBytes } from '../../src/cli/snapshot/snapshot_bytes.ts';
 import { Console } from '../../src/node/common/console.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { bundledDeployment } from '../support/deployment.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { launchMiniflare } from '../support/miniflare.ts';
 import { call, currentRevision, encode, get, put } from './client.ts';
 import { eventually, freeFirstPort, Workshop } from './cluster.ts';
@@ -102,6 +103,7 @@ describe('a restore in place', () => {
   }, 180_000);
 
   it('takes the latest backup from the bucket of a deployment, also for added members', async () => {
+    allowErrors(/permanently removed/);
     const directory = workshop.dataDir();
     const deployment = await bundledDeployment('edgetcd');
     const bindings = { EDGETCD_OPERATOR_TOKEN: TOKEN, EDGETCD_BACKUP_INTERVAL: '1s' };
