@@ -24,7 +24,7 @@ describe('the published client', () => {
   it('is about 49 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
     expect(gzipSync(code).length).toBeLessThan(50_000);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(36_000);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(36_500);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import type { Etcd } from '../../src/client/index.ts';
 import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
@@ -176,6 +177,22 @@ it('watchers return one after another after a deploy', async () => {
     await site.clock.advance(60_000);
   }
 });
+
+it('a returning watcher waits for its slow connection, and opens no other', async () => {
+  await using site = await open({ promptSessionsMax: 0 });
+  let sessions = 0;
+  const fetch: Site['binding']['fetch'] = async (input, init) => {
+    // Longer than the usual timeouts of a connection and of a watch.
+    if (String(input).includes('/session') && ++sessions > 1) await sleep(11_000);
+    return site.binding.fetch(input, init);
+  };
+  const etcd = site.client({ ...ROOT, binding: { fetch } });
+  const event = (await etcd.watch().key('a').create())[Symbol.asyncIterator]().next();
+  site.object('m1').end();
+  await site.client(ROOT).put('a', '1');
+  await event;
+  expect(sessions).toBe(2);
+}, 30_000);
 
 describe('a keepalive and a release pass', () => {
   it.each([

@@ -55,6 +55,9 @@ const TRY_MS_MAX = 3_000;
 /** Timeout of a repeatable attempt at the only endpoint, when the caller sets no limit. */
 const LONE_TRY_MS_MAX = 10_000;
 
+/** A crowded server still opens a session that the client gave up, so a retry adds to its queue. */
+const CROWDED_TRY_MS_MAX = 60_000;
+
 /**
  * How many new tokens a call may request: a member that is behind does not know a new token yet.
  */
@@ -258,14 +261,16 @@ export class Calls {
     const limits = this.limits(options, 0);
     const token = await this.#token(limits);
     const { endpoint, hangUp } = this.#startLongRunning(limits);
+    const isLone = this.#endpoints.count === 1;
+    const connectMs = isLone && endpoint.channel.isCrowded ? CROWDED_TRY_MS_MAX : undefined;
     // A watch is the only stream whose first response always comes at once.
-    const tryMs = this.#endpoints.count > 1 ? TRY_MS_MAX : LONE_TRY_MS_MAX;
+    const tryMs = connectMs ?? (isLone ? LONE_TRY_MS_MAX : TRY_MS_MAX);
     const late = path === '/v3/watch' && setTimeout(() => endpoint.failLasting(), tryMs);
     let isRepeatable = !isRepeat;
     try {
       const context = this.#context(token, { ...limits, signal: hangUp.signal });
-      const { onSocket } = options;
-      for await (const answer of endpoint.channel.stream(path, encoded, { ...context, onSocket })) {
+      const own = { ...context, onSocket: options.onSocket, connectMs };
+      for await (const answer of endpoint.channel.stream(path, encoded, own)) {
         if (late) clearTimeout(late);
         if (this.closed.aborted) throw this.closed.reason;
         if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();

@@ -35,12 +35,16 @@ export interface CallContext {
   /** The server may ignore the idempotency key, because the client will not repeat the write. */
   readonly isKeyOptional?: boolean;
   readonly freshness?: Freshness;
+  /** How long a new session may take until the server's welcome, if not the usual time. */
+  readonly connectMs?: number | undefined;
   /** Of a stream in a session: gets the function that sends a ping. */
   readonly onSocket?: ((ping: () => void) => void) | undefined;
 }
 
 /** A connection to one endpoint. It throws only EtcdErrors and the signal's reason. */
 export interface Channel {
+  /** Whether the server has lost many sessions at once, whose clients are returning. */
+  readonly isCrowded?: boolean;
   /** Encodes a request. The caller may change the request afterwards. */
   encode(path: UnaryPath | StreamPath, request: object): Encoded;
   unary<P extends UnaryPath>(path: P, request: Encoded, context: CallContext): Promise<Reply<P>>;

@@ -54,7 +54,13 @@ export class ClientSession extends SessionConnection {
   readonly isWelcome: Promise<boolean>;
   readonly #url: string;
 
-  constructor(url: string, socket: SocketLike, token: string | null, requireLeader: boolean) {
+  constructor(
+    url: string,
+    socket: SocketLike,
+    token: string | null,
+    requireLeader: boolean,
+    connectMs = CONNECT_MS_MAX,
+  ) {
     let settle = (_isWelcome: boolean): void => {};
     const isWelcome = new Promise<boolean>((resolve) => {
       settle = resolve;
@@ -65,8 +71,9 @@ export class ClientSession extends SessionConnection {
       identity: { token, requireLeader },
       open: (connection) => attach(socket, connection),
       afterTurn,
-      welcomeMs: CONNECT_MS_MAX,
-      idleMs: IDLE_MS,
+      welcomeMs: connectMs,
+      // A stream begins only after the welcome, so the connection is idle until then.
+      idleMs: Math.max(IDLE_MS, connectMs),
     });
     this.token = token;
     this.isWelcome = isWelcome;

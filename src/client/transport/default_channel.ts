@@ -54,6 +54,10 @@ export class DefaultChannel extends HttpChannel {
     this.#newSession = newSession;
   }
 
+  get isCrowded(): boolean {
+    return this.#crowdedTries > 0;
+  }
+
   override async *stream<P extends StreamPath>(
     path: P,
     request: Encoded,
@@ -84,6 +88,7 @@ export class DefaultChannel extends HttpChannel {
       const deadlineMs = isHold || this.#hasOpened ? Infinity : nowMs() + PATIENCE_MS;
       if ((isHold || !this.#isBlocked) && (await session.opens({ ...context, deadlineMs }))) {
         this.#hasOpened = true;
+        this.#crowdedTries = 0;
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
         return yield* session.stream(path, session.encode(path, message), context);
       }

@@ -139,16 +139,16 @@ export class SessionChannel implements Channel {
   }
 
   async #connectNow(context: CallContext): Promise<ClientSession> {
-    const { token, requireLeader } = context;
+    const { token, requireLeader, connectMs = CONNECT_MS_MAX } = context;
     if (this.#connection?.welcome === null) await this.#checkAccess(context);
     // A deployment checks who may use a named cluster before it opens a session.
     const isSent = this.#http !== null && token !== null;
     const opening = Promise.resolve(this.#open(this.#url, isSent ? protocolsOf(token) : []));
     try {
-      const socket = await within(opening, { deadlineMs: nowMs() + CONNECT_MS_MAX });
+      const socket = await within(opening, { deadlineMs: nowMs() + connectMs });
       if (this.#connection) this.#replaced.push(this.#connection);
       this.#replaced = this.#replaced.filter(({ over }) => !over);
-      this.#connection = new ClientSession(this.#url, socket, token, requireLeader);
+      this.#connection = new ClientSession(this.#url, socket, token, requireLeader, connectMs);
       if (this.#closed) this.#connection.close();
       return this.#connection;
     } catch (error) {

@@ -55,9 +55,9 @@ export const overloadLimits = {
   urgentPlaceBytes: 256,
   /** Closer to its deadline, a call ends without a notice that its caller has left. */
   abandonedLeftMsMin: 1_000,
-  /** After a deploy so many watchers return at once, and the others at 400 a second. */
+  /** After a deploy so many watchers return at once, and the others at 625 a second. */
   promptSessionsMax: 256,
-  sessionReturnMs: 2.5,
+  sessionReturnMs: 1.6,
   /** A shorter queue at a lock costs little, and its pace predicts nothing. */
   crowdWaitersMin: 256,
   /** A range with fewer keys is sorted each time: see state/mvcc/creation_order.ts. */
