@@ -24,7 +24,8 @@ export async function* readLines(
     for (;;) {
       const { done, value } = await orSilence(reader.read());
       if (done) break;
-      const lines = decoder.decode(value, { stream: true }).split('\n');
+      // The response to a call that has waited ends with some 65,000 blank lines.
+      const lines = decoder.decode(value, { stream: true }).split(/\n+/);
       for (let i = 0; i < lines.length; i++) {
         const piece = lines[i] ?? '';
         pieces.push(piece);
@@ -48,8 +49,8 @@ export async function* readLines(
 export async function orSilence<T>(next: Promise<T>): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const silence = new Promise<never>((_, reject) => {
-    const error = connectionLost(true, 'the server fell silent');
-    timer = setTimeout(() => reject(error), SILENCE_MS_MAX);
+    const fail = () => reject(connectionLost(true, 'the server fell silent'));
+    timer = setTimeout(fail, SILENCE_MS_MAX);
   });
   try {
     return await Promise.race([next, silence]);
