@@ -4,7 +4,7 @@ import type { Target } from './target.ts';
 
 /** Nearly all sessions that a member accepts. */
 const watchers = 4_000;
-const patienceMs = 30_000;
+const patienceMs = 90_000;
 
 /**
  * Opens watches, each on a connection of its own.
