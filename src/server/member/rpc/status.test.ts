@@ -61,12 +61,13 @@ describe('a client that reaches one member', () => {
       'its id',
     );
     await cluster.stop(name);
-    const asked = etcd.call(
-      '/v3/maintenance/status',
-      { memberID: stopped.ID },
-      { timeoutMs: 1_000 },
-    );
-    await expect(asked).rejects.toThrow(/timed out/);
+    // The client would retry in real time, until its own timeout.
+    const asked = cluster.binding.fetch('http://etcd/v3/maintenance/status', {
+      method: 'POST',
+      body: JSON.stringify({ memberID: `${stopped.ID}` }),
+    });
+    await cluster.clock.advance(30_000);
+    expect(await (await asked).text()).toMatch(/timed out/);
   });
 });
 
