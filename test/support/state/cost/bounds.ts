@@ -87,7 +87,8 @@ export class Work {
   /** Either the old tombstones or the history since the revision, whichever is less. */
   #forTombstones() {
     const since = 1 + this.#historyAfter(this.#world.past) / limits.historyRowBytes;
-    const rows = Math.min(4 * this.oldTombstones, 512 * since * this.requests);
+    // Batches and pages both grow ahead of what the reader takes.
+    const rows = Math.min(8 * this.oldTombstones, 512 * since * this.requests);
     return { rows, bytes: (rows / 64) * limits.historyRowBytes };
   }
 
