@@ -67,7 +67,9 @@ describe('a client that reaches one member', () => {
       body: JSON.stringify({ memberID: `${stopped.ID}` }),
     });
     await cluster.clock.advance(30_000);
-    expect(await (await asked).text()).toMatch(/timed out/);
+    const response = await asked;
+    expect(response.ok).toBe(false);
+    expect(await response.text()).toMatch(/timed out/);
   });
 });
 
