@@ -43,6 +43,8 @@ describe('a whole request reads a bounded multiple of what it must look at', () 
     ['a counted page in the past', { keys: 200, oldTombstones: 4_000 }],
     ['a page of twenty', { sizes: 'documents' }],
     ['a queue', { sizes: 'tiny' }],
+    // It is just too long for one slice, so the member rolls its first attempt back.
+    ['a deletion of all keys', { keys: 1_700, sizes: 'medium' }],
     ['a snapshot', { sizes: 'documents behind settings', member: 'restored' }],
     ['a v2 listing', { sizes: 'documents behind settings' }],
   ])('%s, with %j', (name, shape) => {

@@ -15,13 +15,18 @@ import type { Attachment } from '../lease.ts';
 import type { Run } from '../run.ts';
 import { fullVersion } from './key_index.ts';
 import { keyRangeOf } from './key_range.ts';
-import { toKeyValue } from './key_version.ts';
+import { type KeyVersion, toKeyValue } from './key_version.ts';
 
 /** To end a deadline, the member decodes and encodes a row with dozens of others. */
 const OBJECTS_PER_DETACHMENT = 64;
 
+/** A key, or its row if a scan has found it: the deletion then does not read that row again. */
+type Listed = Uint8Array | KeyVersion;
+
+const keyOf = (listed: Listed) => (listed instanceof Uint8Array ? listed : listed.key);
+
 /** Lists keys in order, from the given one on, or from the first. */
-type Listing = (from: Uint8Array | null, wanted: number) => Iterable<Uint8Array>;
+type Listing = (from: Uint8Array | null, wanted: number) => Iterable<Listed>;
 
 /** Deletes the keys in key order and in one revision. Without any key, nothing changes. */
 export function* evaluateDeleteRange(
@@ -35,7 +40,7 @@ export function* evaluateDeleteRange(
     return response;
   }
   const inRange: Listing = (from, wanted) =>
-    run.mvcc.kv.keys({ start: from ?? range.start, end: range.end }, wanted);
+    run.mvcc.kv.scan({ start: from ?? range.start, end: range.end }, false, wanted);
   return yield* deleteKeys(run, rangeEnd.length > 0 ? inRange : () => [key], prevKv);
 }
 
@@ -82,14 +87,14 @@ export function* deleteKeys(run: Run, list: Listing, prevKv = false): Sliced<Del
   return response;
 }
 
-function firstPage(listed: Iterable<Uint8Array>): { keys: Uint8Array[]; next: Uint8Array | null } {
-  const keys: Uint8Array[] = [];
+function firstPage(listed: Iterable<Listed>): { keys: Listed[]; next: Uint8Array | null } {
+  const keys: Listed[] = [];
   let bytes = 0;
-  for (const key of listed) {
+  for (const each of listed) {
     const isFull = keys.length >= limits.scanPageRowsMax || bytes >= limits.scanPageBytes;
-    if (isFull) return { keys, next: key };
-    keys.push(key);
-    bytes += key.length;
+    if (isFull) return { keys, next: keyOf(each) };
+    keys.push(each);
+    bytes += keyOf(each).length + (each instanceof Uint8Array ? 0 : each.value.length);
   }
   return { keys, next: null };
 }
@@ -97,18 +102,20 @@ function firstPage(listed: Iterable<Uint8Array>): { keys: Uint8Array[]; next: Ui
 /** @returns the first key that is left for the next slice, or null */
 function deleteSome(
   run: Run,
-  keys: readonly Uint8Array[],
+  listed: readonly Listed[],
   response: DeleteRangeResponse,
   prevKv: boolean,
 ): Uint8Array | null {
   const { mvcc, leases, room } = run;
   const attachments: Attachment[] = [];
+  const keys = listed.map(keyOf);
   let passed = 0;
   for (const key of mvcc.kv.readingAhead(keys)) {
     if (passed > 0 && run.mustPause) break;
-    passed++;
+    const each = listed[passed++];
+    const row = each instanceof Uint8Array ? undefined : each;
     const isWanted = prevKv && !room.isExceeded;
-    const previous = mvcc.delete(key, isWanted)?.previous;
+    const previous = mvcc.delete(key, isWanted, row)?.previous;
     if (!previous) continue;
     response.deleted++;
     const whole = isWanted ? fullVersion(previous) : null;

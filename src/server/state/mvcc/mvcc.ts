@@ -307,10 +307,11 @@ export class Mvcc {
   /**
    * Deletes a key. Returns null if it does not exist.
    * @param whole as for a put
+   * @param row of the key in the table kv, if the caller has just read it
    */
-  delete(key: Uint8Array, whole = false): Change | null {
+  delete(key: Uint8Array, whole = false, row?: KeyVersion): Change | null {
     const name = mapKey(key);
-    const { slot, old } = this.#replaced(key, name, whole);
+    const { slot, old } = this.#replaced(key, name, whole, row);
     if (old === null) return null;
     const draft = tombstone(key, this.#revision + 1, this.#nextSub, revisionOf(old));
     const change = this.#record(draft, old, name);
@@ -325,16 +326,18 @@ export class Mvcc {
    * The live version that a change replaces. Its value is read only if that is needed. For watchers
    * the command keeps a few small values, which would cost more to find in history.
    */
-  #replaced(key: Uint8Array, name: string, whole: boolean): Replaced {
+  #replaced(key: Uint8Array, name: string, whole: boolean, row?: KeyVersion): Replaced {
     const room = whole ? Infinity : limits.watchPreviousBytesMax - this.#previousBytes;
     let slot = this.kv.cached(name);
     if (slot === undefined) {
       const indexed = whole ? null : this.#index.get(key);
       const isSpared = indexed?.isApart || room < limits.largeVersionBytes;
       if (indexed !== null && (isSpared || !this.#options.needsPrevKv(name))) {
-        return { slot: this.kv.unloaded(name), old: indexed };
+        return { slot: this.kv.uncached(name), old: indexed };
       }
-      slot = this.#read(key, name, whole);
+      slot = row
+        ? this.kv.uncached(name, whole ? row : this.#readHead(row))
+        : this.#read(key, name, whole);
     }
     const old = whole && slot.value ? this.values.read(slot.value) : slot.value;
     const isKept = old === null || (old.payloadBytes <= room && !lacks(old, 'value'));

@@ -97,9 +97,9 @@ export class BufferedTable<T> {
     return this.#slots.find(name);
   }
 
-  /** An entry for a key that is not cached, and whose row in the store has not been read. */
-  unloaded(name: string): CacheEntry<T> {
-    return newSlot<T>(name, null, true);
+  /** An entry for a key that has a row in the store. @param value of that row, if it was read */
+  uncached(name: string, value: T | null = null): CacheEntry<T> {
+    return newSlot(name, value, true);
   }
 
   /**
