@@ -26,11 +26,13 @@ export class ByteBudget {
   /**
    * Resolves when the bytes are reserved; null if too many wait already.
    * @param signal ends the wait, which then rejects with its reason
+   * @param reserved runs as soon as they are, even if the caller never continues
    */
-  reserve(bytes: number, signal?: AbortSignal): Promise<void> | null {
-    if (this.tryReserve(bytes)) return Promise.resolve();
+  reserve(bytes: number, signal?: AbortSignal, reserved = () => {}): Promise<void> | null {
+    if (this.tryReserve(bytes)) return Promise.resolve(reserved());
     if (this.#waiting.length >= this.#waitingMax) return null;
-    return new Promise((admit, reject) => {
+    return new Promise((resolve, reject) => {
+      const admit = () => resolve(reserved());
       const waiter = { bytes, admit };
       this.#waiting.push(waiter);
       signal?.addEventListener('abort', () => {

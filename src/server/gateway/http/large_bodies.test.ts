@@ -56,3 +56,29 @@ it('refuses a request that has waited for long, and goes on with the next one', 
   await vi.advanceTimersByTimeAsync(0);
   expect(begun).toEqual(['first', 'next']);
 });
+
+// The runtime runs no code of a request that has ended, so room that it got later would be lost.
+it('takes a refused request out of the queue', async () => {
+  const { begun, begin } = setUp();
+  begin('first', limits.largeBodyBytes);
+  const refused = expect(begin('late', limits.largeBodiesBytesMax).done).rejects.toThrow();
+  await vi.advanceTimersByTimeAsync(limits.largeBodyWaitMs);
+  await refused;
+  begin('next', limits.largeBodyBytes);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun).toEqual(['first', 'next']);
+});
+
+it('gets back the room of a request that the platform has dropped while it waited', async () => {
+  const { begun, begin } = setUp();
+  const first = begin('first', limits.largeBodiesBytesMax);
+  await vi.advanceTimersByTimeAsync(0);
+  // Nothing that the request awaits ever ends.
+  vi.spyOn(Promise, 'race').mockReturnValueOnce(new Promise(() => {}));
+  begin('dropped', limits.largeBodiesBytesMax);
+  first.finish();
+  await vi.advanceTimersByTimeAsync(limits.openWorkMs);
+  begin('next', limits.largeBodiesBytesMax);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun).toEqual(['first', 'next']);
+});

@@ -28,8 +28,11 @@ export class LargeBodies {
     // A body above the limit is refused unread.
     if (bytes < limits.largeBodyBytes || bytes > limits.bodyBytesMax) return serve();
     this.#open.expire();
-    await this.#reserve(bytes);
-    const end = this.#open.begin(() => this.#budget.release(bytes));
+    let end = () => {};
+    await this.#reserve(bytes, () => {
+      // Not after the wait, because the platform may have dropped the request meanwhile.
+      end = this.#open.begin(() => this.#budget.release(bytes));
+    });
     request[RELEASE] = end;
     try {
       return await serve();
@@ -38,12 +41,14 @@ export class LargeBodies {
     }
   }
 
-  async #reserve(bytes: number): Promise<void> {
-    if (this.#budget.tryReserve(bytes)) return;
-    const room = this.#budget.reserve(bytes);
+  async #reserve(bytes: number, reserved: () => void): Promise<void> {
+    if (this.#budget.tryReserve(bytes)) return reserved();
+    const waiting = new AbortController();
+    const room = this.#budget.reserve(bytes, waiting.signal, reserved);
     if (room === null) throw EtcdError.of('tooManyLargeBodies');
     if ((await within(limits.largeBodyWaitMs, room)) !== 'late') return;
-    void room.then(() => this.#budget.release(bytes));
-    throw EtcdError.of('tooManyLargeBodies');
+    // It leaves the queue now: once a request has ended, it cannot give back what it gets.
+    waiting.abort(EtcdError.of('tooManyLargeBodies'));
+    await room;
   }
 }
