@@ -1,5 +1,6 @@
 import { create, type DescField, type DescMessage, type Message } from '@bufbuild/protobuf';
 import { concatBytes, utf8 } from '../lib/bytes.ts';
+import type { HistoryResponse, KeyChange } from './gen/history_pb.ts';
 import type { KeyValue } from './gen/kv_pb.ts';
 import type { DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse } from './gen/rpc_pb.ts';
 import { encodeJson } from './json/json.ts';
@@ -33,9 +34,15 @@ export function approximateBytes(response: Message | undefined): number {
       const { responses } = response as TxnResponse;
       return responses.reduce((bytes, op) => bytes + approximateBytes(op.response.value), 0);
     }
+    case 'edgetcd.HistoryResponse':
+      return (response as HistoryResponse).changes.reduce(plusChange, 0);
     default:
       return marshalledSize(response as Message);
   }
+}
+
+function plusChange(bytes: number, { kv, prevKv, user }: KeyChange): number {
+  return plusKeyValue(plusKeyValue(bytes + user.length, kv), prevKv);
 }
 
 function plusKeyValue(bytes: number, kv: KeyValue | undefined): number {

@@ -17,7 +17,6 @@ import { previousOf } from './event.ts';
 import { isInRange, keyRangeOf } from './key_range.ts';
 import {
   compareRevisions,
-  detached,
   type KeyVersion,
   type Revision,
   revisionOf,
@@ -150,7 +149,9 @@ class Page {
   /** A version is a view of a whole row of history, which the response must not keep in memory. */
   #keyValue(version: KeyVersion) {
     const { keysOnly, withDeadlines } = this.#request;
-    const kv = toKeyValue(detached(version), keysOnly, withDeadlines);
+    const kv = toKeyValue(version, keysOnly, withDeadlines);
+    kv.key = kv.key.slice();
+    if (!keysOnly) kv.value = kv.value.slice();
     return withDeadlines ? this.#leases.settleDeadline(kv, this.#mvcc) : kv;
   }
 }
