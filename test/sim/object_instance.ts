@@ -326,6 +326,7 @@ export abstract class ObjectInstance<Owner extends InstanceOwner = InstanceOwner
 
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string): void {
     this.world.note(this.name, level, message);
+    if (level === 'error') this.world.fail(new Violation('assert', `${this.name}: ${message}`));
   }
 
   /** Any failure that the simulator did not inject is a bug in the code under test. */

@@ -37,6 +37,14 @@ const INCREMENTS = 200;
 /** No run needs this long. Each wait has a shorter limit, so only a slow loop gets here. */
 const RUN_MS_MAX = 600_000;
 
+/** The errors that the events cause on purpose. Any other one in a program's log fails the run. */
+const ANNOUNCED_ERRORS: readonly RegExp[] = [
+  // workerd reports the streams that the reset of an object has cut.
+  /^Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
+  // The sender of a batch hangs (faulty_platform.ts), and replies to requests that have given up.
+  /^Warning: A promise was resolved or rejected from a different request context/,
+];
+
 /** Runs one plan. A run that fails keeps its directory, with the log and the data. */
 export async function run(options: RunOptions): Promise<Report> {
   const { plan, prng, checkout, port, increments, print } = options;
@@ -55,7 +63,10 @@ export async function run(options: RunOptions): Promise<Report> {
     fail = reject;
   });
   const crashed = (what: string) => fail(new Violation('Y4', what));
-  const site = new Site({ plan, checkout, directory, port, log, crashed });
+  const onError = (text: string): void => {
+    if (!ANNOUNCED_ERRORS.some((pattern) => pattern.test(text))) crashed(`the log has: ${text}`);
+  };
+  const site = new Site({ plan, checkout, directory, port, log, onError, crashed });
   const bounds = new Bounds(plan, site.shape);
   const sampling = setInterval(() => bounds.check().catch(fail), 1_000);
   const limit = setTimeout(() => fail(new Violation('V2', 'the run does not end')), RUN_MS_MAX);

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { sendSignal } from '../../../src/node/supervisor/process.ts';
+import { scanOutput } from '../../support/error_logs.ts';
 import { ends } from '../patience.ts';
 
 export interface ProgramOptions {
@@ -10,6 +11,8 @@ export interface ProgramOptions {
   readonly env: Readonly<Record<string, string>>;
   readonly cwd: string;
   readonly onLine: (line: string) => void;
+  /** Gets each error in the output. By default that fails the running test of Vitest. */
+  readonly onError?: ((text: string) => void) | undefined;
   /** The program has ended although the test did not end it. */
   readonly onExit?: (how: string) => void;
 }
@@ -28,7 +31,7 @@ export class Program {
   readonly #child: ChildProcess;
   #isEnding = false;
 
-  constructor({ name, args, env, cwd, onLine, onExit }: ProgramOptions) {
+  constructor({ name, args, env, cwd, onLine, onError, onExit }: ProgramOptions) {
     this.name = name;
     this.#child = spawn(process.execPath, args, {
       cwd,
@@ -38,11 +41,13 @@ export class Program {
     });
     running.add(this);
     for (const output of [this.#child.stdout, this.#child.stderr]) {
+      const scan = scanOutput(onError);
       output?.setEncoding('utf8').on('data', (text: string) => {
         for (const line of text.split('\n').filter(Boolean)) {
           this.lastLine = line;
           onLine(line);
         }
+        scan(text);
       });
     }
     // A child of the program would keep the output open.

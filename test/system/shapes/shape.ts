@@ -29,6 +29,8 @@ export interface ShapeOptions {
   /** The variables of the deployment. */
   readonly env: Readonly<Record<string, string>>;
   readonly log: (line: string) => void;
+  /** A program has logged an error: see {@link Program}. */
+  readonly onError?: (text: string) => void;
   /** A program has ended on its own. */
   readonly crashed: (what: string) => void;
 }
@@ -126,10 +128,10 @@ export abstract class Shape {
   /** Runs a command of edgetcd to its end. @returns null if it succeeds, else its last line */
   async command(args: readonly string[]): Promise<string | null> {
     if (this.isClosed) return 'the run is over';
-    const { checkout: cwd, env, log } = this.options;
+    const { checkout: cwd, env, log, onError } = this.options;
     const name = `edgetcd ${args[0]}`;
     const onLine = (line: string) => log(`${name}: ${line}`);
-    const program = new Program({ name, args: [BOOTSTRAP, ...args], env, cwd, onLine });
+    const program = new Program({ name, args: [BOOTSTRAP, ...args], env, cwd, onLine, onError });
     this.#programs.set(name, program);
     return (await ends(name, program.exited, COMMAND_MS)) === 0 ? null : program.lastLine;
   }
@@ -137,10 +139,10 @@ export abstract class Shape {
   /** Starts a program of this name, unless it runs. */
   protected keepRunning(name: string, args: readonly string[], more = {}): void {
     if (this.isClosed || this.#programs.get(name)?.isRunning) return;
-    const { checkout: cwd, env, log, crashed } = this.options;
+    const { checkout: cwd, env, log, onError, crashed } = this.options;
     const onLine = (line: string) => log(`${name}: ${line}`);
     const onExit = (how: string) => crashed(`${name} has exited with ${how}`);
-    const options = { name, args, env: { ...env, ...more }, cwd, onLine, onExit };
+    const options = { name, args, env: { ...env, ...more }, cwd, onLine, onError, onExit };
     this.#programs.set(name, new Program(options));
   }
 
