@@ -65,7 +65,7 @@ export const limits = {
   largeBodiesWaitingMax: 512,
   /** About the time that a request may take. */
   largeBodyWaitMs: 7_000,
-  /** More than a request takes: its body, and then the call. */
+  /** More than a request takes: its wait for room, its body, and then the call. */
   openWorkMs: 45_000,
   /** The body of a peer's request: several appends or one snapshot chunk, with their envelope. */
   peerBodyBytesMax: 8 * 1024 * 1024,

@@ -29,10 +29,16 @@ export class ByteBudget {
    * @param reserved runs as soon as they are, even if the caller never continues
    */
   reserve(bytes: number, signal?: AbortSignal, reserved = () => {}): Promise<void> | null {
-    if (this.tryReserve(bytes)) return Promise.resolve(reserved());
+    if (this.tryReserve(bytes)) {
+      reserved();
+      return Promise.resolve();
+    }
     if (this.#waiting.length >= this.#waitingMax) return null;
     return new Promise((resolve, reject) => {
-      const admit = () => resolve(reserved());
+      const admit = () => {
+        reserved();
+        resolve();
+      };
       const waiter = { bytes, admit };
       this.#waiting.push(waiter);
       signal?.addEventListener('abort', () => {

@@ -69,13 +69,15 @@ it('takes a refused request out of the queue', async () => {
   expect(begun).toEqual(['first', 'next']);
 });
 
-it('gets back the room of a request that the platform has dropped while it waited', async () => {
+it('gets back the room of all requests that the platform has dropped while they waited', async () => {
   const { begun, begin } = setUp();
   const first = begin('first', limits.largeBodiesBytesMax);
   await vi.advanceTimersByTimeAsync(0);
-  // Nothing that the request awaits ever ends.
-  vi.spyOn(Promise, 'race').mockReturnValueOnce(new Promise(() => {}));
-  begin('dropped', limits.largeBodiesBytesMax);
+  for (let i = 0; i < 3; i++) {
+    // Nothing that the request awaits ever ends.
+    vi.spyOn(Promise, 'race').mockReturnValueOnce(new Promise(() => {}));
+    begin('dropped', limits.largeBodiesBytesMax);
+  }
   first.finish();
   await vi.advanceTimersByTimeAsync(limits.openWorkMs);
   begin('next', limits.largeBodiesBytesMax);

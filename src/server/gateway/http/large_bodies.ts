@@ -28,10 +28,11 @@ export class LargeBodies {
     // A body above the limit is refused unread.
     if (bytes < limits.largeBodyBytes || bytes > limits.bodyBytesMax) return serve();
     this.#open.expire();
+    const arrivedMs = Date.now();
     let end = () => {};
     await this.#reserve(bytes, () => {
       // Not after the wait, because the platform may have dropped the request meanwhile.
-      end = this.#open.begin(() => this.#budget.release(bytes));
+      end = this.#open.begin(() => this.#budget.release(bytes), arrivedMs);
     });
     request[RELEASE] = end;
     try {
