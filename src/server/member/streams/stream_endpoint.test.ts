@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { StreamingMember, schedule } from '../../../../test/support/member/fake_service.ts';
 import { limits } from '../../../shared/config.ts';
 import { AccessVariables } from '../../settings/access_variables.ts';
@@ -53,4 +53,20 @@ it('a superseded instance ignores messages of clients', () => {
   expect(() => streams.received(webSocket, '{"progress_request":{}}')).toThrow('replaced');
   expect(service.record).toEqual(before);
   expect(socket.record).toHaveLength(1);
+});
+
+it('throws no exception at a request whose client leaves before its body is read', async () => {
+  const platform = {
+    acceptWebSocket: () => {},
+    getWebSockets: () => [],
+    getWebSocketAutoResponseTimestamp: () => null,
+  };
+  const clock = { nowMs: () => 0, schedule };
+  const streams = new StreamEndpoint(platform, () => {}, clock, new AccessVariables({}));
+  streams.start(new StreamingMember().dispatcher, null);
+  const request = new Request('http://member.example/');
+  vi.spyOn(request, 'arrayBuffer').mockRejectedValue(new TypeError('client disconnected'));
+  const context = { token: null, timeoutMs: null, requireLeader: false };
+  const call = { delivery: 'wait', path: '/v3/lock/lock', context } as const;
+  expect((await streams.fetch(request, call)).status).toBe(503);
 });

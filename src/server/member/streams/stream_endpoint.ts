@@ -21,6 +21,7 @@ import { StreamRegistry } from './stream_registry.ts';
 import { StreamingResponse } from './streaming_response.ts';
 
 const STOPPED = 'the member is stopping';
+const CUT_OFF = 'the member has not received the whole request';
 const NOT_ADMITTED = 'the credential has ended';
 
 /** The streams of a member that serves clients. */
@@ -131,7 +132,10 @@ export class StreamEndpoint {
       return this.#openPiecewise(running, call, request);
     }
     // Not `request.text()`, which drops a byte-order mark: the decoder must reject it.
-    const body = textOf(new Uint8Array(await request.arrayBuffer()));
+    const bytes = await request.arrayBuffer().catch(() => null);
+    // Usually the client has left, which is not worth an exception in the deployment's log.
+    if (bytes === null) return unavailableStream({ kind: 'starting', reason: CUT_OFF });
+    const body = textOf(new Uint8Array(bytes));
     if (call.delivery === 'keys') return this.#waitForKeys(running, call, body, request.signal);
     if (call.delivery === 'wait') return this.#wait(running, call, body, request);
     const delayMs = reconnectDelayMs(running.dispatcher.member, running.streams.count);

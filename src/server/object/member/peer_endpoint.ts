@@ -16,8 +16,9 @@ export class PeerEndpoint {
     this.#lifecycle.platform.depth.received(Number(request.headers.get(DEPTH_HEADER)) || 0);
     if (request.headers.get('upgrade') === 'websocket') return this.#upgrade();
     if (request.method !== 'POST') return new Response('Method Not Allowed\n', { status: 405 });
-    const body = new Uint8Array(await request.arrayBuffer());
-    const reply = await this.handleFrame(body, 'request');
+    const body = await request.arrayBuffer().catch(() => null);
+    if (body === null) return new Response('unexpected EOF\n', { status: 400 });
+    const reply = await this.handleFrame(new Uint8Array(body), 'request');
     return new Response(reply, { headers: { 'content-type': 'application/cbor' } });
   }
 
