@@ -44,7 +44,8 @@ function nodeProjects(files: string[]): Project[] {
     NEEDS_OWN_PROCESS.test(readFileSync(root + path, 'utf8')),
   );
   // Some files mostly wait for leases and elections.
-  const test = { setupFiles, testTimeout: 60_000, maxWorkers: availableParallelism() + 1 };
+  const maxWorkers = availableParallelism() + 1;
+  const test = { setupFiles, testTimeout: 60_000, hookTimeout: 60_000, maxWorkers };
   return [
     { test: { ...test, isolate: false, include: files, exclude: isolated } },
     { test: { ...test, name: 'isolated', include: isolated } },
