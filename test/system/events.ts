@@ -154,7 +154,10 @@ async function replace(scene: Scene): Promise<void> {
   );
   const { ID, peerURLs } = must(old, 'the member is listed');
   scene.log(`replaces ${memberName(member)}`);
-  if (!site.plan.isNamed) await site.shape.wipe?.(member);
+  if (!site.plan.isNamed) {
+    scene.wiped.add(ID);
+    await site.shape.wipe?.(member);
+  }
   await insist('the removal of a member', async () => {
     if ((await list()).some((each) => each.ID === ID)) await site.operate(0, memberRemove, { ID });
   });

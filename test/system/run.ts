@@ -40,9 +40,9 @@ const RUN_MS_MAX = 600_000;
 /** The errors that the events cause on purpose. Any other one in a program's log fails the run. */
 const ANNOUNCED_ERRORS: readonly RegExp[] = [
   // workerd reports the streams that the reset of an object has cut.
-  /^Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
-  // The sender of a batch hangs (faulty_platform.ts), and replies to requests that have given up.
-  /^Warning: A promise was resolved or rejected from a different request context/,
+  /Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
+  // The sender of a batch gets its reply after other requests in that batch have ended.
+  /Warning: A promise was resolved or rejected from a different request context/,
 ];
 
 /** Runs one plan. A run that fails keeps its directory, with the log and the data. */

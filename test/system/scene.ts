@@ -48,6 +48,8 @@ export class Scene {
   readonly viewReads: ViewReads;
   /** The watchers of all keys. */
   readonly watchers: readonly Watcher[];
+  /** The members whose data the test has deleted. The cluster lists them as CORRUPT. */
+  readonly wiped = new Set<bigint>();
   readonly #fail: (error: unknown) => void;
   /** What the scene has opened. */
   readonly #closers: (() => unknown)[] = [];
@@ -170,6 +172,7 @@ export class Scene {
     const { alarm, defragment } = Maintenance.method;
     const { alarms } = await this.site.operate(member, alarm, {});
     for (const raised of alarms) {
+      if (raised.alarm === AlarmType.CORRUPT && this.wiped.has(raised.memberID)) continue;
       holds(raised.alarm === AlarmType.NOSPACE, 'S1', () => `member ${raised.memberID} is corrupt`);
       await this.history.call(this.client(member), KV.method.deleteRange, prefixRange(DATA));
       await this.site.operate(member, defragment, {});
