@@ -451,6 +451,8 @@ export class Node {
     const untilMs =
       this.#options.onQuiescence?.(this.#isQuiescent, this.#raft.leaderWakeAfterMs) ?? null;
     if (!this.#isQuiescent) return this.#sleepRecord.woke();
+    // No turn would end a request that the core has dropped, and it keeps both objects billed.
+    this.#peerRequests.releaseAll();
     this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);
   }
 
