@@ -8,7 +8,7 @@ import { withPrevious } from './release.ts';
 /** Each way in which a cluster begins, with a downgrade, its cancellation and a rollback. */
 
 /** The last release with a lower feature level. */
-const [LOWER, LOWER_LEVEL] = ['a1222fb', 5];
+const [LOWER, LOWER_LEVEL] = ['32497df', 6];
 const [current, previous] = await Promise.all([releaseOf(), withPrevious(releaseOf, LOWER)]);
 const HOUR_MS = 3_600_000;
 const DELAY_MS = 73 * HOUR_MS;

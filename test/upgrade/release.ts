@@ -9,7 +9,7 @@ import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
  * The commit of the previous release, whose members and gateway must work together with today's,
  * and its level in src/shared/config/features.ts. `UPGRADE_FROM=59595c0:2` names another build.
  */
-const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? '9c83a93:6').split(':');
+const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? '32497df:6').split(':');
 export const PREVIOUS_FEATURE_LEVEL = Number(level);
 /** The version of etcd that its members report. */
 export const PREVIOUS_ETCD_VERSION = '3.7.1';

@@ -34,6 +34,8 @@ const SET_LEVEL = {
     version: ETCD_CLUSTER_VERSION,
     featureLevel: PREVIOUS_FEATURE_LEVEL,
     downgradeTarget: '',
+    heldTarget: '',
+    heldLevel: 0,
   },
 } as const;
 

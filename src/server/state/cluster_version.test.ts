@@ -76,6 +76,18 @@ describe('cluster version', () => {
     expect(member.machine.version.featureLevel).toBe(to);
   });
 
+  it.each([
+    [6, { heldTarget: '3.4.0', heldLevel: 6 }, 6],
+    [7, { heldTarget: '3.4.0', heldLevel: 6 }, 6],
+    [5, { downgradeTarget: '3.4.0' }, 5],
+    [6, { downgradeTarget: '3.4.0' }, 5],
+  ])('a downgrade inside the delay at level %i, by %j, leaves level %i', (from, fields, to) => {
+    agree('3.5.0', from);
+    const value = create(ClusterVersionSetSchema, { version: '3.5.0', ...fields });
+    member.answer({ case: 'clusterVersionSet', value });
+    expect(member.machine.version).toMatchObject({ downgradeTarget: '3.4.0', featureLevel: to });
+  });
+
   it('stops a member whose release does not know the features in use', () => {
     expect(() => agree('3.5.0', FEATURE_LEVEL + 1)).toThrow(/later release .* upgrade this member/);
     agree('3.5.0', FEATURE_LEVEL);

@@ -10,6 +10,7 @@ import {
   HELD_LEVEL_MIN,
   isEnabled,
   levelBefore,
+  levelOf,
 } from '../../shared/config/features.ts';
 import { checkLevel, compareVersions, downgradedLevel } from './cluster_version.ts';
 import { closeDeadlines } from './deadlines/deadline_commands.ts';
@@ -20,8 +21,13 @@ import type { Store } from './store/store.ts';
 type Timed = Pick<Command, 'timeMs'>;
 
 /** The command that sets the cluster's version of etcd to that of this release. */
-export function versionCommand({ featureLevel = 0, downgradeTarget = '' }): Command['request'] {
-  const fields = { version: ETCD_CLUSTER_VERSION, featureLevel, downgradeTarget };
+export function versionCommand({
+  featureLevel = 0,
+  heldTarget = '',
+  heldLevel = 0,
+}): Command['request'] {
+  const version = ETCD_CLUSTER_VERSION;
+  const fields = { version, featureLevel, downgradeTarget: '', heldTarget, heldLevel };
   return {
     case: 'clusterVersionSet',
     value: { $typeName: 'edgetcd.ClusterVersionSet', ...fields },
@@ -37,7 +43,8 @@ export function agreeOnVersion(parts: Store, request: ClusterVersionSet, command
   }
   checkLevel(featureLevel);
   if (known.downgradeTarget !== null) return;
-  if (request.downgradeTarget !== '') return holdLevel(parts, request.downgradeTarget, command);
+  if (request.heldTarget !== '' || request.downgradeTarget !== '')
+    return holdLevel(parts, request, command);
   if (featureLevel <= known.featureLevel) return;
   changeLevel(parts, featureLevel, command);
   // A member of a new cluster takes no write with a key before this command.
@@ -67,9 +74,11 @@ export function forgetEarlierWrites({ version, idempotency, mvcc }: Store, comma
 }
 
 /** A downgrade inside the delay. The level may have risen since the proposal. */
-function holdLevel(parts: Store, targetVersion: string, command: Timed): void {
+function holdLevel(parts: Store, request: ClusterVersionSet, command: Timed): void {
   const { version } = parts;
-  if (version.supports('formerLevel'))
+  const targetVersion = request.heldTarget || request.downgradeTarget;
+  const heldLevel = request.heldTarget === '' ? levelOf('formerLevel') - 1 : request.heldLevel;
+  if (version.info.featureLevel > heldLevel)
     setDowngrade(parts, { enabled: true, targetVersion }, command);
   else version.change({ downgradeTarget: targetVersion });
 }

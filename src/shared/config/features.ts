@@ -63,6 +63,10 @@ const FEATURES = {
   writeIdentity: 6,
   /** An increment with `ensure_ttl` sets the missing deadline of a key that exists. */
   ensureTtl: 6,
+  /** A downgrade inside the delay names the level that it keeps: see state/level_change.ts. */
+  heldLevel: 7,
+  /** A member writes no row that its log implies: see storage/node_records.ts. */
+  impliedRecords: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -73,11 +73,12 @@ async function announce(member: RunningMember, target: string, context: CallCont
  * Keeps a cluster at the level of the previous release, which it still has. A member of that
  * release would not record the downgrade, and disagree about its end. @throws EtcdError
  */
-async function holdLevel(member: RunningMember, downgradeTarget: string, context: CallContext) {
+async function holdLevel(member: RunningMember, heldTarget: string, context: CallContext) {
   const { environment, node } = member;
+  const heldLevel = member.machine.version.featureLevel;
   const others = otherMembers(environment, node);
   const levels = await Promise.all(others.map((other) => levelsOf(environment, other)));
-  const earlier = others.find((_, at) => !isEnabled('formerLevel', levels[at]?.known ?? 0));
+  const earlier = others.find((_, at) => !isEnabled('heldLevel', levels[at]?.known ?? 0));
   if (earlier !== undefined) {
     throw new EtcdError(
       Code.failedPrecondition,
@@ -85,7 +86,7 @@ async function holdLevel(member: RunningMember, downgradeTarget: string, context
         'has not turned on the features of this release: roll back without an announcement',
     );
   }
-  await member.consensus.proposeOwn(versionCommand({ downgradeTarget }), context);
+  await member.consensus.proposeOwn(versionCommand({ heldTarget, heldLevel }), context);
 }
 
 /** A directory that misses this only delays the features of new clusters. @throws EtcdError */

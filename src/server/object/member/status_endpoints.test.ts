@@ -33,6 +33,8 @@ it('/version reports the cluster version, or that it is not decided', async () =
     version: '3.4.0',
     featureLevel: 0,
     downgradeTarget: '',
+    heldTarget: '',
+    heldLevel: 0,
   } as const;
   member.apply({ case: 'clusterVersionSet', value });
   expect(await version(server)).toMatchObject({ etcdserver: ETCD_VERSION, etcdcluster: '3.4.0' });
