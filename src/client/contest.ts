@@ -6,7 +6,6 @@ import {
   EtcdLeaseInvalidError,
   EtcdLockFailedError,
   isIntercepted,
-  isOverloaded,
   isResumable,
 } from './error.ts';
 import { endOfPrefix, type KeySpace } from './key_space.ts';
@@ -14,7 +13,6 @@ import { Lease } from './lease.ts';
 import { REVOKE_MS } from './lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep, within } from './limits.ts';
 import { Calls } from './transport/calls.ts';
-import type { Turn } from './turn.ts';
 
 /** After this long in a queue, the client checks that the queue can move. */
 const SUSPICIOUS_MS = 1_000;
@@ -47,29 +45,23 @@ export async function contend<T>(
   ttlSeconds: number,
   limits: Limits,
   enter: Enter<T>,
-  turn?: Turn,
 ): Promise<T> {
   const { signal, deadlineMs } = limits;
-  try {
-    for (let tries = 1, isCrowded = false; ; tries++) {
-      await turn?.take(isCrowded, limits, calls.closed);
-      const lease = new Lease(calls, space, ttlSeconds);
-      const hangUp = new HangUp(Infinity, signal, lease.signal);
-      try {
-        return await enter(lease, { signal: hangUp.signal, deadlineMs });
-      } catch (error) {
-        isCrowded = isOverloaded(error);
-        await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
-        const hasWorked = tries > 1 && calls.clusterId !== 0n;
-        const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
-        if (nowMs() >= deadlineMs || !mayPass) throw error;
-      } finally {
-        hangUp.done();
-      }
-      await sleep(Math.min(Calls.pauseMs(tries), deadlineMs - nowMs()), signal, calls.closed);
+  for (let tries = 1; ; tries++) {
+    const lease = new Lease(calls, space, ttlSeconds);
+    const hangUp = new HangUp(Infinity, signal, lease.signal);
+    try {
+      return await enter(lease, { signal: hangUp.signal, deadlineMs });
+    } catch (error) {
+      await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
+      const hasWorked = tries > 1 && calls.clusterId !== 0n;
+      const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
+      if (nowMs() >= deadlineMs || !mayPass) throw error;
+      const pauseMs = Math.min(Calls.pauseMs(tries, error), deadlineMs - nowMs());
+      await sleep(pauseMs, signal, calls.closed);
+    } finally {
+      hangUp.done();
     }
-  } finally {
-    turn?.end();
   }
 }
 
@@ -104,13 +96,8 @@ export function unlessBlocked<T>(
     const over = new HangUp(Infinity);
     const check = async (ms: number): Promise<void> => {
       await sleep(ms, over.signal);
-      // A crowd checks one by one, and most of it later. A slow check must not end the wait.
-      const turn = calls.turn(queue.rangeEnd);
-      const { kvs } = await turn
-        .take(true, { deadlineMs: nowMs() + SUSPICIOUS_MS / 2 }, over.signal)
-        .then(() => calls.wait('/v3/kv/range', request, limits))
-        .catch(() => ({ kvs: [] }))
-        .finally(() => turn.end());
+      // A check that fails must not end the wait.
+      const { kvs } = await calls.wait('/v3/kv/range', request, limits).catch(() => ({ kvs: [] }));
       const first = kvs.find((kv) => isData(kv) || kv.lease === lease);
       if (!first) return check(RECHECK_MS);
       if (isData(first)) reject(blockedBy(first));

@@ -34,14 +34,7 @@ export class Election {
       return new Campaign(this.#calls, leader, lease);
     };
     const limits = this.#calls.limits(options, 0);
-    return contend(
-      this.#calls,
-      this.#space,
-      this.#ttlSeconds,
-      limits,
-      enter,
-      this.#calls.turn(this.#name),
-    );
+    return contend(this.#calls, this.#space, this.#ttlSeconds, limits, enter);
   }
 
   /** The leader's key and value. @throws EtcdNoLeaderError if there is no leader */

@@ -16,7 +16,6 @@ import type { Limits } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import type { Calls } from './transport/calls.ts';
 import type { Init } from './transport/channel.ts';
-import type { Turn } from './turn.ts';
 
 /** How long a lock survives a holder that has crashed, in seconds. */
 const TTL_SECONDS = 30;
@@ -46,8 +45,7 @@ export class LockBuilder {
   /** Waits until it holds the lock, or until the limits of the options. @throws EtcdError */
   async acquire(options: CallOptions = {}): Promise<Lock> {
     const limits = this.#calls.limits(options, 0);
-    const turn = this.#calls.turn(this.#queue.key);
-    return this.#contend(limits, (lease, own) => this.#acquireWith(lease, own), turn);
+    return this.#contend(limits, (lease, own) => this.#acquireWith(lease, own));
   }
 
   /**
@@ -93,8 +91,8 @@ export class LockBuilder {
     }
   }
 
-  #contend(limits: Limits, enter: Enter<Lock>, turn?: Turn): Promise<Lock> {
-    return contend(this.#calls, this.#space, this.#ttlSeconds, limits, enter, turn);
+  #contend(limits: Limits, enter: Enter<Lock>): Promise<Lock> {
+    return contend(this.#calls, this.#space, this.#ttlSeconds, limits, enter);
   }
 
   async #acquireWith(lease: Lease, limits: Limits): Promise<Lock> {

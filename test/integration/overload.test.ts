@@ -103,13 +103,33 @@ it.each(['lock', 'election'])(
   },
 );
 
-it('concurrent updates of one key need a few attempts each', async () => {
-  await using site = await open();
-  const paths: string[] = [];
-  const client = recording(site, paths);
-  await Promise.all(times(200, () => client().update('n', (kv) => Number(kv?.string() ?? 0) + 1)));
-  expect(await client().get('n')).toBe('200');
-  expect(paths.filter((path) => path === '/v3/kv/txn').length).toBeLessThan(2.2 * 200);
+describe('updates of one key', () => {
+  it('all take effect, after a few attempts each', async () => {
+    await using site = await open();
+    const paths: string[] = [];
+    const client = recording(site, paths);
+    await Promise.all(times(20, () => client().update('n', (kv) => Number(kv?.string() ?? 0) + 1)));
+    expect(await client().get('n')).toBe('20');
+    expect(paths.filter((path) => path === '/v3/kv/txn').length).toBeLessThan(5 * 20);
+  });
+
+  it('do not wait for one that has met a conflict', async () => {
+    await using site = await open();
+    const etcd = site.client(ROOT);
+    const [repeated, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
+    const slow = etcd.update('n', (kv) => {
+      if (!kv) return etcd.put('n', 'first').then(() => 'second');
+      repeated.resolve();
+      return mayEnd.promise;
+    });
+    await repeated.promise;
+    let running = 0;
+    const allRun = Promise.withResolvers<undefined>();
+    const meet = () => (++running === 20 ? allRun.resolve(undefined) : allRun.promise);
+    await Promise.all(times(20, () => etcd.update('n', meet, { timeoutMs: 10_000 })));
+    mayEnd.resolve(undefined);
+    expect((await slow)?.string()).toBe('first');
+  });
 });
 
 describe('a crowd of logins', () => {

@@ -45,37 +45,30 @@ export async function update(
   const { requestPut: created } = expiring.op();
   const key = space.full(name);
   const limits = calls.limits(options);
-  const turn = calls.turn(key);
-  try {
-    for (let tries = 1; ; tries++) {
-      await turn.take(tries > 1, limits, calls.closed);
-      const [kv] = (await calls.before(calls.unary('/v3/kv/range', { key }, limits))).kvs;
-      const current = kv ? new KeyValue(kv, space) : null;
-      const next = await updater(current);
-      if (next === undefined) return current;
-      const value = next === null ? null : bytesOf(next);
-      const keepsLease = kv && (kv.lease || !ensureTtl);
-      const put = keepsLease ? { key, ignoreLease: true } : created;
-      const success: Init<RequestOp>[] = [
-        value ? { requestPut: { ...put, value } } : { requestDeleteRange: { key } },
-      ];
-      // Only a read tells the lease id of a new deadline.
-      if (!keepsLease && (ttl || expiresAt))
-        success.push({ requestRange: { key, keysOnly: true } });
-      const compare = [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)];
-      const txn = await callWithDeadlines(calls, '/v3/kv/txn', { compare, success }, limits);
-      if (txn.succeeded) {
-        const modRevision = txn.header?.revision ?? 0;
-        const { createRevision = modRevision, version = 0 } = kv ?? {};
-        const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
-        const written = { key, createRevision, modRevision, version: version + 1, lease };
-        return value && new KeyValue({ ...written, value }, space);
-      }
-      const pauseMs = Calls.pauseMs(tries);
-      if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
-      await sleep(pauseMs, limits.signal, calls.closed);
+  for (let tries = 1; ; tries++) {
+    const [kv] = (await calls.before(calls.unary('/v3/kv/range', { key }, limits))).kvs;
+    const current = kv ? new KeyValue(kv, space) : null;
+    const next = await updater(current);
+    if (next === undefined) return current;
+    const value = next === null ? null : bytesOf(next);
+    const keepsLease = kv && (kv.lease || !ensureTtl);
+    const put = keepsLease ? { key, ignoreLease: true } : created;
+    const success: Init<RequestOp>[] = [
+      value ? { requestPut: { ...put, value } } : { requestDeleteRange: { key } },
+    ];
+    // Only a read tells the lease id of a new deadline.
+    if (!keepsLease && (ttl || expiresAt)) success.push({ requestRange: { key, keysOnly: true } });
+    const compare = [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)];
+    const txn = await callWithDeadlines(calls, '/v3/kv/txn', { compare, success }, limits);
+    if (txn.succeeded) {
+      const modRevision = txn.header?.revision ?? 0;
+      const { createRevision = modRevision, version = 0 } = kv ?? {};
+      const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
+      const written = { key, createRevision, modRevision, version: version + 1, lease };
+      return value && new KeyValue({ ...written, value }, space);
     }
-  } finally {
-    turn.end();
+    const pauseMs = Calls.pauseMs(tries);
+    if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
+    await sleep(pauseMs, limits.signal, calls.closed);
   }
 }

@@ -27,7 +27,6 @@ import { Floor } from '../floor.ts';
 import { randomLeaseId } from '../lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
 import type { CallOptions, FreshnessOptions, WriteOptions } from '../options.ts';
-import { Turn } from '../turn.ts';
 import { type Try, WriteOnce } from '../write_once.ts';
 import type {
   CallContext,
@@ -39,7 +38,6 @@ import type {
   UnaryPath,
 } from './channel.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
-import { SharedLogin } from './shared_login.ts';
 import type { LogIn, Tokens } from './tokens.ts';
 
 /** The shortest and the longest pause between two attempts. An election takes a second or two. */
@@ -293,22 +291,10 @@ export class Calls {
     yield* this.stream(path, request, { ...options, ...limits }, true);
   }
 
-  /** For a call that contends for this key. It shares no line where requests cannot wake others. */
-  turn(key: Uint8Array): Turn {
-    const { Cloudflare } = globalThis as {
-      Cloudflare?: { compatibilityFlags?: Record<string, boolean> };
-    };
-    const mayShare =
-      !Cloudflare || Cloudflare.compatibilityFlags?.['handle_cross_request_promise_resolution'];
-    return new Turn(
-      mayShare ? SharedLogin.of(this.defaults, this.#named?.path).lines : new Map(),
-      key,
-    );
-  }
-
   /** Exponential backoff with jitter, so that clients do not retry in step. */
-  static pauseMs(tries: number): number {
-    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(tries - 1, 10));
+  static pauseMs(tries: number, cause?: unknown): number {
+    const doublings = tries - 1 + (isOverloaded(cause) ? BUSY_TRIES : 0);
+    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** doublings);
     return pauseMs * (0.5 + Math.random() / 2);
   }
 
@@ -454,11 +440,7 @@ export class Calls {
         // After so long in a member's backlog, a further attempt would only add to the load.
         const isHopeless = isOverloaded(error) && nowMs() - sentMs > leftMs / 2;
         if (leftMs < PAUSE_MS_MIN || isHopeless) throw cause;
-        await sleep(
-          Math.min(Calls.pauseMs(isOverloaded(error) ? tries + BUSY_TRIES : tries), leftMs / 2),
-          limits.signal,
-          this.closed,
-        );
+        await sleep(Math.min(Calls.pauseMs(tries, error), leftMs / 2), limits.signal, this.closed);
       }
     }
   }

@@ -1,7 +1,6 @@
 import { BINDING_TARGET, type TargetedBinding } from '../../shared/api/auth/binding_target.ts';
 import { nowMs, sleep } from '../limits.ts';
 import type { EtcdOptions } from '../options.ts';
-import type { Lines } from '../turn.ts';
 
 /** How often a client checks the login of another one. A password's hash takes tens of ms. */
 const POLL_MS = 10;
@@ -22,8 +21,6 @@ export class SharedLogin {
   #token: string | null | undefined;
   #claimedUntilMs = 0;
   #failures = 0;
-  /** The same clients take turns at contended keys. */
-  readonly lines: Lines = new Map();
 
   /** @param cluster the name of a named cluster */
   static of({ binding, fetch, webSocket, endpoints, auth }: EtcdOptions, cluster?: string) {
