@@ -34,11 +34,12 @@ function generate(outDir) {
   if (error) fail(error.message);
   if (status !== 0) fail(`protoc ended with status ${status}`);
   for (const name of readdirSync(outDir)) if (name.endsWith('_pb.ts')) adapt(join(outDir, name));
-  // It reads the generated files in the repository, which --check compares as well.
-  const messages = join(root, 'src', 'build', 'generate_messages.mjs');
-  const args = ['--import', 'tsx', messages, outDir];
-  const made = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
-  if (made.status !== 0) fail('messages.ts could not be generated');
+  // They read the generated files in the repository, which --check compares as well.
+  for (const name of ['outlines', 'messages']) {
+    const args = ['--import', 'tsx', join(root, 'src', 'build', `generate_${name}.mjs`), outDir];
+    const made = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
+    if (made.status !== 0) fail(`${name}.ts could not be generated`);
+  }
 }
 
 /** Makes a generated file use text_encoding.ts and file_descriptor.ts, which give the reasons. */

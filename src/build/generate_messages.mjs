@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ScalarType } from '@bufbuild/protobuf';
 import { RPCS } from '../shared/api/methods.ts';
+import { descriptorOf } from '../shared/api/protobuf/descriptors.ts';
 
 /** Integers that identify something rather than count it: all their bits matter. */
 const idName = /(^|_)(id|lease|leader)$|ID$/i;
@@ -96,9 +97,10 @@ function tableLines({ messages, enums }) {
 
 const vocabulary = new Vocabulary();
 const methods = RPCS.map((method) => {
-  vocabulary.collect(method.input);
-  vocabulary.collect(method.output);
-  return { ...method, request: nameOf(method.input), answer: nameOf(method.output) };
+  const [input, output] = [method.input, method.output].map(descriptorOf);
+  vocabulary.collect(input);
+  vocabulary.collect(output);
+  return { ...method, request: nameOf(input), answer: nameOf(output) };
 });
 
 /** The methods of one kind, with their types. */
@@ -112,7 +114,7 @@ function methodsText(name, what, isOfKind) {
   return `/** ${what} */\nexport interface ${name} {\n${lines.join('')}}\n`;
 }
 
-/** The client cannot import the table of methods, whose descriptors are larger than itself. */
+/** The client cannot import the table of methods, which would be a large part of its bundle. */
 function pathsText(name, what, has) {
   const lines = methods.filter(has).map(({ path }) => `  '${path}',\n`);
   return `/** ${what} */\nexport const ${name}: readonly string[] = [\n${lines.join('')}];\n`;

@@ -5,6 +5,7 @@ import { anyMessage } from '../../test/support/api/arbitrary.ts';
 import { cases } from '../../test/support/cases.ts';
 import { decodeJson as decodeAny, encodeJson as encodeAny } from '../shared/api/json/json.ts';
 import { METHODS } from '../shared/api/methods.ts';
+import { descriptorOf } from '../shared/api/protobuf/descriptors.ts';
 import { methodPath, SESSION_METHODS } from '../shared/api/session/methods.ts';
 import { MalformedFrame } from '../shared/api/session/wire.ts';
 import { decodeBinary, encodeBinary } from './transport/binary.ts';
@@ -19,8 +20,8 @@ const methods = SESSION_METHODS.flatMap((_, number) => {
 
 describe.each(methods)('messages of $path', ({ path, method }) => {
   const messages = [
-    { schema: method.input, own: requestSchema(path) },
-    { schema: method.output, own: responseSchema(path) },
+    { schema: descriptorOf(method.input), own: requestSchema(path) },
+    { schema: descriptorOf(method.output), own: responseSchema(path) },
   ];
 
   it('match the protobuf schema', () => {

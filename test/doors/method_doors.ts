@@ -3,6 +3,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { Code } from '../../src/shared/api/errors/client_errors.ts';
 import type { WatchResponse } from '../../src/shared/api/gen/rpc_pb.ts';
 import { METHODS, type Method } from '../../src/shared/api/methods.ts';
+import { descriptorOf } from '../../src/shared/api/protobuf/descriptors.ts';
 import {
   SESSION_METHODS,
   SESSION_PATH,
@@ -93,9 +94,10 @@ export function session(visitor: Visitor): OpenDoor {
     return handshake === SERVED ? `${code} ${message}` : handshake;
   };
   const send: Send = (method, request) => {
-    const descriptor = { ...method, parent: { typeName: method.service } };
+    const [input, output] = [descriptorOf(method.input), descriptorOf(method.output)];
+    const descriptor = { ...method, input, output, parent: { typeName: method.service } };
     return door
-      .call(descriptor as never, fromJson(method.input, request), TIMEOUT_MS)
+      .call(descriptor as never, fromJson(input, request), TIMEOUT_MS)
       .then(outcomeOf, explain);
   };
   return doorOf(NAMED, send, door.close);
@@ -113,7 +115,7 @@ export function grpc(visitor: Visitor): OpenDoor {
       );
       stream.on('error', ({ code, details }: ServiceError) => resolve(`${code} ${details}`));
       stream.once('data', (bytes: Buffer) => {
-        resolve(outcomeOf(fromBinary(method.output, bytes)));
+        resolve(outcomeOf(fromBinary(descriptorOf(method.output), bytes)));
         stream.cancel();
       });
       stream.write(binaryOf(method, request));
@@ -148,7 +150,8 @@ function webRpc(visitor: Visitor, { service, name }: Method, type: string, body:
   return fetch(`${clusterUrl(visitor)}/${service}/${name}`, { method: 'POST', headers, body });
 }
 
-function binaryOf({ input }: Method, request: JsonObject): Uint8Array {
+function binaryOf(method: Method, request: JsonObject): Uint8Array {
+  const input = descriptorOf(method.input);
   return toBinary(input, fromJson(input, request));
 }
 

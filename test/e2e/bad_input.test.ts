@@ -2,6 +2,7 @@ import { Agent, request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Code } from '../../src/shared/api/errors/error.ts';
 import { METHODS, type Method } from '../../src/shared/api/methods.ts';
+import { descriptorOf } from '../../src/shared/api/protobuf/descriptors.ts';
 import { limits } from '../../src/shared/config.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { currentRevision, get, hashAgreement, put } from './client.ts';
@@ -112,7 +113,7 @@ function errorOf(text: string): { code: unknown; message: string } | null {
 
 async function complaints(method: Method): Promise<string[]> {
   const found: string[] = [];
-  const waiting = badBodies(method.input);
+  const waiting = badBodies(descriptorOf(method.input));
   const client = async (): Promise<void> => {
     for (let bad = waiting.pop(); bad !== undefined; bad = waiting.pop()) {
       const wrong = complaint(method, bad, await post(method.path, bad.body));
@@ -142,7 +143,9 @@ describe.each(streams.map((method) => ({ method, path: method.path })))(
   '$path over a WebSocket',
   ({ method }) => {
     test('reports the error of a malformed message, and continues to serve', async () => {
-      const refused = badBodies(method.input).filter(({ kind }) => kind === 'refused');
+      const refused = badBodies(descriptorOf(method.input)).filter(
+        ({ kind }) => kind === 'refused',
+      );
       const found: string[] = [];
       for (const { what, body } of refused) {
         const response = await firstWord(method.path, body);

@@ -2,6 +2,7 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { methodOf } from '../../src/shared/api/methods.ts';
+import { descriptorOf } from '../../src/shared/api/protobuf/descriptors.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { REQUEST_FORMS, statusesFor } from '../support/node/request_forms.ts';
 import { freeFirstPort, type RunningCluster, Workshop } from './cluster.ts';
@@ -149,7 +150,9 @@ describe('the fast path gives the same response as the member', () => {
     'to an invalid body for %s',
     async (path) => {
       const { input } = must(methodOf(path), 'a method');
-      const bodiesOfPath = badBodies(input).filter(({ body }) => body.length < 10_000);
+      const bodiesOfPath = badBodies(descriptorOf(input)).filter(
+        ({ body }) => body.length < 10_000,
+      );
       for (const { body } of bodiesOfPath) await expectSame([request(path, body)]);
     },
     120_000,

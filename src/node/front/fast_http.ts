@@ -10,6 +10,7 @@ import type {
 } from '../../shared/api/gen/rpc_pb.ts';
 import { decodeJson, encodeJson } from '../../shared/api/json/json.ts';
 import type { Method } from '../../shared/api/methods.ts';
+import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
 import { clearSerializable } from '../../shared/api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
@@ -99,7 +100,7 @@ function encodeRequest(
     if (hasFreshness) clearSerializable(message);
     // Separate sessions, so that the responses of one kind do not delay those of another.
     const lane = method.path !== '/v3/kv/range' ? 'writes' : isList ? 'lists' : 'reads';
-    return { request: encodeBinary(method.input, message), lane };
+    return { request: encodeBinary(descriptorOf(method.input), message), lane };
   } catch {
     // The member responds with etcd's error.
     return null;
@@ -126,7 +127,7 @@ class Reply implements Operation {
     if (more) return;
     const { output, kind } = this.#method;
     // It is ASCII, because keys and values are base64.
-    const json = encodeJson(output, decodeBinary(output, this.#message));
+    const json = encodeJson(output, decodeBinary(descriptorOf(output), this.#message));
     if (kind !== 'unary') return this.#send(200, STREAM_HEADERS, `{"result":${json}}\n`);
     const stated = provenance ? Object.entries(exposedProvenance(provenance)).flat() : [];
     this.#send(200, ['Content-Length', `${json.length}`, ...stated, ...SUCCESS_HEADERS], json);

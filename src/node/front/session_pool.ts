@@ -3,6 +3,7 @@ import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
 import type { Method } from '../../shared/api/methods.ts';
+import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
 import { clearSerializable } from '../../shared/api/serializable.ts';
 import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
@@ -213,7 +214,8 @@ class SessionCall implements UpstreamCall, Operation {
 }
 
 /** The member responds to a malformed request with etcd's error. */
-function linearizable({ input }: Method, bytes: Uint8Array): Uint8Array {
+function linearizable(method: Method, bytes: Uint8Array): Uint8Array {
+  const input = descriptorOf(method.input);
   try {
     const request = decodeBinary(input, bytes);
     return clearSerializable(request) ? encodeBinary(input, request) : bytes;

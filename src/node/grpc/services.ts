@@ -3,6 +3,7 @@ import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { provenanceHeaders } from '../../shared/api/freshness.ts';
 import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { type Method, RPCS } from '../../shared/api/methods.ts';
+import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
 import { GrpcClientStream } from './client_stream.ts';
@@ -76,7 +77,7 @@ class UnaryCall implements CallReceiver {
       message: (bytes, provenance) => {
         const isList = listedUrl && method.service === Cluster.typeName;
         answer = isList
-          ? withClientUrl(method.output, bytes, listedUrl(callersUrl(call.headers)))
+          ? withClientUrl(descriptorOf(method.output), bytes, listedUrl(callersUrl(call.headers)))
           : bytes;
         if (provenance) call.setMetadata(provenanceHeaders(provenance));
       },

@@ -1,6 +1,5 @@
 import type { CallContext } from '../../shared/api/call.ts';
 import { AT_ROOT_HEADER } from '../../shared/api/clusters/url.ts';
-import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { methodOf } from '../../shared/api/methods.ts';
 import { SESSION_PATH } from '../../shared/api/session/methods.ts';
 import type { Deployment } from './deployment.ts';
@@ -33,6 +32,6 @@ export function withClientUrl(
   site: Deployment,
   path: string,
 ): CallContext {
-  const mayList = path === SESSION_PATH || methodOf(path)?.service === Cluster.typeName;
+  const mayList = path === SESSION_PATH || methodOf(path)?.service === 'etcdserverpb.Cluster';
   return mayList ? { ...context, clientUrl: clientUrlOf(request, site) } : context;
 }

@@ -45,8 +45,8 @@ describe('methodOf', () => {
     const method = {
       service: 'etcdserverpb.Lease',
       name: 'LeaseRevoke',
-      input: LeaseRevokeRequestSchema,
-      output: LeaseRevokeResponseSchema,
+      input: { typeName: LeaseRevokeRequestSchema.typeName },
+      output: { typeName: LeaseRevokeResponseSchema.typeName },
       kind: 'unary',
     };
     expect(methodOf('/v3/lease/revoke')).toMatchObject({ path: '/v3/lease/revoke', ...method });

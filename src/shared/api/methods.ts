@@ -1,12 +1,5 @@
-import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
-import { assert } from '../lib/assert.ts';
-import { Counter } from './gen/counter_pb.ts';
-import { Election } from './gen/election_pb.ts';
-import { History } from './gen/history_pb.ts';
-import { Lock } from './gen/lock_pb.ts';
-import { Presence } from './gen/presence_pb.ts';
-import { ReadLeases } from './gen/read_lease_pb.ts';
-import { Auth, Cluster, KV, Lease, Maintenance, Watch } from './gen/rpc_pb.ts';
+import { METHOD_OUTLINES } from './gen/outlines.ts';
+import type { MessageName } from './protobuf/message_plan.ts';
 
 export type MethodKind = 'unary' | 'server_streaming' | 'bidi_streaming';
 
@@ -66,8 +59,8 @@ export interface Method extends Traits {
   /** The full gRPC service name: `etcdserverpb.KV`. */
   readonly service: string;
   readonly name: string;
-  readonly input: DescMessage;
-  readonly output: DescMessage;
+  readonly input: MessageName;
+  readonly output: MessageName;
   readonly kind: MethodKind;
   readonly rule: MethodRule;
 }
@@ -92,95 +85,116 @@ const BULK_READ: Traits = { ...READ, front: 'dedicated' };
 const URGENT: Traits = { ...WRITE, urgent: true };
 const LEADER_WRITE: Traits = { ...WRITE, forwarded: true };
 
-type Row = readonly [path: string, method: DescMethod, rule: MethodRule, traits: Traits];
+type FullName = keyof typeof METHOD_OUTLINES;
+type Row = readonly [path: string, fullName: FullName, rule: MethodRule, traits: Traits];
 
 /**
  * Every method of etcd 3.7, and those that only edgetcd has. The position of a row is the method's
  * number in sessions, so a new one goes last. `npm run generate` copies what the client needs.
  */
 const TABLE: readonly Row[] = [
-  ['/v3/kv/range', KV.method.range, 'later', { ...KV_READ, batch: true, front: 'fast' }],
-  ['/v3/kv/put', KV.method.put, 'later', { ...KV_WRITE, keyedAs: 'put' }],
-  ['/v3/kv/deleterange', KV.method.deleteRange, 'later', { ...KV_WRITE, keyedAs: 'deleteRange' }],
+  ['/v3/kv/range', 'etcdserverpb.KV/Range', 'later', { ...KV_READ, batch: true, front: 'fast' }],
+  ['/v3/kv/put', 'etcdserverpb.KV/Put', 'later', { ...KV_WRITE, keyedAs: 'put' }],
+  [
+    '/v3/kv/deleterange',
+    'etcdserverpb.KV/DeleteRange',
+    'later',
+    { ...KV_WRITE, keyedAs: 'deleteRange' },
+  ],
   [
     '/v3/kv/txn',
-    KV.method.txn,
+    'etcdserverpb.KV/Txn',
     'later',
     { ...KV_WRITE, keyedAs: 'txn', batch: false, freshness: true },
   ],
-  ['/v3/kv/compaction', KV.method.compact, 'admin', { ...WRITE, needs: 'quorum' }],
-  ['/v3/watch', Watch.method.watch, 'later', { ...BULK_READ, endless: true }],
+  ['/v3/kv/compaction', 'etcdserverpb.KV/Compact', 'admin', { ...WRITE, needs: 'quorum' }],
+  ['/v3/watch', 'etcdserverpb.Watch/Watch', 'later', { ...BULK_READ, endless: true }],
   [
     '/v3/lease/grant',
-    Lease.method.leaseGrant,
+    'etcdserverpb.Lease/LeaseGrant',
     'user',
     { ...WRITE, needs: 'quorum', keyedAs: 'leaseGrant' },
   ],
-  ['/v3/lease/revoke', Lease.method.leaseRevoke, 'user', { ...URGENT, needs: 'quorum' }],
+  ['/v3/lease/revoke', 'etcdserverpb.Lease/LeaseRevoke', 'user', { ...URGENT, needs: 'quorum' }],
   [
     '/v3/lease/keepalive',
-    Lease.method.leaseKeepAlive,
+    'etcdserverpb.Lease/LeaseKeepAlive',
     'user',
     { ...URGENT, needs: 'quorum', batch: true, front: 'fast' },
   ],
-  ['/v3/lease/timetolive', Lease.method.leaseTimeToLive, 'user', { ...READ, forwarded: true }],
-  ['/v3/lease/leases', Lease.method.leaseLeases, 'user', READ],
-  ['/v3/cluster/member/add', Cluster.method.memberAdd, 'admin', LEADER_WRITE],
-  ['/v3/cluster/member/remove', Cluster.method.memberRemove, 'admin', LEADER_WRITE],
-  ['/v3/cluster/member/update', Cluster.method.memberUpdate, 'admin', WRITE],
-  ['/v3/cluster/member/list', Cluster.method.memberList, 'user', READ],
-  ['/v3/cluster/member/promote', Cluster.method.memberPromote, 'admin', LEADER_WRITE],
-  ['/v3/maintenance/alarm', Maintenance.method.alarm, 'user', WRITE],
+  [
+    '/v3/lease/timetolive',
+    'etcdserverpb.Lease/LeaseTimeToLive',
+    'user',
+    { ...READ, forwarded: true },
+  ],
+  ['/v3/lease/leases', 'etcdserverpb.Lease/LeaseLeases', 'user', READ],
+  ['/v3/cluster/member/add', 'etcdserverpb.Cluster/MemberAdd', 'admin', LEADER_WRITE],
+  ['/v3/cluster/member/remove', 'etcdserverpb.Cluster/MemberRemove', 'admin', LEADER_WRITE],
+  ['/v3/cluster/member/update', 'etcdserverpb.Cluster/MemberUpdate', 'admin', WRITE],
+  ['/v3/cluster/member/list', 'etcdserverpb.Cluster/MemberList', 'user', READ],
+  ['/v3/cluster/member/promote', 'etcdserverpb.Cluster/MemberPromote', 'admin', LEADER_WRITE],
+  ['/v3/maintenance/alarm', 'etcdserverpb.Maintenance/Alarm', 'user', WRITE],
   [
     '/v3/maintenance/status',
-    Maintenance.method.status,
+    'etcdserverpb.Maintenance/Status',
     'user',
     { ...READ, needs: 'member', learner: true },
   ],
-  ['/v3/maintenance/defragment', Maintenance.method.defragment, 'admin', WRITE],
-  ['/v3/maintenance/hash', Maintenance.method.hash, 'admin', READ],
-  ['/v3/maintenance/hashkv', Maintenance.method.hashKV, 'admin', READ],
+  ['/v3/maintenance/defragment', 'etcdserverpb.Maintenance/Defragment', 'admin', WRITE],
+  ['/v3/maintenance/hash', 'etcdserverpb.Maintenance/Hash', 'admin', READ],
+  ['/v3/maintenance/hashkv', 'etcdserverpb.Maintenance/HashKV', 'admin', READ],
   [
     '/v3/maintenance/snapshot',
-    Maintenance.method.snapshot,
+    'etcdserverpb.Maintenance/Snapshot',
     'admin',
     { ...BULK_READ, learner: true },
   ],
-  ['/v3/maintenance/transfer-leadership', Maintenance.method.moveLeader, 'admin', LEADER_WRITE],
-  ['/v3/maintenance/downgrade', Maintenance.method.downgrade, 'admin', WRITE],
-  ['/v3/auth/enable', Auth.method.authEnable, 'admin', WRITE],
-  ['/v3/auth/disable', Auth.method.authDisable, 'admin', WRITE],
-  ['/v3/auth/status', Auth.method.authStatus, 'anyone', READ],
+  [
+    '/v3/maintenance/transfer-leadership',
+    'etcdserverpb.Maintenance/MoveLeader',
+    'admin',
+    LEADER_WRITE,
+  ],
+  ['/v3/maintenance/downgrade', 'etcdserverpb.Maintenance/Downgrade', 'admin', WRITE],
+  ['/v3/auth/enable', 'etcdserverpb.Auth/AuthEnable', 'admin', WRITE],
+  ['/v3/auth/disable', 'etcdserverpb.Auth/AuthDisable', 'admin', WRITE],
+  ['/v3/auth/status', 'etcdserverpb.Auth/AuthStatus', 'anyone', READ],
   // A retry creates a second token, which does no harm: both are valid.
-  ['/v3/auth/authenticate', Auth.method.authenticate, 'anyone', { ...READ, needs: 'quorum' }],
-  ['/v3/auth/user/add', Auth.method.userAdd, 'admin', WRITE],
-  ['/v3/auth/user/get', Auth.method.userGet, 'user', READ],
-  ['/v3/auth/user/list', Auth.method.userList, 'admin', READ],
-  ['/v3/auth/user/delete', Auth.method.userDelete, 'admin', WRITE],
-  ['/v3/auth/user/changepw', Auth.method.userChangePassword, 'admin', WRITE],
-  ['/v3/auth/user/grant', Auth.method.userGrantRole, 'admin', WRITE],
-  ['/v3/auth/user/revoke', Auth.method.userRevokeRole, 'admin', WRITE],
-  ['/v3/auth/role/add', Auth.method.roleAdd, 'admin', WRITE],
-  ['/v3/auth/role/get', Auth.method.roleGet, 'user', READ],
-  ['/v3/auth/role/list', Auth.method.roleList, 'admin', READ],
-  ['/v3/auth/role/delete', Auth.method.roleDelete, 'admin', WRITE],
-  ['/v3/auth/role/grant', Auth.method.roleGrantPermission, 'admin', WRITE],
-  ['/v3/auth/role/revoke', Auth.method.roleRevokePermission, 'admin', WRITE],
+  [
+    '/v3/auth/authenticate',
+    'etcdserverpb.Auth/Authenticate',
+    'anyone',
+    { ...READ, needs: 'quorum' },
+  ],
+  ['/v3/auth/user/add', 'etcdserverpb.Auth/UserAdd', 'admin', WRITE],
+  ['/v3/auth/user/get', 'etcdserverpb.Auth/UserGet', 'user', READ],
+  ['/v3/auth/user/list', 'etcdserverpb.Auth/UserList', 'admin', READ],
+  ['/v3/auth/user/delete', 'etcdserverpb.Auth/UserDelete', 'admin', WRITE],
+  ['/v3/auth/user/changepw', 'etcdserverpb.Auth/UserChangePassword', 'admin', WRITE],
+  ['/v3/auth/user/grant', 'etcdserverpb.Auth/UserGrantRole', 'admin', WRITE],
+  ['/v3/auth/user/revoke', 'etcdserverpb.Auth/UserRevokeRole', 'admin', WRITE],
+  ['/v3/auth/role/add', 'etcdserverpb.Auth/RoleAdd', 'admin', WRITE],
+  ['/v3/auth/role/get', 'etcdserverpb.Auth/RoleGet', 'user', READ],
+  ['/v3/auth/role/list', 'etcdserverpb.Auth/RoleList', 'admin', READ],
+  ['/v3/auth/role/delete', 'etcdserverpb.Auth/RoleDelete', 'admin', WRITE],
+  ['/v3/auth/role/grant', 'etcdserverpb.Auth/RoleGrantPermission', 'admin', WRITE],
+  ['/v3/auth/role/revoke', 'etcdserverpb.Auth/RoleRevokePermission', 'admin', WRITE],
   // Locks and elections are built on KV and leases, whose permissions apply.
-  ['/v3/lock/lock', Lock.method.lock, 'later', { ...WRITE, waits: true }],
-  ['/v3/lock/unlock', Lock.method.unlock, 'later', URGENT],
-  ['/v3/election/campaign', Election.method.campaign, 'later', { ...WRITE, waits: true }],
-  ['/v3/election/proclaim', Election.method.proclaim, 'later', WRITE],
-  ['/v3/election/leader', Election.method.leader, 'later', READ],
-  ['/v3/election/observe', Election.method.observe, 'later', { ...READ, endless: true }],
-  ['/v3/election/resign', Election.method.resign, 'later', URGENT],
+  ['/v3/lock/lock', 'v3lockpb.Lock/Lock', 'later', { ...WRITE, waits: true }],
+  ['/v3/lock/unlock', 'v3lockpb.Lock/Unlock', 'later', URGENT],
+  ['/v3/election/campaign', 'v3electionpb.Election/Campaign', 'later', { ...WRITE, waits: true }],
+  ['/v3/election/proclaim', 'v3electionpb.Election/Proclaim', 'later', WRITE],
+  ['/v3/election/leader', 'v3electionpb.Election/Leader', 'later', READ],
+  ['/v3/election/observe', 'v3electionpb.Election/Observe', 'later', { ...READ, endless: true }],
+  ['/v3/election/resign', 'v3electionpb.Election/Resign', 'later', URGENT],
   // Only edgetcd has these four.
-  ['/v3/kv/history', History.method.list, 'later', KV_READ],
-  ['/v3/kv/increment', Counter.method.increment, 'later', { ...KV_WRITE, keyedAs: 'increment' }],
-  ['/v3/lease/hold', Presence.method.hold, 'later', WRITE],
-  ['/v3/readleases', ReadLeases.method.configure, 'admin', WRITE],
+  ['/v3/kv/history', 'edgetcd.History/List', 'later', KV_READ],
+  ['/v3/kv/increment', 'edgetcd.Counter/Increment', 'later', { ...KV_WRITE, keyedAs: 'increment' }],
+  ['/v3/lease/hold', 'edgetcd.Presence/Hold', 'later', WRITE],
+  ['/v3/readleases', 'edgetcd.ReadLeases/Configure', 'admin', WRITE],
   // etcd serves this method only by gRPC.
-  ['/v3/kv/rangestream', KV.method.rangeStream, 'later', { ...BULK_READ, needs: 'quorum' }],
+  ['/v3/kv/rangestream', 'etcdserverpb.KV/RangeStream', 'later', { ...BULK_READ, needs: 'quorum' }],
 ];
 
 /** The paths that three methods had in etcd 3.3. */
@@ -231,16 +245,9 @@ export function takesIdempotencyKey(path: string): boolean {
   return Boolean(methodOf(path)?.keyedAs);
 }
 
-function methodOfRow([path, { methodKind: kind, ...method }, rule, traits]: Row): Method {
-  assert(kind !== 'client_streaming', `${method.name}: etcd has no client streams`);
-  return {
-    path,
-    service: method.parent.typeName,
-    name: method.name,
-    input: method.input,
-    output: method.output,
-    kind,
-    rule,
-    ...traits,
-  };
+function methodOfRow([path, fullName, rule, traits]: Row): Method {
+  const [service = '', name = ''] = fullName.split('/');
+  const [kind, request, response] = METHOD_OUTLINES[fullName];
+  const [input, output] = [{ typeName: request }, { typeName: response }];
+  return { path, service, name, input, output, kind, rule, ...traits };
 }

@@ -33,7 +33,7 @@ function inJson({ path, service, name, kind, input, output }: Method): Json {
   const line = { type: 'object', properties: { result, error: { type: 'object' } } };
   const success =
     kind === 'unary'
-      ? response(output.name, { ...content('application/json', result), ...stated(path) })
+      ? response(`${name}Response`, { ...content('application/json', result), ...stated(path) })
       : response('A stream with one such object in each line', content('application/json', line));
   return {
     tags: [service],
@@ -80,7 +80,7 @@ function byName({ path, name, input, output }: Method): Json {
     ...(takesFreshness(path) && { parameters: FRESHNESS_PARAMETERS }),
     requestBody: forms(input.typeName),
     responses: {
-      200: response(output.name, { ...forms(output.typeName), ...stated(path) }),
+      200: response(`${name}Response`, { ...forms(output.typeName), ...stated(path) }),
       default: response("An error in the protocol's form"),
     },
   };

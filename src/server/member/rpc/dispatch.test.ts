@@ -7,6 +7,7 @@ import type { CallContext } from '../../../shared/api/call.ts';
 import { AuthUserAddRequestSchema, type TxnRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { encodeJson } from '../../../shared/api/json/json.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
+import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { memoryBudget } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
@@ -25,7 +26,7 @@ describe.each([
   function clientOf(member: StreamingMember) {
     const outcomes: string[] = [];
     const call = (path: string, fields: object, context: CallContext = ANYBODY) => {
-      const { input } = must(methodOf(path), 'a method');
+      const input = descriptorOf(must(methodOf(path), 'a method').input);
       const body = encode(input, create(input, fields as Message));
       member.dispatcher.begin(codec, path, body, context, undefined, (_response, error) => {
         outcomes.push(error?.message ?? 'done');

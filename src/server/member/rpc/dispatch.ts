@@ -15,6 +15,7 @@ import {
   methodOf,
   takesIdempotencyKey,
 } from '../../../shared/api/methods.ts';
+import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { decodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { limits } from '../../../shared/config.ts';
@@ -149,7 +150,7 @@ export class Dispatcher {
       call.count();
       const served = this.#unary.get(path);
       if (!served) throw notServed(path);
-      const request = codec.decode(served.method.input, body);
+      const request = codec.decode(descriptorOf(served.method.input), body);
       this.#checkLearner(served.method, context.freshness ? null : request);
       call.serve(served, request, this.#admitAwake(served.method, context));
     } catch (error) {

@@ -3,6 +3,7 @@ import type { CallContext } from '../../../shared/api/call.ts';
 import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeJson } from '../../../shared/api/json/json.ts';
 import type { Method } from '../../../shared/api/methods.ts';
+import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/response_pieces.ts';
@@ -45,7 +46,7 @@ export class ResponseEncoder {
   /** @throws EtcdError if the response is too large */
   json(call: ServedCall, response: Message): Encoded<string> {
     const { utf8 = false, pieces } = call.context;
-    const { output } = call.method;
+    const output = descriptorOf(call.method.output);
     const { replyCharsMax } = this.#memory;
     let chars = approximateBytes(response);
     // Only a caller that takes no pieces needs the exact size of the base64.
@@ -61,7 +62,7 @@ export class ResponseEncoder {
 
   /** @throws EtcdError if the response is too large */
   binary(call: ServedCall, response: Message): Encoded<Uint8Array> {
-    const { output } = call.method;
+    const output = descriptorOf(call.method.output);
     const isWhole = approximateBytes(response) <= this.#memory.replyCharsMax;
     if (isWhole) return encodeBinary(output, response);
     const encode = (own: Message) => binaryPieces(output, own, responseLimits.pieceBytes);

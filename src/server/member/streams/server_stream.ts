@@ -4,6 +4,7 @@ import { Code, EtcdError, UnclearRequest } from '../../../shared/api/errors/erro
 import type { WatchRequest, WatchResponse } from '../../../shared/api/gen/rpc_pb.ts';
 import { decodeJsonNext } from '../../../shared/api/json/json.ts';
 import type { Method } from '../../../shared/api/methods.ts';
+import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { limits } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import type { WatchTransport } from '../../watch/watch_stream.ts';
@@ -122,7 +123,9 @@ export class ServerStream implements ResponseSink, WatchTransport {
     if (this.#early !== null) return this.#putOff(() => this.receiveBinary(bytes));
     if (this.#over) return;
     this.#dispatcher.host.meter.received(bytes.length);
-    const request = this.#decode(() => PROTOBUF_CODEC.decode(this.method.input, bytes));
+    const request = this.#decode(() =>
+      PROTOBUF_CODEC.decode(descriptorOf(this.method.input), bytes),
+    );
     if (request !== null) this.#receive(request);
   }
 
@@ -159,7 +162,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
   }
 
   send(message: never): void {
-    this.#send(() => this.sink.send(this.method.output, message, this.context.utf8));
+    this.#send(() => this.sink.send(descriptorOf(this.method.output), message, this.context.utf8));
   }
 
   sendPart(part: WatchResponse): boolean {
@@ -242,7 +245,7 @@ export class ServerStream implements ResponseSink, WatchTransport {
 
   /** Receives the request of a method that takes only one. An empty text is an empty message. */
   #receiveOnly(text: string): void {
-    const request = this.#decode(() => JSON_CODEC.decode(this.method.input, text));
+    const request = this.#decode(() => JSON_CODEC.decode(descriptorOf(this.method.input), text));
     if (request !== null) this.#receive(request);
   }
 

@@ -3,7 +3,7 @@ import { compareBytes, utf8 } from '../../lib/bytes.ts';
 import { subjectProblem } from '../auth/subject.ts';
 import { encodeBase64 } from '../base64.ts';
 import { Code, EtcdError } from '../errors/error.ts';
-import { type Permission, Permission_Type, PermissionSchema } from '../gen/auth_pb.ts';
+import type { Permission } from '../gen/auth_pb.ts';
 import type { JsonField } from '../json/field.ts';
 import { decodeJson } from '../json/json.ts';
 import { wellFormed } from '../json/text.ts';
@@ -52,7 +52,7 @@ export function readRoles(field: JsonField): readonly InitialRole[] {
 function readPermission(field: JsonField): StoredPermission {
   field.fields(PERMISSION_FIELDS);
   const { permType, key, rangeEnd } = decodePermission(field);
-  const type = Permission_Type[permType] as StoredPermission['type'] | undefined;
+  const type = (['READ', 'WRITE', 'READWRITE'] as const)[permType];
   if (type === undefined) throw field.refusal('has a permType other than READ, WRITE, READWRITE');
   if (key.length === 0) {
     throw field.refusal('has no key; {"key_utf8":"","prefix":true} stands for all keys');
@@ -72,7 +72,7 @@ function readPermission(field: JsonField): StoredPermission {
 
 function decodePermission(field: JsonField): Permission {
   try {
-    return decodeJson(PermissionSchema, field.text);
+    return decodeJson({ typeName: 'authpb.Permission' }, field.text) as Permission;
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const forms = 'key and range_end are base64, key_utf8 and range_end_utf8 are text';

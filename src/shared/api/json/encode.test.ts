@@ -17,6 +17,7 @@ import {
   WatchResponseSchema,
 } from '../gen/rpc_pb.ts';
 import { METHODS } from '../methods.ts';
+import { descriptorOf } from '../protobuf/descriptors.ts';
 import { decodeJson, encodeJson } from './json.ts';
 
 const a = utf8('a');
@@ -96,7 +97,7 @@ describe('encodeJson', () => {
 const schemas = new Map(
   METHODS.flatMap(({ input, output }) => [input, output]).map((schema) => [
     schema.typeName,
-    schema,
+    descriptorOf(schema),
   ]),
 );
 

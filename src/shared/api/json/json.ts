@@ -1,24 +1,27 @@
-import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
-import { planOf } from '../protobuf/message_plan.ts';
+import type { DescMessage, Message, MessageShape } from '@bufbuild/protobuf';
+import { type MessageName, planOf } from '../protobuf/message_plan.ts';
 import { JsonDecoder, zeroMessage } from './decode.ts';
 import { encodeMessage } from './encode.ts';
 import { scanValue, skipBlanks } from './scan.ts';
+
+/** Only a descriptor gives a message its type. */
+type Shape<Schema> = Schema extends DescMessage ? MessageShape<Schema> : Message;
 
 /**
  * Decodes the JSON body of a request. An empty body is an empty message, and anything after the
  * first value is ignored.
  * @throws EtcdError InvalidArgument, with the text of etcd 3.5's gateway
  */
-export function decodeJson<Schema extends DescMessage>(
+export function decodeJson<Schema extends MessageName>(
   schema: Schema,
   text: string,
-): MessageShape<Schema> {
+): Shape<Schema> {
   const next = decodeJsonNext(schema, text, 0);
   return next?.message ?? shapeOf<Schema>(zeroMessage(planOf(schema.typeName)));
 }
 
-export interface NextMessage<Schema extends DescMessage> {
-  readonly message: MessageShape<Schema>;
+export interface NextMessage<Schema extends MessageName> {
+  readonly message: Shape<Schema>;
   /** The offset after the message. */
   readonly end: number;
 }
@@ -28,7 +31,7 @@ export interface NextMessage<Schema extends DescMessage> {
  * sequence of messages. Null if only white space is left.
  * @throws EtcdError as {@link decodeJson}
  */
-export function decodeJsonNext<Schema extends DescMessage>(
+export function decodeJsonNext<Schema extends MessageName>(
   schema: Schema,
   text: string,
   offset: number,
@@ -47,15 +50,17 @@ export function decodeJsonNext<Schema extends DescMessage>(
 export function encodeJson<Schema extends DescMessage>(
   schema: Schema,
   message: MessageShape<Schema>,
-  withText = false,
-): string {
+  withText?: boolean,
+): string;
+export function encodeJson(schema: MessageName, message: Message, withText?: boolean): string;
+export function encodeJson(schema: MessageName, message: Message, withText = false): string {
   const properties = message as unknown as Record<string, unknown>;
   return encodeMessage(planOf(schema.typeName), properties, withText);
 }
 
 /** The cast is safe: the decoder sets every field of the plan, which is derived from the schema. */
-function shapeOf<Schema extends DescMessage>(
+function shapeOf<Schema extends MessageName>(
   message: Readonly<Record<string, unknown>>,
-): MessageShape<Schema> {
-  return message as unknown as MessageShape<Schema>;
+): Shape<Schema> {
+  return message as unknown as Shape<Schema>;
 }

@@ -1,18 +1,15 @@
-import type { DescEnum, DescField, DescFile, DescMessage } from '@bufbuild/protobuf';
-import { ScalarType } from '@bufbuild/protobuf';
 import { must } from '../../lib/assert.ts';
-import { file_auth } from '../gen/auth_pb.ts';
-import { file_command } from '../gen/command_pb.ts';
-import { file_election } from '../gen/election_pb.ts';
-import { file_history } from '../gen/history_pb.ts';
-import { file_kv } from '../gen/kv_pb.ts';
-import { file_lock } from '../gen/lock_pb.ts';
-import { file_read_lease } from '../gen/read_lease_pb.ts';
-import { file_rpc } from '../gen/rpc_pb.ts';
+import { ENUM_OUTLINES, MESSAGE_OUTLINES } from '../gen/outlines.ts';
+import { camelCase } from './field_name.ts';
+
+/** Names a message of the API, as its descriptor does too. */
+export interface MessageName {
+  readonly typeName: string;
+}
 
 /**
- * What the JSON mapping and the size computation need to know about a message. It is computed once,
- * because reading a descriptor is too slow for a hot loop.
+ * What the JSON mapping and the size computation need to know about a message. Reading a descriptor
+ * is too slow for a hot loop, and building all of them too slow for the start of a gateway.
  */
 export interface MessagePlan {
   readonly typeName: string;
@@ -71,41 +68,30 @@ interface MutablePlan extends MessagePlan {
   readonly slotByName: Map<string, number>;
 }
 
-const scalarKinds: ReadonlyMap<ScalarType, ScalarKind> = new Map([
-  [ScalarType.BYTES, 'bytes'],
-  [ScalarType.STRING, 'string'],
-  [ScalarType.BOOL, 'bool'],
-  [ScalarType.INT64, 'int64'],
-  [ScalarType.UINT64, 'uint64'],
-  [ScalarType.INT32, 'int32'],
-  [ScalarType.UINT32, 'uint32'],
-]);
+/** Compiles each plan at its first use. Plans never change, so all objects may share them. */
+class Plans {
+  readonly #compiled = new Map<string, MessagePlan>();
 
-const plans: ReadonlyMap<string, MessagePlan> = compile([
-  file_kv,
-  file_auth,
-  file_rpc,
-  file_lock,
-  file_election,
-  file_command,
-  file_history,
-  file_read_lease,
-]);
+  of(typeName: string): MessagePlan {
+    return this.#compiled.get(typeName) ?? this.#compile(typeName);
+  }
+
+  #compile(typeName: string): MessagePlan {
+    const outline = must(MESSAGE_OUTLINES[typeName], `${typeName} is no message of the API`);
+    const plan: MutablePlan = { typeName, fields: [], oneofs: [], slotByName: new Map() };
+    // Messages may refer to each other in cycles, so the plan exists before it is filled.
+    this.#compiled.set(typeName, plan);
+    if (outline !== '') for (const field of outline.split(' ')) addField(plan, field);
+    addTextNames(plan);
+    return plan;
+  }
+}
+
+const plans = new Plans();
 
 /** The plan of an API message. */
 export function planOf(typeName: string): MessagePlan {
-  return must(plans.get(typeName), `${typeName} is no message of the API`);
-}
-
-function compile(files: readonly DescFile[]): Map<string, MessagePlan> {
-  const messages = files.flatMap((file) => file.messages);
-  const compiled = new Map<string, MutablePlan>();
-  // Messages may refer to each other in cycles, so all plans exist before they are filled.
-  for (const { typeName } of messages) {
-    compiled.set(typeName, { typeName, fields: [], oneofs: [], slotByName: new Map() });
-  }
-  for (const message of messages) fill(message, compiled);
-  return compiled;
+  return plans.of(typeName);
 }
 
 function addTextNames(plan: MutablePlan): void {
@@ -121,44 +107,36 @@ function addTextNames(plan: MutablePlan): void {
   if (isOwn.has('key') && isOwn.has('range_end')) add('prefix', prefixSlot(plan));
 }
 
-function fill(message: DescMessage, compiled: ReadonlyMap<string, MutablePlan>): void {
-  const plan = must(compiled.get(message.typeName), 'every message has a plan');
-  plan.oneofs.push(...message.oneofs.map((oneof) => oneof.localName));
-  for (const field of message.fields) {
-    plan.slotByName.set(field.jsonName, 2 * plan.fields.length + 1);
-    plan.slotByName.set(field.name, 2 * plan.fields.length);
-    plan.fields.push({
-      number: field.number,
-      name: field.name,
-      jsonName: field.jsonName,
-      localName: field.localName,
-      repeated: field.fieldKind === 'list',
-      packed: field.fieldKind === 'list' && field.packed,
-      oneof: field.oneof?.localName ?? null,
-      type: typeOf(field, compiled),
-    });
-  }
-  addTextNames(plan);
+function addField(plan: MutablePlan, outline: string): void {
+  const [number, name = '', type = '', label = null] = outline.split(':');
+  const jsonName = camelCase(name);
+  const repeated = label === 'repeated' || label === 'packed';
+  const oneof = repeated ? null : label;
+  if (oneof !== null && !plan.oneofs.includes(oneof)) plan.oneofs.push(oneof);
+  plan.slotByName.set(jsonName, 2 * plan.fields.length + 1);
+  plan.slotByName.set(name, 2 * plan.fields.length);
+  plan.fields.push({
+    number: Number(number),
+    name,
+    jsonName,
+    localName: jsonName,
+    repeated,
+    packed: label === 'packed',
+    oneof,
+    type: typeOf(type),
+  });
 }
 
-function typeOf(field: DescField, compiled: ReadonlyMap<string, MutablePlan>): FieldType {
-  if (field.message) {
-    return { kind: 'message', plan: must(compiled.get(field.message.typeName), field.name) };
-  }
-  if (field.enum) return enumOf(field.enum);
-  return {
-    kind: must(scalarKinds.get(field.scalar), `${field.name}: a scalar that etcd never uses`),
-  };
-}
-
-function enumOf(description: DescEnum): FieldType {
-  const values = description.values;
-  const { package: packageName } = description.file.proto;
-  const path = description.typeName.slice(packageName.length + 1);
+function typeOf(name: string): FieldType {
+  if (!name.includes('.')) return { kind: name as ScalarKind };
+  const outline = ENUM_OUTLINES[name];
+  if (outline === undefined) return { kind: 'message', plan: planOf(name) };
+  const [goType = '', ...texts] = outline.split(' ');
+  const values = texts.map((text) => text.split(':') as [number: string, name: string]);
   return {
     kind: 'enum',
-    goType: `${packageName}.${path.replaceAll('.', '_')}`,
-    numberByName: new Map(values.map(({ name, number }) => [name, number])),
-    nameByNumber: new Map(values.map(({ name, number }) => [number, name])),
+    goType,
+    numberByName: new Map(values.map(([number, value]) => [value, Number(number)])),
+    nameByNumber: new Map(values.map(([number, value]) => [Number(number), value])),
   };
 }

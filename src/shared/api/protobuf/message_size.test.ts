@@ -4,9 +4,10 @@ import { describe, expect, test } from 'vitest';
 import { anyMessage } from '../../../../test/support/api/arbitrary.ts';
 import { PutRequestSchema } from '../gen/rpc_pb.ts';
 import { METHODS } from '../methods.ts';
+import { descriptorOf } from './descriptors.ts';
 import { marshalledSize } from './message_size.ts';
 
-const schemas = new Map(METHODS.map(({ input }) => [input.typeName, input]));
+const schemas = new Map(METHODS.map(({ input }) => [input.typeName, descriptorOf(input)]));
 
 describe.each([...schemas])('size of %s', (_typeName, schema) => {
   test('equals the length of its encoding', () => {
