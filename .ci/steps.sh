@@ -120,13 +120,10 @@ END
   return "$status"
 }
 
-# Every isolate of an app that embeds the Worker parses all of it, so its growth must be a decision.
+# test/build.test.ts limits the sizes of the modules. Here wrangler must keep them apart.
 build_deployment() {
-  local bytes most=1100000
   npx wrangler deploy --dry-run --outdir "$scratch/deploy"
-  bytes=$(wc -c <"$scratch/deploy/worker.js")
-  echo "the Worker has $bytes bytes, and may have $most"
-  [ "$bytes" -le "$most" ]
+  grep -q 'import("./edgetcd-' "$scratch/deploy/index.js"
 }
 
 # The first seeds of each profile.

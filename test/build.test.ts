@@ -1,5 +1,9 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { build } from 'esbuild';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { buildWorker } from '../src/build/build_worker.mjs';
 import { workerEntry } from '../src/node/supervisor/bundle.ts';
 
 /** The files whose code is in a bundle of the Worker, and the size of the bundle. */
@@ -27,4 +31,28 @@ it('the build omits the v2 API if EDGETCD_V2 is false', async () => {
   expect(whole.files.filter((path) => ofV2.test(path)).length).toBeGreaterThan(10);
   expect(without.files.filter((path) => ofV2.test(path))).toEqual([]);
   expect(without.bytes).toBeLessThan(whole.bytes - 30_000);
+});
+
+it('an isolate compiles only so many bytes at its start, and for a request', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'edgetcd-modules-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  await buildWorker(directory);
+  const text = (name: string) => readFileSync(join(directory, name), 'utf8');
+  const bytesOf = (names: Iterable<string>) => [...names].map(text).join('').length;
+  const withImports = (name: string) => {
+    const names = new Set([name]);
+    for (const each of names)
+      for (const [, path = ''] of text(each).matchAll(/(?:from|import)"\.\/(.+?)"/g))
+        names.add(path);
+    return names;
+  };
+  const start = withImports('index.js');
+  expect(start.size).toBe(2);
+  expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(220_000);
+  const [member, ...routes] = readdirSync(directory)
+    .map((name) => bytesOf([...withImports(name)].filter((each) => !start.has(each))))
+    .sort((a, b) => b - a);
+  expect(member, 'what an object loads').toBeLessThanOrEqual(950_000);
+  // On the Free plan it must load within the 10 ms of a request.
+  expect(Math.max(...routes), 'what a route loads').toBeLessThanOrEqual(45_000);
 });

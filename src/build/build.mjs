@@ -10,6 +10,7 @@ import { workerBundle } from '../node/worker_bundle.mjs';
 import { buildConsole } from './build_console.mjs';
 import { buildProgram } from './build_program.mjs';
 import { buildTesting } from './build_testing.mjs';
+import { buildWorker } from './build_worker.mjs';
 import { writeDeclarations } from './declarations.mjs';
 import { noticesOf } from './notices.mjs';
 
@@ -24,13 +25,13 @@ const { status } = spawnSync(process.execPath, [join(root, 'src/build/build_clie
 });
 if (status !== 0) process.exit(1);
 
-const { metafile } = await build({
+const worker = await buildWorker(join(dist, 'worker'));
+// The same as one file, for workerd and Miniflare, which are given no directory of modules.
+await build({
   ...workerBundle,
-  entryPoints: [join(root, 'src', 'index.ts')],
+  entryPoints: [join(dist, 'worker', 'index.js')],
   outfile: join(dist, 'index.js'),
-  metafile: true,
   minify: true,
-  legalComments: 'none',
 });
 copyFileSync(join(root, 'src', 'build', 'index.d.ts'), join(dist, 'index.d.ts'));
 const builtWorker = () => ({ path: './index.js', external: true });
@@ -77,7 +78,7 @@ const page = await buildConsole(join(dist, 'console'));
 const { workerd, wrangler } = manifest.devDependencies;
 const program = await buildProgram(root, join(dist, 'cli'), { workerd, wrangler });
 const configuration = readFileSync(join(root, 'wrangler.toml'), 'utf8')
-  .replace('src/worker.ts', 'index.js')
+  .replaceAll('.build/worker', 'worker')
   .replace('dist/console', 'console')
   // The console and the Worker are built already.
   .replace(/^# Builds the console.*\n\[build\]\n(?:.+\n)+\n/m, '');
@@ -91,5 +92,5 @@ cpSync(join(root, 'examples', 'starter'), template, {
 });
 renameSync(join(template, '.gitignore'), join(template, 'gitignore'));
 
-const notices = noticesOf(root, [...Object.keys(metafile.inputs), ...program, ...page]);
+const notices = noticesOf(root, [...worker, ...program, ...page]);
 writeFileSync(join(dist, 'THIRD-PARTY-NOTICES'), notices);

@@ -1,5 +1,5 @@
 // Builds `edgetcd/testing`: one file with the Worker inside, which imports only the client.
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -57,7 +57,7 @@ async function buildWorker(plugins) {
     outdir: 'out',
     splitting: true,
     chunkNames: 'shared',
-    plugins: [resolving(/^cloudflare:workers$/, { path: platform }), wholeApi, ...plugins],
+    plugins: [resolving(/^cloudflare:workers$/, { path: platform }), wholeApi, ...plugins, eager],
   });
   const part = (name) => outputFiles.find(({ path }) => path.endsWith(`${name}.js`)).text;
   const external = resolving(/shared\.js$/, { path: 'shared', external: true });
@@ -71,6 +71,24 @@ async function converted(contents, options) {
   const { outputFiles } = await build({ ...common, stdin: { contents }, ...options });
   return outputFiles[0].text;
 }
+
+const LAZY_MODULE = /new LazyModule\(\(\) => import\(('.+?')\)\)/g;
+
+/** A run of the Worker is one synchronous function, so it has all its modules from the start. */
+const eager = {
+  name: 'eager',
+  setup({ onLoad }) {
+    onLoad({ filter: /\.ts$/ }, ({ path }) => {
+      const imports = [];
+      const code = readFileSync(path, 'utf8').replace(LAZY_MODULE, (_, target) => {
+        const name = `module${imports.length}`;
+        imports.push(`import * as ${name} from ${target};`);
+        return `({ loaded: ${name}, load: async () => ${name} })`;
+      });
+      return imports.length === 0 ? null : { contents: code + imports.join('\n'), loader: 'ts' };
+    });
+  },
+};
 
 /** An entry that uses every module of src/shared/api, and so keeps them all in the shared part. */
 const wholeApi = {

@@ -36,6 +36,7 @@ export async function workerdProjects(): Promise<Project[]> {
     plugins: [
       include === MOCKING ? [] : bundled,
       cloudflareTest({
+        main: `${root}src/worker.ts`,
         wrangler: { configPath: `${root}wrangler.toml` },
         miniflare: {
           bindings: { ...quietBindings, ...bindings },

@@ -7,13 +7,12 @@ import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
 import { LIMITS_QUERY } from '../../shared/api/limit_probes.ts';
 import { PORT_HEADER } from '../../shared/api/member_port.ts';
-import { methodOf, waits } from '../../shared/api/methods.ts';
+import { methodNamed, methodOf, waits } from '../../shared/api/methods.ts';
 import { OWNER_PATH } from '../../shared/api/owner_route.ts';
 import { limits } from '../../shared/config.ts';
 import { SettingsError } from '../../shared/lib/env_reader.ts';
+import { LazyModule } from '../../shared/lib/lazy_module.ts';
 import { unhealthyReply } from '../../shared/metrics/health.ts';
-import { answerDiscovery, discoveryTarget } from '../v2/gateway/discovery_routes.ts';
-import { answerV2 } from '../v2/gateway/v2_routes.ts';
 import { fetchEmbedded } from './binding.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { serveCall } from './client_call.ts';
@@ -42,21 +41,14 @@ import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
 import { rejectAtPort } from './http/restricted_port.ts';
 import { type Invocation, setInvocation, workerContext } from './invocation.ts';
-import { answerKeys } from './keys/key_route.ts';
 import { renewByCall } from './lone_renewal.ts';
 import { respondWhenDone } from './long_call.ts';
 import { openEvents } from './lost_events.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
 import { openSocket, openStream } from './open_stream.ts';
-import { showOpenApi } from './openapi/document.ts';
 import { readPieces } from './pieces.ts';
 import { rehearse } from './rehearsal.ts';
-import { showBackups } from './routes/backup_routes.ts';
-import { billOf } from './routes/bill.ts';
-import { answerWebRpc, isWebRpc, preflight } from './routes/connect.ts';
-import { showMembers } from './routes/members_page.ts';
 import { hasSecret, requireMetricsAccess } from './routes/metrics_auth.ts';
-import { restoreMember, saveMember } from './routes/operator_routes.ts';
 import { admitOwner } from './routes/owner_route.ts';
 import { forwardToMember } from './routes/peer_route.ts';
 import { PLAIN_PATHS, plainAnswer, probeLimits } from './routes/status_routes.ts';
@@ -68,8 +60,11 @@ import { knownBody, withText } from './text_fields.ts';
 declare const EDGETCD_V2: boolean | undefined;
 const v2 =
   typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2
-    ? { answerV2, answerDiscovery, discoveryTarget }
+    ? new LazyModule(() => import('../v2/gateway/routes.ts'))
     : null;
+const keys = new LazyModule(() => import('./keys/key_route.ts'));
+const openApi = new LazyModule(() => import('./openapi/document.ts'));
+const rare = new LazyModule(() => import('./rare_routes.ts'));
 
 type Bindings = { Bindings: GatewayEnv };
 
@@ -184,22 +179,35 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   // Hono's default router would compile its routes during the first request of an isolate.
   const app = new HonoBase<Bindings>({ getPath: requestPath });
   app.router = new TrieRouter();
-  app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
+  app.all(KEYS_PATH, async (c) =>
+    (await keys.load()).answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies),
+  );
   app.on(['POST', 'PUT'], '/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
   app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
   app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
-  app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
-  app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
-  app.all('/snapshot', (c) => saveMember(c.req.raw, siteOf(c.env), c.env));
-  app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
-  app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
-  app.options('*', (c) => preflight(c.req.raw, c.req.path));
+  app.all('/members', async (c) =>
+    sized(c.req.raw, (await rare.load()).showMembers(c.req.raw, siteOf(c.env))),
+  );
+  app.all('/backups', async (c) =>
+    (await rare.load()).showBackups(c.req.raw, siteOf(c.env), c.env),
+  );
+  app.all('/snapshot', async (c) =>
+    (await rare.load()).saveMember(c.req.raw, siteOf(c.env), c.env),
+  );
+  app.all('/restore', async (c) =>
+    (await rare.load()).restoreMember(c.req.raw, siteOf(c.env), peerBody),
+  );
+  app.get('/openapi.json', async (c) =>
+    sized(c.req.raw, (await openApi.load()).showOpenApi(v2 !== null)),
+  );
+  app.options('*', async (c) => (await rare.load()).preflight(c.req.raw, c.req.path));
   const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
   app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
   app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
   if (v2) {
-    app.all('/v2/*', (c) => {
-      return sized(c.req.raw, v2.answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
+    app.all('/v2/*', async (c) => {
+      const { answerV2 } = await v2.load();
+      return sized(c.req.raw, answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
     });
   }
   for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
@@ -307,18 +315,20 @@ async function fallback(
 ): Promise<Response> {
   const request = c.req.raw;
   const path = c.req.path;
-  if (request.method === 'POST' && isWebRpc(path)) {
-    const answer = await answerWebRpc(request, path, siteOf(c.env), bounds);
+  const called = request.method === 'POST' ? methodNamed(path.slice(1)) : undefined;
+  if (called !== undefined) {
+    const answer = await (await rare.load()).answerWebRpc(request, called, siteOf(c.env), bounds);
     if (answer !== null) return answer;
   }
   if (path === '/' && c.env.CONSOLE !== undefined && isNavigation(request)) {
     const headers = { location: consoleUrl(siteOf(c.env)), vary: 'accept' };
     return new Response(null, { status: 302, headers });
   }
-  const target = v2?.discoveryTarget(path) ?? null;
+  const routes = await v2?.load();
+  const target = routes?.discoveryTarget(path) ?? null;
   const site = target === null ? null : siteOf(c.env);
-  if (!v2 || target === null || !site?.settings.discovery) return unrouted(request, path);
-  return v2.answerDiscovery(request, target, site, bounds);
+  if (!routes || target === null || !site?.settings.discovery) return unrouted(request, path);
+  return routes.answerDiscovery(request, target, site, bounds);
 }
 
 /** All clusters of a deployment share one console. */
@@ -381,7 +391,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     const own = await callWithFailover(site.cluster, destination, ask);
     const reply = await withTlsFiles(path, own, c.env.TLS_FILES);
     if (path !== '/metrics' || reply.status !== 200) return plainAnswer(path, reply);
-    const bill = await billOf(site.cluster, destination.endpoint);
+    const bill = await (await rare.load()).billOf(site.cluster, destination.endpoint);
     return plainAnswer(path, { ...reply, body: reply.body + bill });
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== Code.unavailable) throw error;

@@ -14,15 +14,16 @@ import type {
 } from '../../shared/api/call.ts';
 import type { ClusterReply, ClusterRequest } from '../../shared/api/clusters/request.ts';
 import type { FeedReply, FeedRequest, FeedRpc, Push, PushReply } from '../../shared/api/feed.ts';
-import { replicaOf } from '../../shared/api/placement/replicas.ts';
 import type { PoolReply, PoolRequest } from '../../shared/api/replica_pool.ts';
 import type { BasicCredentials, V2Call, V2Reply } from '../../shared/api/v2/v2_call.ts';
-import { assert } from '../../shared/lib/assert.ts';
+import { assert, must } from '../../shared/lib/assert.ts';
+import { inBackground } from '../../shared/lib/background.ts';
+import { LazyModule } from '../../shared/lib/lazy_module.ts';
 import type { MemberBindings } from '../settings/bindings.ts';
-import { MemberObject } from './member/member_object.ts';
-import { ObjectPlatform } from './platform/object_platform.ts';
-import { objectName } from './platform/object_role.ts';
-import { ReplicaObject } from './replica/replica_object.ts';
+import type { MemberObject, ReplicaObject } from './member/roles.ts';
+
+/** Two thirds of the Worker's code, which only the few isolates with an object need. */
+const roles = new LazyModule(() => import('./member/roles.ts'));
 
 /**
  * The Durable Object of members and replicas. One class serves both, so that a deployment needs
@@ -35,21 +36,20 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
     super(ctx, env);
     // The platform responds to pings itself, so they do not wake a sleeping object.
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair('ping', 'pong'));
+    if (roles.loaded === null) inBackground(ctx.blockConcurrencyWhile(() => roles.load()));
   }
 
   get #role(): MemberObject | ReplicaObject {
-    if (this.#chosen !== null) return this.#chosen;
-    const platform = new ObjectPlatform(this.ctx);
-    const place = replicaOf(objectName(platform));
-    this.#chosen = place
-      ? new ReplicaObject(platform, this.env, place)
-      : new MemberObject(platform, this.env);
+    this.#chosen ??= must(roles.loaded, 'no event comes before the code').roleOf(
+      this.ctx,
+      this.env,
+    );
     return this.#chosen;
   }
 
   get #member(): MemberObject {
     const role = this.#role;
-    assert(role instanceof MemberObject, 'only a member has this method');
+    assert('raft' in role, 'only a member has this method');
     return role;
   }
 
@@ -103,7 +103,7 @@ export class EtcdMember extends DurableObject<MemberBindings> implements MemberR
 
   pool(request: PoolRequest): Promise<PoolReply> {
     const role = this.#role;
-    assert(role instanceof ReplicaObject, 'only a replica belongs to a pool');
+    assert('pool' in role, 'only a replica belongs to a pool');
     return role.pool(request);
   }
 

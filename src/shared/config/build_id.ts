@@ -1,7 +1,4 @@
 declare const EDGETCD_BUILD: string | undefined;
 
-/**
- * A hash of the source. Our own builds define it, and wrangler replaces this module: see
- * wrangler.toml. It is null where a test runs the source itself.
- */
+/** A hash of the source. Our builds define it. It is null where a test runs the source itself. */
 export const BUILD_ID = typeof EDGETCD_BUILD === 'undefined' ? null : EDGETCD_BUILD;

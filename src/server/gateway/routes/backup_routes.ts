@@ -17,7 +17,7 @@ import type { GatewayEnv } from '../gateway_config.ts';
 import { Parameters } from '../http/parameters.ts';
 import { requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
-import { operatorRefusal } from './operator_routes.ts';
+import { operatorRefusal } from './metrics_auth.ts';
 
 type Bindings = Pick<GatewayEnv, 'BACKUPS' | 'MEMBER'>;
 

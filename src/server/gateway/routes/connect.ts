@@ -3,7 +3,7 @@ import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { decodeError } from '../../../shared/api/errors/error_body.ts';
 import { type Provenance, provenanceHeaders } from '../../../shared/api/freshness.ts';
 import { binaryOfJson, jsonOfBinary } from '../../../shared/api/json/transcode.ts';
-import { type Method, RPCS, waits } from '../../../shared/api/methods.ts';
+import { type Method, methodNamed, waits } from '../../../shared/api/methods.ts';
 import { concatBytes, textOf } from '../../../shared/lib/bytes.ts';
 import { admitted, callContext } from '../call_context.ts';
 import { serveCall } from '../client_call.ts';
@@ -16,10 +16,6 @@ import { askWaiting } from '../long_call.ts';
 import { callDestination, callWithFailover } from '../member_call.ts';
 import { knownBody } from '../text_fields.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
-
-const byName: ReadonlyMap<string, Method> = new Map(
-  RPCS.map((method) => [`/${method.service}/${method.name}`, method]),
-);
 
 /** CORS headers that also allow pages to send the headers of Connect and gRPC-Web clients. */
 const WEB_RPC_HEADERS = {
@@ -39,16 +35,11 @@ const CLIENT_HEADERS = {
     OWN_HEADERS,
 };
 
-/** Whether the path is the gRPC name of a method. */
-export function isWebRpc(path: string): boolean {
-  return byName.has(path);
-}
-
 /** Responds to the preflight request that a browser sends before a page's call. */
 export function preflight(request: Request, path: string): Response {
   // The path of a named cluster has its name in front.
   if (path.endsWith(KEYS_PATH)) return new Response(null, { headers: KEY_HEADERS });
-  if (isWebRpc(path)) return new Response(null, { headers: WEB_RPC_HEADERS });
+  if (methodNamed(path.slice(1))) return new Response(null, { headers: WEB_RPC_HEADERS });
   const asked = request.headers.get('access-control-request-headers') ?? '';
   const headers = /grpc-|idempotency-|x-edgetcd-/i.test(asked) ? CLIENT_HEADERS : CORS_HEADERS;
   return new Response(null, { headers });
@@ -62,13 +53,12 @@ export function preflight(request: Request, path: string): Response {
  */
 export async function answerWebRpc(
   request: Request,
-  path: string,
+  method: Method,
   site: Deployment,
   bounds: BodyBounds,
 ): Promise<Response | null> {
-  const method = byName.get(path);
   const protocol = webProtocolOf(request.headers.get('content-type') ?? '');
-  if (method === undefined || protocol === null) return null;
+  if (protocol === null) return null;
   const headers = { ...WEB_RPC_HEADERS, 'Content-Type': protocol.contentType };
   try {
     const { body, provenance } = await call(request, method, protocol, { site, bounds });

@@ -15,21 +15,7 @@ import { type BodyBounds, readBuffer } from '../http/body.ts';
 import { Parameters } from '../http/parameters.ts';
 import { requestQuery } from '../http/path.ts';
 import { textError } from '../http/responses.ts';
-import { hasSecret } from './metrics_auth.ts';
-
-/**
- * Why the request is not the operator's, or null. A restore also has to work where the members
- * cannot authenticate users any more, so a secret of the deployment protects it.
- */
-export function operatorRefusal({ settings }: Deployment, headers: Headers): Response | null {
-  const { operatorToken } = settings;
-  if (operatorToken === null) {
-    const words = 'set the secret EDGETCD_OPERATOR_TOKEN, and send it as a bearer token';
-    return textError(503, `backups and restores are closed: ${words}`);
-  }
-  if (hasSecret(headers, operatorToken)) return null;
-  return textError(401, 'the request needs the EDGETCD_OPERATOR_TOKEN as a bearer token');
-}
+import { operatorRefusal } from './metrics_auth.ts';
 
 /**
  * Serves /restore, by which `edgetcd restore` replaces the data of the members. GET returns the
