@@ -33,7 +33,7 @@ it.concurrent('the thorough check passes, and leaves nothing behind', ({ expect 
       'WebSocket: ',
       'one holder',
       'clocks: ',
-      "SQLite's clock",
+      "SQLite's clock runs",
       'slashes in a URL arrive unchanged',
       '32 levels or more',
       '1001 calls or more',

@@ -92,6 +92,7 @@ it('the conditions enforce the limits of the platform', async () => {
       depth: { allowed: 16, refusal: expect.stringContaining('depth limit') },
       subrequests: { allowed: 1_000, refusal: 'Too many subrequests.' },
       rowBytes: { allowed: 2_000_000, refusal: null },
+      clockMs: { allowed: expect.any(Number), refusal: null },
     },
   });
   const alarmMs = Date.now() + 3_600_000;

@@ -16,15 +16,14 @@ type Source = readonly [url: string, member: string];
 /**
  * Compares the clocks of gateways and members with this machine's, for as long as a write under a
  * read lease waits. It prints nothing for a server that states no clocks.
- * @returns the lags that the members have stated
  */
-export async function checkClocks(task: Task, report: Report, leaseMs: number): Promise<number[]> {
+export async function checkClocks(task: Task, report: Report, leaseMs: number): Promise<void> {
   const windowMs = readLeaseWaitMs(leaseMs);
   const members = await (await task.etcd()).cluster.memberList();
   const sources = task.target.urls.flatMap((url) => members.map(({ name }): Source => [url, name]));
   const series = await Promise.all(sources.map((source) => sample(task, source, windowMs)));
   const samples = series.flat();
-  if (samples.length === 0) return [];
+  if (samples.length === 0) return;
   const errors = series.flatMap((own) =>
     (['gateway', 'object', 'database'] as const).map((name) =>
       clockError(readingsOf(own, name), windowMs),
@@ -39,22 +38,6 @@ export async function checkClocks(task: Task, report: Report, leaseMs: number): 
   const text = `clocks: ${found} (${method}); read leases assume at most ${clockMarginMs} ms together`;
   if (lostMs + gainedMs <= clockMarginMs) report.line('ok', text);
   else report.line('FAIL', `${text}: use default or bounded reads instead of leased ones`);
-  return samples.flatMap(({ clocks }) => clocks.lagMs ?? []);
-}
-
-/** Rounding alone makes two readings differ by this much. */
-const ROUNDING_MS = 1;
-
-/** Says whether SQLite's clock advances while the object's is held. Only load can show that. */
-export function describeLag(lagsMs: readonly number[]): readonly ['ok' | 'note', string] {
-  const aheadMs = Math.max(...lagsMs) - Math.min(...lagsMs);
-  if (aheadMs > ROUNDING_MS) {
-    return [
-      'ok',
-      `SQLite's clock is not held: it ran up to ${msText(aheadMs)} ahead of the object's`,
-    ];
-  }
-  return ['note', "SQLite's clock never ran ahead of the object's: the platform may hold both"];
 }
 
 function readingsOf(samples: readonly Sample[], name: keyof Clocks): Reading[] {

@@ -14,6 +14,8 @@ it.each([
   ['ok note ok ok', { depth: { ...ASSUMED.depth, allowed: 8 } }],
   ['ok ok note ok', { subrequests: { ...ASSUMED.subrequests, allowed: 50 } }],
   ['ok ok note ok', { subrequests: { allowed: 1_000, refusal: 'a new text' } }],
+  ['ok ok ok ok ok', { clockMs: { allowed: 1, refusal: null } }],
+  ['ok ok ok ok note', { clockMs: { allowed: 0, refusal: null } }],
   ['ok ok ok FAIL', { rowBytes: { allowed: 0, refusal: 'SQLITE_TOOBIG' } }],
 ])('the lines are %s for %j', (levels, other) => {
   expect(describeLimits({ ...ASSUMED, ...other }).map(([level]) => level)).toEqual(

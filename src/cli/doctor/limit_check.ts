@@ -11,7 +11,7 @@ import type { Report } from './report.ts';
 /** The probes make a thousand calls between objects. */
 const PROBES_MS = 60_000;
 
-/** Lets the deployment try concurrent calls, their depth, their number, and the size of a row. */
+/** Lets the deployment try concurrent calls, their depth, their number, a row, and a clock. */
 export async function checkLimits(task: Task, report: Report): Promise<void> {
   const token = await task.target.token();
   const headers = token === null ? {} : { authorization: `Bearer ${token}` };
@@ -34,6 +34,7 @@ export function describeLimits({
   depth,
   subrequests,
   rowBytes,
+  clockMs,
 }: ProbedLimits['limits']): Parameters<Report['line']>[] {
   const { connectionsMax, depthMax, subrequestsMax, rowBytesMax } = platformLimits;
   const found = ({ allowed, refusal }: typeof depth, unit: string) =>
@@ -45,7 +46,7 @@ export function describeLimits({
     (subrequests.allowed >= subrequestsMax.free && isOutOfSubrequests(subrequests.refusal));
   const row = `a row of ${sizeText(rowBytesMax)}`;
   const atOnce = `an object has had ${connections.allowed} calls open at once`;
-  return [
+  const lines: Parameters<Report['line']>[] = [
     connections.allowed > connectionsMax
       ? ['ok', atOnce]
       : ['note', `${atOnce}; edgetcd assumes no limit, so many replicas may lag`],
@@ -58,5 +59,14 @@ export function describeLimits({
     rowBytes.refusal === null
       ? ['ok', `${row} is stored`]
       : ['FAIL', `${row} is refused, so large values may fail: ${rowBytes.refusal}`],
+  ];
+  if (clockMs === undefined) return lines;
+  const held =
+    'long reads and deletions then delay heartbeats, and leases may end early after them';
+  return [
+    ...lines,
+    clockMs.allowed > 0
+      ? ['ok', "SQLite's clock runs while code runs"]
+      : ['note', `SQLite's clock stands still while code runs; edgetcd assumes not: ${held}`],
   ];
 }

@@ -7,7 +7,7 @@ import { firstSignal } from '../client/child.ts';
 import { counted } from '../client/go_text.ts';
 import { asFailure, Exit, Failure, reasonOf } from '../failure.ts';
 import type { Task } from '../task.ts';
-import { checkClocks, describeLag } from './clock_check.ts';
+import { checkClocks } from './clock_check.ts';
 import { checkSlashes } from './edge_check.ts';
 import { checkExpiry, checkSleep } from './idle_checks.ts';
 import { checkLimits } from './limit_check.ts';
@@ -84,8 +84,7 @@ async function checkClocksUnderLoad(task: Task, { report, keys, signal }: Trial)
   };
   const load = Promise.allSettled(Array.from({ length: WRITERS }, write));
   try {
-    const lagsMs = await checkClocks(task, report, readLeaseLimits.msMax);
-    if (lagsMs.length > 0) report.line(...describeLag(lagsMs));
+    await checkClocks(task, report, readLeaseLimits.msMax);
   } finally {
     writes = WRITES_MAX;
     await load;

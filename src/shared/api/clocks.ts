@@ -10,6 +10,6 @@ export interface Clocks {
   readonly object: number | null;
   /** Of the member's database, by which a write waits as well. */
   readonly database: number;
-  /** How far the object's `Date.now()` is behind that. Absent in earlier releases. */
+  /** How far the object's `Date.now()` is behind that. The `doctor` of 0.4.0 reports it. */
   readonly lagMs?: number;
 }

@@ -4,7 +4,7 @@ export const LIMITS_QUERY = 'limits=true';
 /** The path of `inspect` by which an object runs a probe. No client reaches it. */
 export const PROBE_PATH = '/probe';
 
-export const PROBES = ['connections', 'depth', 'subrequests', 'rowBytes'] as const;
+export const PROBES = ['connections', 'depth', 'subrequests', 'rowBytes', 'clockMs'] as const;
 export type Probe = (typeof PROBES)[number];
 
 /** The query of {@link PROBE_PATH}, as JSON. */
@@ -26,7 +26,10 @@ export interface ProbeResult {
 
 /** The response to {@link LIMITS_QUERY}. Other servers ignore the query, and send their version. */
 export interface ProbedLimits {
-  readonly limits: Readonly<Record<Probe, ProbeResult>>;
+  /** Releases before 0.5.0 have no `clockMs`. */
+  readonly limits: Readonly<
+    Record<Exclude<Probe, 'clockMs'>, ProbeResult> & { clockMs?: ProbeResult }
+  >;
 }
 
 /** Probes have objects of their own, so that they spend no limit of a member. */

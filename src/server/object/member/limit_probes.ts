@@ -19,6 +19,8 @@ const CALLS_TRIED = platformLimits.subrequestsMax.free + 1;
 const CALLS_AT_ONCE = 50;
 /** Far longer than calls take to arrive that were sent together. */
 const HOLD_MS = 2_000;
+/** So many readings take some tens of milliseconds. */
+const CLOCK_READINGS = 20_000;
 
 /** Tries one limit of the platform, in an object that is no member and keeps nothing. */
 export async function serveProbe(
@@ -42,6 +44,7 @@ export async function serveProbe(
     connections: () => tryAtOnce(() => call<number>('hold')).catch(refusedAfter(0)),
     depth: () => (depth > DEPTH_TRIED ? echo() : call('depth').catch(refusedAfter(request.depth))),
     subrequests: () => tryCalls(() => call('echo')),
+    clockMs: () => tryClock(storage),
     rowBytes: () => tryRow(storage).catch(refusedAfter(0)),
   };
   const body = JSON.stringify(await probes[request.probe]());
@@ -54,8 +57,22 @@ function refusedAfter(allowed: number): (error: unknown) => ProbeResult {
 
 async function hold(): Promise<number> {
   const arrivedMs = Date.now();
-  await new Timers(Date.now, { begin() {}, end() {} }).sleep(HOLD_MS);
+  await sleep(HOLD_MS);
   return arrivedMs;
+}
+
+function sleep(ms: number): Promise<void> {
+  return new Timers(Date.now, { begin() {}, end() {} }).sleep(ms);
+}
+
+/** How far SQLite's clock advances inside a timer, where the platform holds the object's. */
+async function tryClock({ sql }: DurableObjectStorage): Promise<ProbeResult> {
+  const read = () => Number([...sql.exec("SELECT unixepoch('subsec')").raw()][0]?.[0]);
+  await sleep(1);
+  const start = read();
+  let allowed = 0;
+  for (let i = 0; i < CLOCK_READINGS && allowed === 0; i++) allowed = read() - start;
+  return { allowed: Math.round(1_000 * allowed), refusal: null };
 }
 
 /** The platform would not refuse a call beyond its limit, but keep it until another has ended. */
