@@ -1,7 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
+import { readLines } from '../../src/client/transport/lines.ts';
 import { INTERNAL } from '../../src/shared/api/auth/caller.ts';
 import { SnapshotStream } from '../../src/shared/api/backup/snapshot_stream.ts';
+import { must } from '../../src/shared/lib/assert.ts';
 import { installed, range } from '../support/state/single.ts';
 import { useSmallSlices } from '../support/state/work.ts';
 import { useDefect } from '../support/testing/defect.ts';
@@ -27,8 +29,10 @@ async function filled(variables = {}, fields = {}, slicePauseMs?: number) {
   onTestFinished(() => site.close());
   const hurry = <T>(work: PromiseLike<T>) => site.clock.hurry(Promise.resolve(work), 120_000);
   const headers = { authorization: '' };
-  const send = (path: string, body: object) =>
-    site.fetchAnew(`/v3/${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  const send = (path: string, sent: object | string) => {
+    const body = typeof sent === 'string' ? sent : JSON.stringify(sent);
+    return site.fetchAnew(`/v3/${path}`, { method: 'POST', headers, body });
+  };
   const post = (path: string, body: object): Promise<Json> =>
     hurry(send(path, body).then((response) => response.json()));
   while (!headers.authorization) {
@@ -280,6 +284,17 @@ describe.each([{}, THREE])('beside a deletion in slices, with %o', (members) => 
     );
     expect([renewal.result.ID, renewal.result.TTL]).toEqual(['8', undefined]);
     expect(Object.keys(read)).toEqual(['header']);
+  });
+
+  it('a keepalive that waits holds up no other of its stream', async () => {
+    const { site, hurry, send, isTorn } = await deleting();
+    send('lease/revoke', { ID: 8 }).catch(() => {});
+    await site.clock.advance(200);
+    const { body } = await hurry(send('lease/keepalive', '{"ID":8}{"ID":7}'));
+    const lines = readLines(must(body, 'a stream'));
+    const next = async () => JSON.parse((await hurry(lines.next())).value ?? '').result;
+    expect([await next(), isTorn()]).toMatchObject([{ ID: '7', TTL: '60' }, true]);
+    expect(await next()).toEqual({ header: expect.anything(), ID: '8' });
   });
 });
 

@@ -80,28 +80,43 @@ function* timeToLive(
 }
 
 /**
- * etcd's LeaseKeepAlive: each request renews a lease, and the responses keep the order. Renewals
- * are forwarded at once, so that concurrent ones share a batch.
+ * etcd's LeaseKeepAlive: each request renews a lease. Renewals are forwarded at once, so that
+ * concurrent ones share a batch. The responses keep the order, except during a long entry: a
+ * renewal that must wait for its end would let the other leases of the stream run out.
  */
 export function leaseKeepAlive(member: RunningMember): StreamRoute {
   return stream(Lease.method.leaseKeepAlive, (sink, context) => {
-    /** Settles when all requests so far have a response. */
-    let responded = Promise.resolve();
-    let open = 0;
+    const open = new Set<{ readonly ID: bigint; TTL: bigint | null }>();
+    let isHalfClosed = false;
+    const respond = (): void => {
+      for (const renewal of open) {
+        const { ID, TTL } = renewal;
+        if (TTL === null && member.machine.isMidEntry) continue;
+        if (TTL === null) return;
+        open.delete(renewal);
+        sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
+      }
+      if (isHalfClosed && open.size === 0) sink.end();
+    };
     return {
       receive({ ID }) {
-        if (open >= limits.streamRequestsMax) throw EtcdError.of('tooManyStreamRequests');
+        if (open.size >= limits.streamRequestsMax) throw EtcdError.of('tooManyStreamRequests');
         const renewed = renew(member, ID, context);
-        open++;
-        responded = Promise.all([renewed, responded]).then(([TTL]) => {
-          open--;
-          sink.send(create(LeaseKeepAliveResponseSchema, { header: member.header(), ID, TTL }));
-        });
-        responded.catch((error) =>
-          sink.end(error instanceof EtcdError ? error : EtcdError.of('internal')),
-        );
+        const renewal = { ID, TTL: null as bigint | null };
+        open.add(renewal);
+        renewed
+          .then((TTL) => {
+            renewal.TTL = TTL;
+            respond();
+          })
+          .catch((error) =>
+            sink.end(error instanceof EtcdError ? error : EtcdError.of('internal')),
+          );
       },
-      halfClosed: () => void responded.then(() => sink.end()).catch(() => {}),
+      halfClosed() {
+        isHalfClosed = true;
+        respond();
+      },
       closed() {},
     };
   });
