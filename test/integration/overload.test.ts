@@ -1,6 +1,9 @@
+import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import type { Etcd } from '../../src/client/index.ts';
+import { ANONYMOUS } from '../../src/shared/api/call.ts';
+import { EARLY_HEAD, encodeStreamCall } from '../../src/shared/api/stream_call.ts';
 import { releaseOf, Site, THIS_CHECKOUT } from '../support/testing/site.ts';
 
 const ROOT = { auth: { username: 'root', password: 'secret' } };
@@ -103,6 +106,28 @@ it.each(['lock', 'election'])(
   },
 );
 
+// Until then a call takes one of the six connections of its request, and may block the release.
+it.each(['lock/lock', 'election/campaign'])(
+  'a waiter of %s gets its head at once',
+  async (path) => {
+    await using site = new Site(await releaseOf());
+    const etcd = site.client();
+    const held = await site.hurry(etcd.lock('a').acquire());
+    const call = { delivery: 'wait', path: `/v3/${path}`, context: ANONYMOUS } as const;
+    const init = {
+      method: 'POST',
+      body: '{"name":"YQ=="}',
+      headers: new Headers([[...EARLY_HEAD]]),
+    };
+    const head = vi.fn((response: Response) => response.json());
+    const reply = site.stub('m1').fetch(encodeStreamCall(call, init)).then(head);
+    await site.clock.advance(100);
+    expect(head).toHaveBeenCalled();
+    await held.release();
+    expect(await reply).toMatchObject({ status: 200 });
+  },
+);
+
 describe('updates of one key', () => {
   it('all take effect, after a few attempts each', async () => {
     await using site = await open();
@@ -116,18 +141,17 @@ describe('updates of one key', () => {
   it('do not wait for one that has met a conflict', async () => {
     await using site = await open();
     const etcd = site.client(ROOT);
-    const [repeated, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
+    const events = new EventEmitter().setMaxListeners(0);
+    const nothingAfter = (name: string) => once(events, name).then(() => undefined);
     const slow = etcd.update('n', (kv) => {
       if (!kv) return etcd.put('n', 'first').then(() => 'second');
-      repeated.resolve();
-      return mayEnd.promise;
+      events.emit('repeated');
+      return nothingAfter('all run');
     });
-    await repeated.promise;
+    await once(events, 'repeated');
     let running = 0;
-    const allRun = Promise.withResolvers<undefined>();
-    const meet = () => (++running === 20 ? allRun.resolve(undefined) : allRun.promise);
+    const meet = () => (++running < 20 ? nothingAfter('all run') : void events.emit('all run'));
     await Promise.all(times(20, () => etcd.update('n', meet, { timeoutMs: 10_000 })));
-    mayEnd.resolve(undefined);
     expect((await slow)?.string()).toBe('first');
   });
 });

@@ -87,7 +87,7 @@ export interface CallContext {
   readonly pieces?: 'json' | 'protobuf';
   /** If the write waits for read leases, the member replies at once with a {@link LateCall}. */
   readonly mayDefer?: boolean;
-  /** Set by the member for such a call: its write has begun to wait. */
+  /** Set by the member for such a call, and for a lock: it has begun to wait for others. */
   readonly onKept?: () => void;
   /** A random name for a read that may take long, by which the gateway can abandon it. */
   readonly callId?: string;

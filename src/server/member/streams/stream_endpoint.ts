@@ -225,8 +225,11 @@ export class StreamEndpoint {
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);
     whenAborted(signal, () => streamingResponse.hungUp());
+    // Until its head arrives, a call takes one of the six connections of the gateway's request,
+    // which the holder of the lock may need for its release.
+    const onKept = () => streamingResponse.write('\n');
     inBackground(
-      dispatcher.call(path, body, context, hungUp.signal).then((reply) => {
+      dispatcher.call(path, body, { ...context, onKept }, hungUp.signal).then((reply) => {
         const text = streamingResponse.begun ? JSON.stringify(reply) : reply.body;
         streamingResponse.finish(reply.status, text, encodeHints(reply));
       }),

@@ -105,6 +105,7 @@ export class LockQueue {
       try {
         if (!(await this.#claim(entry, value, waitLimits))) continue;
         const isOwner = position?.kind === 'owner';
+        if (!isOwner) context.onKept?.();
         const owned = isOwner ? entered : await this.#waitUntilHeld(waiter, waitLimits);
         if (owned === null) return null;
         if (context.admission) await this.#waiters.confirm(context);
