@@ -1,6 +1,6 @@
 import type { CallContext, CallReply } from '../../shared/api/call.ts';
+import { EtcdError } from '../../shared/api/errors/error.ts';
 import { methodOf, takesFreshness } from '../../shared/api/methods.ts';
-import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { traitsOf } from './body_traits.ts';
 import { withClientUrl } from './client_url.ts';
@@ -49,22 +49,29 @@ export function serveCall(
 }
 
 /**
- * Tells the members if the client leaves, because a call to an object cannot be cancelled. Another
- * request may have sent the call in its batch, so this one does not know which member has it.
+ * Tells the members if the client leaves or the gateway gives up: a call to an object cannot be
+ * cancelled, and a busy member's clock may not reach the deadline. Another request may have sent
+ * the call in its batch, so this one does not know which member has it.
  */
 async function whileAwaited(
-  { signal }: Request,
+  request: Request,
   { cluster }: Deployment,
   context: CallContext,
   call: (context: CallContext) => Promise<CallReply>,
 ): Promise<CallReply> {
+  const { signal } = request;
   const callId = crypto.randomUUID();
-  const lastMs = Date.now() + (context.timeoutMs ?? Infinity) - limits.abandonedLeftMsMin;
   const tell = async (name: string) => cluster.stub(name).abandon(callId);
-  const abandon = () => Date.now() < lastMs && Promise.allSettled(cluster.names.map(tell));
+  const abandon = () => {
+    const told = Promise.allSettled(cluster.names.map(tell));
+    invocationOf(request).context?.waitUntil(told);
+  };
   signal.addEventListener('abort', abandon);
   try {
     return await call({ ...context, callId });
+  } catch (error) {
+    if (EtcdError.is(error, 'deadlineExceeded') && !signal.aborted) abandon();
+    throw error;
   } finally {
     signal.removeEventListener('abort', abandon);
   }
