@@ -63,8 +63,6 @@ export const limits = {
   /** Bodies that a gateway handles at a time: two of the largest puts in base64. */
   largeBodiesBytesMax: 5 * 1024 * 1024,
   largeBodiesWaitingMax: 512,
-  /** About the time that a request may take. */
-  largeBodyWaitMs: 7_000,
   /** More than a request takes: its wait for room, its body, and then the call. */
   openWorkMs: 45_000,
   /** The body of a peer's request: several appends or one snapshot chunk, with their envelope. */

@@ -11,7 +11,9 @@ let url = '';
 
 beforeAll(async () => {
   const script = await bundleWorker(fileURLToPath(new URL('batches_worker.ts', import.meta.url)));
-  const app = { ...(await bundledDeployment('app')), script, serviceBindings: { SELF: 'app' } };
+  const base = await bundledDeployment('app');
+  const durableObjects = { ...base.durableObjects, ROOM: { className: 'Room', useSQLite: true } };
+  const app = { ...base, script, durableObjects, serviceBindings: { SELF: 'app' } };
   miniflare = launchMiniflare({ workers: [app] });
   url = (await miniflare.ready).origin;
   using etcd = new Etcd({ endpoints: [url], timeoutMs: 30_000 });
@@ -40,3 +42,11 @@ it('concurrent requests get their own results, also beside clients that hang up'
   };
   await Promise.all(Array.from({ length: 32 }, (_, i) => count(`n${i}`)));
 });
+
+// Another request's promise does not wake such an object, so a wait for one would end in a reset.
+it.each(['updates', 'shared-batches', 'large-values'])(
+  'objects of an app start together, with %s in blockConcurrencyWhile',
+  async (way) => {
+    expect(await (await fetch(`${url}/start-rooms/${way}`)).json()).toEqual({ started: 8 });
+  },
+);

@@ -1,3 +1,4 @@
+import { DurableObject } from 'cloudflare:workers';
 import { Etcd } from '../../src/client/index.ts';
 import { createGateway, type Env, EtcdMember as Member } from '../../src/index.ts';
 
@@ -17,10 +18,36 @@ export class EtcdMember extends Member {
 
 const gateway = createGateway();
 
+type AppEnv = Env & { SELF: Fetcher; ROOM: DurableObjectNamespace<Room> };
+
+/** An object of the app that registers itself as it starts, in the way that its name says. */
+export class Room extends DurableObject<Env> {
+  constructor(ctx: DurableObjectState, env: Env) {
+    super(ctx, env);
+    const [way = ''] = (ctx.id.name ?? '').split('/');
+    // The gateway shares no batch of an object, unless the app hides that it is one.
+    const context = way === 'shared-batches' ? { waitUntil: ctx.waitUntil.bind(ctx) } : ctx;
+    const etcd = new Etcd({ binding: gateway.binding(env, { context }), timeoutMs: 25_000 });
+    void ctx.blockConcurrencyWhile(async () => {
+      if (way === 'large-values') await etcd.put('large', new Uint8Array(1_400_000));
+      if (way === 'updates') await etcd.update(way, (kv) => Number(kv?.string() ?? 0) + 1);
+      else await etcd.increment(way);
+    });
+  }
+
+  open(): void {}
+}
+
+async function startRooms(env: AppEnv, way = ''): Promise<Response> {
+  await Promise.all(Array.from({ length: 8 }, (_, i) => env.ROOM.getByName(`${way}/${i}`).open()));
+  return Response.json({ started: Number(await new Etcd({ binding: env.SELF }).get(way)) });
+}
+
 /** An app that counts the calls to its members, which share its isolate. */
 export default {
-  async fetch(request: Request, env: Env & { SELF: Fetcher }, context: ExecutionContext) {
+  async fetch(request: Request, env: AppEnv, context: ExecutionContext) {
     const [, route, way] = new URL(request.url).pathname.split('/');
+    if (route === 'start-rooms') return startRooms(env, way);
     if (route !== 'ten-gets') return gateway.fetch(request, env, context);
     const embedded = gateway.binding(env, way === 'context' ? { context } : {});
     const etcd = new Etcd({ binding: way === 'service' ? env.SELF : embedded });

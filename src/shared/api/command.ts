@@ -112,13 +112,14 @@ export function decodeAnyCommand(bytes: Uint8Array): Command {
   return fromBinary(CommandSchema, bytes);
 }
 
-/** Whether the command keeps or ends a lease, or may release a lock or a leadership. */
+/** Whether the command keeps or ends a lease or a deadline, or may release a lock. */
 export function isUrgent(request: CommandRequest): boolean {
   switch (request.case) {
     case 'leaseRevoke':
     case 'leaseExpire':
     case 'leaseCheckpoint':
     case 'deadlinesToLeases':
+    case 'keysExpire':
       return true;
     case 'deleteRange':
       return request.value.rangeEnd.length === 0;

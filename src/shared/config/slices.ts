@@ -6,7 +6,8 @@ export const sliceLimits = {
   sliceObjects: 65_536,
   /**
    * The shortest pause between two slices of any long work. If the platform holds SQLite's clock
-   * too, its own clock still advances by most of the time that a slice takes.
+   * too, the member's clock advances only by this pause, however long a slice takes. Its timers
+   * then run late, and a waiting read ends only when its door reports that the caller has left.
    */
   slicePauseMsMin: 3,
   /**
@@ -36,9 +37,11 @@ export const sliceLimits = {
   compactionPauseMs: 10,
 } as const;
 
-/** What a member does with more work than it can serve: see member/platform/backlog.ts. */
+/** What a member does with more work than it can serve: see api/waiting/line.ts. */
 export const overloadLimits = {
-  /** The timeout that a backlog assumes for a call without one: that of common proxies. */
+  /** How late a call that waits for memory or read leases may end, after its deadline. */
+  lineReviewMs: 100,
+  /** The timeout that a line assumes for a call without one: that of common proxies. */
   assumedTimeoutMs: 30_000,
   /** A longer timeout gains no rank. It is the default of our client. */
   rankedTimeoutMsMax: 10_000,
@@ -53,8 +56,6 @@ export const overloadLimits = {
   /** Keepalives and releases have so many places beyond a full queue. */
   urgentPlaces: 1_024,
   urgentPlaceBytes: 256,
-  /** Closer to its deadline, a call ends without a notice that its caller has left. */
-  abandonedLeftMsMin: 1_000,
   /** After a deploy so many watchers return at once, and the others at 625 a second. */
   promptSessionsMax: 256,
   sessionReturnMs: 1.6,

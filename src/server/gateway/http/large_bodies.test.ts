@@ -6,17 +6,17 @@ import { LargeBodies } from './large_bodies.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-function request(bytes: number): Request {
-  const headers = { 'content-length': String(bytes) };
+function request(bytes: number, timeout: string): Request {
+  const headers = { 'content-length': String(bytes), 'grpc-timeout': timeout };
   return new Request('http://edgetcd.example/', { method: 'POST', headers });
 }
 
 function setUp() {
   const bodies = new LargeBodies();
   const begun: string[] = [];
-  const begin = (name: string, bytes: number) => {
+  const begin = (name: string, bytes: number, timeout = '') => {
     let finish = () => {};
-    const done = bodies.run(request(bytes), () => {
+    const done = bodies.run(request(bytes, timeout), () => {
       begun.push(name);
       return new Promise<string>((resolve) => {
         finish = () => resolve(name);
@@ -49,7 +49,7 @@ it('refuses a request that has waited for long, and goes on with the next one', 
   const refused = expect(begin('late', limits.largeBodyBytes).done).rejects.toThrow(
     ERRORS.tooManyLargeBodies[1],
   );
-  await vi.advanceTimersByTimeAsync(limits.largeBodyWaitMs);
+  await vi.advanceTimersByTimeAsync(limits.assumedTimeoutMs);
   await refused;
   begin('next', limits.largeBodiesBytesMax);
   first.finish();
@@ -57,12 +57,25 @@ it('refuses a request that has waited for long, and goes on with the next one', 
   expect(begun).toEqual(['first', 'next']);
 });
 
+it('lets a request wait by its own timeout', async () => {
+  const { begun, begin } = setUp();
+  const first = begin('first', limits.largeBodiesBytesMax);
+  const refused = expect(begin('hurried', limits.largeBodyBytes, '3S').done).rejects.toThrow();
+  begin('patient', limits.largeBodyBytes, '60S');
+  await vi.advanceTimersByTimeAsync(2_100);
+  await refused;
+  await vi.advanceTimersByTimeAsync(8_000);
+  first.finish();
+  await vi.advanceTimersByTimeAsync(0);
+  expect(begun).toEqual(['first', 'patient']);
+});
+
 // The runtime runs no code of a request that has ended, so room that it got later would be lost.
 it('takes a refused request out of the queue', async () => {
   const { begun, begin } = setUp();
   begin('first', limits.largeBodyBytes);
   const refused = expect(begin('late', limits.largeBodiesBytesMax).done).rejects.toThrow();
-  await vi.advanceTimersByTimeAsync(limits.largeBodyWaitMs);
+  await vi.advanceTimersByTimeAsync(limits.assumedTimeoutMs);
   await refused;
   begin('next', limits.largeBodyBytes);
   await vi.advanceTimersByTimeAsync(0);

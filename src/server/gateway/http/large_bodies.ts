@@ -1,7 +1,6 @@
-import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import { limits } from '../../../shared/config.ts';
-import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
-import { within } from '../../../shared/lib/timers.ts';
+import { callContext } from '../call_context.ts';
 import { OpenWork } from '../open_work.ts';
 import { declaredBytes } from './body.ts';
 
@@ -19,7 +18,17 @@ export function releaseOf(request: Large): (() => void) | undefined {
  * share with members, so what does not fit waits before it is read.
  */
 export class LargeBodies {
-  readonly #budget = new ByteBudget(limits.largeBodiesBytesMax, limits.largeBodiesWaitingMax);
+  readonly #budget = new ByteBudget(
+    limits.largeBodiesBytesMax,
+    { countMax: limits.largeBodiesWaitingMax, refusal: 'tooManyLargeBodies' },
+    {
+      nowMs: () => Date.now(),
+      setTimer(callback, ms) {
+        const timer = setTimeout(callback, ms);
+        return () => clearTimeout(timer);
+      },
+    },
+  );
   readonly #open = new OpenWork();
 
   /** @param serve reads the body and handles the request. @throws EtcdError after a long wait */
@@ -30,7 +39,10 @@ export class LargeBodies {
     this.#open.expire();
     const arrivedMs = Date.now();
     let end = () => {};
-    await this.#reserve(bytes, () => {
+    const { timeoutMs } = callContext(request.headers);
+    // The wait must leave the request most of `openWorkMs`.
+    const caller = { timeoutMs: timeoutMs && Math.min(timeoutMs, limits.assumedTimeoutMs) };
+    await this.#budget.reserve(bytes, caller, () => {
       // Not after the wait, because the platform may have dropped the request meanwhile.
       end = this.#open.begin(() => this.#budget.release(bytes), arrivedMs);
     });
@@ -40,16 +52,5 @@ export class LargeBodies {
     } finally {
       end();
     }
-  }
-
-  async #reserve(bytes: number, reserved: () => void): Promise<void> {
-    if (this.#budget.tryReserve(bytes)) return reserved();
-    const waiting = new AbortController();
-    const room = this.#budget.reserve(bytes, waiting.signal, reserved);
-    if (room === null) throw EtcdError.of('tooManyLargeBodies');
-    if ((await within(limits.largeBodyWaitMs, room)) !== 'late') return;
-    // It leaves the queue now: once a request has ended, it cannot give back what it gets.
-    waiting.abort(EtcdError.of('tooManyLargeBodies'));
-    await room;
   }
 }

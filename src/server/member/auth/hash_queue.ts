@@ -1,6 +1,6 @@
+import { Line, type Patience, type Waiter } from '../../../shared/api/waiting/line.ts';
 import { limits } from '../../../shared/config.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import { Backlog, type Job, type Patience } from '../platform/backlog.ts';
 
 type Environment = Pick<MemberEnvironment, 'nowMs' | 'nextSlice'>;
 
@@ -10,10 +10,11 @@ type Environment = Pick<MemberEnvironment, 'nowMs' | 'nextSlice'>;
  */
 export class HashQueue {
   readonly #environment: Environment;
-  readonly #backlog = new Backlog<Job & { begin(): void }>(
-    limits.passwordHashesWaitingMax,
-    'tooManyLogins',
-  );
+  readonly #backlog = new Line<Waiter & { begin(): void }>({
+    countMax: limits.passwordHashesWaitingMax,
+    refusal: 'tooManyLogins',
+    order: 'timeLeft',
+  });
   #isBusy = false;
 
   constructor(environment: Environment) {
@@ -36,7 +37,7 @@ export class HashQueue {
   #beginNext(): void {
     this.#backlog.review(this.#environment.nowMs());
     const next = this.#backlog.take();
-    this.#isBusy = next !== null;
+    this.#isBusy = next !== undefined;
     next?.begin();
   }
 }

@@ -1,9 +1,9 @@
 import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
+import type { Patience } from '../../../shared/api/waiting/line.ts';
 import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { equalInConstantTime } from '../../../shared/lib/constant_time.ts';
-import type { Patience } from '../platform/backlog.ts';
 import type { HashQueue } from './hash_queue.ts';
 
 /** The maximum that the platform allows, used for all new passwords. */

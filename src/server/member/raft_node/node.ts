@@ -217,7 +217,7 @@ export class Node {
   ): void {
     if (this.#stopped) return done({ error: EtcdError.of('stopped') });
     const command = { timeMs, onlyInTerm, caller, request };
-    this.#requests.propose(command, this.#deadlineClockMs() + timeoutMs, done);
+    this.#requests.propose(command, this.#deadlineClockMs(), timeoutMs, done);
     this.#proposalsArrived(this.#requests.areConcurrent);
   }
 

@@ -1,6 +1,6 @@
 import { isUrgent, requestBytes } from '../../../shared/api/command.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
-import { limits } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { Input } from '../../raft/input.ts';
 import { EntryKind, type MemberId } from '../../raft/message.ts';
 import type { Ready, SoftState } from '../../raft/ready.ts';
@@ -34,7 +34,7 @@ export interface TurnView {
   readonly mayStayAsleep: boolean;
 }
 
-type PendingOptions = Pick<NodeOptions, 'memberId' | 'memory'>;
+type PendingOptions = Pick<NodeOptions, 'memberId' | 'memory' | 'electionTimeoutMs'>;
 
 /** Pending requests of this member's clients: writes, membership changes, linearizable reads. */
 export class PendingRequests {
@@ -52,8 +52,9 @@ export class PendingRequests {
   /** The hold ends early with the first entries of this term. */
   #holdUntilTerm = Number.POSITIVE_INFINITY;
 
-  constructor({ memberId, memory = limits }: PendingOptions, epoch: number) {
-    this.#proposals = new Proposals(memory.pendingProposalBytesMax);
+  constructor({ memberId, memory = limits, electionTimeoutMs }: PendingOptions, epoch: number) {
+    const ownTimeoutMs = requestTimeoutMs(electionTimeoutMs);
+    this.#proposals = new Proposals(memory.pendingProposalBytesMax, ownTimeoutMs);
     this.#memberId = memberId;
     this.#epoch = epoch;
     this.#confChanges = new PendingConfChanges(memberId, epoch);
@@ -94,12 +95,13 @@ export class PendingRequests {
 
   propose(
     command: Omit<CommandParts, 'memberId' | 'epoch'>,
-    deadlineMs: number,
+    nowMs: number,
+    timeoutMs: number,
     done: (outcome: ProposalOutcome) => void,
   ): void {
     const { request } = command;
     const encode = commandEncoder({ memberId: this.#memberId, epoch: this.#epoch, ...command });
-    this.#proposals.add(encode, requestBytes(request), deadlineMs, done, isUrgent(request));
+    this.#proposals.add(encode, requestBytes(request), nowMs, timeoutMs, done, isUrgent(request));
   }
 
   proposeConfChange(

@@ -4,26 +4,29 @@ import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import { peerLinkLimits } from '../../../shared/config/peer_link.ts';
 import { limits } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
-import { Proposals } from './proposals.ts';
+import { type ProposalOutcome, Proposals } from './proposals.ts';
 
 /** The result of applying the command with that sequence number; the test reads nothing else. */
 function result(sequence: number): ApplyResult {
   return { origin: { memberId: 'm', epoch: 1, sequence } } as ApplyResult;
 }
 
+const OWN_MS = 7_000;
 const late = () => EtcdError.of('timeout');
 
 /** Encodes commands as "name#sequence" and records outcomes as "name:outcome". */
 class Rig {
-  readonly proposals = new Proposals(limits.pendingProposalBytesMax);
+  readonly proposals = new Proposals(limits.pendingProposalBytesMax, OWN_MS);
   readonly outcomes: string[] = [];
   lastTaken = 0;
+  nowMs = 0;
 
-  add(name: string, deadlineMs = 1_000, bytes = 10): void {
+  add(name: string, timeoutMs = 1_000, bytes = 10, isUrgent = false): void {
     const encode = (sequence: number) => new TextEncoder().encode(`${name}#${sequence}`);
-    this.proposals.add(encode, bytes, deadlineMs, ({ result: applied, error }) => {
+    const done = ({ result: applied, error }: ProposalOutcome) => {
       this.outcomes.push(`${name}:${applied ? applied.origin.sequence : error?.message}`);
-    });
+    };
+    this.proposals.add(encode, bytes, this.nowMs, timeoutMs, done, isUrgent);
   }
 
   take(countMax = 99, bytesMax = 1_000): string[] {
@@ -40,9 +43,9 @@ class Rig {
 }
 
 describe('large proposals', () => {
-  function filled(): Rig {
+  function filled(timeoutMs = 1_000): Rig {
     const rig = new Rig();
-    for (const name of 'abcd') rig.add(name, 1_000, limits.inflightProposalBytesMax / 2);
+    for (const name of 'abcd') rig.add(name, timeoutMs, limits.inflightProposalBytesMax / 2);
     expect(rig.take(99, Infinity)).toEqual(['a#1', 'b#2']);
     return rig;
   }
@@ -70,6 +73,34 @@ describe('large proposals', () => {
     expect(rig.take()).toEqual(['b#3']);
   });
 
+  it('wait for longer than the timeout of the member while their line moves', () => {
+    const rig = filled(60_000);
+    for (const sequence of [1, 2, 3, 4]) {
+      rig.proposals.expire(3_000 * sequence, late);
+      rig.applied(sequence);
+      rig.take(99, Infinity);
+    }
+    expect(rig.outcomes).toEqual(['a:1', 'b:2', 'c:3', 'd:4']);
+  });
+
+  it('are refused when those before them reach that timeout', () => {
+    const rig = filled(60_000);
+    rig.proposals.expire(OWN_MS - 1, late);
+    expect(rig.outcomes).toEqual([]);
+    rig.proposals.expire(OWN_MS, late);
+    expect(rig.outcomes).toEqual([
+      ...['a', 'b'].map((name) => `${name}:${late().message}`),
+      ...['c', 'd'].map((name) => `${name}:${ERRORS.lateWrite[1]}`),
+    ]);
+  });
+
+  it('let a release go first', () => {
+    const rig = filled();
+    rig.add('release', 1_000, 10, true);
+    rig.applied(1);
+    expect(rig.take(99, Infinity)).toEqual(['release#3', 'c#4']);
+  });
+
   it('are refused after a long wait, unless a leader may have them', () => {
     const rig = filled();
     rig.applied(1);
@@ -78,11 +109,11 @@ describe('large proposals', () => {
     expect(rig.take(1, Infinity)).toEqual(['b#2']);
     rig.proposals.putBack(1);
     expect(rig.take(99, Infinity)).toEqual(['b#2', 'c#3']);
-    for (const nowMs of [100, 399]) rig.proposals.expire(nowMs, late);
+    for (const nowMs of [100, 666]) rig.proposals.expire(nowMs, late);
     expect(rig.outcomes).toEqual(['a:1']);
-    for (const nowMs of [400, 1_000]) rig.proposals.expire(nowMs, late);
+    for (const nowMs of [667, 1_000]) rig.proposals.expire(nowMs, late);
     expect(rig.outcomes.slice(1)).toEqual([
-      `d:${ERRORS.lateWrite[1]}`,
+      `d:${ERRORS.tooManyWrites[1]}`,
       'b:etcdserver: request timed out',
       'c:etcdserver: request timed out',
     ]);
@@ -282,7 +313,6 @@ function run(steps: readonly Step[]): { rig: Rig; names: string[]; appliedNames:
   const appliedNames: string[] = [];
   let log: string[] = [];
   let lastApplied = 0;
-  let nowMs = 0;
   const apply = (command: string | undefined) => {
     const [name = '', number = '0'] = command?.split('#') ?? [];
     const sequence = Number(number);
@@ -294,7 +324,7 @@ function run(steps: readonly Step[]): { rig: Rig; names: string[]; appliedNames:
   for (const step of steps) {
     if (step === 'add') {
       names.push(`c${names.length}`);
-      rig.add(`c${names.length - 1}`, nowMs + 5);
+      rig.add(`c${names.length - 1}`, 5);
     } else if (step === 'take') log.push(...rig.take(3));
     else if (step === 'giveBack') {
       log.push(...rig.take(3).slice(0, 1));
@@ -302,7 +332,7 @@ function run(steps: readonly Step[]): { rig: Rig; names: string[]; appliedNames:
     } else if (step === 'resend') rig.proposals.resend();
     else if (step === 'apply') apply(log.shift());
     else if (step === 'drop') log = log.slice(1);
-    else rig.proposals.expire(++nowMs, late);
+    else rig.proposals.expire(++rig.nowMs, late);
   }
   while (rig.proposals.pendingCount > 0) {
     rig.proposals.resend();

@@ -1,6 +1,7 @@
 import type { Caller } from '../../../shared/api/auth/caller.ts';
 import { type CommandRequest, encodeCommandOf, levelMarkOf } from '../../../shared/api/command.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { abandonment, Line, type Waiter } from '../../../shared/api/waiting/line.ts';
 import { timeoutsToCarry } from '../../../shared/config/peer_link.ts';
 import { limits } from '../../../shared/config.ts';
 import { assert } from '../../../shared/lib/assert.ts';
@@ -46,24 +47,18 @@ export function commandEncoder(command: CommandParts): (sequence: number) => Uin
 /** For operators. */
 export interface ProposalStatus {
   readonly pendingProposals: number;
-  /** Ended with an error before this member applied them. Those rejected at once do not count. */
+  /** Ended with an error before this member applied them. Those that it refuses do not count. */
   readonly failedProposals: number;
 }
 
 /** A write of this member's client, until it is applied or has failed. */
-interface Pending {
+interface Pending extends Waiter {
   /** Encodes the command with its sequence number. */
   readonly encode: (sequence: number) => Uint8Array;
   readonly bytes: number;
-  readonly deadlineMs: number;
   readonly done: (outcome: ProposalOutcome) => void;
+  deadlineMs: number;
   sequence: number;
-  /** The core has got it since it was last queued. */
-  isInFlight: boolean;
-  /** The core has got it at some time, so it may be applied. */
-  wasProposed: boolean;
-  /** When it has waited too long for room among those in flight; null before it waits. */
-  refuseMs: number | null;
 }
 
 /**
@@ -72,8 +67,9 @@ interface Pending {
  * not been applied are proposed again in the same order. The state machine applies each
  * (member, epoch, sequence) at most once and never out of order, so a repetition is harmless.
  *
- * Only some megabytes are in flight. More would not be committed sooner, but would delay heartbeats
- * and time out with an unknown outcome. A write that waits here for too long is refused instead.
+ * Only some megabytes are pending. More would not be committed sooner, but would delay heartbeats
+ * and time out with an unknown outcome. Further writes wait in a line, within their caller's time.
+ * The member's own timeout begins when they leave it.
  */
 export class Proposals {
   /** In order of sequence: new commands get the largest number, and maps keep insertion order. */
@@ -91,26 +87,30 @@ export class Proposals {
   #areDropped = false;
   #lastSequence = 0;
   #pendingBytes = 0;
-  #inFlightBytes = 0;
   #failedCount = 0;
   #nextDeadlineMs: number | null = null;
-  readonly #bytesMax: number;
+  /** The time of the last arrival or turn. */
+  #nowMs = 0;
+  readonly #line: Line<Pending>;
+  readonly #ownTimeoutMs: number;
 
-  /** @param bytesMax of all pending commands */
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+  /** @param bytesMax of all commands that are pending or in the line */
+  constructor(bytesMax: number, ownTimeoutMs: number) {
+    const countMax = limits.pendingProposalsMax;
+    this.#line = new Line({ countMax, bytesMax, refusal: 'tooManyWrites', order: 'arrival' });
+    this.#ownTimeoutMs = ownTimeoutMs;
   }
 
   get pendingCount(): number {
-    return this.#pending.size;
+    return this.#pending.size + this.#line.length;
   }
 
   get pendingBytes(): number {
-    return this.#pendingBytes;
+    return this.#pendingBytes + this.#line.bytes;
   }
 
   get status(): ProposalStatus {
-    return { pendingProposals: this.#pending.size, failedProposals: this.#failedCount };
+    return { pendingProposals: this.pendingCount, failedProposals: this.#failedCount };
   }
 
   /** Whether commands were proposed and are not applied yet. */
@@ -118,13 +118,9 @@ export class Proposals {
     return this.#pending.size > this.#queue.length;
   }
 
-  /** The number of commands that wait to be proposed; 0 while there is no room for them. */
+  /** The number of commands to propose next. */
   get queuedCount(): number {
-    return this.#isFlightFull ? 0 : this.#queue.length;
-  }
-
-  get #isFlightFull(): boolean {
-    return this.#inFlightBytes >= limits.inflightProposalBytesMax;
+    return this.#queue.length;
   }
 
   /** When {@link expire} next has something to do; may be early. */
@@ -132,64 +128,47 @@ export class Proposals {
     return this.#pending.size === 0 ? null : this.#nextDeadlineMs;
   }
 
-  /**
-   * @param bytes the approximate size of the encoded command
-   * @param isUrgent it finds a place in a full queue, and waits until its deadline
-   */
+  /** @param bytes the approximate size of the encoded command */
   add(
     encode: (sequence: number) => Uint8Array,
     bytes: number,
-    deadlineMs: number,
+    arrivedMs: number,
+    timeoutMs: number,
     done: (outcome: ProposalOutcome) => void,
     isUrgent = false,
   ): void {
-    const places = isUrgent ? limits.urgentPlaces : 0;
-    const isFull = this.#pendingBytes + bytes > this.#bytesMax + places * limits.urgentPlaceBytes;
-    if (isFull || this.#pending.size >= limits.pendingProposalsMax + places) {
-      done({ error: EtcdError.of('tooManyWrites') });
-      return;
-    }
-    if (this.#pending.size === 0 || deadlineMs < (this.#nextDeadlineMs ?? Infinity)) {
-      this.#nextDeadlineMs = deadlineMs;
-    }
-    this.#pendingBytes += bytes;
-    this.#enqueue({
-      encode,
+    const write: Pending = {
+      caller: { timeoutMs },
+      arrivedMs,
       bytes,
-      deadlineMs,
+      isUrgent,
+      reject: (error) => done({ error }),
+      encode,
       done,
+      deadlineMs: arrivedMs + timeoutMs,
       sequence: 0,
-      isInFlight: false,
-      wasProposed: false,
-      refuseMs: isUrgent ? Infinity : null,
-    });
+    };
+    this.#nowMs = arrivedMs;
+    if (this.#line.add(write, this.#pending.size, this.#pendingBytes)) this.#admit();
   }
 
-  /** The next commands, encoded: at least one if there is room, then as many as fit the limits. */
+  /** The next commands, encoded: at least one, then as many as fit the limits. */
   take(countMax: number, bytesMax: number): Uint8Array[] {
     let count = 0;
-    const roomBytes = Math.min(bytesMax, limits.inflightProposalBytesMax - this.#inFlightBytes);
     for (let bytes = 0; count < Math.min(countMax, this.queuedCount); count++) {
       bytes += this.#queue[count]?.bytes ?? 0;
-      if (count > 0 && bytes > roomBytes) break;
+      if (count > 0 && bytes > bytesMax) break;
     }
     const batch = this.#queue.splice(0, count);
     if (count > 0) this.noticed(null);
     this.#taken = batch.filter(({ sequence }) => this.#pending.has(sequence));
-    return this.#taken.map((pending) => {
-      // The queue has a command twice if the core returned it after a change of leader.
-      if (!pending.isInFlight) this.#inFlightBytes += pending.bytes;
-      pending.isInFlight = true;
-      pending.wasProposed = true;
-      return pending.encode(pending.sequence);
-    });
+    return this.#taken.map(({ encode, sequence }) => encode(sequence));
   }
 
   /** The core has dropped the last `count` commands of the batch: they are the next to propose. */
   putBack(count: number): void {
     assert(count <= this.#taken.length, 'more is given back than was taken');
     const dropped = this.#taken.slice(this.#taken.length - count);
-    for (const pending of dropped) this.#landed(pending);
     if (count > 0) this.#queue = [...dropped, ...this.#queue];
     this.#taken = [];
   }
@@ -203,7 +182,7 @@ export class Proposals {
    */
   resendStalled(nowMs: number, stallTimeoutMs: number): void {
     const timeoutMs =
-      stallTimeoutMs * (1 + (this.#areDropped ? 0 : timeoutsToCarry(this.#inFlightBytes)));
+      stallTimeoutMs * (1 + (this.#areDropped ? 0 : timeoutsToCarry(this.#pendingBytes)));
     if (this.#moved || this.#pending.size === 0 || this.queuedCount > 0) {
       this.#moved = false;
       this.#movedMs = nowMs;
@@ -218,7 +197,6 @@ export class Proposals {
    */
   resend(): void {
     this.#queue = [...this.#pending.values()];
-    for (const pending of this.#queue) this.#landed(pending);
   }
 
   /** The leader has committed up to here what it has accepted of the forwarded commands. */
@@ -241,7 +219,6 @@ export class Proposals {
     for (const pending of this.#pending.values()) {
       if (pending.sequence > sequence) break;
       this.#pending.delete(pending.sequence);
-      this.#landed(pending);
       if (pending.sequence !== sequence) {
         skipped.push(pending);
         continue;
@@ -253,6 +230,7 @@ export class Proposals {
     // smaller one that it has not seen. A leader dropped that command (overload, a transfer of
     // leadership), and it gets a new number.
     if (skipped.length > 0) this.#renumber(skipped);
+    this.#admit();
   }
 
   /**
@@ -264,43 +242,49 @@ export class Proposals {
       if (pending.sequence > sequence) break;
       this.#finish(pending, EtcdError.of('timeoutDueToConnectionLost'));
     }
+    this.#admit();
   }
 
   expire(nowMs: number, error: () => EtcdError): void {
-    if (this.#isFlightFull) this.#refuseLate(nowMs);
+    this.#nowMs = nowMs;
+    if (this.#line.length > 0) this.#line.review(nowMs);
     if (this.#nextDeadlineMs === null || nowMs < this.#nextDeadlineMs) return;
     let next: number | null = null;
+    let isStuck = false;
     for (const pending of this.#pending.values()) {
-      if (pending.deadlineMs <= nowMs) this.#finish(pending, error());
-      else if (next === null || pending.deadlineMs < next) next = pending.deadlineMs;
+      const { deadlineMs } = pending;
+      if (deadlineMs > nowMs) next = Math.min(next ?? Infinity, deadlineMs);
+      else this.#finish(pending, error());
+      isStuck ||= deadlineMs <= nowMs && abandonment(pending, nowMs) === null;
     }
     this.#nextDeadlineMs = next;
+    // After the member's own timeout, the next writes would only end with an unknown outcome too.
+    if (isStuck) this.#refuseLine(EtcdError.of('lateWrite'));
+    this.#admit();
   }
 
   /**
    * Fails everything, because the member stops. Commands that were proposed may still be applied.
    */
   failAll(error: EtcdError): void {
+    this.#refuseLine(error);
     for (const pending of this.#pending.values()) this.#finish(pending, error);
     this.#queue = [];
   }
 
-  /** Refuses the writes that have waited for a third of their time: they need the rest. */
-  #refuseLate(nowMs: number): void {
-    const late = this.#queue.filter((pending) => {
-      pending.refuseMs ??= nowMs + (pending.deadlineMs - nowMs) / 3;
-      return !pending.wasProposed && nowMs >= pending.refuseMs;
-    });
-    if (late.length === 0) return;
-    for (const pending of late) {
-      if (this.#pending.has(pending.sequence)) this.#finish(pending, EtcdError.of('lateWrite'));
+  #admit(): void {
+    while (this.#pendingBytes < limits.inflightProposalBytesMax) {
+      const write = this.#line.take();
+      if (write === undefined) return;
+      write.deadlineMs = Math.min(write.deadlineMs, this.#nowMs + this.#ownTimeoutMs);
+      this.#nextDeadlineMs = Math.min(this.deadlineMs ?? Infinity, write.deadlineMs);
+      this.#pendingBytes += write.bytes;
+      this.#enqueue(write);
     }
-    this.#queue = this.#queue.filter(({ sequence }) => this.#pending.has(sequence));
   }
 
-  #landed(pending: Pending): void {
-    if (pending.isInFlight) this.#inFlightBytes -= pending.bytes;
-    pending.isInFlight = false;
+  #refuseLine(error: EtcdError): void {
+    for (const write of this.#line.takeAll()) write.reject(error);
   }
 
   #enqueue(pending: Pending): void {
@@ -321,7 +305,6 @@ export class Proposals {
 
   #finish(pending: Pending, error: EtcdError): void {
     this.#failedCount++;
-    this.#landed(pending);
     this.#pending.delete(pending.sequence);
     this.#pendingBytes -= pending.bytes;
     pending.done({ error });

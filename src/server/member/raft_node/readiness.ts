@@ -1,3 +1,5 @@
+import { ANONYMOUS } from '../../../shared/api/call.ts';
+import { Line, type Waiter } from '../../../shared/api/waiting/line.ts';
 import { restartLimits } from '../../../shared/config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from './node.ts';
@@ -30,8 +32,12 @@ export class Readiness {
   #isLate = false;
   #cancelWait = () => {};
   #whenReady: (() => void)[] = [];
-  #held: ((reason: string | null) => void)[] = [];
-  #heldChars = 0;
+  readonly #held = new Line<Waiter & { done(reason: string | null): void }>({
+    countMax: restartLimits.heldRequestsMax,
+    bytesMax: restartLimits.heldCharsMax,
+    refusal: 'memberOverloaded',
+    order: 'together',
+  });
 
   /** Must be created before the node starts. */
   constructor(environment: MemberEnvironment, node: Node) {
@@ -56,15 +62,15 @@ export class Readiness {
   /**
    * Holds a request until the member is ready, and then calls back with null. Calls back with the
    * reason when the member takes too long or holds too many requests.
-   * @param chars the size of the request
+   * The gateway then tries another member, and keeps the deadline.
+   * @param bytes the size of the request
    */
-  hold(done: (reason: string | null) => void, chars = 0): void {
+  hold(done: (reason: string | null) => void, bytes = 0, isUrgent = false): void {
     if (this.#isReady) return done(null);
-    const { heldRequestsMax, heldCharsMax } = restartLimits;
-    const isFull = this.#held.length >= heldRequestsMax || this.#heldChars + chars > heldCharsMax;
-    if (this.#isLate || isFull) return done(this.#reason);
-    this.#heldChars += chars;
-    this.#held.push(done);
+    const reject = () => done(this.#reason);
+    if (this.#isLate) return reject();
+    const arrivedMs = this.#environment.nowMs();
+    this.#held.add({ caller: ANONYMOUS, arrivedMs, bytes, isUrgent, done, reject });
   }
 
   get #reason(): string {
@@ -121,7 +127,6 @@ export class Readiness {
   }
 
   #release(reason: string | null): void {
-    this.#heldChars = 0;
-    for (const done of this.#held.splice(0)) done(reason);
+    for (const { done } of this.#held.takeAll()) done(reason);
   }
 }

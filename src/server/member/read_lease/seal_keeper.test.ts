@@ -8,6 +8,7 @@ import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { SealOpenSchema, SealSchema } from '../../../shared/api/gen/command_pb.ts';
 import { ReadLeasesRequestSchema, SealPhase } from '../../../shared/api/gen/read_lease_pb.ts';
+import { DeleteRangeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
 import { waitAtLeast } from './lease_wait.ts';
@@ -15,9 +16,10 @@ import { waitAtLeast } from './lease_wait.ts';
 const SEAL = { case: 'seal', value: create(SealSchema) } as const;
 const PUT = { case: 'put', value: put('flags/a', '1') } as const;
 
-function sealedMember(): FakeMember {
+function sealedMember(...keys: string[]): FakeMember {
   const single = new Single();
   single.enableFeatures();
+  for (const key of keys) single.apply({ case: 'put', value: put(key, '') });
   const value = create(ReadLeasesRequestSchema, { declare: [utf8('flags/')] });
   single.apply({ case: 'readLeases', value });
   single.apply(SEAL);
@@ -86,14 +88,18 @@ describe('a write under a seal', () => {
     expect(outcomes).toMatchObject([{ result: { error: null } }]);
   });
 
-  it('is refused when too many bytes wait', async () => {
-    const member = sealedMember();
+  it('is refused when too many bytes wait, unless it is a release', async () => {
+    const member = sealedMember('flags/lock');
     const bytes = member.environment.config.memory.pendingProposalBytesMax;
     member.apply(PUT);
     member.sealKeeper.keep({ bytes, deadlineMs: 5_000, done: () => {} });
     const outcomes = count(member);
     await member.pass(0);
     expect(outcomes).toEqual([{ error: EtcdError.of('tooManyKeptWrites') }]);
+    const value = create(DeleteRangeRequestSchema, { key: utf8('flags/lock') });
+    member.requests.propose({ case: 'deleteRange', value }, ANONYMOUS, () => {});
+    await member.pass(0);
+    expect(member.sealKeeper.status.waitingWrites).toBe(2);
   });
 });
 

@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { type Command, SealOpenSchema, SealSchema } from '../../../shared/api/gen/command_pb.ts';
 import { SealPhase } from '../../../shared/api/gen/read_lease_pb.ts';
 import { readLeaseLimits, readLeaseWaitMs } from '../../../shared/config/reads/read_lease.ts';
-import { requestTimeoutMs } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import { NO_SEAL, type SealRecord } from '../../state/seal.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -10,9 +10,6 @@ import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { type KeptStatus, type KeptWrite, KeptWrites } from './kept_writes.ts';
 import { waitAtLeast } from './lease_wait.ts';
-
-/** How late a kept write may fail after its deadline. The cluster may sleep, and have no ticks. */
-const POLL_MS = 100;
 
 /**
  * Moves the seal (state/seal.ts) through its phases, and keeps the writes that it refuses.
@@ -117,6 +114,7 @@ export class SealKeeper implements Part {
     });
   }
 
+  /** The cluster may sleep, and have no ticks. */
   #poll(): void {
     if (this.#isPolling || this.#kept.count === 0) return;
     this.#isPolling = true;
@@ -126,7 +124,7 @@ export class SealKeeper implements Part {
       // A node that has stopped fails the writes.
       if (hasStopped) this.#kept.settle(this.#environment.nowMs(), true);
       this.#poll();
-    }, POLL_MS);
+    }, limits.lineReviewMs);
   }
 
   /** After a failure, the next tick or leased read proposes again. */

@@ -1,16 +1,17 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { abandonment, Line, type Patience, type Waiter } from '../../../shared/api/waiting/line.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
-import { abandonment, Backlog, type Job, type Patience } from '../platform/backlog.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 
 type Environment = Pick<ReaderEnvironment, 'nowMs' | 'soon' | 'nextSlice'>;
 
-interface Waiting extends Job {
+interface Waiting extends Waiter {
   readonly machine: StateMachine;
   readonly work: Sliced<unknown>;
   resolve(result: unknown): void;
+  reject(error: unknown): void;
 }
 
 /**
@@ -21,10 +22,14 @@ interface Waiting extends Job {
 export class LongReads {
   readonly #environment: Environment;
   readonly #node: Pick<ReaderNode, 'machine' | 'guard'>;
-  readonly #backlog = new Backlog<Waiting>(limits.pendingReadsMax, 'tooManyLongReads');
+  readonly #backlog = new Line<Waiting>({
+    countMax: limits.pendingReadsMax,
+    refusal: 'tooManyLongReads',
+    order: 'timeLeft',
+  });
   /** The number of unfinished reads of each kind. */
   readonly #kinds = new Map<string, number>();
-  #running: Waiting | null = null;
+  #running: Waiting | undefined;
   #isSliceDue = false;
   /** What the reads of this event have used: one read index may release thousands. */
   #used = 0;
@@ -106,7 +111,7 @@ export class LongReads {
 
   #sliceLater(): void {
     if (this.#isSliceDue) return;
-    const restMs = this.#backlog.isEmpty ? undefined : limits.backlogRestMs;
+    const restMs = this.#backlog.length === 0 ? undefined : limits.backlogRestMs;
     this.#environment.nextSlice(() => this.#slice(), restMs);
     this.#isSliceDue = true;
   }
@@ -116,7 +121,7 @@ export class LongReads {
     this.#isSliceDue = false;
     this.#usedOnArrival = 0;
     this.#backlog.review(nowMs);
-    for (this.#running ??= this.#backlog.take(); this.#running !== null; ) {
+    for (this.#running ??= this.#backlog.take(); this.#running; ) {
       if (this.#used >= 1 || !this.#advance(this.#running, nowMs)) return this.#sliceLater();
       this.#running = this.#backlog.take();
     }

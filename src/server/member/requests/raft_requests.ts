@@ -4,6 +4,7 @@ import {
   type CommandRequest,
   hasIncrement,
   isLarger,
+  isUrgent,
   needsDeadlines,
   requestBytes,
   type SentRequest,
@@ -12,12 +13,12 @@ import {
 import { hasClass, isRefusal } from '../../../shared/api/errors/classify.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Idempotency } from '../../../shared/api/gen/command_pb.ts';
-import type { IdempotencyKey } from '../../../shared/api/idempotency.ts';
+import { type IdempotencyKey, REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
 import { writesOf } from '../../../shared/api/txn_operations.ts';
 import { withinQuota } from '../../../shared/config/disk.ts';
 import { isEnabled, levelOf } from '../../../shared/config/features.ts';
 import { READ_LEASE_WAIT_MS_MAX } from '../../../shared/config/reads/read_lease.ts';
-import { requestTimeoutMs } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
 import { NO_SPACE } from '../../state/alarm.ts';
 import { authorize } from '../../state/auth/command_rules.ts';
@@ -269,14 +270,13 @@ export class RaftRequests {
     done: ProposalCallback,
     startMs: number,
     attempt = 1,
-    timeoutMs = this.#timeoutMs(context),
   ): void {
     const onOutcome = (outcome: ProposalOutcome): void => {
       const error = outcome.error ?? outcome.result.error;
       if (!error) return done(outcome);
       if (error === SEALED) {
-        return this.#keep(request, context, startMs, done, (leftMs) =>
-          this.#proposeAs(caller, request, context, done, startMs, attempt, leftMs),
+        return this.#keep(request, context, startMs, done, () =>
+          this.#proposeAs(caller, request, context, done, startMs, attempt),
         );
       }
       // Another member has raised the alarm since this one admitted the command.
@@ -295,21 +295,16 @@ export class RaftRequests {
         // The digests of an idempotency key depend on the user, whom the caller has only now.
         const sent = isUnnamed && request.sent;
         if (sent) return this.#write(request, sent, context, done);
-        this.#proposeAs(
-          access.caller(context),
-          request,
-          context,
-          done,
-          startMs,
-          attempt + 1,
-          timeoutMs,
-        );
+        this.#proposeAs(access.caller(context), request, context, done, startMs, attempt + 1);
       } catch (invalid) {
         if (!(invalid instanceof EtcdError)) throw invalid;
         done({ error: invalid });
       }
     };
-    this.#keyExpirer.propose(request, timeoutMs, onOutcome, caller);
+    // The node adds its own timeout, from the moment at which the write has its turn.
+    const timeoutMs = Math.min(context.timeoutMs ?? limits.assumedTimeoutMs, REPEAT_MS_MAX);
+    const leftMs = Math.max(0, startMs + timeoutMs - this.#environment.nowMs());
+    this.#keyExpirer.propose(request, leftMs, onOutcome, caller);
   }
 
   #awaitRoom(
@@ -328,7 +323,7 @@ export class RaftRequests {
       const leftMs = startMs + this.#timeoutMs(context) - this.#environment.nowMs();
       const error = refusal ?? (leftMs > 0 ? null : EtcdError.of('timeout'));
       if (error) done({ error: this.#timedOut(context, error) });
-      else this.#proposeAs(caller, request, context, done, startMs, 1, leftMs);
+      else this.#proposeAs(caller, request, context, done, startMs);
     });
   }
 
@@ -338,15 +333,16 @@ export class RaftRequests {
     context: CallContext,
     startMs: number,
     done: ProposalCallback,
-    proposeAgain: (timeoutMs: number) => void,
+    proposeAgain: () => void,
   ): void {
     const ownMs = requestTimeoutMs(this.#config.electionTimeoutMs) + READ_LEASE_WAIT_MS_MAX;
     const deadlineMs = startMs + Math.min(ownMs, context.timeoutMs ?? ownMs);
     const ended = (error: EtcdError | null) => {
       if (error) done({ error: this.#timedOut(context, error) });
-      else proposeAgain(deadlineMs - this.#environment.nowMs());
+      else proposeAgain();
     };
-    this.#sealKeeper.keep({ bytes: requestBytes(request), deadlineMs, done: ended });
+    const bytes = requestBytes(request);
+    this.#sealKeeper.keep({ bytes, deadlineMs, isUrgent: isUrgent(request), done: ended });
     context.onKept?.();
   }
 

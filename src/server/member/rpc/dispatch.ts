@@ -344,7 +344,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     this.again = read;
     let response: Message | Promise<Message>;
     try {
-      response = this.#dispatcher.largeReads.run(read);
+      response = this.#dispatcher.largeReads.run(read, this.context);
     } catch (error) {
       return this.fail(error);
     }

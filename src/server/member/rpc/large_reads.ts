@@ -1,8 +1,8 @@
 import type { Message } from '@bufbuild/protobuf';
-import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { approximateBytes } from '../../../shared/api/response_pieces.ts';
+import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
+import type { Patience } from '../../../shared/api/waiting/line.ts';
 import { limits } from '../../../shared/config.ts';
-import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
 import { whenDone } from '../../../shared/lib/sliced.ts';
 import type { MemberEnvironment } from '../environment.ts';
 
@@ -14,29 +14,26 @@ export class LargeReads {
   readonly #environment: Pick<MemberEnvironment, 'setTimer'>;
   readonly #budget: ByteBudget;
 
-  constructor(environment: Pick<MemberEnvironment, 'config' | 'setTimer'>) {
+  constructor(environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>) {
     this.#environment = environment;
     const { repliesBytesMax } = environment.config.memory;
-    this.#budget = new ByteBudget(repliesBytesMax, limits.largeReadsWaitingMax);
+    const rules = { countMax: limits.largeReadsWaitingMax, refusal: 'tooManyLargeReads' } as const;
+    this.#budget = new ByteBudget(repliesBytesMax, rules, environment);
   }
 
-  /** @param read reads the state. @throws EtcdError if too many reads wait */
-  run<T extends Message>(read: () => T | Promise<T>): T | Promise<T> {
-    return whenDone(read(), (response) => this.#admit(response, read));
+  /** @param read reads the state. @throws EtcdError if the wait ends early */
+  run<T extends Message>(read: () => T | Promise<T>, caller: Patience): T | Promise<T> {
+    return whenDone(read(), (response) => {
+      const bytes = approximateBytes(response);
+      if (bytes < limits.largeReplyBytes) return response;
+      if (!this.#budget.tryReserve(bytes)) return this.#runLater(read, bytes, caller);
+      this.#releaseLater(bytes);
+      return response;
+    });
   }
 
-  #admit<T extends Message>(response: T, read: () => T | Promise<T>): T | Promise<T> {
-    const bytes = approximateBytes(response);
-    if (bytes < limits.largeReplyBytes) return response;
-    if (!this.#budget.tryReserve(bytes)) return this.#runLater(read, bytes);
-    this.#releaseLater(bytes);
-    return response;
-  }
-
-  async #runLater<T>(read: () => T | Promise<T>, bytes: number): Promise<T> {
-    const room = this.#budget.reserve(bytes);
-    if (room === null) throw EtcdError.of('tooManyLargeReads');
-    await room;
+  async #runLater<T>(read: () => T | Promise<T>, bytes: number, caller: Patience): Promise<T> {
+    await this.#budget.reserve(bytes, caller);
     this.#releaseLater(bytes);
     return read();
   }

@@ -7,7 +7,7 @@ import { outcomeOfError } from '../../../shared/api/errors/outcome.ts';
 import { RangeResponseSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
 import { memoryBudget } from '../../../shared/config/memory.ts';
-import { limits, requestTimeoutMs } from '../../../shared/config.ts';
+import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { Pieces } from './pieces.ts';
 import { ResponseEncoder } from './response_encoder.ts';
@@ -88,22 +88,21 @@ describe('the response to a unary call', () => {
   });
 
   it.each([
-    [1_000, 'deadlineExceeded'],
-    [20_000, 'deadlineExceeded'],
-    [null, 'timeout'],
-  ] as const)('with the timeout %s stops waiting with %s', async (timeoutMs, error) => {
+    [1_500, 1_000],
+    [21_000, 14_000],
+    [null, 20_000],
+  ])('with the timeout %s is refused after %s ms', async (timeoutMs, waitMs) => {
     read(12, GATEWAY);
     const ends: unknown[] = [];
     const note = (end: unknown) => ends.push(end);
     void (read(15, { ...GATEWAY, timeoutMs }) as Promise<Pieces>).then(note, note);
     // This one fits, but is behind the other.
-    void (read(7, { ...GATEWAY, timeoutMs: 30_000 }) as Promise<Pieces>).then(note, note);
-    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
-    await environment.pass(waitMs - 1);
+    void (read(7, { ...GATEWAY, timeoutMs: 60_000 }) as Promise<Pieces>).then(note, note);
+    await environment.pass(waitMs);
     expect(ends).toEqual([]);
-    await environment.pass(1);
+    await environment.pass(limits.lineReviewMs);
     expect(ends).toHaveLength(2);
-    expect(ends).toContainEqual(EtcdError.of(error));
+    expect(ends).toContainEqual(EtcdError.of('tooManyLargeReplies'));
     expect(ends).toContainEqual(expect.any(Pieces));
   });
 });

@@ -7,9 +7,9 @@ import { descriptorOf } from '../../../shared/api/protobuf/descriptors.ts';
 import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/response_pieces.ts';
+import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import { type MemoryBudget, responseLimits } from '../../../shared/config/memory.ts';
-import { limits, requestTimeoutMs } from '../../../shared/config.ts';
-import { ByteBudget } from '../../../shared/lib/byte_budget.ts';
+import { limits } from '../../../shared/config.ts';
 import { RESPONSE_LOST, tooLarge } from '../../state/mvcc/response_room.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import { Pieces } from './pieces.ts';
@@ -39,8 +39,12 @@ export class ResponseEncoder {
   constructor(environment: Pick<MemberEnvironment, 'config' | 'nowMs' | 'setTimer'>) {
     this.#environment = environment;
     this.#memory = environment.config.memory;
-    this.#reads = new ByteBudget(this.#memory.responseBytesMax, limits.largeReadsWaitingMax);
-    this.#writes = new ByteBudget(this.#memory.responseBytesMax, 0);
+    const rules = {
+      countMax: limits.largeReadsWaitingMax,
+      refusal: 'tooManyLargeReplies',
+    } as const;
+    this.#reads = new ByteBudget(this.#memory.responseBytesMax, rules, environment);
+    this.#writes = new ByteBudget(this.#memory.responseBytesMax, rules, environment);
   }
 
   /** @throws EtcdError if the response is too large */
@@ -89,7 +93,7 @@ export class ResponseEncoder {
     bytes: number,
     encode: Encode,
   ): Promise<Pieces> {
-    await this.#waitForRoom(call, bytes);
+    await this.#reads.reserve(bytes, call.context);
     const release = () => this.#reads.release(bytes);
     try {
       const response = await again();
@@ -98,18 +102,6 @@ export class ResponseEncoder {
       release();
       throw error;
     }
-  }
-
-  /** @throws EtcdError after the client's timeout, or else the member's own */
-  async #waitForRoom({ context: { timeoutMs } }: ServedCall, bytes: number): Promise<void> {
-    const environment = this.#environment;
-    const waitMs = timeoutMs ?? requestTimeoutMs(environment.config.electionTimeoutMs);
-    const late = new AbortController();
-    const room = this.#reads.reserve(bytes, late.signal);
-    if (room === null) throw EtcdError.of('tooManyLargeReplies');
-    const giveUp = () =>
-      late.abort(EtcdError.of(timeoutMs === null ? 'timeout' : 'deadlineExceeded'));
-    await room.finally(environment.setTimer(giveUp, waitMs));
   }
 
   /** The state machine has counted less than the exact size. @throws EtcdError */

@@ -129,15 +129,16 @@ export class MemberLifecycle implements Host, Instance {
    * The status once the member has caught up, or has taken too long.
    * @param chars the size of the request that waits
    */
-  settled(chars = 0): SettledStatus | Promise<SettledStatus> {
+  settled(chars = 0, isUrgent = false): SettledStatus | Promise<SettledStatus> {
     if (this.#status.kind !== 'catchingUp') return this.#forClients(this.#status);
     const { server } = this.#status;
     return new Promise((resolve) => {
-      server.readiness.hold((reason) => {
+      const done = (reason: string | null) => {
         const status = this.#status;
         if (status.kind !== 'catchingUp') resolve(this.#forClients(status));
         else resolve({ kind: 'starting', reason: reason ?? STARTING });
-      }, chars);
+      };
+      server.readiness.hold(done, chars, isUrgent);
     });
   }
 

@@ -121,7 +121,7 @@ export class MemberObject extends ObjectRole {
 
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
   async call(path: string, body: string, context: CallContext): Promise<CallReply> {
-    const status = await this.#called(body.length);
+    const status = await this.#called(body.length, methodOf(path)?.urgent);
     if (status.kind !== 'running') return unavailableReply(status);
     if (context.mayDefer) return status.batches.serveAlone([path, body, context]);
     const serve = () => status.dispatcher.call(path, body, context);
@@ -155,12 +155,12 @@ export class MemberObject extends ObjectRole {
   }
 
   /** Counts a call of the gateway. @returns the status once the member has caught up */
-  #called(chars = 0): SettledStatus | Promise<SettledStatus> {
+  #called(chars = 0, isUrgent = false): SettledStatus | Promise<SettledStatus> {
     this.platform.depth.received();
     const counted = () => {
       this.meter.metrics.edge.calls.inc();
       this.#lifecycle.active.touch();
-      return this.#lifecycle.settled(chars);
+      return this.#lifecycle.settled(chars, isUrgent);
     };
     return this.isOpen ? counted() : this.open().then(counted);
   }

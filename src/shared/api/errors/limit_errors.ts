@@ -7,8 +7,10 @@ function tooMany(detail: string): readonly [Code, string] {
 
 /** The limits for which etcd has only `too many requests`, each with its cause and the way out. */
 export const LIMIT_ERRORS = {
-  tooManyWrites: tooMany('the queue of writes at this member is full; send fewer at once'),
-  lateWrite: tooMany('the write has waited too long behind others; send fewer at once'),
+  tooManyWrites: tooMany('the queue of writes at this member is full or slow; send fewer at once'),
+  lateWrite: tooMany(
+    'the writes before this one have timed out; check the members and their links',
+  ),
   tooManyKeptWrites: tooMany('too many writes wait for read leases or for room; try again'),
   reclaimingSpace: tooMany('the quota is full while the member drops old history; try again'),
   tooManyReads: tooMany('the queue of reads at this member is full; send fewer at once'),

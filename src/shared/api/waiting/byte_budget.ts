@@ -1,0 +1,76 @@
+import { limits } from '../../config.ts';
+import { Line, type LineRules, type Patience, type Waiter } from './line.ts';
+
+interface Clock {
+  nowMs(): number;
+  setTimer(callback: () => void, ms: number): () => void;
+}
+
+/** Limits the bytes that are in use at a time. Those that do not fit wait, in order. */
+export class ByteBudget {
+  readonly #bytesMax: number;
+  readonly #line: Line<Waiter & { readonly bytes: number; admit(): void }>;
+  readonly #clock: Clock;
+  #bytes = 0;
+
+  constructor(bytesMax: number, rules: Pick<LineRules, 'countMax' | 'refusal'>, clock: Clock) {
+    this.#bytesMax = bytesMax;
+    this.#line = new Line({ ...rules, order: 'arrival' });
+    this.#clock = clock;
+  }
+
+  /** Reserves the bytes if they fit now. More than the whole budget fits when nothing is in use. */
+  tryReserve(bytes: number): boolean {
+    if (this.#line.length > 0 || !this.#fits(bytes)) return false;
+    this.#bytes += bytes;
+    return true;
+  }
+
+  /**
+   * Resolves when the bytes are reserved. Each caller has a timer of its own, because another
+   * request's promise does not wake an object in `blockConcurrencyWhile`.
+   * @param reserved runs as soon as they are, even if the caller never continues
+   * @throws EtcdError by the rules of the line
+   */
+  async reserve(bytes: number, caller: Patience, reserved = () => {}): Promise<void> {
+    let outcome = 'waits' as 'waits' | 'admitted' | Error;
+    const ended = new Promise<void>((wake) => {
+      const end = (how: typeof outcome) => {
+        outcome = how;
+        wake();
+      };
+      const admit = () => {
+        reserved();
+        end('admitted');
+      };
+      this.#line.add({ caller, arrivedMs: this.#clock.nowMs(), bytes, admit, reject: end });
+    });
+    for (this.#admit(); outcome === 'waits'; this.#admit()) {
+      let cancel = () => {};
+      const due = new Promise<void>((resolve) => {
+        cancel = this.#clock.setTimer(resolve, limits.lineReviewMs);
+      });
+      await Promise.race([ended, due]);
+      cancel();
+    }
+    if (outcome !== 'admitted') throw outcome;
+  }
+
+  release(bytes: number): void {
+    this.#bytes -= bytes;
+    this.#admit();
+  }
+
+  #admit(): void {
+    if (this.#line.length > 0) this.#line.review(this.#clock.nowMs());
+    for (let next = this.#line.first; next && this.#fits(next.bytes); next = this.#line.first) {
+      this.#line.take();
+      this.#bytes += next.bytes;
+      next.admit();
+    }
+  }
+
+  #fits(bytes: number): boolean {
+    return this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax;
+  }
+}
