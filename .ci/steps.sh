@@ -123,7 +123,7 @@ END
 # test/build.test.ts limits the sizes of the modules. Here wrangler must keep them apart.
 build_deployment() {
   npx wrangler deploy --dry-run --outdir "$scratch/deploy"
-  grep -q 'import("./edgetcd-' "$scratch/deploy/index.js"
+  grep -q 'import("./edgetcd-' "$scratch/deploy/worker.js"
 }
 
 # The first seeds of each profile.

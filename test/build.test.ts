@@ -46,7 +46,7 @@ it('an isolate compiles only so many bytes at its start, and for a request', asy
         names.add(path);
     return names;
   };
-  const start = withImports('index.js');
+  const start = withImports('worker.js');
   expect(start.size).toBe(2);
   expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(220_000);
   const [member, ...routes] = readdirSync(directory)

@@ -25,11 +25,12 @@ const { status } = spawnSync(process.execPath, [join(root, 'src/build/build_clie
 });
 if (status !== 0) process.exit(1);
 
-const worker = await buildWorker(join(dist, 'worker'));
+// Projects name this directory as their `base_dir`, and wrangler fails if a release lacks it.
+const worker = await buildWorker(dist);
 // The same as one file, for workerd and Miniflare, which are given no directory of modules.
 await build({
   ...workerBundle,
-  entryPoints: [join(dist, 'worker', 'index.js')],
+  entryPoints: [join(dist, 'worker.js')],
   outfile: join(dist, 'index.js'),
   minify: true,
 });
@@ -78,7 +79,8 @@ const page = await buildConsole(join(dist, 'console'));
 const { workerd, wrangler } = manifest.devDependencies;
 const program = await buildProgram(root, join(dist, 'cli'), { workerd, wrangler });
 const configuration = readFileSync(join(root, 'wrangler.toml'), 'utf8')
-  .replaceAll('.build/worker', 'worker')
+  .replaceAll('.build/worker"', '."')
+  .replace('.build/worker/', '')
   .replace('dist/console', 'console')
   // The console and the Worker are built already.
   .replace(/^# Builds the console.*\n\[build\]\n(?:.+\n)+\n/m, '');

@@ -1,4 +1,4 @@
-// Builds the Worker as modules: `index.js`, and `edgetcd-*.js`, most of which load at their first
+// Builds the Worker as modules: `worker.js`, and `edgetcd-*.js`, most of which load at their first
 // use. As a program it builds the deployment of this checkout.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const ENTRY = 'src/index.ts';
 const options = {
   ...workerBundle,
   absWorkingDir: root,
-  entryPoints: [ENTRY],
+  entryPoints: { worker: ENTRY },
   splitting: true,
   chunkNames: 'edgetcd-[hash]',
   metafile: true,
@@ -38,7 +38,8 @@ export async function buildWorker(outdir) {
   }
   const built = new Set(outputFiles.map(({ path }) => path));
   for (const name of readdirSync(outdir)) {
-    if (!built.has(join(outdir, name))) rmSync(join(outdir, name), { force: true });
+    const path = join(outdir, name);
+    if (name.startsWith('edgetcd-') && !built.has(path)) rmSync(path, { force: true });
   }
   return Object.keys(metafile.inputs);
 }

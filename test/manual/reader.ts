@@ -22,7 +22,7 @@ const PACKAGES = ['@cloudflare', 'jose', 'keyv', 'miniflare', 'vitest', 'zod'];
 /** The files of the package that are plain bundles, and their sources. */
 const BUNDLES = {
   index: 'src/index.ts',
-  'worker/index': 'src/index.ts',
+  worker: 'src/index.ts',
   'client/index': 'src/client/index.ts',
   'client/adapters/kv': 'src/client/adapters/kv.ts',
   'client/adapters/keyv': 'src/client/adapters/keyv.ts',
