@@ -17,7 +17,8 @@ const earlierState = await importPrevious<{ readonly receiveBackup: typeof recei
   "export { receiveBackup } from './src/server/state/restore.ts';",
   EARLIER,
 );
-const current = await releaseOf();
+/** At the feature level of that release, without which no rollback is possible. */
+const current = await releaseOf(undefined, 6);
 
 async function stopped(members: number): Promise<SmallPlan> {
   const shortLog = { ETCD_SNAPSHOT_COUNT: '5', ETCD_SNAPSHOT_CATCHUP_ENTRIES: '5' };
