@@ -6,8 +6,6 @@ import { bundleWorker, workerEntry } from '../../src/node/supervisor/bundle.ts';
 import { HOST } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
 import { describeExit, startWorkerd } from '../../src/node/supervisor/workerd.ts';
-import { compatibilityDate, compatibilityFlags } from '../../src/node/supervisor/workerd_config.ts';
-import { workerdProgram } from '../../src/node/supervisor/workerd_program.ts';
 import { assert } from '../../src/shared/lib/assert.ts';
 import { findFirstPort } from '../system.ts';
 import { Inspector } from './inspector.ts';
@@ -29,22 +27,11 @@ export interface SharedIsolate {
   stop(): Promise<void>;
 }
 
-const experimental = {
-  program: workerdProgram,
-  args: ['--experimental'],
-  compatibilityDate,
-  compatibilityFlags: [...compatibilityFlags, 'experimental'],
-};
-
-/**
- * @param entry a module that serves instead of the Worker, and imports it as './worker.js'
- * @param isExperimental the entry uses what workerd offers only to tests
- */
+/** @param entry a module that serves instead of the Worker, and imports it as './worker.js' */
 export async function startIsolate(
   signal: AbortSignal,
   variables: Readonly<Record<string, string>> = {},
   entry?: string,
-  isExperimental = false,
   worker = workerEntry,
 ): Promise<SharedIsolate> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-isolate-'));
@@ -55,7 +42,6 @@ export async function startIsolate(
   const running = await startWorkerd({
     script: await bundleWorker(worker),
     ...(entry !== undefined && { entry }),
-    ...(isExperimental && { runtime: experimental }),
     bindings: {
       ALLOW_NONE_AUTHENTICATION: 'yes',
       EDGETCD_FEATURE_DELAY: '0',

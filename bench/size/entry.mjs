@@ -12,8 +12,8 @@ export class EtcdMember extends Member {
       counters.aborts.push(reason);
       abort(reason);
     };
-    const pages = Math.floor(env.BENCH_DATABASE_BYTES / 4_096);
-    if (pages > 0) ctx.storage.sql.setMaxPageCountForTest(pages);
+    const bytesMax = Number(env.BENCH_DATABASE_BYTES);
+    if (bytesMax > 0) refuseAtCommit(ctx.storage.sql, bytesMax, abort);
     countRows(ctx.storage.sql);
     counters.instances++;
     super(ctx, env);
@@ -23,6 +23,23 @@ export class EtcdMember extends Member {
   reset() {
     this.#abort('the benchmark resets the member');
   }
+}
+
+/** No statement fails: writes that end beyond the limit are lost, and so is their instance. */
+function refuseAtCommit(sql, bytesMax, abort) {
+  const exec = sql.exec.bind(sql);
+  let isWriting = false;
+  const commit = () => {
+    isWriting = false;
+    if (sql.databaseSize > bytesMax) abort('Exceeded the maximum database size.');
+  };
+  sql.exec = (query, ...bindings) => {
+    if (!isWriting && !query.startsWith('SELECT')) {
+      isWriting = true;
+      queueMicrotask(commit);
+    }
+    return exec(query, ...bindings);
+  };
 }
 
 /** A cursor knows its rows once it has been read, which is before the next statement. */

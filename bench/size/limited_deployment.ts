@@ -43,11 +43,12 @@ export function startDeployed(
     // A deployment's defaults instead of the launcher's.
     ALLOW_NONE_AUTHENTICATION: '',
     EDGETCD_RECLAIM_SPACE: '',
+    EDGETCD_SELF_HOSTED: '',
     ETCD_HEARTBEAT_INTERVAL: '',
     ETCD_ELECTION_TIMEOUT: '',
   };
   const entry = readFileSync(new URL('entry.mjs', import.meta.url), 'utf8');
-  return startIsolate(signal, variables, entry, bytesMax > 0, worker);
+  return startIsolate(signal, variables, entry, worker);
 }
 
 /** The deployed shape, under the platform's limits of memory and CPU time. */
@@ -62,7 +63,7 @@ export class LimitedDeployment {
 
   /**
    * @param quotaBytes null: the default
-   * @param bytesMax SQLite refuses rows beyond this size; 0: never
+   * @param bytesMax a commit fails beyond this size; 0: never
    */
   static async start(
     members: number,

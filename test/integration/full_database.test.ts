@@ -4,10 +4,13 @@ import type { PutBuilder } from '../../src/client/index.ts';
 import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { cases } from '../support/cases.ts';
 import { releaseOf } from '../support/testing/site.ts';
-import { SmallPlan } from '../support/testing/small_plan.ts';
+import { drawRefusal, LOCAL, SmallPlan } from '../support/testing/small_plan.ts';
 
 const release = await releaseOf();
 const HOUR_SECONDS = 3_600;
+/** For each way. */
+const SEEDS = Number(process.env['FULL_SEEDS'] ?? cases(10));
+const FIRST_SEED = Number(process.env['FULL_FIRST_SEED'] ?? 0);
 
 interface Way {
   readonly shape?: (put: PutBuilder, lease: bigint) => PutBuilder;
@@ -50,11 +53,11 @@ const WAYS: Record<string, Way> = {
 };
 
 describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, way) => {
-  const first = 101 * Object.keys(WAYS).indexOf(name);
-  it.each(Array.from({ length: cases(10) }, (_, i) => first + i))('seed %i', async (seed) => {
+  const first = FIRST_SEED + 101 * Object.keys(WAYS).indexOf(name);
+  it.each(Array.from({ length: SEEDS }, (_, i) => first + i))('seed %i', async (seed) => {
     const prng = seededPrng(seed);
     const variables = seed % 3 === 1 ? { ETCD_QUOTA_BACKEND_BYTES: '2000000000' } : {};
-    const plan = new SmallPlan(release, prng, seed % 2 === 0 ? 1 : 3, variables);
+    const plan = new SmallPlan(release, prng, seed % 2 === 0 ? 1 : 3, variables, drawRefusal(prng));
     const { etcd, site } = plan;
     const lease = await plan.persist(() => etcd.lease(HOUR_SECONDS, { keepalive: false }).grant());
     const valueBytes = intBetween(prng, 0, 2) === 0 ? 1_000 : 0;
@@ -97,11 +100,72 @@ describe('a database at its limit', () => {
     expect((await site.hurry(etcd.put('again', ''))).revision).toBe(revision + 1);
   });
 
-  it('finishes a deletion at a limit that no plan has', async () => {
-    const plan = new SmallPlan(release, seededPrng(2), 1, { ETCD_QUOTA_BACKEND_BYTES: '450000' });
+  it.each([
+    [false, 1],
+    [true, 4],
+  ])('finishes a deletion at a limit that no plan has; at the commit: %s', async (is, failures) => {
+    const quota = { ETCD_QUOTA_BACKEND_BYTES: '450000' };
+    const plan = new SmallPlan(release, seededPrng(2), 1, quota, { ...LOCAL, isAtCommit: is });
     await plan.fill('k:');
     for (const database of plan.databases) database.bytesMax = database.databaseSize + 60_000;
     await plan.persist(() => plan.etcd.delete().prefix('k:'));
+    expect([await plan.count('k:'), plan.failures]).toEqual([0, failures]);
+  });
+
+  it('is found also where only named clusters make room', async () => {
+    const plan = new SmallPlan(release, seededPrng(1), 1, { EDGETCD_RECLAIM_SPACE: 'named' });
+    await plan.fill('k:');
+    await plan.persist(() => plan.etcd.delete().prefix('k:'));
     expect([await plan.count('k:'), plan.failures]).toEqual([0, 1]);
+  });
+});
+
+describe('followers whose databases are larger than that of their leader', () => {
+  async function uneven(variables = {}) {
+    const plan = new SmallPlan(release, seededPrng(3), 3, {
+      ETCD_QUOTA_BACKEND_BYTES: '2000000000',
+      // A flush and the log are as small beside the database as in one of 1 GB.
+      ETCD_SNAPSHOT_COUNT: '10',
+      ETCD_SNAPSHOT_CATCHUP_ENTRIES: '10',
+      ...variables,
+    });
+    const { etcd } = plan;
+    const { members } = await plan.persist(() => etcd.call('/v3/cluster/member/list', {}));
+    await plan.persist(() => etcd.put('other', 'stays'));
+    const { leader } = await plan.persist(() => etcd.maintenance.status());
+    const name = members.find(({ ID }) => ID === leader)?.name ?? '';
+    plan.site.object(name).database.bytesMax *= 2;
+    return plan;
+  }
+
+  it.each(['all', 'none'])('stop its writes, with EDGETCD_RECLAIM_SPACE=%s', async (scope) => {
+    const plan = await uneven({ EDGETCD_RECLAIM_SPACE: scope });
+    await plan.fill('k:');
+    for (let i = 0; i < 30; i++) {
+      const put = plan.persist(() => plan.etcd.put(`k:${i}`, 'v'.repeat(10_000)));
+      await expect(put).rejects.toThrow('database space exceeded');
+    }
+    await plan.persist(() => plan.etcd.delete().prefix('k:'));
+    if (scope === 'all') await plan.persist(() => plan.etcd.put('again', ''));
+    expect([await plan.count('k:'), plan.failures]).toEqual([0, 2]);
+  });
+
+  it('drop history, and let the writes go on', async () => {
+    const plan = await uneven();
+    for (let i = 0; i < 100; i++) {
+      await plan.site.clock.advance(20);
+      const puts = Array.from({ length: 32 }, (_, k) =>
+        plan.etcd.put(`${k}`).value('v'.repeat(500)),
+      );
+      await plan.persist(() =>
+        plan.etcd
+          .txn()
+          .then(...puts)
+          .commit(),
+      );
+    }
+    await plan.site.clock.advance(5_000);
+    const alarms = await plan.persist(() => plan.etcd.maintenance.alarms());
+    expect([alarms, plan.failures]).toEqual([[], 2]);
   });
 });

@@ -177,6 +177,36 @@ it('reads few rows for each replaced key of a cache that fills its quota', async
   expect(((await rowsRead()) - before) / rounds).toBeLessThan(100);
 });
 
+describe('the metric edgetcd_nearly_full', () => {
+  /** Its values after each of so many writes. */
+  async function shown(
+    variables: Record<string, string>,
+    keyOf: (i: number) => string,
+    count = 45,
+  ) {
+    await using cluster = await small(1, variables);
+    const etcd = cluster.client();
+    let values = '';
+    for (let i = 0; i < count; i++) {
+      await etcd.put(keyOf(i), VALUE);
+      values += /^edgetcd_nearly_full (\d)$/m.exec(await etcd.maintenance.metrics())?.[1];
+    }
+    return values;
+  }
+
+  it('leaves out history that the cluster drops by itself', async () => {
+    expect(await shown({}, () => 'doc', 120)).toBe('0'.repeat(120));
+  });
+
+  it.each([
+    ['live data', {}, String],
+    ['history that stays', { ETCD_AUTO_COMPACTION_RETENTION: '0' }, () => 'doc'],
+    ["history that etcd's operator drops", { EDGETCD_RECLAIM_SPACE: 'none' }, () => 'doc'],
+  ])('warns of %s before a write fails', async (_, variables, keyOf) => {
+    expect(await shown(variables, keyOf)).toMatch(/^0{35,}1{3,}$/);
+  });
+});
+
 it('leaves the alarm of an operator active', async () => {
   await using cluster = await small(1);
   const etcd = cluster.client();

@@ -33,8 +33,8 @@ export const SIZE_MUTANTS: readonly Mutant[] = [
     'deletion-needs-room',
     'a full database keeps its table of tombstones',
     'state/state_machine.ts',
-    'this.roomBytes < 0 &&',
-    'this.roomBytes < 0 && !MUTATED &&',
+    'this.space().isFull &&',
+    'this.space().isFull && !MUTATED &&',
   ),
   mutant(
     'scan-in-one-event',

@@ -116,6 +116,7 @@ function launch(
   const v8Flags = spec.v8Flags ?? process.env['EDGETCD_V8_FLAGS']?.split(' ').filter(Boolean);
   const variables = {
     EDGETCD_VERSION_INDEX_BYTES: String(versionIndexBytes),
+    EDGETCD_SELF_HOSTED: 'true',
     // These members stand in for etcd's, whose operators and clients compact.
     EDGETCD_RECLAIM_SPACE: 'named',
     ...spec.bindings,

@@ -26,6 +26,7 @@ describe('maintenance settings', () => {
       keepsHistory: false,
       hasDefaultQuota: true,
       isOnFreePlan: false,
+      isSelfHosted: false,
       reclaimSpace: 'all',
       corruptCheckMs: defaults.corruptCheckMs,
       initialCorruptCheck: false,

@@ -29,6 +29,8 @@ export interface MaintenanceEnv {
   readonly EDGETCD_MIN_FEATURE_LEVEL?: string;
   /** Only commands that open a data directory set it: the member serves only the operator. */
   readonly EDGETCD_RESTORE?: string;
+  /** Only the supervisor sets it. */
+  readonly EDGETCD_SELF_HOSTED?: string;
 }
 
 export interface MaintenanceConfig {
@@ -39,6 +41,8 @@ export interface MaintenanceConfig {
   readonly hasDefaultQuota: boolean;
   /** The quota is that of the Free plan's smaller database. */
   readonly isOnFreePlan: boolean;
+  /** The database is on a disk, and no plan limits it. */
+  readonly isSelfHosted: boolean;
   /** The clusters that drop history when they are full, and disarm NOSPACE when they have room. */
   readonly reclaimSpace: (typeof RECLAIM_SCOPES)[number];
   /** Null if it is off. */
@@ -78,6 +82,7 @@ export function maintenanceConfig(
     quotaNotice: quota.notice,
     hasDefaultQuota: configured === 0,
     isOnFreePlan: false,
+    isSelfHosted: read.flag('EDGETCD_SELF_HOSTED', false),
     reclaimSpace: read.choice('EDGETCD_RECLAIM_SPACE', RECLAIM_SCOPES, 'all'),
     autoCompaction: plan,
     hasRetention,

@@ -1,4 +1,5 @@
 import { EtcdError } from '../../shared/api/errors/error.ts';
+import { spaceOf } from '../../shared/config/space/space_of.ts';
 import { limits } from '../../shared/config.ts';
 import { compareBytes, concatBytes, EMPTY_BYTES } from '../../shared/lib/bytes.ts';
 import { ALL_KEYS, isInRange, keyAfter, prefixRange } from './mvcc/key_range.ts';
@@ -118,7 +119,7 @@ export class SnapshotOverlays {
     this.#keptBytes += bytes;
     if (this.#keptBytes < limits.fullKeptBytes) return true;
     this.#keptBytes = 0;
-    return this.#store.roomBytes() >= 0;
+    return !spaceOf({ roomBytes: this.#store.roomBytes() }).isFull;
   }
 
   *#rows(snapshot: Open): Generator<SnapshotRow> {

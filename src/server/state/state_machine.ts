@@ -10,6 +10,7 @@ import type {
   TxnResponse,
 } from '../../shared/api/gen/rpc_pb.ts';
 import type { Feature } from '../../shared/config/features.ts';
+import { type QuotaUse, type Space, spaceOf } from '../../shared/config/space/space_of.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import type { ApplyResult, ProposalId } from './apply_result.ts';
@@ -87,6 +88,7 @@ export class StateMachine {
   readonly #compactor: Compactor;
   readonly largeValues: LargeValuesMove;
   readonly events: EventReader;
+  readonly sizes: Sizes;
   readonly #origins: ProposalDedup;
   #appliedIndex: number;
   #appliedTerm: number;
@@ -112,12 +114,12 @@ export class StateMachine {
     this.#overlays = new SnapshotOverlays(this.#store);
     this.reads = new Reads(this.#parts, (table, range) => this.#openOverlay([table], range));
     this.#unfinished = meta.unfinished;
-    const { historyCacheBytesMax } = options.memory;
-    this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta, historyCacheBytesMax);
+    this.#compactor = new Compactor(this.#store, this.#parts.mvcc, meta, options.memory);
     // A reader of the previous instance, or of the snapshot's sender, may have held it up.
     this.#wasCompactionHeld = this.#compactor.pending;
     this.largeValues = new LargeValuesMove(this.#store, this.#parts.mvcc, this.#parts.largeValues);
     this.events = new EventReader(this.#parts.mvcc, this.#parts.largeValues, this.#parts.leases);
+    this.sizes = new Sizes(this.#parts.mvcc);
     this.#origins = meta.origins;
     this.#appliedIndex = meta.appliedIndex;
     this.#appliedTerm = meta.appliedTerm;
@@ -332,7 +334,7 @@ export class StateMachine {
 
   #writeChanges(): void {
     // An open snapshot would lack the dropped rows without saying so.
-    if (this.roomBytes < 0 && this.#parts.mvcc.dropTombstones()) this.#overlays.cancel();
+    if (this.space().isFull && this.#parts.mvcc.dropTombstones()) this.#overlays.cancel();
     this.#parts.flush();
     this.#writeMeta();
     this.#unflushedCommands = 0;
@@ -473,10 +475,6 @@ export class StateMachine {
     return this.#parts.v2;
   }
 
-  get sizes(): Sizes {
-    return new Sizes(this.#parts.mvcc);
-  }
-
   /** The prefixes with read leases. */
   get seal(): SealReader {
     return this.#parts.seal;
@@ -515,10 +513,9 @@ export class StateMachine {
   }
 
   get status(): StateStatus {
-    const dbSizeBytes = this.sizeBytes;
     return {
-      dbSizeBytes,
-      dbSizeInUseBytes: dbSizeBytes,
+      dbSizeBytes: this.sizeBytes,
+      dbSizeInUseBytes: this.sizeBytes,
       unflushedBytes: this.#parts.unflushedBytes,
       unflushedCommands: this.#unflushedCommands,
       keyCount: this.#parts.mvcc.keyCount,
@@ -533,9 +530,13 @@ export class StateMachine {
     return this.#sizeBytes + this.#parts.mvcc.unflushedBytes;
   }
 
-  /** What the database can take besides the unflushed changes; below zero it is full. */
-  get roomBytes(): number {
-    return this.#store.roomBytes() - this.#parts.mvcc.unflushedBytes;
+  /** What the member may do at its size, with the unflushed changes. */
+  space(use?: QuotaUse): Space {
+    const { isCompactionHeld, sizeBytes, largeValues } = this;
+    const roomBytes = this.#store.roomBytes() - this.#parts.mvcc.unflushedBytes;
+    const isShrinking = largeValues.areSeparate && largeValues.areMoving;
+    const { stuckBytes } = this.sizes;
+    return spaceOf({ roomBytes, sizeBytes, isCompactionHeld, isShrinking, stuckBytes }, use);
   }
 
   /**

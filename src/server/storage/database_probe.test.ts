@@ -1,67 +1,117 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { limits } from '../../shared/config.ts';
 import { Database } from '../../testing/sql/database.ts';
-import { freePlanLimit } from './database_probe.ts';
+import { freePlanLimit, isNearFreePlan, isProbing, probe } from './database_probe.ts';
 import { MetaTable } from './meta_table.ts';
+import { Reserve } from './reserve.ts';
 import { Sql, type SqlValue } from './sql.ts';
 
-/** A database with so many bytes of other rows, which takes no rows beyond its limit. */
-function platform(bytes: number, bytesMax: number, refusal = 'SQLITE_FULL') {
+type Place = 'statement' | 'commit';
+
+/** A database with so many bytes of other rows, where no row beyond the limit becomes durable. */
+function platform(bytes: number, bytesMax: number, place: Place = 'statement') {
   const database = new Database();
-  const sizes = { peak: 0, now: () => bytes + database.databaseSize };
+  const site = { peak: 0, restarts: 0, isReset: (_step: number) => false, isBroken: false };
+  const size = () => bytes + database.databaseSize;
+  let [steps, isOver] = [0, false];
   const sql = new Sql({
     exec(query, ...bindings) {
-      if (query.includes('INTO log_') && sizes.now() > bytesMax) throw new Error(refusal);
-      sizes.peak = Math.max(sizes.peak, sizes.now());
-      return database.exec(query, ...bindings);
+      if (isOver) throw new Error('the instance has ended');
+      if (site.isBroken && query.includes('INTO log_')) throw new Error('out of memory');
+      const cursor = database.exec(query, ...bindings);
+      site.peak = Math.max(site.peak, size());
+      if (place === 'statement' && size() > bytesMax) throw new Error('any text');
+      return cursor;
     },
     get databaseSize() {
-      return sizes.now();
+      return size();
     },
   });
-  const start = (quota = 0) =>
-    freePlanLimit(sql, { transactionSync: (body) => database.transaction(body) }, quota) !== null;
-  return { sql, sizes, start };
+  const transactionSync = <T>(body: () => T): T =>
+    database.transaction(() => {
+      const result = body();
+      isOver = size() > bytesMax || site.isReset(steps++);
+      if (isOver) throw new Error('the instance has ended');
+      return result;
+    });
+  const meta = new MetaTable(sql);
+  /** Starts instances until one serves. @returns the limit that it knows */
+  const start = async (quota = 0): Promise<number | null> => {
+    for (; site.restarts < 100; site.restarts++, isOver = false) {
+      const known = freePlanLimit(meta, quota);
+      if (known !== null || !(isProbing(meta) || isNearFreePlan(sql, meta))) return known;
+      const storage = { transactionSync, sync: async () => {} };
+      const found = await probe(sql, storage, meta, quota).catch(() => undefined);
+      if (found !== undefined) return found;
+    }
+    throw new Error('the member does not start');
+  };
+  return { sql, meta, site, size, start };
 }
 
-it.each([8e8, 2e9])('writes nothing into a database of %i bytes, far from the limit', (bytes) => {
-  const { sizes, start } = platform(bytes, 1e10);
-  expect(start()).toBe(false);
-  expect(sizes.peak).toBeLessThan(bytes + 100_000);
+it.each([8e8, 2e9])('writes nothing into a database of %i bytes, far from the limit', async (n) => {
+  const { site, start } = platform(n, 1e10);
+  expect(await start()).toBeNull();
+  expect(site.peak).toBeLessThan(n + 100_000);
 });
 
-it('finds the limit at one start, frees the space again, and remembers the refusal', () => {
-  const { sizes, start } = platform(990_000_000, 1e9);
-  expect(start()).toBe(true);
-  sizes.peak = 0;
-  expect(start()).toBe(true);
-  expect(sizes.peak).toBeLessThan(990_100_000);
+describe.each<Place>(['statement', 'commit'])('with a refusal at the %s', (place) => {
+  it('finds the limit, frees the space again, and remembers it', async () => {
+    const { site, size, start } = platform(990_000_000, 1e9, place);
+    const limit = await start();
+    expect(limit).toBeGreaterThan(1e9 - 2 * limits.reserveRowBytes);
+    expect(limit).toBeLessThanOrEqual(1e9);
+    expect(site.restarts).toBe(place === 'commit' ? limits.probeAttempts : 0);
+    expect(size()).toBeLessThan(990_100_000);
+    site.peak = 0;
+    expect(await start()).toBe(limit);
+    expect(site.peak).toBeLessThan(990_100_000);
+  });
+
+  it('keeps a limit for one instance only if no step was durable', async () => {
+    const { meta, start } = platform(999_900_000, 1e9, place);
+    expect(await start()).toBeGreaterThan(999_900_000);
+    expect([freePlanLimit(meta, 0), isProbing(meta)]).toEqual([null, false]);
+  });
 });
 
-it('forgets the refusal when the operator sets another quota', () => {
-  const { sql, start } = platform(990_000_000, 1e10);
-  new MetaTable(sql).set('probeFailures', 1_000);
-  expect([start(), start(5e9)]).toEqual([true, false]);
+it('forgets the refusal when the operator sets another quota', async () => {
+  const { meta, start } = platform(990_000_000, 1e10);
+  meta.set('probeFailures', 1_000);
+  expect([await start(), await start(5e9)]).toEqual([limits.freePlanBytes, null]);
 });
 
-it('does not probe again until the database has grown', () => {
-  const { sizes, start } = platform(990_000_000, 1e10);
-  expect(start()).toBe(false);
-  expect(sizes.peak).toBeGreaterThan(990_000_000 + limits.probeRoomBytes);
-  sizes.peak = 0;
-  expect(start()).toBe(false);
-  expect(sizes.peak).toBeLessThan(990_100_000);
+it('keeps the usual reserve, and does not probe again until the database has grown', async () => {
+  const { sql, meta, site, size, start } = platform(990_000_000, 1e10);
+  expect(await start()).toBeNull();
+  expect(site.peak).toBeGreaterThan(size() + limits.probeRoomBytes);
+  const { bytes } = new Reserve(sql, meta);
+  expect(Math.abs(bytes - limits.reserveBytes)).toBeLessThan(limits.reserveRowBytes);
+  expect(Math.abs(size() - 990_000_000 - bytes)).toBeLessThan(10_000);
+  site.peak = 0;
+  expect(await start()).toBeNull();
+  expect(site.peak).toBe(size());
 });
 
-it('takes no other failure for a limit, and lets the member start', () => {
-  const { start } = platform(990_000_000, 1e9, 'internal error');
-  expect([start(), start(), start()]).toEqual([false, false, false]);
+it('takes no resets for a limit, although two of three steps meet one', async () => {
+  const { site, start } = platform(990_000_000, 1e10);
+  site.isReset = (step) => step % 3 > 0;
+  expect([await start(), site.restarts > 50]).toEqual([null, true]);
 });
 
-it('does not trust the unfinished probes of an earlier release', () => {
-  const { sql, start } = platform(600_000_000, 1e10);
-  new MetaTable(sql).set('probeFailures', 2);
-  expect(start()).toBe(false);
+it('takes no failure of all large rows for a limit', async () => {
+  const { meta, site, start } = platform(990_000_000, 1e10);
+  site.isReset = (step) => (site.isBroken = step === 5);
+  await expect(start()).rejects.toThrow('does not start');
+  expect(freePlanLimit(meta, 0)).toBeNull();
+  [site.isBroken, site.restarts] = [false, 0];
+  expect(await start()).toBeNull();
+});
+
+it('does not trust the unfinished probes of an earlier release', async () => {
+  const { meta, start } = platform(600_000_000, 1e10);
+  meta.set('probeFailures', 2);
+  expect(await start()).toBeNull();
 });
 
 // Node 20 has no SQLite.
@@ -76,33 +126,27 @@ interface NodeSqlite {
   };
 }
 
-it.runIf(sqlite)('leaves the transaction of the event intact when SQLite refuses', () => {
+it.runIf(sqlite)('leaves the transaction of the event intact when SQLite refuses', async () => {
   const database = new (sqlite as NodeSqlite).DatabaseSync(':memory:');
   database.exec('PRAGMA max_page_count = 1000; BEGIN');
   const sql = new Sql({
     databaseSize: 990_000_000,
     exec(query, ...bindings) {
-      try {
-        const rows = database.prepare(query).all(...bindings);
-        return {
-          raw: () => rows.map(Object.values),
-          toArray: () => rows,
-          rowsRead: 0,
-          rowsWritten: 0,
-        };
-      } catch (error) {
-        throw (error as { errcode: number }).errcode === 13 ? new Error('SQLITE_FULL') : error;
-      }
+      const rows = database.prepare(query).all(...bindings);
+      const raw = () => rows.map(Object.values);
+      return { raw, toArray: () => rows, rowsRead: 0, rowsWritten: 0 };
     },
   });
   const transactionSync = <T>(body: () => T): T => {
     database.exec('SAVEPOINT probe');
     try {
       return body();
-    } finally {
+    } catch (error) {
       database.exec('ROLLBACK TO probe');
+      throw error;
     }
   };
-  expect(freePlanLimit(sql, { transactionSync }, 0)).toBe(990_000_000);
+  const storage = { transactionSync, sync: async () => {} };
+  expect(await probe(sql, storage, new MetaTable(sql), 0)).toBe(990_000_000);
   expect(() => database.exec('COMMIT')).not.toThrow();
 });

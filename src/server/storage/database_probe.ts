@@ -1,89 +1,91 @@
 import { limits } from '../../shared/config.ts';
-import { messageOf } from '../../shared/lib/error.ts';
-import { MetaTable } from './meta_table.ts';
+import type { MetaTable } from './meta_table.ts';
 import { Reserve } from './reserve.ts';
 import type { Sql } from './sql.ts';
+import type { Durability } from './sql_disk.ts';
 
-const TABLE = 'log_probe';
-/**
- * Earlier releases count unfinished probes in this row, up to two, which proves nothing. They read
- * {@link REFUSED} as a small database too.
- */
-const RESULT_ROW = 'probeFailures';
+/** The attempts at the next step of a probe, or {@link REFUSED}; 0 outside a probe. */
+const ATTEMPTS_ROW = 'probeFailures';
 const REFUSED = 1_000;
-/** The size to which the platform has let the database grow. */
+/** The size at which the database has been durable. */
 const REACHED_ROW = 'probedBytes';
-/** The size at which it has refused rows, and the quota that was set then. */
+/** The size beyond which it has not, and the quota that was set then. */
 const LIMIT_ROW = 'refusedBytes';
 const SETTING_ROW = 'refusedQuota';
 
-interface Transactions {
-  transactionSync<T>(body: () => T): T;
-}
-
 /**
- * The database's limit if it is the 1 GB of the Free plan; else null. No API tells that, and an
- * ordinary write beyond the limit ends the instance before it can record anything. So a member that
- * starts near that size checks that there is room for its next writes. Only a refusal counts.
+ * The recorded limit of the Free plan, or null.
  * @param setting the quota that the operator has set, or 0. Another one may come with another plan.
  */
-export function freePlanLimit(sql: Sql, storage: Transactions, setting: number): number | null {
-  const meta = new MetaTable(sql);
-  const result = meta.number(RESULT_ROW) ?? 0;
-  if (result === REFUSED && (meta.number(SETTING_ROW) ?? 0) === setting) {
-    return meta.number(LIMIT_ROW) ?? limits.freePlanBytes;
-  }
-  if (result > 0 && result !== REFUSED) {
-    sql.run(`DROP TABLE IF EXISTS ${TABLE}`);
-    meta.set(RESULT_ROW, 0);
-  }
-  const bytes = sql.databaseBytes;
-  if (bytes < limits.probeFromBytes || bytes > limits.probeToBytes) return null;
-  if (bytes + limits.probeRoomBytes <= (meta.number(REACHED_ROW) ?? 0)) return null;
-  const target = bytes + limits.probeBytes;
-  const outcome = tryToGrow(sql, storage, target);
-  if (outcome === 'grown') meta.set(REACHED_ROW, target);
-  if (typeof outcome !== 'number') return null;
-  new Reserve(sql, meta).release();
-  meta.set(RESULT_ROW, REFUSED);
-  meta.set(LIMIT_ROW, outcome);
-  meta.set(SETTING_ROW, setting);
-  return outcome;
+export function freePlanLimit(meta: MetaTable, setting: number): number | null {
+  const isKnown =
+    meta.number(ATTEMPTS_ROW) === REFUSED && (meta.number(SETTING_ROW) ?? 0) === setting;
+  return isKnown ? (meta.number(LIMIT_ROW) ?? limits.freePlanBytes) : null;
 }
 
-/** The last bytes of a database of this size, which are for the work that empties it. */
-export function headroomOf(bytes: number): number {
-  return Math.min(limits.headroomBytes, limits.headroomShareMax * bytes);
+/** Whether the database may be at the Free plan's limit, and knows of no room for an event. */
+export function isNearFreePlan({ databaseBytes: bytes }: Sql, meta: MetaTable): boolean {
+  return mayBeFreePlan(bytes) && bytes + limits.probeRoomBytes > (meta.number(REACHED_ROW) ?? 0);
 }
 
-/** The limit of a database of any size, if less than its headroom is left; else null. */
-export function nearbyLimit(sql: Sql, storage: Transactions): number | null {
-  const bytes = sql.databaseBytes;
-  const outcome = tryToGrow(sql, storage, bytes + headroomOf(bytes));
-  return typeof outcome === 'number' ? outcome : null;
+export function isProbing(meta: MetaTable): boolean {
+  return attemptsIn(meta) > 0;
 }
 
 /**
- * Rolls its rows back, so the storage has nothing to confirm and the member waits for nothing.
- * @returns after a refusal, the size that the database had reached
+ * Finds out whether the database can grow. No API tells its limit, and the platform refuses rows in
+ * many words: at their statement, or at the commit by ending the instance. So the probe grows the
+ * reserve step by step, and counts each attempt in a row that is durable before it. The limit is
+ * the size at which all attempts have failed, while rows as large that needed no room were written.
+ * @param setting records a limit of the Free plan, see {@link freePlanLimit}; null: no plan applies
+ * @returns the limit; null if none is near
  */
-function tryToGrow(sql: Sql, storage: Transactions, bytes: number): 'grown' | 'failed' | number {
-  const body = new Uint8Array(limits.reserveRowBytes / 2);
-  const grown = new Error('the probe is over');
-  let reached = sql.databaseBytes;
-  try {
-    return storage.transactionSync(() => {
-      sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
-      for (let at = 0; reached < bytes; at += 2) {
-        // With two rows, SQLite keeps a statement journal, and a refusal ends only the statement.
-        // With one, it rolls back the whole transaction, for which the platform ends the instance.
-        sql.run(`INSERT INTO ${TABLE} VALUES (?, ?), (?, ?)`, at, body, at + 1, body);
-        reached = sql.databaseBytes;
+export async function probe(
+  sql: Sql,
+  storage: Durability,
+  meta: MetaTable,
+  setting: number | null,
+): Promise<number | null> {
+  const wanted = Math.min(limits.probeBytes, limits.headroomShareMax * sql.databaseBytes);
+  for (let failed = attemptsIn(meta); failed < limits.probeAttempts; failed = attemptsIn(meta)) {
+    const reserve = new Reserve(sql, meta);
+    // A database at its limit has room for the count only without the reserve.
+    if (failed === 0) reserve.release();
+    else reserve.rewrite(failed);
+    meta.set(ATTEMPTS_ROW, failed + 1);
+    await storage.sync();
+    try {
+      while (reserve.bytes < wanted) {
+        storage.transactionSync(() => {
+          reserve.add();
+          meta.set(ATTEMPTS_ROW, 1);
+        });
+        await storage.sync();
       }
-      throw grown;
-    });
-  } catch (error) {
-    if (error === grown) return 'grown';
-    return messageOf(error).includes('SQLITE_FULL') ? reached : 'failed';
+    } catch {
+      continue;
+    }
+    const reached = sql.databaseBytes;
+    reserve.trim();
+    meta.set(REACHED_ROW, reached);
+    meta.set(ATTEMPTS_ROW, 0);
+    return null;
   }
+  const [limit, reserve] = [sql.databaseBytes, new Reserve(sql, meta)];
+  // If no step at all was durable, the cause may be another one, and the next start asks again.
+  const isPlan = setting !== null && reserve.bytes > 0 && mayBeFreePlan(limit);
+  reserve.release();
+  meta.set(ATTEMPTS_ROW, isPlan ? REFUSED : 0);
+  if (!isPlan) return limit;
+  meta.set(LIMIT_ROW, limit);
+  meta.set(SETTING_ROW, setting);
+  return limit;
+}
+
+function attemptsIn(meta: MetaTable): number {
+  return (meta.number(ATTEMPTS_ROW) ?? 0) % REFUSED;
+}
+
+function mayBeFreePlan(bytes: number): boolean {
+  return bytes >= limits.probeFromBytes && bytes <= limits.probeToBytes;
 }

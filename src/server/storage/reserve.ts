@@ -28,23 +28,46 @@ export class Reserve {
 
   /** Adds some rows, if the database is large and the reserve is not complete. */
   grow(): void {
-    for (let rows = 0; rows < limits.reserveRowsPerStep; rows++) this.#addRow();
+    if (!this.#isNeeded) return;
+    const bytes = this.#bytes + limits.reserveRowsPerStep * limits.reserveRowBytes;
+    while (this.#bytes < Math.min(bytes, limits.reserveBytes)) this.add();
   }
 
-  #addRow(): void {
+  add(): void {
     const sql = this.#sql;
     const before = sql.databaseBytes;
-    if (before < limits.reserveFromBytes || this.#bytes >= limits.reserveBytes) return;
     sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
-    const body = new Uint8Array(limits.reserveRowBytes);
-    sql.run(`INSERT OR REPLACE INTO ${TABLE} VALUES (?, ?)`, this.#bytes, body);
-    this.#save(this.#bytes + sql.databaseBytes - before);
+    this.#write(this.#bytes, 0);
+    this.#save(this.#bytes + Math.max(limits.reserveRowBytes, sql.databaseBytes - before));
+  }
+
+  /** Writes as much as {@link add} without growing. @param fill SQLite skips equal pages */
+  rewrite(fill: number): void {
+    if (this.#bytes > 0) this.#write(0, fill);
+  }
+
+  /** Returns to the usual size after a probe. */
+  trim(): void {
+    if (!this.#isNeeded) return this.release();
+    const before = this.#sql.databaseBytes;
+    this.#sql.run(`DELETE FROM ${TABLE} WHERE at >= ?`, limits.reserveBytes);
+    this.#save(this.#bytes + this.#sql.databaseBytes - before);
   }
 
   release(): void {
     if (this.#bytes === 0) return;
     this.#sql.run(`DROP TABLE IF EXISTS ${TABLE}`);
     this.#save(0);
+  }
+
+  get #isNeeded(): boolean {
+    return this.#sql.databaseBytes - this.#bytes >= limits.reserveFromBytes;
+  }
+
+  /** With two rows, SQLite keeps a statement journal, and a refusal need not end the instance. */
+  #write(at: number, fill: number): void {
+    const body = new Uint8Array(limits.reserveRowBytes / 2).fill(fill);
+    this.#sql.run(`INSERT OR REPLACE INTO ${TABLE} VALUES (?, ?), (?, ?)`, at, body, at + 1, body);
   }
 
   #save(bytes: number): void {

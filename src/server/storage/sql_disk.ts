@@ -1,4 +1,5 @@
 import { logBudget } from '../../shared/config/disk.ts';
+import { type Space, spaceOf } from '../../shared/config/space/space_of.ts';
 import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import { inBackground } from '../../shared/lib/background.ts';
@@ -68,10 +69,10 @@ export class SqlDisk implements MemberDisk {
     );
     const { segmentBytes } = logBudget(quotaBytes);
     this.#log = new LogTable(sql, this.meta, this.#snapshot.index, () =>
-      this.state.roomBytes() < 0 ? Math.min(segmentBytes, limits.fullSegmentBytes) : segmentBytes,
+      this.isFull ? Math.min(segmentBytes, limits.fullSegmentBytes) : segmentBytes,
     );
     this.#reserve = new Reserve(sql, this.meta);
-    if (this.#reserve.bytes > 0 && this.#isFull) this.#reserve.release();
+    if (this.#reserve.bytes > 0 && !this.#space.keepsReserve) this.#reserve.release();
   }
 
   load(): LoadedLog {
@@ -140,7 +141,7 @@ export class SqlDisk implements MemberDisk {
   compact(meta: SnapshotMeta): void {
     this.#saveSnapshot(meta);
     this.#log.compact(meta.index);
-    if (!this.#isFull && this.state.roomBytes() > limits.reserveBytes) this.#reserve.grow();
+    if (this.#space.growsReserve) this.#reserve.grow();
   }
 
   /**
@@ -151,7 +152,7 @@ export class SqlDisk implements MemberDisk {
   shortenLog(appliedIndex: number, confIndex: number, confState: ConfState): void {
     const overflow = this.logOverflow(Number.POSITIVE_INFINITY, appliedIndex);
     for (const index of [overflow && Math.max(overflow, confIndex), appliedIndex]) {
-      if (this.state.roomBytes() >= 0 || this.#log.bytes <= 2 * limits.fullSegmentBytes) return;
+      if (!this.isFull || this.#log.bytes <= 2 * limits.fullSegmentBytes) return;
       if (index <= this.#snapshot.index) continue;
       this.compact({ index, term: this.term(index), confState });
       this.#log.trim(index);
@@ -193,8 +194,13 @@ export class SqlDisk implements MemberDisk {
     );
   }
 
-  get #isFull(): boolean {
-    return this.state.sizeBytes() >= this.#quotaBytes || this.state.roomBytes() < 0;
+  get isFull(): boolean {
+    return spaceOf({ roomBytes: this.state.roomBytes() }).isFull;
+  }
+
+  get #space(): Space {
+    const [roomBytes, sizeBytes] = [this.state.roomBytes(), this.state.sizeBytes()];
+    return spaceOf({ roomBytes, sizeBytes }, { quotaBytes: this.#quotaBytes });
   }
 
   #install(meta: SnapshotMeta): void {

@@ -10,7 +10,6 @@ import type {
   TableName,
   TableStore,
 } from '../state/store/table_store.ts';
-import { headroomOf } from './database_probe.ts';
 import { keyFormOf } from './key_form.ts';
 import type { MetaTable } from './meta_table.ts';
 import { blobOf, type Sql, type SqlValue, tableNames } from './sql.ts';
@@ -214,7 +213,8 @@ export class SqlTableStore implements TableStore {
   /** Each write asks, so far from the limit the answer leaves out the log since the last flush. */
   roomBytes(): number {
     if (this.#roomBytes > FAR_HEADROOMS * limits.headroomBytes) return this.#roomBytes;
-    this.#roomBytes = this.#bytesMax - headroomOf(this.#bytesMax) - this.#sql.databaseBytes;
+    const headroom = Math.min(limits.headroomBytes, limits.headroomShareMax * this.#bytesMax);
+    this.#roomBytes = this.#bytesMax - headroom - this.#sql.databaseBytes;
     return this.#roomBytes;
   }
 

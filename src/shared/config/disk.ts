@@ -58,14 +58,6 @@ function uncommittedBytesMax(quotaBytes: number): number {
   return Math.min(logBudget(quotaBytes).bytesMax, UNCOMMITTED_BYTES_MAX);
 }
 
-/** Whether snapshots for members and replicas must end, before a write finds the quota full. */
-export function holdsTooMuch(
-  state: { readonly isCompactionHeld: boolean; readonly sizeBytes: number },
-  quotaBytes: number,
-): boolean {
-  return state.isCompactionHeld && state.sizeBytes > diskLimits.transferSizeFactor * quotaBytes;
-}
-
 export const diskLimits = {
   /**
    * How many times its quota the state may take while a snapshot, a backup or a hash keeps

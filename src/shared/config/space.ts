@@ -1,8 +1,8 @@
 const MiB = 1024 * 1024;
 
-/** Limits of the compaction that makes room in a full member: member/maintenance/quota.ts. */
+/** The limits of a member's space. space_of.ts has the rules. */
 export const spaceLimits = {
-  /** How long writes wait for that compaction. It takes longer only in a large database. */
+  /** How long writes wait for a compaction that makes room. Only a large one takes longer. */
   reclaimWaitMs: 1_000,
   /** From then on, writes may exceed the quota by this share until the compaction ends. */
   reclaimOverdraft: 1 / 16,
@@ -12,6 +12,8 @@ export const spaceLimits = {
   reclaimSlackBytes: 16_384,
   /** A refused write raises no alarm while this share of the quota is free for smaller ones. */
   alarmFreeShare: 1 / 8,
+  /** A member warns its operator when it cannot keep this share free. */
+  warningFreeShare: 1 / 5,
   /** What the platform allows a database. A member on the Free plan measures the exact size. */
   freePlanBytes: 1_000_000_000,
   paidPlanBytes: 10_000_000_000,
@@ -34,9 +36,11 @@ export const spaceLimits = {
   probeToBytes: 1040 * MiB,
   /** The room that a starting member must know of there: more than it writes in one event. */
   probeRoomBytes: 32 * MiB,
-  /** A probe writes more, so that the next starts need none. */
-  probeBytes: 48 * MiB,
-  /** The default quota on the Free plan. Log, overdraft and reserve fit beside it. */
+  /** A probe writes more, and the reserve, so that the next starts need none. */
+  probeBytes: 72 * MiB,
+  /** Each may cost a restart. So many unrelated failures do not meet one step in a row. */
+  probeAttempts: 3,
+  /** The quota that suits the Free plan. Log, overdraft and reserve fit beside it. */
   freePlanQuotaBytes: 600_000_000,
   /** A member with peers also needs room for the snapshot of a whole state. */
   freePlanPeersQuotaBytes: 350_000_000,

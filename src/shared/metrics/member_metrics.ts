@@ -68,6 +68,7 @@ function serverMetrics(r: Registry) {
       'Requests for a read index that failed and were retried.',
     ),
     quotaBackendBytes: r.gauge('etcd_server_quota_backend_bytes', 'The limit on the database.'),
+    nearlyFull: r.gauges('edgetcd_nearly_full', '1 if data that stays fills 80% of the space.', []),
     learnerPromotes: r.counter('etcd_server_learner_promote_successes', 'Learners promoted here.'),
     snapshotsInProgress: r.gauge(
       'etcd_server_snapshot_apply_in_progress_total',

@@ -41,12 +41,15 @@ export class Database implements SqlBackend, Tables {
     const result = statement(this, bindings);
     if (this.#undo.length === length || this.databaseSize <= this.bytesMax) return cursorOf(result);
     // SQLite has no journal by which to take back a statement of one row alone.
-    if (this.#openTransactions === 0 || result.rowsWritten === 1) {
-      this.#rollBack(0);
-      this.failures++;
-      this.#onFailure();
-    }
+    if (this.#openTransactions === 0 || result.rowsWritten === 1) this.fail();
     throw new Error('database or disk is full: SQLITE_FULL');
+  }
+
+  /** Rolls the event back, and ends its instance. */
+  fail(): void {
+    this.#rollBack(0);
+    this.failures++;
+    this.#onFailure();
   }
 
   /** Runs the function as a transaction, which may be part of another one. */

@@ -3,6 +3,8 @@ import type { Etcd, EtcdError, PutBuilder } from '../../../src/client/index.ts';
 import { SnapshotStream } from '../../../src/shared/api/backup/snapshot_stream.ts';
 import { assert } from '../../../src/shared/lib/assert.ts';
 import { intBetween, type Prng } from '../../../src/shared/lib/prng.ts';
+import type { Database } from '../../../src/testing/sql/database.ts';
+import { pick } from '../../sim/random.ts';
 import { allowErrors } from '../error_logs.ts';
 import { budgetCheck } from '../event_budget.ts';
 import { installed } from '../state/single.ts';
@@ -34,12 +36,63 @@ export const SMALL_PLAN = {
 
 const SMALL_HEADROOM = {
   headroomBytes: 100_000,
+  headroomShareMax: 1 / 4,
+  probeBytes: 200_000,
   deletionHeadroomBytes: 40_000,
   fullSegmentBytes: 8_000,
   fullKeptBytes: 4_000,
 };
 
-/** A deployment with a root password, whose databases have a limit that the seed draws. */
+/** The words of workerd and of Cloudflare, and some that say nothing. */
+const TEXTS = [
+  'database or disk is full: SQLITE_FULL',
+  'Exceeded the maximum database size.',
+  'internal error; reference = 4f1k',
+];
+
+/** How a database refuses rows. */
+export interface Refusal {
+  readonly text: string;
+  /** No statement fails. The writes of the event are lost, and its instance ends. */
+  readonly isAtCommit: boolean;
+  /** How much of the limit a member may have less than the others. */
+  readonly spread: number;
+}
+
+/** As local workerd does. */
+export const LOCAL: Refusal = { text: TEXTS[0] as string, isAtCommit: false, spread: 0 };
+
+export function drawRefusal(prng: Prng): Refusal {
+  return { text: pick(prng, TEXTS), isAtCommit: prng.next() < 0.5, spread: 0.15 };
+}
+
+export function refuseAs(database: Database, { text, isAtCommit }: Refusal): void {
+  const [exec, transaction] = [database.exec.bind(database), database.transaction.bind(database)];
+  let isInside = false;
+  const committed = <T>(work: () => T): T => {
+    if (!isAtCommit || isInside) return work();
+    const { bytesMax, databaseSize } = database;
+    database.bytesMax = Number.MAX_SAFE_INTEGER;
+    isInside = true;
+    try {
+      return work();
+    } finally {
+      database.bytesMax = bytesMax;
+      isInside = false;
+      if (database.databaseSize > Math.max(bytesMax, databaseSize)) database.fail();
+    }
+  };
+  database.transaction = (body) => committed(() => transaction(body));
+  database.exec = (...statement) => {
+    try {
+      return committed(() => exec(...statement));
+    } catch (error) {
+      throw String(error).includes('SQLITE_FULL') ? new Error(text) : error;
+    }
+  };
+}
+
+/** A deployment with a root password, whose databases have limits that the seed draws. */
 export class SmallPlan {
   readonly site: Site;
   readonly etcd: Etcd;
@@ -48,12 +101,12 @@ export class SmallPlan {
   readonly keys: string[] = [];
   readonly #prng: Prng;
 
-  constructor(release: Release, prng: Prng, members = 1, variables = {}) {
+  constructor(release: Release, prng: Prng, members = 1, variables = {}, refusal = LOCAL) {
     const bytesMax = 1_000 * intBetween(prng, 1_000, 1_500);
     const usual = budgetCheck.limits;
     budgetCheck.limits = { ...SMALL_PLAN, ...SMALL_HEADROOM, freePlanBytes: bytesMax };
     // A member learns the limit by failing at it.
-    allowErrors(/SQLITE_FULL/);
+    allowErrors(new RegExp(`${refusal.text}|the instance of this member has ended`));
     this.#prng = prng;
     this.site = new Site(release, members, {
       ETCD_ROOT_PASSWORD: 'secret',
@@ -66,7 +119,12 @@ export class SmallPlan {
       { length: members },
       (_, i) => this.site.object(`m${i + 1}`).database,
     );
-    for (const database of this.databases) database.bytesMax = bytesMax;
+    for (const database of this.databases) {
+      database.bytesMax = bytesMax;
+      // The same as a database that is larger than the others.
+      if (refusal.spread > 0) database.bytesMax -= bytesMax * refusal.spread * prng.next();
+      refuseAs(database, refusal);
+    }
     onTestFinished(async () => {
       await this.site[Symbol.asyncDispose]();
       budgetCheck.limits = usual;

@@ -1,5 +1,4 @@
 import type { FeedOutcome } from '../../../shared/api/feed.ts';
-import { holdsTooMuch } from '../../../shared/config/disk.ts';
 import { replicaLimits } from '../../../shared/config/reads/replicas.ts';
 import type { OpenSnapshot, StateMachine } from '../../state/state_machine.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
@@ -53,7 +52,8 @@ export class SnapshotTransfers {
   /** Ends the transfers before the versions that they keep can fill the quota. */
   applied(): void {
     if (this.#open.size === 0) return;
-    if (!holdsTooMuch(this.#node.machine, this.#environment.config.quotaBackendBytes)) return;
+    const quotaBytes = this.#environment.config.quotaBackendBytes;
+    if (!this.#node.machine.space({ quotaBytes }).endsTransfers) return;
     for (const transferId of [...this.#open.keys()]) this.#close(transferId);
   }
 

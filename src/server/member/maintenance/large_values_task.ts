@@ -32,7 +32,7 @@ export class LargeValuesTask {
     if (this.#isRunning || !this.#isDue) return;
     const { machine } = this.#node;
     // The move to their own table frees space in the end, so it may use the headroom.
-    this.#lacksRoom = machine.roomBytes < (this.#wanted ? -limits.deletionHeadroomBytes : 0);
+    this.#lacksRoom = this.#wanted ? !machine.space().mayFree : machine.space().isFull;
     if (this.#lacksRoom) return;
     this.#isRunning = true;
     const moved = this.#node.guard(() => {

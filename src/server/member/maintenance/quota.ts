@@ -1,5 +1,5 @@
 import { type CommandRequest, requestBytes } from '../../../shared/api/command.ts';
-import { EtcdError } from '../../../shared/api/errors/error.ts';
+import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { type Command, type V2Change, V2Method } from '../../../shared/api/gen/command_pb.ts';
 import {
   type AlarmMember,
@@ -9,17 +9,23 @@ import {
   type TxnRequest,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { hasOperation } from '../../../shared/api/txn_operations.ts';
+import type { Space } from '../../../shared/config/space/space_of.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
+import { textOf, utf8 } from '../../../shared/lib/bytes.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MemberEnvironment } from '../environment.ts';
-import { idToUint64 } from '../identity.ts';
+import { idFromUint64, idToUint64 } from '../identity.ts';
 import type { KeyExpirer } from '../raft_node/key_expirer.ts';
 import type { Node } from '../raft_node/node.ts';
 import { KeptWrites } from '../read_lease/kept_writes.ts';
 import type { CompactionTask } from './compaction_task.ts';
 import { disarm, raiseNoSpace } from './own_commands.ts';
+import { mayFree, weighHistory } from './reclaimable.ts';
 import { reclaimSpace } from './space_reclaim.ts';
+
+/** The path of a peer's question whether this member's alarm may be disarmed. */
+export const ROOM_PATH = 'edgetcd.Member/Room';
 
 /** etcd's estimates: the overhead of a key beside its bytes, and the size of a lease. */
 const KEY_OVERHEAD_BYTES = 256;
@@ -105,7 +111,8 @@ interface Reclaim {
  * by a log entry, so that all members reject such commands from the same entry on.
  *
  * A member cannot count the writes that others have in flight, and its size is out of date while it
- * lags. So the leader also raises the alarm once a write has taken it over the limit, as in etcd.
+ * lags. So the leader also raises the alarm once a write has taken it over the quota, as in etcd.
+ * Databases differ in size, so any member raises it once its own is full.
  *
  * Where no operator is expected, the member first tries to make room, while the command waits. It
  * drops overdue keys and history, and disarms the alarm if that was enough. It drops no history
@@ -119,7 +126,7 @@ export class Quota {
   readonly #reclaims: boolean;
   /** Later writes wait behind these, so that those of one client stay in order. */
   readonly #waiting: KeptWrites;
-  #lastDeletions = { revision: 0, bytes: 0 };
+  readonly #compacts: boolean;
   #raising: Promise<void> | null = null;
   #reclaim: Reclaim | null = null;
   /** The attempt that has just ended. */
@@ -137,6 +144,7 @@ export class Quota {
     this.#rows = rows;
     this.#keyExpirer = keyExpirer;
     this.#reclaims = scope === 'all' || (scope === 'named' && definition !== null);
+    this.#compacts = this.#reclaims && !environment.config.keepsHistory;
     this.#waiting = new KeptWrites(memory.pendingProposalBytesMax);
   }
 
@@ -145,7 +153,7 @@ export class Quota {
     if (this.#waiting.count > 0) return false;
     const cost = costBytes(request);
     if (cost === 0) return !this.#awaitsCompaction(request);
-    return !this.isDisarmable && this.#fits(cost, this.#overdraftBytes);
+    return !this.isDisarmable && cost < this.#space.admittedBytes;
   }
 
   /** Whether NOSPACE is active, and this member would disarm it if it had room. */
@@ -153,10 +161,24 @@ export class Quota {
     return this.#reclaims && this.#node.machine.alarms().some(isOfFullMember);
   }
 
+  /**
+   * Whether the data that the cluster cannot drop by itself nearly fills the member's space. Null
+   * while the member weighs its history.
+   */
+  isNearlyFull(): boolean | null {
+    const [environment, node] = [this.#environment, this.#node];
+    const { lackingBytes } = this.#space;
+    if (lackingBytes <= 0 || !this.#compacts) return lackingBytes > 0;
+    if (node.machine.compactionPending) return null;
+    const verdict = node.guard(() => weighHistory(environment, node, lackingBytes));
+    if (typeof verdict === 'boolean') return !verdict;
+    environment.nextSlice(() => mayFree(environment, node, () => lackingBytes).catch(() => {}));
+    return null;
+  }
+
   /** Makes room for a command that is not admitted, or raises the alarm and rejects it. */
   awaitRoom(request: CommandRequest, check: PermissionCheck, done: Admission): void {
-    const compacts = this.#reclaims && !this.#environment.config.keepsHistory;
-    if (!compacts && this.#awaitsCompaction(request)) return done(this.#uncompacted);
+    if (!this.#compacts && this.#awaitsCompaction(request)) return done(this.#uncompacted);
     if (!this.#reclaims) return this.#refuse(request, EtcdError.of('noSpace'), done);
     const { electionTimeoutMs, quotaBackendBytes } = this.#environment.config;
     // No compaction could help, so the cluster keeps its history.
@@ -175,29 +197,63 @@ export class Quota {
   /** A command has been applied without an error. */
   applied({ command: { request }, error, changes }: ApplyResult): void {
     const { soft, machine } = this.#node;
-    if (error || soft.role !== 'leader') return;
+    if (error) return;
+    const isLeader = soft.role === 'leader';
     // An entry of an earlier term may be followed by a compaction that has made room.
     const isOwn = machine.appliedTerm === soft.term;
-    const fillsHeadroom = changes.length > 0 && machine.roomBytes < 0;
-    const isOver = isOwn && (fillsHeadroom || (costBytes(request) > 0 && this.#roomBytes <= 0));
-    if (isOver && !this.#reclaims) return inBackground(this.#raise());
-    // The member that has just raised the alarm has found no room.
+    const { isFull, freeBytes } = this.#space;
+    const isOver =
+      isOwn &&
+      (isFull || (isLeader && freeBytes <= 0)) &&
+      (costBytes(request) > 0 || (isFull && changes.length > 0));
+    // Members with room would admit writes while this one compacts.
+    const isUrgent = !this.#reclaims || (isFull && machine.members().length > 1);
+    if (isOver && isUrgent) inBackground(this.#raise());
+    // The member that has just raised the alarm has looked for room.
     const isRaising = isOwn && request.case === 'alarm';
-    if (!isOver && (isRaising || !this.isDisarmable)) return;
-    if (this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
-    else this.#reclaim.isOutdated = true;
+    const disarms = this.isDisarmable && !isRaising && (isLeader || this.#isRaised);
+    if ((isOver && this.#reclaims) || disarms) this.#lookForRoom();
   }
 
   /** This member has become the leader, perhaps after a deploy that raised the quota. */
   promoted(): void {
-    if (this.isDisarmable && this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
+    if (this.isDisarmable) this.#lookForRoom();
   }
 
-  /** Whether there is room for so many bytes, and the writes in flight have not taken it. */
-  #fits(cost: number, overdraftBytes = 0): boolean {
-    const { pendingBytes, machine } = this.#node;
-    const roomBytes = Math.min(this.#quotaRoomBytes + overdraftBytes, machine.roomBytes);
-    return Math.max(cost, pendingBytes) < roomBytes;
+  /**
+   * @param request the revision of the peer, whose deletions this member may not have applied yet
+   * @returns nothing if the database has room, and a byte if the peer should ask again
+   * @throws EtcdError if it stays full
+   */
+  answerPeer(request: Uint8Array): Uint8Array {
+    if (!this.#space.isFull) return new Uint8Array(0);
+    const { revision, sizes } = this.#node.machine;
+    if (this.#compacts && !sizes.isCompacted) this.#lookForRoom();
+    else if (revision >= Number(textOf(request))) throw this.#full;
+    return new Uint8Array(1);
+  }
+
+  /** A member that does not answer is in the minority, and must not stop the others. */
+  async #askRaiser({ memberID }: AlarmMember): Promise<void> {
+    const { links, identity } = this.#environment;
+    const request = utf8(String(this.#node.machine.revision));
+    const caller = { username: '', authRevision: 0 };
+    const body = { kind: 'call', path: ROOM_PATH, request, caller } as const;
+    for (const raiser = idFromUint64(memberID); raiser !== identity.memberId; ) {
+      const answer = (await links.request(raiser, body).catch(() => null))?.call;
+      if (answer && 'code' in answer && answer.code === Code.resourceExhausted) {
+        throw EtcdError.reported(answer.code, answer.message);
+      }
+      if (!answer || 'code' in answer || answer.response.length === 0) return;
+      await new Promise<void>((resolve) =>
+        this.#environment.nextSlice(resolve, limits.reclaimWaitMs / 4),
+      );
+    }
+  }
+
+  #lookForRoom(): void {
+    if (this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
+    else this.#reclaim.isOutdated = true;
   }
 
   /**
@@ -206,14 +262,8 @@ export class Quota {
    */
   #awaitsCompaction(request: Command['request']): boolean {
     const { pendingBytes, machine } = this.#node;
-    // The keys of a request go to the log and to history.
-    const hasRoom = machine.roomBytes + limits.deletionHeadroomBytes > 2 * pendingBytes;
-    return !hasRoom && isDeletion(request) && (pendingBytes > 0 || !this.#isCompacted);
-  }
-
-  get #isCompacted(): boolean {
-    const { revision, compactRevision, compactionPending } = this.#node.machine;
-    return revision === compactRevision && !compactionPending;
+    const mayFreeMore = pendingBytes > 0 || !machine.sizes.isCompacted;
+    return isDeletion(request) && mayFreeMore && !this.#space.mayFree;
   }
 
   #wait(
@@ -228,17 +278,17 @@ export class Quota {
     const decide = (error: EtcdError | null): void => {
       const ended = this.#ended;
       if (error || this.admits(request)) return done(error);
-      if (ended?.result instanceof EtcdError) return done(ended.result);
       // An attempt that began before the command may have missed a deletion, or a new permission.
       const needsRoom = cost > 0 || this.#awaitsCompaction(request);
       const isCurrent = ended !== null && ended.reclaim !== earlier && needsRoom;
       const denial = isCurrent ? this.#denial(check) : null;
       if (denial !== null) return done(denial);
+      if (isCurrent && ended.result instanceof EtcdError) return done(ended.result);
       // An attempt for a larger write may have kept the history that makes room for this one.
       const isFinal = isCurrent && ended.result === 'full' && cost >= ended.reclaim.cost;
-      if (!isFinal || cost === 0 || cost < this.#roomBytes)
-        this.#wait(request, check, deadlineMs, done);
-      else if (this.#isNearlyFull) this.#refuse(request, this.#full, done);
+      const { freeBytes, raisesAlarm } = this.#space;
+      if (!isFinal || cost === 0 || cost < freeBytes) this.#wait(request, check, deadlineMs, done);
+      else if (raisesAlarm) this.#refuse(request, this.#full, done);
       else done(this.#full);
     };
     const write = { bytes: requestBytes(request), deadlineMs, done: decide };
@@ -272,7 +322,7 @@ export class Quota {
       this.#ended = { reclaim, result };
       this.#waiting.settle(environment.nowMs(), true);
       this.#ended = null;
-      if (reclaim.isOutdated && this.#node.soft.role === 'leader') this.promoted();
+      if (reclaim.isOutdated && this.isDisarmable) this.#lookForRoom();
     }, 0);
     const cancelWait = environment.setTimer(() => {
       reclaim.isOverdue = true;
@@ -285,23 +335,26 @@ export class Quota {
     const [environment, node] = [this.#environment, this.#node];
     // In a full database, a mass expiry needs the compaction to run beside it.
     const swept = this.#keyExpirer.sweep();
-    if (node.machine.roomBytes >= 0) await swept;
+    if (!this.#space.isFull) await swept;
     // A member that lags has missed permissions, deletions, or a compaction that has made room.
     const timeoutMs = requestTimeoutMs(environment.config.electionTimeoutMs);
     await new Promise<void>((resolve, reject) =>
       node.barrier(timeoutMs, (error) => (error ? reject(error) : resolve())),
     );
     if (check !== null && this.#denial(check) !== null) return 'denied';
-    await reclaimSpace(environment, node, this.#rows, () => cost + 1 - this.#roomBytes);
-    if (cost >= this.#roomBytes) {
-      if (this.#roomBytes <= 0) await this.#raise();
+    await reclaimSpace(environment, node, this.#rows, () => cost + 1 - this.#space.freeBytes);
+    await this.#raising;
+    if (cost >= this.#space.freeBytes) {
+      if (this.#space.freeBytes <= 0) await this.#raise();
       return 'full';
     }
-    // All members have the same keys, and one that is still full raises its alarm again.
     const alarms = node.machine.alarms().filter(isOfFullMember);
-    await Promise.all(alarms.map((alarm) => disarm(environment, node, alarm)));
+    const release = (alarm: AlarmMember) =>
+      this.#askRaiser(alarm).then(() => disarm(environment, node, alarm));
+    await Promise.all(alarms.map(release));
     // Writes in flight may be refused, so the member waits for them and drops nothing.
-    if (!this.#fits(cost)) await new Promise<void>((resolve) => environment.nextSlice(resolve));
+    const isTaken = node.pendingBytes >= this.#space.freeBytes;
+    if (isTaken) await new Promise<void>((resolve) => environment.nextSlice(resolve));
     return 'room';
   }
 
@@ -311,7 +364,7 @@ export class Quota {
    */
   #refuse(request: Command['request'], error: EtcdError, done: Admission): void {
     // The command is rejected even if the alarm cannot be replicated: this member has no space.
-    const raised = costBytes(request) >= this.#roomBytes ? this.#raise() : Promise.resolve();
+    const raised = costBytes(request) >= this.#space.freeBytes ? this.#raise() : Promise.resolve();
     inBackground(raised.then(() => done(error)));
   }
 
@@ -329,11 +382,12 @@ export class Quota {
       : ['live data', 'delete keys'];
     const upgrading = `leave the Free plan and ${hasDefaultQuota ? 'set' : 'change'} ${setting}`;
     const raising = isOnFreePlan ? upgrading : `raise ${setting}`;
-    const verb = this.#isNearlyFull ? 'fills' : 'leaves no room for this request in';
-    const isQuota = this.#quotaRoomBytes <= this.#node.machine.roomBytes;
+    const { raisesAlarm, isQuotaNearer: isQuota } = this.#space;
+    const verb = raisesAlarm ? 'fills' : 'leaves no room for this request in';
     const limit = isQuota ? `the quota of ${quotaBackendBytes} bytes` : "the platform's database";
     const remedy = isQuota || isOnFreePlan ? `${freeing}, or ${raising}` : freeing;
-    const command = isOnFreePlan && !keepsHistory ? `; to delete: ${DELETE_COMMAND}` : '';
+    const command =
+      (isOnFreePlan || !isQuota) && !keepsHistory ? `; to delete: ${DELETE_COMMAND}` : '';
     return EtcdError.of('noSpace').withDetail(`${content} ${verb} ${limit}; ${remedy}${command}`);
   }
 
@@ -344,38 +398,10 @@ export class Quota {
     return EtcdError.of('noSpace').withDetail(`the database has no room for tombstones; ${remedy}`);
   }
 
-  get #isNearlyFull(): boolean {
-    return this.#roomBytes < limits.alarmFreeShare * this.#environment.config.quotaBackendBytes;
-  }
-
-  get #overdraftBytes(): number {
-    const { quotaBackendBytes } = this.#environment.config;
-    return this.#reclaim?.isOverdue ? limits.reclaimOverdraft * quotaBackendBytes : 0;
-  }
-
-  get #roomBytes(): number {
-    return Math.min(this.#quotaRoomBytes, this.#node.machine.roomBytes);
-  }
-
-  get #quotaRoomBytes(): number {
-    const { sizeBytes, largeValues, isCompactionHeld } = this.#node.machine;
-    // The alarm would outlast the size that a snapshot has only until its large values are moved.
-    const isShrinking = largeValues.areSeparate && largeValues.areMoving;
-    const held = isCompactionHeld ? limits.heldSizeFactor : 1;
-    const factor = isShrinking ? limits.unmovedSizeFactor : held;
-    const { quotaBackendBytes } = this.#environment.config;
-    const roomBytes = factor * quotaBackendBytes - sizeBytes;
-    const isStuck = roomBytes < limits.alarmFreeShare * quotaBackendBytes && this.#isCompacted;
-    return isStuck ? roomBytes + this.#lastDeletionBytes : roomBytes;
-  }
-
-  /** Only the next write lets a compaction remove these, so they must not keep it out. */
-  get #lastDeletionBytes(): number {
-    const { revision, sizes } = this.#node.machine;
-    if (this.#lastDeletions.revision !== revision) {
-      this.#lastDeletions = { revision, bytes: this.#node.guard(() => sizes.lastDeletions()) ?? 0 };
-    }
-    return this.#lastDeletions.bytes;
+  get #space(): Space {
+    const { machine, pendingBytes } = this.#node;
+    const quotaBytes = this.#environment.config.quotaBackendBytes;
+    return machine.space({ quotaBytes, pendingBytes, isOverdue: !!this.#reclaim?.isOverdue });
   }
 
   async #raise(): Promise<void> {

@@ -14,31 +14,31 @@ interface Tally {
   readonly bytes: number;
 }
 
-/**
- * Whether dropping all history might free enough. It reads history only until it has found that
- * much, and saves its progress, so that the next refused write does not read it again.
- * @throws EtcdError
- */
+/** Whether dropping all history might free enough. @throws EtcdError */
 export async function mayFree(
   environment: MemberEnvironment,
   node: Node,
   missingBytes: () => number,
 ): Promise<boolean> {
   for (;;) {
-    const verdict = node.guard(() => {
-      const tally = savedTally(environment, node);
-      if (tally.bytes >= missingBytes()) return true;
-      const { bytes, next, isLast } = node.machine.sizes.reclaimable(tally.next);
-      const sum: Tally = { ...tally, next, bytes: tally.bytes + bytes };
-      if (sum.bytes >= missingBytes()) return true;
-      if (isLast) return false;
-      environment.disk.saveValue('reclaimable', utf8(JSON.stringify(sum)));
-      return 'unknown';
-    });
+    const verdict = node.guard(() => weighHistory(environment, node, missingBytes()));
     if (verdict === null) throw EtcdError.of('stopped');
     if (verdict !== 'unknown') return verdict;
     await new Promise<void>((resolve) => environment.nextSlice(resolve));
   }
+}
+
+/**
+ * One slice of {@link mayFree}. It reads history only until it has found that much, and saves its
+ * progress, so that the next question does not read it again.
+ */
+export function weighHistory(environment: MemberEnvironment, node: Node, missingBytes: number) {
+  const tally = savedTally(environment, node);
+  if (tally.bytes >= missingBytes) return true;
+  const { bytes, next, isLast } = node.machine.sizes.reclaimable(tally.next);
+  const sum: Tally = { ...tally, next, bytes: tally.bytes + bytes };
+  if (!isLast) environment.disk.saveValue('reclaimable', utf8(JSON.stringify(sum)));
+  return sum.bytes >= missingBytes || (!isLast && 'unknown');
 }
 
 function savedTally({ disk, identity: { clusterId } }: MemberEnvironment, node: Node): Tally {

@@ -17,7 +17,7 @@ export async function reclaimSpace(
   rows: CompactionTask,
   missingBytes: () => number,
 ): Promise<void> {
-  const { keepsHistory, isOnFreePlan, quotaBackendBytes } = environment.config;
+  const { keepsHistory } = environment.config;
   const hasRoom = () => missingBytes() <= 0;
   const { revision } = node.machine;
   for (let pass = 0; !hasRoom(); pass++) {
@@ -26,10 +26,8 @@ export async function reclaimSpace(
     await rows.run();
     const count = revision - Math.max(1, node.machine.compactRevision);
     if (hasRoom() || keepsHistory || count <= 0) return;
-    // The platform has refused rows, and even deletions need some.
-    const { sizeBytes, roomBytes } = node.machine;
-    const isForced = roomBytes < 0 || (isOnFreePlan && sizeBytes >= quotaBackendBytes);
-    const mayHelp = isForced || (await mayFree(environment, node, missingBytes));
+    // In a full database even deletions need the room.
+    const mayHelp = node.machine.space().isFull || (await mayFree(environment, node, missingBytes));
     if (!mayHelp || hasRoom()) return;
     const target = revision - Math.floor((count * limits.reclaimKeptShare) / 2 ** pass);
     await compactAsMember(environment, node, target);

@@ -1,4 +1,4 @@
-import { holdsTooMuch, type LogBudget, logBudget } from '../../../shared/config/disk.ts';
+import { type LogBudget, logBudget } from '../../../shared/config/disk.ts';
 import { defaults, limits } from '../../../shared/config.ts';
 import type { Prng } from '../../../shared/lib/prng.ts';
 import type { ConfState } from '../../raft/message.ts';
@@ -168,7 +168,8 @@ export class Checkpoints {
 
   #isTransferOutgrown(machine: StateMachine): boolean {
     if (this.#transferOverflow(machine.appliedIndex) > this.#oldestOpenIndex) return true;
-    return holdsTooMuch(machine, this.#policy.quotaBackendBytes ?? defaults.quotaBackendBytes);
+    const quotaBytes = this.#policy.quotaBackendBytes ?? defaults.quotaBackendBytes;
+    return machine.space({ quotaBytes }).endsTransfers;
   }
 
   #transferOverflow(upTo: number): number {

@@ -3,6 +3,7 @@ import { ANONYMOUS } from '../../../shared/api/call.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { methodNamed } from '../../../shared/api/methods.ts';
 import type { Frame, FrameReply } from '../../transport/frame.ts';
+import { ROOM_PATH } from '../maintenance/quota.ts';
 import { SHOWN_INDEX_PATH } from '../raft_node/early_reads.ts';
 import type { Readiness } from '../raft_node/readiness.ts';
 import type { Route } from '../requests/service.ts';
@@ -31,11 +32,12 @@ export class PeerCalls {
   /** Errors become part of the reply. */
   async serve(frame: Frame & { body: { kind: 'call' } }): Promise<FrameReply['call']> {
     const { path, request, caller } = frame.body;
-    const { maintenance, lessor, authentication, earlyReads } = this.#member;
+    const { maintenance, lessor, authentication, earlyReads, quota } = this.#member;
     try {
       const served = maintenance.answerPeer(path, request);
       if (served) return { response: served };
       if (path === STATUS_PATH) return { response: encodeStatus(this.#member) };
+      if (path === ROOM_PATH) return { response: quota.answerPeer(request) };
       if (path === SHOWN_INDEX_PATH)
         return { response: earlyReads.answerPeer(frame.sender.memberId, request) };
       const method = methodNamed(path);

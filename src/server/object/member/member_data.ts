@@ -52,7 +52,7 @@ export class MemberData {
     return this.#platform.sql.sharingReads(() => this.#openDatabase(name, given));
   }
 
-  #openDatabase(name: string, given: Omit<OpenData, 'disk'>): OpenData | string {
+  async #openDatabase(name: string, given: Omit<OpenData, 'disk'>): Promise<OpenData | string> {
     const { ctx, sql } = this.#platform;
     const { storage } = ctx;
     wipeIfReadmitted(sql, storage, name);
@@ -62,7 +62,7 @@ export class MemberData {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
       return 'the member is starting: it migrates its data';
     }
-    const { disk, settings } = openDatabase(sql, storage, name, given.settings);
+    const { disk, settings } = await openDatabase(sql, storage, name, given.settings);
     const data = { ...given, settings, disk };
     this.#opened = { data, restore: this.#openRestore(data) };
     return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;

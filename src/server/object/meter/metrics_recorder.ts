@@ -218,6 +218,8 @@ export class MetricsRecorder {
     server.slowReadIndexes.value = slowReads;
     server.readIndexesFailed.value = failedReads;
     server.quotaBackendBytes.set(environment.config.quotaBackendBytes);
+    const isNearlyFull = etcdServer.quota.isNearlyFull();
+    if (isNearlyFull !== null) server.nearlyFull.with().set(Number(isNearlyFull));
     mvcc.dbBytes.set(dbSizeBytes);
     mvcc.dbInUseBytes.set(dbSizeInUseBytes);
     mvcc.openReadTransactions.set(openReads);

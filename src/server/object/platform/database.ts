@@ -18,13 +18,15 @@ import { findLimit, makeRoomToStart } from './full_database.ts';
  * Opens the database of a member or a replica, and fits the settings to its limit.
  * @throws Error when its rows do not have the current version
  */
-export function openDatabase(
+export async function openDatabase(
   sql: Sql,
   durability: Durability,
   name: string,
   configured: MemberConfig,
-): { disk: SqlDisk; settings: MemberConfig } {
-  const { bytesMax, config } = findLimit(sql, durability, configured);
+): Promise<{ disk: SqlDisk; settings: MemberConfig }> {
+  const limit = findLimit(sql, durability, configured);
+  // Without a pause, the reads below are shared with those of the caller.
+  const { bytesMax, config } = limit instanceof Promise ? await limit : limit;
   const disk = new SqlDisk(sql, durability, TABLES, config.quotaBackendBytes, bytesMax);
   makeRoomToStart(disk);
   recordName(disk.meta, name);

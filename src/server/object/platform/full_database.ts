@@ -5,28 +5,41 @@ import type { MemberConfig } from '../../settings/member_config.ts';
 import { isTornIn } from '../../state/migrations.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { TABLES } from '../../state/store/table_store.ts';
-import { freePlanLimit, nearbyLimit } from '../../storage/database_probe.ts';
+import { freePlanLimit, isNearFreePlan, isProbing, probe } from '../../storage/database_probe.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import type { Durability, SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
 
 /** The size at which the platform refuses rows, and the settings that suit it. */
+interface Limit {
+  readonly bytesMax: number;
+  readonly config: MemberConfig;
+}
+
+/** @returns a promise only if the member must probe */
 export function findLimit(
   sql: Sql,
   storage: Durability,
   config: MemberConfig,
-): { bytesMax: number; config: MemberConfig } {
-  const setting = config.hasDefaultQuota ? 0 : config.quotaBackendBytes;
-  // This is the scope of self-hosted members, whose disk may be full only for a while.
-  const isSelfHosted = config.reclaimSpace === 'named';
-  const planned = isSelfHosted ? null : freePlanLimit(sql, storage, setting);
-  if (planned !== null) return { bytesMax: planned, config: onFreePlan(config) };
-  // Any other limit may have ended the previous instance in the middle of a deletion.
-  const isTorn = isTornIn(new SqlTableStore(sql, new MetaTable(sql), TABLES));
-  const bytesMax = isTorn ? nearbyLimit(sql, storage) : null;
+): Limit | Promise<Limit> {
+  const { isSelfHosted, hasDefaultQuota, quotaBackendBytes } = config;
+  const meta = new MetaTable(sql);
+  // A disk may be full only for a while.
+  const setting = isSelfHosted ? null : hasDefaultQuota ? 0 : quotaBackendBytes;
   const usual = isSelfHosted ? Number.POSITIVE_INFINITY : limits.paidPlanBytes;
-  return { bytesMax: bytesMax ?? usual, config };
+  const limitOf = (probed: number | null): Limit => {
+    const planned = setting === null ? null : freePlanLimit(meta, setting);
+    return { bytesMax: planned ?? probed ?? usual, config: planned ? onFreePlan(config) : config };
+  };
+  const known = limitOf(null);
+  if (known.config.isOnFreePlan) return known;
+  const isDue =
+    isProbing(meta) ||
+    (!isSelfHosted && isNearFreePlan(sql, meta)) ||
+    // Any other limit may have ended the previous instance in the middle of a deletion.
+    isTornIn(new SqlTableStore(sql, meta, TABLES));
+  return isDue ? probe(sql, storage, meta, setting).then(limitOf) : known;
 }
 
 function onFreePlan(config: MemberConfig): MemberConfig {
@@ -43,7 +56,7 @@ function onFreePlan(config: MemberConfig): MemberConfig {
  * one may have left no room at all.
  */
 export function makeRoomToStart(disk: SqlDisk): void {
-  if (disk.state.roomBytes() >= 0) return;
+  if (!disk.isFull) return;
   try {
     const machine = new StateMachine(disk.state);
     machine.dropSpareRows();

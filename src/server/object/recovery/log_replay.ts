@@ -1,4 +1,5 @@
 import { namedMemory } from '../../../shared/config/memory.ts';
+import { spaceOf } from '../../../shared/config/space/space_of.ts';
 import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { committedEntryOf } from '../../member/raft_node/applier.ts';
@@ -33,8 +34,8 @@ export class LogReplay {
       const machine = new StateMachine(store, OPTIONS);
       try {
         if (yield* this.#apply(machine, store, endIndex)) return machine;
-        // The changes may take half of the state's size again.
-        isLarge = this.#disk.state.roomBytes() > 1.5 * this.#disk.state.sizeBytes();
+        const { state } = this.#disk;
+        isLarge = spaceOf({ roomBytes: state.roomBytes(), sizeBytes: state.sizeBytes() }).fitsCopy;
         if (!isLarge) endIndex = Math.min(machine.appliedIndex, endIndex - 1);
       } catch (error) {
         if (error instanceof StorageError) throw error;

@@ -234,7 +234,7 @@ export class ReplicaLifecycle implements Host {
     const settings = await this.#replicaPlatform.settings(origin);
     if (wipes !== this.#wipes) return;
     const isCurrent = () => wipes === this.#wipes;
-    const environment = this.#replicaPlatform.environment(origin, settings, {
+    const environment = await this.#replicaPlatform.environment(origin, settings, {
       setWakeup: (atMs) => {
         if (!isCurrent() || this.#platform.depth.isAlarmDue) return;
         const { setWakeup } = this.#platform.clocksAndTimers;
@@ -245,6 +245,7 @@ export class ReplicaLifecycle implements Host {
       discard: (reason) => inBackground(isCurrent() ? this.wipe(reason) : null),
       fatal: (error) => inBackground(isCurrent() ? this.#failed(error) : null),
     });
+    if (!isCurrent()) return;
     const meta = new MetaTable(this.#platform.sql);
     const { jurisdiction } = settings.config;
     if (meta.text(ORIGIN_ROW) === null) {

@@ -72,11 +72,11 @@ export class ReplicaPlatform {
   }
 
   /** Opens the database. @throws Error if its rows have another version */
-  environment(
+  async environment(
     { clusterId }: Origin,
     { config, signedTokens }: Settings,
     object: Pick<ReplicaEnvironment, 'setWakeup' | 'hasSockets' | 'handBack' | 'discard' | 'fatal'>,
-  ): ReplicaEnvironment {
+  ): Promise<ReplicaEnvironment> {
     const platform = this.#platform;
     const place = this.#place;
     const role = this.#role;
@@ -88,7 +88,7 @@ export class ReplicaPlatform {
       signedTokens,
       place,
       identity: { clusterId, memberId: NO_MEMBER },
-      disk: openDatabase(platform.sql, platform.ctx.storage, name, config).disk,
+      disk: (await openDatabase(platform.sql, platform.ctx.storage, name, config)).disk,
       log: logger(config, (line) => platform.meter.usage.logged(line)),
       feed: this.#feed(config),
       push: platform.pushes(this.#bindings, config.jurisdiction),

@@ -1,6 +1,7 @@
 import { limits } from '../../../shared/config.ts';
 import { concatBytes, EMPTY_BYTES, equalBytes } from '../../../shared/lib/bytes.ts';
 import type { CompactionProgress, Meta } from '../meta.ts';
+import type { StateMachineOptions } from '../options.ts';
 import type { GuardedStore } from '../store/guarded_store.ts';
 import { readPage } from '../store/row_cursor.ts';
 import type { Row } from '../store/table_store.ts';
@@ -46,12 +47,13 @@ export class Compactor {
   #batchVersions = limits.sliceRows / FIRST_BATCHES_PER_SLICE;
   #removedCount = 0;
 
-  constructor(store: GuardedStore, mvcc: Mvcc, meta: Meta, memoryBytes: number) {
+  constructor(store: GuardedStore, mvcc: Mvcc, meta: Meta, memory: StateMachineOptions['memory']) {
     this.#store = store;
     this.#mvcc = mvcc;
     this.#progress = meta.progress;
     this.#deadCursor = meta.deadCursor;
-    this.#batchVersionsMax = Math.max(limits.compactionBatchVersionsMin, memoryBytes / PLACE_BYTES);
+    const fitting = memory.historyCacheBytesMax / PLACE_BYTES;
+    this.#batchVersionsMax = Math.max(limits.compactionBatchVersionsMin, fitting);
   }
 
   /** What the row of the table meta keeps. */

@@ -86,6 +86,8 @@ export class EventReader {
     const found =
       fullVersion(known) ?? (known?.isApart && this.#values.find(version.key, revisionOf(known)));
     if (found) return found;
+    // Its row is removed, and a search for it would read another one.
+    if (version.modRevision <= this.#mvcc.compactedRevision) return null;
     const stored = this.#mvcc.history.before(version, 'value', 'later');
     // A small value is a view of a whole row of history, which an event must not keep in memory.
     return stored === null || stored.isApart ? stored : detached(stored);

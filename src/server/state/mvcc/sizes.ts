@@ -1,4 +1,5 @@
 import { limits } from '../../../shared/config.ts';
+import { hasPrevious } from './event.ts';
 import { keyAfter } from './key_range.ts';
 import { type KeyVersion, type Revision, sizeOf } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
@@ -8,6 +9,9 @@ const PAGE_BYTES = 4_096;
 const WASTE_FACTOR_MAX = 4;
 /** The time and the user of a revision. */
 const REVISION_INFO_BYTES = 32;
+
+/** A record, and two versions with the views of their keys and values. */
+const OBJECTS_PER_CHANGE = 8;
 
 /** A bounded part of a measurement. */
 export interface SizeSlice<Cursor> {
@@ -19,6 +23,7 @@ export interface SizeSlice<Cursor> {
 /** Estimates the shares of live keys and old versions: the platform tells only their sum. */
 export class Sizes {
   readonly #mvcc: Mvcc;
+  #stuck = { revision: 0, bytes: 0 };
 
   constructor(mvcc: Mvcc) {
     this.#mvcc = mvcc;
@@ -26,37 +31,49 @@ export class Sizes {
 
   /** About what the keys from this one on would take without their history. */
   live(start: Uint8Array): SizeSlice<Uint8Array> {
-    let [bytes, keys] = [0, 0];
+    const { budget } = this.#mvcc;
+    let bytes = 0;
+    budget.renew();
     for (const version of this.#mvcc.heads({ start, end: null }, false, limits.scanPageRowsMax)) {
       // A small version is both in its key's row and in history.
       bytes += sizeOf(version) + (version.isApart ? 0 : version.payloadBytes);
-      if (++keys >= limits.scanPageRowsMax || bytes >= limits.scanPageBytes) {
-        return { bytes, next: keyAfter(version.key), isLast: false };
-      }
+      // The next slice reads the rest of this page again.
+      if (budget.isSpent) return { bytes, next: keyAfter(version.key), isLast: false };
     }
     return { bytes, next: start, isLast: true };
   }
 
-  /** The deletions at the compact revision, which stay until a later one is compacted. */
-  lastDeletions(): number {
-    return this.#mvcc.history.deletionBytes(this.#mvcc.compactRevision);
+  /** Whether no compaction can remove anything. */
+  get isCompacted(): boolean {
+    return this.#mvcc.compactedRevision === this.#mvcc.revision;
   }
 
-  /** The most that a compaction frees by passing the changes from this one on. */
+  /** Deletions at the latest revision stay until the next write, and must not keep that out. */
+  readonly stuckBytes = (): number => {
+    if (!this.isCompacted) return 0;
+    const { revision, history } = this.#mvcc;
+    if (this.#stuck.revision !== revision) {
+      this.#stuck = { revision, bytes: history.deletionBytes(revision) };
+    }
+    return this.#stuck.bytes;
+  };
+
+  /** The most that a compaction frees by passing the changes from this one on, for a slice. */
   reclaimable(from: Revision): SizeSlice<Revision> {
-    const { history } = this.#mvcc;
-    let [bytes, readBytes, changes, next] = [0, 0, 0, from];
+    const { history, budget, compactRevision } = this.#mvcc;
+    let [bytes, next] = [0, from];
+    budget.renew();
     for (const record of history.from(from.revision, from.sub)) {
       const version = history.versionOf(record, 'head');
-      const replaced = history.before(version, 'head', 'later');
+      // What a change at the compact revision has replaced is gone, and each search reads a row.
+      const isKept = hasPrevious(version) && record.revision > compactRevision;
+      const replaced = isKept && history.before(version, 'head', 'later');
       if (replaced) bytes += storedBytesMax(replaced);
       if (version.deleted) bytes += 2 * storedBytesMax(version);
       if (record.sub === 0) bytes += REVISION_INFO_BYTES;
-      readBytes += version.payloadBytes + (replaced?.payloadBytes ?? 0);
       next = { revision: record.revision, sub: record.sub + 1 };
-      if (++changes >= limits.scanPageRowsMax || readBytes >= limits.scanPageBytes) {
-        return { bytes, next, isLast: false };
-      }
+      budget.chargeObjects(OBJECTS_PER_CHANGE);
+      if (budget.isSpent) return { bytes, next, isLast: false };
     }
     return { bytes, next, isLast: true };
   }
