@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { cases } from '../support/cases.ts';
-import { excess, excessOfSome } from '../support/state/cost/excess.ts';
+import { excess, excessOfSome, excessOfUpkeep } from '../support/state/cost/excess.ts';
 import { READS, WRITES } from '../support/state/cost/requests.ts';
 import { type Shape, World } from '../support/state/cost/world.ts';
 
@@ -52,5 +52,22 @@ describe('a whole request reads a bounded multiple of what it must look at', () 
     expect(requests.map((each) => excess(new World(1, { ...plain, ...shape }), each))).toEqual([
       [],
     ]);
+  });
+});
+
+describe('upkeep reads a bounded multiple of what it must look at, in bounded steps', () => {
+  it('in stores of any shape', { timeout: 60_000 + 10_000 * SEEDS }, () => {
+    const holds = (seed: number) => {
+      const world = new World(seed);
+      expect(excessOfUpkeep(world), JSON.stringify(world.shape)).toEqual([]);
+    };
+    const numRuns = Math.ceil(SEEDS / 2);
+    fc.assert(fc.property(fc.noBias(fc.nat()), holds), { numRuns, endOnFailure: true });
+  });
+
+  it.each(['all deleted', 'overwrites'] as const)('after %s', (later) => {
+    const shape = { keys: 5_000, sizes: 'small', memory: 'named', unflushed: 0 } as const;
+    const world = new World(1, { ...shape, isOrdered: false, overdue: 'none', later: [later] });
+    expect(excessOfUpkeep(world)).toEqual([]);
   });
 });

@@ -23,6 +23,10 @@ export const BOUNDS = {
   history: { rows: [4, 64], bytes: [2, 256 * KiB] },
   hash: { rows: [3, 64], bytes: [1.5, 64 * KiB] },
   snapshot: { rows: [2, 128], bytes: [1.5, 256 * KiB] },
+  weighing: { rows: [3, 64], bytes: [1.5, 256 * KiB] },
+  measuring: { rows: [3, 64], bytes: [1.5, 64 * KiB] },
+  compaction: { rows: [4, 128], bytes: [6, 512 * KiB] },
+  move: { rows: [3, 64], bytes: [4, 256 * KiB] },
   'v2 listing': { rows: [2, 64], bytes: [1.5, 64 * KiB] },
 } as const satisfies Record<string, Record<'rows' | 'bytes', readonly [number, number]>>;
 
@@ -30,6 +34,9 @@ export type Method = keyof typeof BOUNDS;
 
 /** No statement returns more than a page, or a single row. */
 const STATEMENT_BYTES_MAX = 1.1 * MiB;
+
+/** P6 allows an event eight slices, of which a step of upkeep must leave most to requests. */
+const STEP_BYTES_MAX = 3 * limits.sliceBytes;
 
 /** The numbers of a version in its row. */
 export const VERSION_BYTES = 64;
@@ -73,6 +80,7 @@ export class Work {
       rows: rows[0] * this.rows + rows[1] * requests + sum('rows'),
       bytes: bytes[0] * this.bytes + bytes[1] * requests + sum('bytes'),
       statementBytes: STATEMENT_BYTES_MAX,
+      stepBytes: STEP_BYTES_MAX,
     };
   }
 

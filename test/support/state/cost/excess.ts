@@ -2,6 +2,7 @@ import { limits } from '../../../../src/shared/config.ts';
 import { pick } from '../../../sim/random.ts';
 import { Work } from './bounds.ts';
 import { READS, type Request, WRITES } from './requests.ts';
+import { UPKEEP } from './upkeep.ts';
 import type { World } from './world.ts';
 
 const READS_PER_WORLD = 8;
@@ -10,6 +11,11 @@ const READS_PER_WORLD = 8;
 export function excessOfSome(world: World): string[] {
   const reads = Array.from({ length: READS_PER_WORLD }, () => pick(world.prng, READS));
   return [...reads, ...WRITES].flatMap((request) => excess(world, request));
+}
+
+/** Lets the member do each kind of upkeep. @returns what that reads beyond its bounds */
+export function excessOfUpkeep(world: World): string[] {
+  return UPKEEP.flatMap((upkeep) => excess(world, upkeep));
 }
 
 /** What the request reads beyond its bound. */
@@ -29,7 +35,7 @@ export function excess(world: World, [name, method, send]: Request): string[] {
   for (const version of expired) work.see(version, false);
   work.bytes += expired.length * limits.deadlineRowBytes;
   const bound = work.bound(method);
-  return (['rows', 'bytes', 'statementBytes'] as const)
+  return (['rows', 'bytes', 'statementBytes', 'stepBytes'] as const)
     .filter((what) => cost[what] > bound[what])
     .map((what) => `${name}: ${cost[what]} ${what}, not ${Math.floor(bound[what])}`);
 }

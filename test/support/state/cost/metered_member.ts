@@ -20,6 +20,8 @@ export interface Cost {
   bytes: number;
   /** Of the largest result, which is in memory as a whole. */
   statementBytes: number;
+  /** Of the largest step of upkeep, which is one event. */
+  stepBytes: number;
 }
 
 /** A version of a key, as far as its cost goes. */
@@ -41,7 +43,7 @@ export class MeteredMember extends Single {
   readonly newest = new Map<string, Version>();
   /** Up to this revision, large values are in the rows of their keys and of history. */
   restoredRevision = 0;
-  #cost: Cost = { rows: 0, bytes: 0, statementBytes: 0 };
+  #cost: Cost = { rows: 0, bytes: 0, statementBytes: 0, stepBytes: 0 };
   readonly #tables: SqlTableStore;
   readonly #options: StateMachineOptions;
 
@@ -119,9 +121,18 @@ export class MeteredMember extends Single {
   }
 
   measure(work: () => void): Cost {
-    this.#cost = { rows: 0, bytes: 0, statementBytes: 0 };
+    this.#cost = { rows: 0, bytes: 0, statementBytes: 0, stepBytes: 0 };
     work();
     return { ...this.#cost };
+  }
+
+  /** Repeats a step of upkeep while it returns true. */
+  inSteps(step: () => boolean): void {
+    for (let isMore = true; isMore; ) {
+      const { bytes } = this.#cost;
+      isMore = step();
+      this.#cost.stepBytes = Math.max(this.#cost.stepBytes, this.#cost.bytes - bytes);
+    }
   }
 
   /** A statement without a result counts as a row. */
