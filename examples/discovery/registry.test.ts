@@ -1,5 +1,5 @@
 import { type Cluster, createCluster } from 'edgetcd/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { discover, register } from './registry.ts';
 
 const auth = { username: 'root', password: 'secret' };
@@ -11,22 +11,23 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-it('lists the servers that run', async () => {
-  const abort = new AbortController();
-  const seen = discover(cluster.client({ auth }), 'echo', abort.signal);
-  const next = async () => (await seen.next()).value;
-  expect(await next()).toEqual([]);
+it('lists the servers that run, also after an outage', async () => {
+  const etcd = cluster.client({ auth });
+  let listed: readonly string[] = [];
+  await discover(etcd, 'echo', (urls) => (listed = urls));
+  const lists = (...urls: string[]) => vi.waitFor(() => expect(listed).toEqual(urls), 20_000);
 
   const stopped = await register(cluster.client({ auth }), 'echo', 'http://a');
-  expect(await next()).toEqual(['http://a']);
-  const crashed = await register(cluster.client({ auth }), 'echo', 'http://b');
-  expect(await next()).toEqual(['http://a', 'http://b']);
+  await register(cluster.client({ auth }), 'echo', 'http://b');
+  await lists('http://a', 'http://b');
+  await stopped.leave();
+  await lists('http://b');
 
-  await stopped.revoke();
-  expect(await next()).toEqual(['http://b']);
-  // A server that has crashed does not renew its lease.
-  crashed.release();
+  // The store is away for longer than a registration lasts.
+  for (const member of cluster.members) await cluster.stop(member);
   await cluster.clock.advance(15_000);
-  expect(await next()).toEqual([]);
-  abort.abort();
-});
+  for (const member of cluster.members) await cluster.start(member);
+  await cluster.clock.advance(30_000);
+  await register(cluster.client({ auth }), 'echo', 'http://c');
+  await lists('http://b', 'http://c');
+}, 60_000);

@@ -1,39 +1,27 @@
-import type { Etcd, Lease } from 'edgetcd/client';
+import type { Etcd, Presence } from 'edgetcd/client';
 
-/** How long a server that has crashed stays listed, in seconds. */
+/** How long a server stays listed whose machine or network has failed, in seconds. */
 const TTL_SECONDS = 10;
 
 /**
- * Lists a server under the name of its service while it runs. Revoking the lease removes it at
- * once.
+ * Lists a server under the name of its service while it runs, and again after an outage of the
+ * store. `leave` removes it at once. Without a timeout, a server may start during an outage.
  */
-export async function register(etcd: Etcd, service: string, url: string): Promise<Lease> {
-  const lease = etcd.lease(TTL_SECONDS);
-  await lease.put(`services/${service}/${url}`, url);
-  return lease;
+export function register(etcd: Etcd, service: string, url: string): Promise<Presence> {
+  return etcd.presence(`services/${service}/${url}`, url, { ttl: TTL_SECONDS, timeoutMs: 0 });
 }
 
-/** Yields the servers of a service, at first and after each change. */
-export async function* discover(
+/**
+ * Reports the servers of a service, at first and after each change.
+ * @returns a function that ends the reports
+ */
+export async function discover(
   etcd: Etcd,
   service: string,
-  signal: AbortSignal,
-): AsyncGenerator<readonly string[]> {
-  const servers = etcd.namespace(`services/${service}/`);
-  const { kvs, revision } = await servers.getAll().response();
-  const urls = new Set(kvs.map(({ key }) => key));
-  yield [...urls];
-  // From the revision after the read on, so that no change is missed.
-  const watcher = await servers
-    .watch()
-    .startRevision(revision + 1)
-    .signal(signal)
-    .create();
-  for await (const { events } of watcher.batches()) {
-    for (const { type, key } of events) {
-      if (type === 'put') urls.add(key);
-      else urls.delete(key);
-    }
-    yield [...urls];
-  }
+  report: (urls: readonly string[]) => void,
+): Promise<() => void> {
+  const servers = await etcd.view(`services/${service}/`, { timeoutMs: 0 });
+  const changed = () => report(Object.values(servers.getSnapshot().strings()));
+  changed();
+  return servers.subscribe(changed);
 }

@@ -10,10 +10,7 @@ const etcd = new Etcd({ endpoints: ETCD, ...login });
 const server = createServer((request, response) => void request.pipe(response));
 server.listen(0, '127.0.0.1', async () => {
   const { port } = server.address() as AddressInfo;
-  const lease = await register(etcd, 'echo', `http://127.0.0.1:${port}`);
-  process.once('SIGINT', async () => {
-    await lease.revoke();
-    process.exit(0);
-  });
-  for await (const urls of discover(etcd, 'echo', lease.signal)) console.log(urls);
+  const registration = await register(etcd, 'echo', `http://127.0.0.1:${port}`);
+  process.once('SIGINT', () => registration.leave().finally(() => process.exit(0)));
+  await discover(etcd, 'echo', console.log);
 });
