@@ -1,3 +1,5 @@
+import { isError } from '../shared/api/errors/classify.ts';
+import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
 import type { KeyValue } from '../shared/api/gen/messages.ts';
 import { concatBytes, textOf, utf8 } from '../shared/lib/bytes.ts';
 import {
@@ -76,6 +78,12 @@ export function blockedBy({ key, deadlineMs }: KeyValue): EtcdError {
   return new EtcdError(Code.failedPrecondition, `${text}: keep data under another name`);
 }
 
+/** Reads the queue of a lock or an election, from its oldest key on. */
+export function queueOf(name: Uint8Array) {
+  const key = concatBytes([name, utf8('/')]);
+  return { key, rangeEnd: endOfPrefix(key), sortTarget: 'CREATE', sortOrder: 'ASCEND' } as const;
+}
+
 /** Waits for the call, unless data is ahead of the lease in the queue. @throws EtcdError */
 export function unlessBlocked<T>(
   calls: Calls,
@@ -83,15 +91,7 @@ export function unlessBlocked<T>(
   limits: Limits,
   waiting: Promise<T>,
 ): Promise<T> {
-  const key = concatBytes([name, utf8('/')]);
-  const queue = {
-    key,
-    rangeEnd: endOfPrefix(key),
-    keysOnly: true,
-    withDeadlines: true,
-    limit: HEAD_KEYS,
-  };
-  const request = { ...queue, sortTarget: 'CREATE', sortOrder: 'ASCEND' } as const;
+  const request = { ...queueOf(name), keysOnly: true, withDeadlines: true, limit: HEAD_KEYS };
   return new Promise((resolve, reject) => {
     const over = new HangUp(Infinity);
     const check = async (ms: number): Promise<void> => {
@@ -110,5 +110,5 @@ export function unlessBlocked<T>(
 function mayWinLater(error: unknown): boolean {
   const isLeaseOver =
     error instanceof EtcdLeaseInvalidError || error instanceof EtcdLockFailedError;
-  return isLeaseOver || isResumable(error);
+  return isLeaseOver || isError(error, CLIENT_ERRORS.electionNotLeader) || isResumable(error);
 }

@@ -51,7 +51,7 @@ export class EtcdLeaseInvalidError extends EtcdError {
   }
 }
 
-/** The lock was not acquired, or is lost, because its lease has ended. */
+/** The lock was not acquired, or is lost, because its lease has ended or its key was deleted. */
 export class EtcdLockFailedError extends EtcdError {
   override readonly name = 'EtcdLockFailedError';
 

@@ -16,7 +16,7 @@ export {
   Clusters,
   type NamedCluster,
 } from './clusters.ts';
-export { Campaign, Election } from './election.ts';
+export { Campaign, Election, type ObserveOptions } from './election.ts';
 export {
   Code,
   EtcdClusterReplacedError,

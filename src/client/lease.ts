@@ -1,6 +1,7 @@
 import { isError } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
-import { EtcdLeaseInvalidError } from './error.ts';
+import { textOf } from '../shared/lib/bytes.ts';
+import { EtcdLeaseInvalidError, EtcdLockFailedError } from './error.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
 import { PutBuilder } from './kv/put.ts';
 import { type LeaseId, leaseIdOf, randomLeaseId } from './lease_id.ts';
@@ -51,6 +52,8 @@ export class Lease {
   #renewedMs = -Infinity;
   /** Until when the lease certainly exists. */
   #livesUntilMs = 0;
+  /** The key of the lock or the leadership that the lease holds. */
+  #held: { readonly key: Uint8Array; readonly createRevision: number } | null = null;
 
   /** @param id of a lease that exists */
   constructor(
@@ -150,6 +153,22 @@ export class Lease {
     this.#end(new EtcdLeaseInvalidError('the lease was revoked'));
   }
 
+  /** @internal From now on, the lease is given up when a renewal finds this key deleted. */
+  holds(key: Uint8Array, createRevision: number): void {
+    this.#held = { key, createRevision };
+  }
+
+  /** @internal A check that fails proves nothing, and the next renewal has another one. */
+  async checkHeld(limits: Limits): Promise<void> {
+    if (this.#held === null) return;
+    const { key, createRevision } = this.#held;
+    const request = { key, keysOnly: true };
+    const found = await this.#calls.unary('/v3/kv/range', request, limits).catch(() => null);
+    if (found === null || found.kvs[0]?.createRevision === createRevision) return;
+    if (this.#released.signal.aborted) return;
+    this.#end(new EtcdLockFailedError(`the key ${textOf(key)} was deleted`));
+  }
+
   /** What `JSON.stringify` and `Response.json` make of the lease. `leaseById` takes this id. */
   toJSON(): { readonly id: string; readonly ttlSeconds: number } {
     return { id: String(this.id), ttlSeconds: this.#ttlSeconds };
@@ -224,7 +243,10 @@ export class Lease {
       try {
         const pauseMs = tries === 0 ? this.#renewalMs - clock.nowMs() : Calls.pauseMs(tries);
         await sleepBy(clock, pauseMs, signal, closed);
-        await this.#renew({ signal, deadlineMs: nowMs() + this.#leftMs });
+        const limits = { signal, deadlineMs: nowMs() + this.#leftMs };
+        await this.#renew(limits);
+        // Unlike a watch, this costs a short lock nothing, and needs no connection that lasts.
+        void this.checkHeld(limits);
         tries = -1;
       } catch (error) {
         // Any other failure may pass before the lease expires.

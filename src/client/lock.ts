@@ -172,9 +172,13 @@ export class Lock {
     this.key = key;
     this.fencingToken = fencingToken;
     this.lease = lease;
+    lease.holds(key, fencingToken);
   }
 
-  /** Fires when the lock is lost, or may be. */
+  /**
+   * Fires when the lock is lost, or may be. The client notices a deletion of the key or a
+   * revocation at the next renewal, within a third of the time to live.
+   */
   get signal(): AbortSignal {
     return this.lease.signal;
   }

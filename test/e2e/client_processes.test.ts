@@ -116,6 +116,17 @@ describe('edgetcd lock', () => {
     expect((await scan(url, 'job/')).kvs).toEqual([]);
   });
 
+  it.each([
+    ['the lock', ['lock', '--ttl', '3', 'taken']],
+    ['the leadership', ['elect', 'taken', 'ann']],
+  ])('reports that %s is lost when its key is deleted', async (what, words) => {
+    const run = edgetcd(...words);
+    await run.waitFor(/taken\//, 30_000);
+    await call(url, '/v3/kv/deleterange', { key_utf8: 'taken/', prefix: true });
+    expect(await run.exited).toBe(14);
+    expect(run.output).toMatch(new RegExp(`${what} was lost: the key taken/\\w+ was deleted`));
+  });
+
   it('ends the command and what it has started when the lock is lost', async () => {
     const script = 'sh -c "trap \\"\\" TERM; echo pid \\$\\$; while :; do sleep 0.1; done" & wait';
     const run = edgetcd('lock', '--ttl', '2', 'job', '--', 'sh', '-c', script);

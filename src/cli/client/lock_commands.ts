@@ -75,9 +75,9 @@ async function runLocked(held: Lock, command: readonly string[]): Promise<number
   return code;
 }
 
-function lockLost({ reason }: AbortSignal): Failure {
+function lockLost({ reason }: AbortSignal, what = 'lock'): Failure {
   const why = reason instanceof Error ? reason.message : String(reason);
-  return new Failure(`the lock was lost: ${why}`, Exit.lockLost);
+  return new Failure(`the ${what} was lost: ${why}`, Exit.lockLost);
 }
 
 async function elect(task: Task): Promise<void> {
@@ -104,7 +104,7 @@ async function elect(task: Task): Promise<void> {
     await printKeyOf(task, etcd, campaign.key);
     const lost = new Promise((resolve) => campaign.signal.addEventListener('abort', resolve));
     await Promise.race([ended, lost]);
-    if (campaign.signal.aborted) throw new Failure('the leadership was lost', Exit.lockLost);
+    if (campaign.signal.aborted) throw lockLost(campaign.signal, 'leadership');
   } finally {
     await campaign.resign().catch(() => {});
   }

@@ -67,6 +67,7 @@ export const CLIENT_ERRORS = {
   ],
   permissionDenied: [Code.permissionDenied, 'etcdserver: permission denied'],
   electionNoLeader: [Code.unknown, 'election: no leader'],
+  electionNotLeader: [Code.unknown, 'election: not leader'],
   sessionExpired: [Code.unknown, 'mutex: session is expired'],
 } as const satisfies Record<string, readonly [Code, string]>;
 

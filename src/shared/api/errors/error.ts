@@ -281,7 +281,6 @@ export const ERRORS = {
 
   // Locks and elections: all their errors arrive without a code, see EtcdError.withCode.
   leaderNotProvided: [Code.unknown, '"leader" field must be provided'],
-  electionNotLeader: [Code.unknown, 'election: not leader'],
 } as const satisfies Record<string, readonly [Code, string]>;
 
 export type ErrorName = keyof typeof ERRORS;
