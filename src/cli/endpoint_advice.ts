@@ -4,6 +4,7 @@ import {
   OWNER_LINE,
   OWNER_LINE_HONO,
   OWNER_PATH,
+  OWNER_PATTERN,
 } from '../shared/api/owner_route.ts';
 import { Exit, Failure } from './failure.ts';
 import { visible } from './output.ts';
@@ -77,6 +78,7 @@ export async function adviceOnEndpoint(target: Target): Promise<Failure | null> 
     'or, in Hono, before all other routes and middleware:',
     `  ${OWNER_LINE_HONO}`,
     '`gateway` is its `createGateway()`. See node_modules/edgetcd/docs/operation/production.md.',
+    `If it has the line, its static assets may hide the route: add "${OWNER_PATTERN}" to assets.run_worker_first.`,
   ];
   return new Failure(lines.join('\n'), isGuarded ? Exit.denied : Exit.error);
 }

@@ -1,5 +1,5 @@
-import { type ParseError, parse as parseJson } from 'jsonc-parser';
-import { parse as parseToml } from 'smol-toml';
+import { messageOf } from '../shared/lib/error.ts';
+import { parseConfiguration } from '../shared/wrangler/read_file.ts';
 
 /**
  * The variables in a wrangler file. Its secrets are in no file, so a test sets them itself.
@@ -7,12 +7,12 @@ import { parse as parseToml } from 'smol-toml';
  */
 export async function variablesIn(path: string): Promise<Record<string, string>> {
   const text = await process.getBuiltinModule('fs/promises').readFile(path, 'utf8');
-  const errors: ParseError[] = [];
-  const { vars } = path.endsWith('.toml')
-    ? parseToml(text)
-    : Object(parseJson(text, errors, { allowTrailingComma: true }));
-  if (errors.length > 0)
-    throw new SyntaxError(`the option config: ${path} is no JSON or TOML file`);
-  // `stop` and `leader` find the members outside of all jurisdictions.
-  return { ...vars, EDGETCD_JURISDICTION: '' };
+  try {
+    const { vars } = parseConfiguration<{ vars?: Record<string, string> }>(path, text);
+    // `stop` and `leader` find the members outside of all jurisdictions.
+    return { ...vars, EDGETCD_JURISDICTION: '' };
+  } catch (error) {
+    const problem = `${path} is no JSON or TOML file (${messageOf(error)})`;
+    throw new SyntaxError(`the option config: ${problem}`);
+  }
 }

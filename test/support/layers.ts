@@ -58,14 +58,15 @@ export const layers: Readonly<Record<string, Layer>> = {
     // The commands read their configuration with the code of the members and the gateway.
     values: [
       ...['api', 'browse', 'client', 'config', 'gateway', 'node', 'records', 'settings'],
+      'wrangler',
       ...besideCommands,
     ],
     packages: [node, 'ws'],
   },
   'cli/conditions': { values: ['api', 'config'], types: ['gateway', 'worker'] },
   'cli/init': {
-    values: ['api', 'config', 'node/common'],
-    packages: [node, 'jsonc-parser', 'smol-toml'],
+    values: ['api', 'config', 'node/common', 'wrangler'],
+    packages: [node, 'jsonc-parser'],
   },
   'node/tools': { values: ['node/toolchain'], packages: [node] },
   'node/toolchain': { values: [], packages: [node] },
@@ -119,11 +120,8 @@ export const layers: Readonly<Record<string, Layer>> = {
   // The app brings the client.
   'client/adapters': { values: ['api', 'config', 'records'], types: ['client'] },
   // The build adds the Worker.
-  testing: {
-    values: ['client'],
-    types: ['api', 'storage'],
-    packages: ['jsonc-parser', 'smol-toml'],
-  },
+  testing: { values: ['client', 'wrangler'], types: ['api', 'storage'] },
+  wrangler: { values: [], packages: ['jsonc-parser', 'smol-toml'] },
   gateway: {
     values: ['api', 'config', 'metrics', 'v2/gateway'],
     packages: [hashes, 'hono'],

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { withoutMark } from '../../shared/wrangler/read_file.ts';
 
 /** The commands with which a project goes on after `edgetcd init`. */
 
@@ -42,7 +43,7 @@ export function usesVite(directory: string): boolean {
 /** Without a valid file, the usual commands apply. */
 function manifestOf(directory: string): Manifest {
   try {
-    return Object(JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')));
+    return Object(JSON.parse(withoutMark(readFileSync(join(directory, 'package.json'), 'utf8'))));
   } catch {
     return {};
   }

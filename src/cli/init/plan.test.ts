@@ -5,6 +5,7 @@ import { parse as parseJson } from 'jsonc-parser';
 import { parse as parseToml } from 'smol-toml';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { templateDirectory } from '../../node/tools.ts';
+import { variablesIn } from '../../testing/configuration.ts';
 import { writeChange } from './change.ts';
 import { nextSteps } from './next_steps.ts';
 import { ROUTE_BY_HAND } from './owner_route.ts';
@@ -311,3 +312,21 @@ describe("the owner's route of an existing project", () => {
     expect(wholePlan().manual).toEqual([]);
   });
 });
+
+it.each([
+  ['wrangler.jsonc', '{"main":"index.js","assets":{"run_worker_first":["/api/*"]}}'],
+  ['wrangler.toml', 'main = "index.js"\n[assets]\nrun_worker_first = ["/api/*"]\n'],
+])(
+  "takes the owner's route from the assets, in a %s with a byte order mark",
+  async (path, text) => {
+    write({
+      [path]: `\uFEFF${text}`,
+      'index.js': 'export default {};',
+      'package.json': '\uFEFF{}',
+    });
+    apply();
+    expect(plan()).toEqual({ changes: [], manual: [] });
+    expect(read(path)).toMatch(/^\uFEFF[^\uFEFF]*"\/edgetcd\/\*",\s*"\/api\/\*"[^\uFEFF]*$/);
+    expect(await variablesIn(join(directory, path))).toMatchObject(members.vars);
+  },
+);

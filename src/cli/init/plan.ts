@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, posix } from 'node:path';
 import { applyEdits, modify } from 'jsonc-parser';
 import { CONFIGURATIONS, TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { BYTE_ORDER_MARK } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { exportMember, isPackageEntry, OWN_MAIN, SOURCE } from './main_module.ts';
 import { isOperable, ROUTE_BY_HAND, withOwnerRoute } from './owner_route.ts';
@@ -61,21 +62,14 @@ export function planProject(directory: string, template: string, spec: string): 
   const manual: string[] = [];
   const attempt = (plan: () => readonly (Change | null)[]): void => {
     try {
-      changes.push(...plan().flatMap((change) => (change ? [withLineEnds(change)] : [])));
+      changes.push(...plan().flatMap((change) => (change ? [inOwnForm(change)] : [])));
     } catch (error) {
       if (!(error instanceof ManualEdit)) throw error;
       manual.push(error.message);
     }
   };
-  const read = (path: string): string | null => {
-    const whole = join(directory, path);
-    return existsSync(whole) ? readFileSync(whole, 'utf8') : null;
-  };
-  /** An existing file keeps its line ends, also where lines are added. */
-  const withLineEnds = (change: Change): Change => {
-    if (change.adds === null || !read(change.path)?.includes('\r\n')) return change;
-    return { ...change, content: change.content.replace(/\r?\n/g, '\r\n') };
-  };
+  const read = (path: string) => textOf(join(directory, path))?.replace(MARK, '') ?? null;
+  const inOwnForm = (change: Change) => inFormOf(textOf(join(directory, change.path)), change);
   const project = { directory, read, manual };
   const fromTemplate = (path: string): string => readFileSync(join(template, path), 'utf8');
 
@@ -104,7 +98,7 @@ export function planProject(directory: string, template: string, spec: string): 
         ? readTypedConfiguration(text)
         : configureWorker(configuration, text);
     manual.push(...rest.manual);
-    if (change !== null) changes.push(withLineEnds(change));
+    if (change !== null) changes.push(inOwnForm(change));
     const exported = exportMember(main, read);
     const own = configuration === TYPED_CONFIGURATION ? '' : `{ config: '${configuration}' }`;
     const test = fromTemplate(FIRST_TEST).replace("{ config: 'wrangler.toml' }", own);
@@ -112,6 +106,20 @@ export function planProject(directory: string, template: string, spec: string): 
     return [routed, ...(exported === null ? [] : planFirstTest(read, test))];
   });
   return { changes, manual };
+}
+
+const MARK = new RegExp(`^${BYTE_ORDER_MARK}`);
+
+function textOf(path: string): string | null {
+  return existsSync(path) ? readFileSync(path, 'utf8') : null;
+}
+
+/** An existing file keeps its byte order mark and its line ends, also where lines are added. */
+function inFormOf(old: string | null, change: Change): Change {
+  if (old === null || change.adds === null) return change;
+  const { content } = change;
+  const lines = old.includes('\r\n') ? content.replace(/\r?\n/g, '\r\n') : content;
+  return { ...change, content: (MARK.test(old) ? BYTE_ORDER_MARK : '') + lines };
 }
 
 interface Project {

@@ -1,13 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  applyEdits,
-  modify,
-  type ParseError,
-  parse as parseJson,
-  printParseErrorCode,
-} from 'jsonc-parser';
-import { parse as parseToml } from 'smol-toml';
+import { applyEdits, modify } from 'jsonc-parser';
+import { OWNER_PATTERN } from '../../shared/api/owner_route.ts';
 import { RPC_DATE, SIGNAL_DATE, SIGNAL_FLAG } from '../../shared/config/compatibility.ts';
+import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { isBuilt, isPackageEntry, OWN_MAIN } from './main_module.ts';
 
@@ -19,6 +14,7 @@ interface Configuration {
   migrations?: Migration[];
   exports?: Record<string, { readonly type?: string }>;
   vars?: Record<string, unknown>;
+  readonly assets?: { run_worker_first?: boolean | string[] };
   readonly observability?: {
     readonly enabled?: boolean;
     readonly logs?: { readonly enabled?: boolean; readonly invocation_logs?: boolean };
@@ -47,6 +43,8 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
 };
 
+const ROUTE = `"${OWNER_PATTERN}" in assets.run_worker_first`;
+
 /** What the user adds to a configuration that this program cannot change. */
 function byHand(configuration: Configuration): string {
   const json = JSON.stringify;
@@ -67,6 +65,8 @@ interface Missing {
   readonly binding: boolean;
   readonly migration: boolean;
   readonly declaration: boolean;
+  /** The owner's route among the paths that the static assets leave to the Worker. */
+  readonly route: boolean;
   readonly variables: readonly [name: string, value: string][];
 }
 
@@ -98,6 +98,7 @@ export function configureWorker(
     ...(missing.migration ? [`the migration ${MIGRATION.tag}`] : []),
     ...(missing.declaration ? ['the export EtcdMember'] : []),
     ...missing.variables.map(([name]) => `the variable ${name}`),
+    ...(missing.route ? [ROUTE] : []),
   ].join(', ');
   if (adds === '') return { change: null, main, manual };
   const { packageEntry } = missing;
@@ -105,13 +106,14 @@ export function configureWorker(
   const content = isToml ? extendToml(start, missing) : extendJson(start, before, missing);
   if (!isDeepStrictEqual(plain(safely(read, content)), plain(extended(before, missing)))) {
     throw new ManualEdit(
-      `${path} has another form than usual: add ${byHand(before)}, and export EtcdMember from the Worker`,
+      `${path} has another form than usual: add ${missing.route ? `${ROUTE}, ` : ''}${byHand(before)}, and export EtcdMember from the Worker`,
     );
   }
-  return { change: { path, content, adds, tips: tipsFor(before) }, main, manual };
+  return { change: { path, content, adds, tips: tipsFor(before, missing) }, main, manual };
 }
 
-function tipsFor({ observability, compatibility_flags: flags = [] }: Configuration): string[] {
+function tipsFor(configuration: Configuration, { variables }: Missing): string[] {
+  const { observability, compatibility_flags: flags = [] } = configuration;
   const { enabled = observability?.enabled, invocation_logs } = observability?.logs ?? {};
   const logs =
     'set observability.logs.invocation_logs to false, or the platform logs and bills each message ' +
@@ -119,7 +121,10 @@ function tipsFor({ observability, compatibility_flags: flags = [] }: Configurati
   const signal =
     'add request_signal_passthrough to compatibility_flags, so that a member learns at once that ' +
     'the client of a stream has hung up';
+  const one =
+    'for one member, as fits the Free plan, set ETCD_INITIAL_CLUSTER to "m1=do://m1" before the first deploy';
   return [
+    ...(variables.length > 0 ? [one] : []),
     ...(enabled && invocation_logs !== false ? [logs] : []),
     ...(flags.includes('request_signal_passthrough') ? [] : [signal]),
   ];
@@ -133,7 +138,7 @@ export function mainModule(path: string, text: string): string | null {
 /** @throws ManualEdit */
 function readConfiguration(path: string, text: string): Configuration {
   try {
-    return path.endsWith('.toml') ? (parseToml(text) as Configuration) : readJson(text);
+    return parseConfiguration(path, text);
   } catch (error) {
     throw new ManualEdit(`${path} cannot be read (${String(error)})`);
   }
@@ -149,6 +154,9 @@ function manualSteps(path: string, configuration: Configuration): string[] {
         ? []
         : [`add to ${name} in ${path}, which inherits none of them: ${byHand(configuration)}`],
   );
+  for (const [name, section] of sections) {
+    if (hidesOwnerRoute(section)) steps.push(`add to ${name} in ${path}: ${ROUTE}`);
+  }
   if (date === undefined || date >= SIGNAL_DATE) return steps;
   const raise = `raise compatibility_date in ${path} to ${SIGNAL_DATE} or later`;
   if (date < RPC_DATE) steps.push(raise);
@@ -156,13 +164,15 @@ function manualSteps(path: string, configuration: Configuration): string[] {
   return steps;
 }
 
-/** @throws SyntaxError */
-function readJson(text: string): Configuration {
-  const errors: ParseError[] = [];
-  const value = parseJson(text, errors, { allowTrailingComma: true }) as Configuration;
-  const [first] = errors;
-  if (first === undefined) return value;
-  throw new SyntaxError(`${printParseErrorCode(first.error)} at offset ${first.offset}`);
+/**
+ * The platform gives a path outside of `run_worker_first` to a single-page app. Without that list
+ * the Worker gets all requests but those of a navigating browser.
+ */
+function hidesOwnerRoute({ assets }: Configuration): boolean {
+  const paths = assets?.run_worker_first;
+  const covers = (path: string) =>
+    path.endsWith('*') && OWNER_PATTERN.startsWith(path.slice(0, -1));
+  return Array.isArray(paths) && !paths.some(covers);
 }
 
 function missingIn(path: string, configuration: Configuration): Missing {
@@ -180,7 +190,9 @@ function missingIn(path: string, configuration: Configuration): Missing {
     binding: bound === undefined,
     migration: !declaresClasses(configuration) && isMigrated !== true,
     declaration: declaresClasses(configuration) && exports?.['EtcdMember'] === undefined,
-    variables: Object.entries(VARIABLES).filter(([name]) => vars?.[name] === undefined),
+    route: hidesOwnerRoute(configuration),
+    // A Worker that has the binding may have a cluster already, whose members no variable changes.
+    variables: Object.entries(VARIABLES).filter(([name]) => !bound && vars?.[name] === undefined),
   };
 }
 
@@ -195,12 +207,17 @@ function extended(before: Configuration, missing: Missing) {
   }
   if (migration) after.migrations = [...(after.migrations ?? []), MIGRATION];
   if (declaration) after.exports = { ...after.exports, EtcdMember: DECLARATION };
+  const paths = after.assets?.run_worker_first;
+  if (missing.route && Array.isArray(paths)) paths.unshift(OWNER_PATTERN);
   if (variables.length > 0) after.vars = { ...after.vars, ...Object.fromEntries(variables) };
   return after;
 }
 
 /** Adds tables at the end. TOML allows that unless the file has the same tables in another form. */
-function extendToml(text: string, { binding, migration, declaration, variables }: Missing): string {
+function extendToml(original: string, missing: Missing): string {
+  const { binding, migration, declaration, variables, route } = missing;
+  const paths = /^[^#\n]*\brun_worker_first\s*=\s*\[/m;
+  const text = route ? original.replace(paths, `$&"${OWNER_PATTERN}", `) : original;
   const linesOf = (entries: object): string =>
     Object.entries(entries)
       .map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)
@@ -227,6 +244,7 @@ function extendJson(text: string, before: Configuration, missing: Missing): stri
     ...(missing.migration ? [append(['migrations'], before.migrations, MIGRATION)] : []),
     ...(missing.declaration ? [[['exports', 'EtcdMember'], DECLARATION] as Edit] : []),
     ...missing.variables.map(([name, value]): Edit => [['vars', name], value]),
+    ...(missing.route ? [[['assets', 'run_worker_first', 0], OWNER_PATTERN] as Edit] : []),
   ];
   const formattingOptions = { insertSpaces: !/^\t/m.test(text), tabSize: 2 };
   return edits.reduce((json, [path, value]) => {

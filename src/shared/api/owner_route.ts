@@ -1,6 +1,9 @@
 /** The owner's route: the part of an app's URL at which `gateway.operate` serves all commands. */
 export const OWNER_PATH = '/edgetcd';
 
+/** Its paths in `assets.run_worker_first` of a Worker's configuration. */
+export const OWNER_PATTERN = '/edgetcd/*';
+
 /** The WWW-Authenticate of its refusals, by which the command line finds the route. */
 export const OWNER_CHALLENGE = 'Bearer realm="edgetcd"';
 
