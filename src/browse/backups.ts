@@ -18,5 +18,8 @@ export function readBackups(metrics: string): BackupReport | null {
     ...(lateMinutes > 0 ? [`is ${lateMinutes} minutes late`] : []),
   ].join(' and ');
   if (problems === '') return { isHealthy: true, text: last };
-  return { isHealthy: false, text: `${last}, and the next ${problems}: see the Worker's log` };
+  const [, label] = /^edgetcd_backup_failure_info\{reason="(.*)"\} /m.exec(metrics) ?? [];
+  const reason =
+    label?.replace(/\\(.)/g, (_, next) => (next === 'n' ? ' ' : next)) ?? "see the Worker's log";
+  return { isHealthy: false, text: `${last}, and the next ${problems}: ${reason}` };
 }

@@ -65,6 +65,8 @@ class InProcessCluster implements Cluster {
   readonly #deployment: Deployment;
   /** What the names of the objects begin with. */
   readonly #prefix: string;
+  /** The names of their objects. */
+  readonly #founders: readonly string[];
   readonly #clients = new Set<Etcd>();
   /** The binding of {@link client}. */
   readonly #own: ClusterBinding;
@@ -75,9 +77,10 @@ class InProcessCluster implements Cluster {
     this.#deployment = deployment;
     this.env = deployment.env;
     this.#prefix = `${variables.EDGETCD_CLUSTER}/`;
-    for (const founder of (variables['ETCD_INITIAL_CLUSTER'] || 'default').split(',')) {
-      deployment.object(this.#prefix + founder.split('=')[0]);
-    }
+    const founders = (variables['ETCD_INITIAL_CLUSTER'] || 'default').split(',');
+    this.#founders = founders.map(
+      (founder) => deployment.object(this.#prefix + founder.split('=')[0]).name,
+    );
     this.binding = { fetch: (input, init) => deployment.fetch(input, init) };
     const root = { role: 'root', context: { waitUntil: () => {} } };
     this.#own = isClosed
@@ -86,7 +89,12 @@ class InProcessCluster implements Cluster {
   }
 
   get members(): readonly string[] {
-    const names = this.#deployment.objects.map(({ name }) => name.slice(this.#prefix.length));
+    const own = this.#deployment.objects.filter(
+      // A first start also asks objects that are no members, and that store nothing.
+      ({ name, storedBytes }) =>
+        this.#founders.includes(name) || (storedBytes > 0 && name.startsWith(this.#prefix)),
+    );
+    const names = own.map(({ name }) => name.slice(this.#prefix.length));
     // The objects of named clusters have longer names.
     return names.filter((name) => !name.includes('/'));
   }

@@ -3,6 +3,7 @@ import { HonoBase } from 'hono/hono-base';
 import { TrieRouter } from 'hono/router/trie-router';
 import { BINDING_TARGET } from '../../shared/api/auth/binding_target.ts';
 import { ANONYMOUS, type MemberRpc } from '../../shared/api/call.ts';
+import { OBJECTS_QUERY } from '../../shared/api/clusters/deployment_record.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { isCallMethod } from '../../shared/api/idempotency_headers.ts';
 import { LIMITS_QUERY } from '../../shared/api/limit_probes.ts';
@@ -381,6 +382,8 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
   if (path === '/metrics') await requireMetricsAccess(request, site);
   const query = requestQuery(request);
   if (path === '/version' && query === LIMITS_QUERY) return probeLimits(request, site, c.env);
+  if (path === '/version' && query === OBJECTS_QUERY)
+    return (await rare.load()).reportObjects(request, site, c.env);
   const ask = async (member: MemberRpc) => {
     const reply = await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site));
     return { ...reply, leader: null, retry: reply.members !== undefined };

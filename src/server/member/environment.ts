@@ -30,6 +30,8 @@ export interface MemberEnvironment extends NodeEnvironment {
   readonly backupBucket: BackupBucket | null;
   /** Tells this cluster's backups from those of other Workers in that bucket. */
   backupOwner(jurisdiction: string | null): string;
+  /** The bucket works, so the named clusters that sleep need their backups too. */
+  onBackup?(isNewBucket: boolean): void;
   /** The wall clock for TTLs. Unlike the other clocks, it does not wait for overdue timers. */
   databaseClockMs(): number;
   /**

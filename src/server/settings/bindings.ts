@@ -30,6 +30,8 @@ interface MemberObjects extends PeerNamespace, OwningNamespace {
 export interface MemberBindings extends MemberEnv, AccessEnv {
   /** The namespace of the members of the same deployment. */
   readonly MEMBER: MemberObjects;
+  /** The first part of the names of the objects. A member has it in its own name. */
+  readonly EDGETCD_CLUSTER?: string;
   /** Set if another deployment has the named clusters. */
   readonly EDGETCD_CLUSTERS_URL?: string;
   /** The R2 bucket that keeps the backups of the deployment. */

@@ -37,6 +37,22 @@ export const backupLimits = {
   backupGrowthFactor: 10,
   /** It waits this long instead, so that one import does not cause all of them. */
   backupGrowthMs: 10 * 60_000,
+  /**
+   * The named clusters that one step of a sweep looks up in the bucket, and those of them that it
+   * wakes for their first backup: they share isolates, and stay in memory for ten seconds.
+   */
+  sweepPageMax: 50,
+  sweepWakesMax: 8,
+  /** The pause between two steps. */
+  sweepStepMs: 2_000,
+  /** A sweep begins again if a cluster has not responded, but not for ever. */
+  sweepRoundsMax: 4,
+  /** How long an object waits for the record of its deployment, and the record for a member. */
+  recordReplyMs: 10_000,
+  /** Of the reason for a failed backup, which a member keeps in a row and shows in its metrics. */
+  backupReasonCharsMax: 300,
+  /** The named clusters without a backup that `doctor` wakes, to leave out the empty ones. */
+  unsavedProbesMax: 20,
   /** The clusters that a command restores at once. Each holds a part, and they share isolates. */
   restoredAtOnceMax: 8,
   /**

@@ -1,7 +1,7 @@
 import { permittedUser } from '../../../shared/api/auth/admission.ts';
 import type { Admission, Sponsor } from '../../../shared/api/call.ts';
 import { accessOf } from '../../../shared/api/clusters/access.ts';
-import { nameProblem } from '../../../shared/api/clusters/definition.ts';
+import { isScratchName, nameProblem } from '../../../shared/api/clusters/definition.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
@@ -53,9 +53,7 @@ export class ClusterAccess {
    */
   async checkAll(request: Request, prefix: string, site: Deployment): Promise<void> {
     const { token } = pageContext(request, false);
-    const { operatorToken, named } = site.settings;
-    if (named.access === 'open') return;
-    if (token !== null && operatorToken !== null && equalSecrets(token, operatorToken)) return;
+    if (site.settings.named.access === 'open' || hasOperatorToken(request, site)) return;
     if (token !== null && (await sponsorOf(site, token, { name: prefix, isPrefix: true }))) return;
     throw refused(site, 'a list needs a credential for all clusters that begin with its prefix');
   }
@@ -104,9 +102,19 @@ async function sponsorOf(
   return user && { ...user, token, members: cluster.names, checkedMs };
 }
 
-/** @throws EtcdError that names the rule */
-export function checkName(name: string): string {
-  const problem = nameProblem(name);
+/**
+ * @param isOperator the request has the operator token, and so may name a scratch cluster
+ * @throws EtcdError that names the rule
+ */
+export function checkName(name: string, isOperator = false): string {
+  const scratch = `${name} is the name of a scratch cluster, which only the operator token opens`;
+  const problem = nameProblem(name) ?? (isScratchName(name) && !isOperator ? scratch : null);
   if (problem === null) return name;
   throw new EtcdError(Code.invalidArgument, `edgetcd: ${problem}`);
+}
+
+export function hasOperatorToken(request: Request, { settings }: Deployment): boolean {
+  const { token } = pageContext(request, false);
+  const { operatorToken } = settings;
+  return token !== null && operatorToken !== null && equalSecrets(token, operatorToken);
 }

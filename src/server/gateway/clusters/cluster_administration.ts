@@ -6,6 +6,7 @@ import type {
 } from '../../../shared/api/clusters/definition.ts';
 import {
   type DirectoryRecord,
+  forgetInheritedRequest,
   listRequest,
   readRecords,
 } from '../../../shared/api/clusters/directory.ts';
@@ -176,6 +177,7 @@ export class ClusterAdministration {
   ): Promise<ClusterView | null> {
     const options = parseClusterOptions(text);
     const plan = this.#clusters.planOf(options);
+    await this.#clusters.askDirectory(forgetInheritedRequest(name));
     const reply = await ask(this.#clusters.firstAt(name, plan), { kind: 'use', plan });
     if (reply.outcome === 'wasDeleted') return null;
     if (reply.outcome === 'elsewhere') {

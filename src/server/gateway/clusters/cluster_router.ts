@@ -1,5 +1,6 @@
 import { admitAs } from '../../../shared/api/auth/admission.ts';
 import type { Admission } from '../../../shared/api/call.ts';
+import { isScratchName } from '../../../shared/api/clusters/definition.ts';
 import { keepDeletedRequest } from '../../../shared/api/clusters/directory.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { FRONT_HEADER } from '../../../shared/api/member_port.ts';
@@ -18,7 +19,7 @@ import { textError } from '../http/responses.ts';
 import { REVISION_HEADER } from '../keys/key_responses.ts';
 import { operatorRefusal } from '../routes/metrics_auth.ts';
 import { admitService } from '../service_props.ts';
-import { ClusterAccess, checkName } from './cluster_access.ts';
+import { ClusterAccess, checkName, hasOperatorToken } from './cluster_access.ts';
 import { NamedClusters } from './named_clusters.ts';
 
 /** Which cluster a request of the embedding Worker is for, and with which rights. */
@@ -84,7 +85,7 @@ export class ClusterRouter {
     }
     if (url !== null) return forward(request, url, env.CLUSTERS_HOST);
     if (name === undefined) return this.#list(request, env, bound);
-    checkName(name);
+    checkName(name, isScratchName(name) && hasOperatorToken(request, site));
     if (operation === undefined) return this.#administer(request, env, name, bound);
     if (operation === 'copy') return this.#copy(request, env, name, bound);
     if (operation === 'restore' && request.method === 'PUT')
@@ -178,7 +179,7 @@ export class ClusterRouter {
     const query = new Parameters(requestQuery(request));
     query.allow(LIST_PARAMETERS, '');
     const [prefix = '', after = ''] = ['prefix', 'after'].map((name) => query.text(name) ?? '');
-    for (const text of [prefix, after]) if (text !== '') checkName(text);
+    for (const text of [prefix, after]) if (!['', '_'].includes(text)) checkName(text, true);
     const limit = query.integer('limit') ?? DEFAULT_LIMIT;
     if (limit < 1n || limit > BigInt(limits.clusterListMax)) {
       throw query.refusal('limit', `must be from 1 to ${limits.clusterListMax}`);
@@ -191,7 +192,9 @@ export class ClusterRouter {
     if (isOff && !(await clusters.exist())) return json(200, { clusters: [] });
     const administration = await administrationOf(clusters);
     const page = await administration.list(prefix, after, Number(limit));
-    return json(200, page);
+    if (hasOperatorToken(request, this.#deployments.of(env))) return json(200, page);
+    const others = page.clusters.filter(({ name }) => !isScratchName(name));
+    return json(200, { ...page, clusters: others });
   }
 
   async #administer(
@@ -227,7 +230,8 @@ export class ClusterRouter {
     if (request.method !== 'POST') return methodNotAllowed('POST');
     await this.#checkOperator(request, env, name, bound);
     const { to, revision } = readCopy(await readText(request, this.#bounds));
-    await this.#checkOperator(request, env, checkName(to), bound);
+    checkName(to, hasOperatorToken(request, this.#deployments.of(env)));
+    await this.#checkOperator(request, env, to, bound);
     const administration = await administrationOf(this.#clustersOf(env));
     return json(201, await administration.copy(name, to, revision));
   }

@@ -63,7 +63,7 @@ async function showOwn(bucket: BackupBucket, site: Deployment, { MEMBER }: Bindi
     backups: ours.slice(ofDeleted.length),
     ...(ofDeleted.length > 0 && { ofDeleted }),
     ...(ofOthers.length > 0 && { ofOthers }),
-    ...(replaced.length > 0 && { replaced }),
+    ...(replaced.length > 0 && { replaced, self }),
   };
   return Response.json(list);
 }

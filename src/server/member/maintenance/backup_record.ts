@@ -12,6 +12,8 @@ export interface BackupRecord {
   readonly isRunning: boolean;
   /** The attempts that have failed since the last backup. */
   readonly failures: number;
+  /** Why the last of them has failed. A Worker keeps no log unless its owner asks for one. */
+  readonly reason?: string;
   readonly retryAtMs: number;
   /** When the member installed a restore. Earlier backups are of another history. */
   readonly restoredMs?: number;
@@ -35,11 +37,13 @@ export function decodeBackupRecord(row: Uint8Array | null): BackupRecord {
   return row === null ? NO_BACKUP : (JSON.parse(textOf(row)) as BackupRecord);
 }
 
-export function backupHealth({ last, dueMs, failures }: BackupRecord, nowMs: number): BackupHealth {
+export function backupHealth(record: BackupRecord, nowMs: number): BackupHealth {
+  const { last, dueMs, failures, reason } = record;
   const lateMs = nowMs - (dueMs ?? nowMs);
   return {
     lastMs: last?.atMs ?? 0,
     failures: dueMs === null ? 0 : failures,
+    ...(dueMs !== null && reason && { reason }),
     overdueMs: lateMs > limits.backupGraceMs ? lateMs : 0,
   };
 }

@@ -72,6 +72,11 @@ export class BackupTask implements Part {
     this.#review();
   }
 
+  /** The bucket lacks the backup that this member remembers: it may be another bucket. */
+  forgetLast(): void {
+    if (this.#record.last !== null) this.#update({ last: null });
+  }
+
   /** When to call `run`, by the wall clock; null while there is nothing to save. */
   dueAtMs(): number | null {
     // A backup that is running may fail, or miss later changes.
@@ -106,6 +111,10 @@ export class BackupTask implements Part {
       return this.#update({ ...NO_BACKUP, last });
     const hadKeys = this.#hasKeys;
     const saved = await this.#save(nowMs, this.#originAfter(backups, nowMs));
+    // Each new named cluster saves a first backup, so that alone does not show a new bucket.
+    const isNamed = config.definition !== null;
+    const isNewBucket = !last && (!isNamed || this.#record.last !== null);
+    if (!last || !isNamed) this.#environment.onBackup?.(isNewBucket);
     this.#update({ ...NO_BACKUP, last: saved, ...(!hadKeys && { keyless: saved.name }) });
     this.#environment.log('info', `saved the backup ${saved.name}`);
     // A backup counts until its successor, so that a mistake after a long pause can be undone.
@@ -191,7 +200,12 @@ export class BackupTask implements Part {
   #failed(reason: string): void {
     this.#environment.log('warn', `the backup to the bucket failed: ${reason}`);
     const failures = this.#record.failures + 1;
-    this.#update({ isRunning: false, failures, retryAtMs: this.#nextRetryMs });
+    this.#update({
+      isRunning: false,
+      failures,
+      reason: reason.slice(0, limits.backupReasonCharsMax),
+      retryAtMs: this.#nextRetryMs,
+    });
   }
 
   #update(change: Partial<BackupRecord>): void {

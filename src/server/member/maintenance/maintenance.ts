@@ -15,6 +15,8 @@ import { FEATURE_LEVEL_PATH, VersionMonitor } from './version_monitor.ts';
 export class Maintenance {
   /** What has a time: the comparison of members, the cluster's version, compaction and backups. */
   readonly parts: readonly Part[];
+  /** Null without a bucket. */
+  readonly backups: BackupTask | null;
   readonly #versionMonitor: VersionMonitor;
   readonly #checksums: ChecksumResponder;
 
@@ -23,10 +25,11 @@ export class Maintenance {
     this.#versionMonitor = new VersionMonitor(environment, node);
     const { autoCompaction, quotaNotice } = environment.config;
     const { backupBucket } = environment;
+    this.backups = backupBucket && new BackupTask(environment, node, backupBucket);
     this.parts = [
       ...[new CorruptionChecker(environment, node), this.#versionMonitor],
       ...(autoCompaction ? [new AutoCompactor(environment, node, autoCompaction)] : []),
-      ...(backupBucket ? [new BackupTask(environment, node, backupBucket)] : []),
+      ...(this.backups ? [this.backups] : []),
     ];
     if (quotaNotice !== null) environment.log('warn', quotaNotice);
   }

@@ -15,6 +15,7 @@ import { TABLES, type TableStore } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
+import { firstMembers } from './founding.ts';
 import { mayHaveDirectory } from './other_cluster.ts';
 
 /**
@@ -73,5 +74,7 @@ export function describeLevel(sql: Sql, state: TableStore | null): ClusterReply 
   const meta = new MetaTable(sql);
   const first = meta.bytes(FIRST_LEVEL_ROW);
   const stored = storedLevel(state ?? new SqlTableStore(sql, meta, TABLES));
-  return { outcome, level: Math.max(stored, first ? new BinaryReader(first).varint() : 0) || null };
+  const level = Math.max(stored, first ? new BinaryReader(first).varint() : 0) || null;
+  const founders = firstMembers(meta);
+  return { outcome, level, ...(founders && { founders }) };
 }

@@ -20,6 +20,10 @@ import type { MemberLifecycle } from './member_lifecycle.ts';
 import { stateOf } from './member_status.ts';
 import { checkRoot, serveSleeping, serveStatus, usageReply } from './status_endpoints.ts';
 
+export function isScrape(path: string): boolean {
+  return path === '/metrics' || path === '/usage';
+}
+
 /** Routes the requests of status_endpoints.ts. It starts the member unless they are scrapes. */
 export class InspectionEndpoint {
   readonly #object: ObjectStart;
@@ -44,7 +48,6 @@ export class InspectionEndpoint {
     if (path === PROBE_PATH) return serveProbe(query, platform.ctx.storage, this.#env);
     const { inspections, usageRequests } = meter.metrics.edge;
     (path === '/usage' ? usageRequests : inspections).inc();
-    const isScrape = path === '/metrics' || path === '/usage';
     if (
       this.#object.isOpen
         ? this.#lifecycle.status.kind === 'absent'
@@ -55,16 +58,16 @@ export class InspectionEndpoint {
     }
     const refusal = this.#cluster.refusal(caller?.admission);
     if (refusal !== null) return refusal;
-    const successors = isScrape ? recordedSuccessors(platform.sql) : null;
+    const successors = isScrape(path) ? recordedSuccessors(platform.sql) : null;
     if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
     if (path === '/usage') {
       return usageReply(meter, await this.#activity(), this.#backups(), this.#levels());
     }
     if (!this.#object.isOpen) {
-      if (isScrape) return serveSleeping(meter);
+      if (isScrape(path)) return serveSleeping(meter);
       await this.#object.open();
     }
-    const status = isScrape ? this.#lifecycle.status : await this.#lifecycle.settled();
+    const status = isScrape(path) ? this.#lifecycle.status : await this.#lifecycle.settled();
     const server = 'server' in status && status.kind !== 'removed' ? status.server : null;
     const reason = 'reason' in status ? status.reason : '';
     const instead = 'reason' in status && status.members && { members: status.members };

@@ -1,5 +1,6 @@
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { FeedReply, FeedRequest } from '../../../shared/api/feed.ts';
+import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { limits } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
@@ -52,6 +53,9 @@ export class MemberLifecycle implements Host, Instance {
   readonly streams: StreamEndpoint;
   /** See {@link MemberEnvironment}. */
   named: MemberEnvironment['named'] | null = null;
+  onBackup: (isNewBucket: boolean) => void = () => {};
+  /** Where gateways go while a member that is no founder does not serve. */
+  founders: readonly MemberHint[] | undefined;
   #status: MemberStatus = { kind: 'starting', reason: STARTING };
   #join: ClusterJoin | null = null;
   /** The alarm fired while the member was starting. */
@@ -151,7 +155,7 @@ export class MemberLifecycle implements Host, Instance {
       return { kind: 'starting', reason: MAKES_WAY, members };
     }
     this.forwarding?.used();
-    return { ...status, members: this.forwarding?.members ?? undefined };
+    return { ...status, members: this.forwarding?.members ?? this.founders };
   }
 
   /** Null unless the member was removed from a deployment. */

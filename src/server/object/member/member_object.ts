@@ -10,9 +10,17 @@ import type {
   CallReply,
   PlainReply,
 } from '../../../shared/api/call.ts';
+import {
+  askRecord,
+  initialClusterOf,
+  RECORD_OBJECT,
+  RECORD_PATH,
+} from '../../../shared/api/clusters/deployment_record.ts';
 import type { ClusterReply, ClusterRequest } from '../../../shared/api/clusters/request.ts';
 import type { FeedReply, FeedRequest, PushReply } from '../../../shared/api/feed.ts';
 import { methodOf } from '../../../shared/api/methods.ts';
+import { objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
+import type { MemberHint } from '../../../shared/api/placement/member_hint.ts';
 import { decodeStreamCall } from '../../../shared/api/stream_call.ts';
 import {
   type BasicCredentials,
@@ -21,22 +29,29 @@ import {
   type V2Reply,
 } from '../../../shared/api/v2/v2_call.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
+import { inBackground } from '../../../shared/lib/background.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
+import { unhealthyReply } from '../../../shared/metrics/health.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
+import { peerOf } from '../../member/membership/forwarding.ts';
 import { unavailableReply } from '../../member/rpc/dispatch.ts';
 import { unavailableStream } from '../../member/streams/stream_endpoint.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
-import { ownVariables } from '../clusters/cluster_variables.ts';
+import { jurisdictionOf, ownVariables } from '../clusters/cluster_variables.ts';
 import { askDeploymentLevel } from '../clusters/deployment_level.ts';
+import { Founding } from '../clusters/founding.ts';
+import { RecordObject } from '../clusters/record_object.ts';
 import type { ObjectPlatform } from '../platform/object_platform.ts';
 import { ObjectRole, objectName } from '../platform/object_role.ts';
 import { ClusterEndpoint } from './cluster_endpoint.ts';
-import { InspectionEndpoint } from './inspection_endpoint.ts';
+import { InspectionEndpoint, isScrape } from './inspection_endpoint.ts';
 import { MemberLifecycle } from './member_lifecycle.ts';
 import type { SettledStatus } from './member_status.ts';
 import { PeerEndpoint } from './peer_endpoint.ts';
 
 const RANGE_PATH = '/v3/kv/range';
+const STRANGER = 'ETCD_INITIAL_CLUSTER lists this member, but the cluster has begun with others';
 
 /**
  * The events of an object that is a member: RPC from the gateway, streams and frames of peers by
@@ -50,9 +65,12 @@ export class MemberObject extends ObjectRole {
   readonly #peers: PeerEndpoint;
   /** A step of a restore has opened the data, and no other event has needed the member since. */
   #held: Promise<void> | null = null;
-  /** The question of a new cluster to its deployment, and the variables that follow from it. */
-  #asking: Promise<void> | null = null;
-  #founding: Pick<MemberBindings, 'deploymentLevel'> | null = null;
+  /** The questions of a new member to its deployment, and the variables that follow from them. */
+  #asking: Promise<unknown> | null = null;
+  #answers: Pick<MemberBindings, 'deploymentLevel' | 'ETCD_INITIAL_CLUSTER'> = {};
+  #founding: Founding | null = null;
+  /** Why this instance runs no member: it is none, or does not know whether it is. */
+  #aside: string | null = null;
 
   constructor(platform: ObjectPlatform, env: MemberBindings) {
     const lifecycle = new MemberLifecycle(platform, env);
@@ -62,6 +80,13 @@ export class MemberObject extends ObjectRole {
     this.#cluster = new ClusterEndpoint(this, lifecycle, env);
     this.#inspections = new InspectionEndpoint(this, lifecycle, this.#cluster, env);
     this.#peers = new PeerEndpoint(lifecycle);
+    lifecycle.onBackup = (isNewBucket) => {
+      const objects = objectsIn(env.MEMBER, jurisdictionOf(env));
+      // The next backup repeats it.
+      inBackground(
+        askRecord(objects, { kind: 'sweep', isNewBucket }, platform.schedule).catch(() => {}),
+      );
+    };
   }
 
   protected async start(): Promise<void> {
@@ -73,21 +98,46 @@ export class MemberObject extends ObjectRole {
 
   /** Asks before the start, which blocks all events, because the other object may ask this one. */
   override open(): Promise<void> {
-    if (!this.isOpening) this.#asking ??= this.#askLevel();
+    if (!this.isOpening) this.#asking ??= this.#ask();
     return this.#asking?.then(() => super.open()) ?? super.open();
   }
 
-  #askLevel(): Promise<void> | null {
+  #ask(): Promise<unknown> | null {
     // The start meets the same wrong setting or failing database, and reports it.
     try {
-      const asked = askDeploymentLevel(objectName(this.platform), this.#env, this.platform.sql);
+      const [name, { sql }] = [objectName(this.platform), this.platform];
+      const founding = Founding.of(name, this.#env, this.platform);
+      this.#founding = founding;
       const follow = (deploymentLevel: number) => {
-        if (deploymentLevel < FEATURE_LEVEL) this.#founding = { deploymentLevel };
+        if (deploymentLevel < FEATURE_LEVEL) this.#answers = { ...this.#answers, deploymentLevel };
       };
-      return asked?.then(follow, () => {}) ?? null;
+      const level = askDeploymentLevel(name, this.#env, sql)?.then(follow, () => {}) ?? null;
+      return founding?.isUndecided ? Promise.all([this.#askFounders(founding), level]) : level;
     } catch {
       return null;
     }
+  }
+
+  async #askFounders(founding: Founding): Promise<void> {
+    try {
+      const founders = await founding.decide();
+      if (founders === null) return;
+      this.#answers = { ...this.#answers, ETCD_INITIAL_CLUSTER: initialClusterOf(founders) };
+      if (!founding.isStranger(founders)) return;
+      this.#aside = STRANGER;
+      this.#lifecycle.founders = hintsOf(founders);
+    } catch (error) {
+      this.#aside = `the member is starting: ${messageOf(error)}`;
+      this.platform.restart(this.#aside);
+    }
+  }
+
+  /** Only a cluster that has added a stranger sends it frames, or stops it for a restore. */
+  async #openAsMember(): Promise<void> {
+    if (!this.isOpen) await this.open();
+    if (this.#aside !== STRANGER) return;
+    this.#aside = null;
+    await this.reopen();
   }
 
   override reopen(): Promise<void> {
@@ -95,18 +145,21 @@ export class MemberObject extends ObjectRole {
     return super.reopen();
   }
 
-  #openMember(isHeld: boolean): Promise<void> {
+  async #openMember(isHeld: boolean): Promise<void> {
+    if (this.#aside !== null) return this.#lifecycle.wait(this.#aside);
     const name = objectName(this.platform);
     const cluster = this.#cluster.named;
     this.#lifecycle.named = cluster;
-    return this.#lifecycle.open(
+    await this.#lifecycle.open(
       name,
-      cluster ? cluster.start() : { ...ownVariables(name, this.#env), ...this.#founding },
+      cluster ? cluster.start() : { ...ownVariables(name, this.#env), ...this.#answers },
       isHeld,
     );
+    inBackground(this.#founding?.record().catch(() => {}));
   }
 
   protected async wake(): Promise<void> {
+    if (objectName(this.platform) === RECORD_OBJECT) return this.#record.alarm();
     if (this.#lifecycle.hasDataToDrop) await this.reopen();
     if (!(await this.#cluster.resume())) await this.#lifecycle.alarm();
   }
@@ -115,8 +168,23 @@ export class MemberObject extends ObjectRole {
     return this.#cluster.serve(request);
   }
 
-  inspect(path: string, query: string, caller?: CallContext): Promise<PlainReply> {
+  get #record(): RecordObject {
+    return new RecordObject(this.platform, this.#env);
+  }
+
+  async inspect(path: string, query: string, caller?: CallContext): Promise<PlainReply> {
+    if (path === RECORD_PATH) return this.#record.serve(query);
+    const members = isScrape(path) ? await this.#foundersOfStranger() : undefined;
+    if (members) return { ...unhealthyReply('/health', STRANGER), members };
     return this.#inspections.serve(path, query, caller);
+  }
+
+  /** A scrape starts no member, and so must not decide who the founders are. */
+  async #foundersOfStranger(): Promise<readonly MemberHint[] | undefined> {
+    if (this.isOpen) return this.#aside === STRANGER ? this.#lifecycle.founders : undefined;
+    const founding = Founding.of(objectName(this.platform), this.#env, this.platform);
+    const founders = founding?.isUndecided ? await founding.find().catch(() => null) : null;
+    return founders && founding?.isStranger(founders) ? hintsOf(founders) : undefined;
   }
 
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
@@ -221,7 +289,7 @@ export class MemberObject extends ObjectRole {
   }
 
   async raft(body: ArrayBuffer): Promise<ArrayBuffer> {
-    if (!this.isOpen) await this.open();
+    if (!this.isOpen || this.#aside !== null) await this.#openAsMember();
     const reply = await this.#peers.handleFrame(new Uint8Array(body), 'request');
     return reply.buffer as ArrayBuffer;
   }
@@ -232,7 +300,10 @@ export class MemberObject extends ObjectRole {
    */
   async fetch(request: Request): Promise<Response> {
     if (!this.isOpen) await this.open();
-    if (new URL(request.url).pathname === PEER_PATH) return this.#peers.fetch(request);
+    if (new URL(request.url).pathname === PEER_PATH) {
+      if (this.#aside !== null) await this.#openAsMember();
+      return this.#peers.fetch(request);
+    }
     const call = decodeStreamCall(request);
     if (call === null) return new Response('Not Found\n', { status: 404 });
     const refusal = call.delivery === 'keys' ? this.#cluster.refusal(call.context.admission) : null;
@@ -251,6 +322,12 @@ export class MemberObject extends ObjectRole {
 
   /** Takes a step of a restore in place, which the gateway has authorized. */
   async restoreInPlace(step: RestoreStep): Promise<RestoreStatus> {
+    if (!this.isOpening && this.#held === null) this.#asking ??= this.#ask();
+    if (this.#asking !== null) await this.#asking;
+    if (this.#aside === STRANGER && step.kind === 'status') {
+      return statusOfStranger(objectName(this.platform), this.#lifecycle.founders ?? []);
+    }
+    if (this.#aside !== null) await this.#openAsMember();
     // An entry of the log may be what the operator rescues the member from.
     if (!this.isOpening)
       this.#held ??= this.platform.ctx.blockConcurrencyWhile(() => this.#openMember(true));
@@ -263,4 +340,16 @@ export class MemberObject extends ObjectRole {
     if (!this.isOpen) await this.open();
     this.#lifecycle.socketClosed(socket, code);
   }
+}
+
+function hintsOf(founders: readonly string[]): readonly MemberHint[] {
+  return founders.map((name) => ({ name, isLearner: false, location: null }));
+}
+
+/** Like that of a removed member, it points to the cluster. */
+function statusOfStranger(objectName: string, founders: readonly MemberHint[]): RestoreStatus {
+  const name = objectName.slice(objectName.lastIndexOf('/') + 1);
+  const place = { name, members: founders.map(peerOf), membersIndex: -1, isOut: true };
+  const idle = { stoppedBy: [], restoredBy: null, receivedBytes: 0, isComplete: false };
+  return { ...place, ...idle, revision: 0, problem: null };
 }

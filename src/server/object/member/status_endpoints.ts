@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { INTERNAL } from '../../../shared/api/auth/caller.ts';
 import { ANONYMOUS, type CallContext, type PlainReply } from '../../../shared/api/call.ts';
 import { CLOCKS_QUERY } from '../../../shared/api/clocks.ts';
+import { NO_BACKUP_PATH } from '../../../shared/api/clusters/deployment_record.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { encodeError } from '../../../shared/api/errors/error_body.ts';
 import { AlarmType, RangeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
@@ -54,6 +55,10 @@ export async function serveStatus(
     return { status: 200, contentType: METRICS_CONTENT_TYPE, body: meter.render(server) };
   }
   if (!server) return unhealthyReply(path, reason);
+  if (path === NO_BACKUP_PATH) {
+    server.maintenance.backups?.forgetLast();
+    return { status: 200, contentType: 'application/json', body: '{}' };
+  }
   if (path === '/members') {
     const body = JSON.stringify(server.membership.memberHints ?? []);
     return { status: 200, contentType: 'application/json', body };

@@ -47,6 +47,7 @@ export interface Instance {
   readonly server: EtcdServer | null;
   readonly named: MemberEnvironment['named'] | null;
   readonly sockets: SocketPings;
+  onBackup(isNewBucket: boolean): void;
   wait(reason: string): void;
   fail(reason: string, isRemoved?: boolean): void;
   stopServing(): void;
@@ -214,6 +215,7 @@ export class ObjectPlatform {
       signedTokens,
       backupBucket: this.meter.usage.metered(bindings.BACKUPS),
       backupOwner: (jurisdiction) => backupOwner(bindings.MEMBER, jurisdiction),
+      onBackup: (isNewBucket) => member.onBackup(isNewBucket),
       setAlarm: (atMs) =>
         this.#timers.set(atMs, () => {
           if (atMs !== null) this.meter.rang(atMs);

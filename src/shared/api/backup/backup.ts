@@ -56,6 +56,8 @@ export interface BackupList {
   readonly ofDeleted?: readonly Backup[];
   /** The states that restores have replaced; absent if there are none. */
   readonly replaced?: readonly Backup[];
+  /** With `replaced`, which has those of all Workers: this one as an owner. */
+  readonly self?: string;
 }
 
 /** The response to GET /backups?all: some backups of all clusters and owners in one bucket. */

@@ -84,6 +84,11 @@ export interface InitialUser {
 
 const NAME_CHARS_MAX = 128;
 
+/** A scratch cluster is for a rehearsal or a rescue. Only the operator token reaches it. */
+export function isScratchName(name: string): boolean {
+  return name.startsWith('_');
+}
+
 /** Why the text is not the name of a cluster, or null if it is one. */
 export function nameProblem(text: string): string | null {
   if (text === '') return 'the name of a cluster is empty';
@@ -91,7 +96,7 @@ export function nameProblem(text: string): string | null {
   if (text.length > NAME_CHARS_MAX) {
     return `the name of a cluster has at most ${NAME_CHARS_MAX} characters, ${shown}… has more`;
   }
-  if (/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(text)) return null;
+  if (/^_?[A-Za-z0-9][A-Za-z0-9._-]*$/.test(text)) return null;
   const rule = 'consists of letters, digits, ".", "_" and "-", and begins with a letter or digit';
   return `the name of a cluster ${rule}, unlike ${shown}`;
 }

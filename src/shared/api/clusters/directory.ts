@@ -7,11 +7,12 @@ import type { FoundingMember } from './definition.ts';
  * The directory of named clusters: keys of a cluster of its own. `active/<name>` holds a
  * {@link DirectoryRecord}, `deleted/<name>` the time of the last deletion, and `deleting/<name>`
  * a {@link Remains} until that deletion is complete. The first member of a cluster writes them; the
- * gateway lists them.
+ * gateway lists them. `inherited/<name>` marks a deletion that was made in a lost Worker.
  */
 const ACTIVE = 'active/';
 const DELETED = 'deleted/';
 const DELETING = 'deleting/';
+const INHERITED = 'inherited/';
 
 /** The entry of a cluster in the directory. */
 export interface DirectoryRecord {
@@ -73,6 +74,7 @@ export async function callDirectory(
 }
 
 const absent = (key: string) => ({ key_utf8: key, target: 'CREATE', create_revision: '0' });
+const remove = (key: string) => ({ request_delete_range: { key_utf8: key } });
 const read = (key: string) => ({ request_range: { key_utf8: key } });
 
 /**
@@ -133,7 +135,7 @@ export function removeRequest(
     compare: [isStill(cluster)],
     success: [
       { request_put: { key_utf8: DELETED + name, value_utf8: String(deletedMs) } },
-      { request_delete_range: { key_utf8: ACTIVE + name } },
+      ...[ACTIVE, INHERITED].map((folder) => remove(folder + name)),
       ...(hasRemains ? [remains] : []),
     ],
   });
@@ -143,7 +145,18 @@ export function removeRequest(
 export function keepDeletedRequest(name: string, deletedMs: number): DirectoryRequest {
   return txn({
     compare: [absent(ACTIVE + name), absent(DELETED + name)],
-    success: [{ request_put: { key_utf8: DELETED + name, value_utf8: String(deletedMs) } }],
+    success: [DELETED, INHERITED].map((folder) => ({
+      request_put: { key_utf8: folder + name, value_utf8: String(deletedMs) },
+    })),
+  });
+}
+
+/** Forgets such a deletion, which may have been that of the wrong Worker. */
+export function forgetInheritedRequest(name: string): DirectoryRequest {
+  const isInherited = { ...absent(INHERITED + name), result: 'GREATER' };
+  return txn({
+    compare: [absent(ACTIVE + name), isInherited],
+    success: [DELETED, INHERITED].map((folder) => remove(folder + name)),
   });
 }
 

@@ -61,6 +61,8 @@ export type ClusterReply =
        * null before their first start. Earlier releases leave it out.
        */
       readonly level?: number | null;
+      /** The members with which this one has begun. Releases before 0.5.0 leave them out. */
+      readonly founders?: readonly string[];
       /** The members that have replaced this one. */
       readonly successors?: readonly string[];
     }

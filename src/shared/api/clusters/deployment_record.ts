@@ -1,0 +1,102 @@
+import { limits } from '../../config.ts';
+import type { MemberRpc } from '../call.ts';
+
+/**
+ * The record of a deployment: one object in each jurisdiction, whose name no variable changes. It
+ * knows which members have founded the default cluster, and has the named clusters backed up.
+ *
+ * No cluster can have the name in its path. So a release before 0.5.0 takes the object for a member
+ * of an absent cluster: it responds with 404, and writes nothing.
+ */
+export const RECORD_OBJECT = 'edgetcd/clusters/-/record';
+
+/** The path of `inspect` at that object. The query is a {@link RecordRequest} in JSON. */
+export const RECORD_PATH = '/record';
+
+/** The path of `inspect` by which it tells a member that the bucket lacks its backup. */
+export const NO_BACKUP_PATH = '/no-backup';
+
+export type RecordRequest =
+  | { readonly kind: 'read' }
+  /** Names the founders of a cluster, unless it has some. */
+  | { readonly kind: 'found'; readonly cluster: string; readonly founders: readonly string[] }
+  /** The variables select a member with data, or else the directory, which names no founders. */
+  | { readonly kind: 'serve'; readonly cluster: string; readonly founders: readonly string[] }
+  /** Has each named cluster backed up: once, and again for each new bucket. */
+  | { readonly kind: 'sweep'; readonly isNewBucket: boolean };
+
+export interface RecordedCluster {
+  /** The value of EDGETCD_CLUSTER. */
+  readonly cluster: string;
+  /** The first members of each cluster that has had this name, the one that is served first. */
+  readonly founders: readonly (readonly string[])[];
+}
+
+/** Returns the function that cancels the timer. An object must know all of its timers. */
+export type SetTimer = (callback: () => void, ms: number) => () => void;
+
+/** @throws Error also if the object stalls */
+export function inTime<T>(object: string, request: Promise<T>, setTimer: SetTimer): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const late = () => reject(new Error(`${object} does not respond`));
+    request.then(resolve, reject).finally(setTimer(late, limits.recordReplyMs));
+  });
+}
+
+/**
+ * @param objects those of one jurisdiction
+ * @returns all recorded clusters; null if the object still runs a release before 0.5.0
+ * @throws Error if it does not respond
+ */
+export async function askRecord(
+  objects: { getByName(name: string): Pick<MemberRpc, 'inspect'> },
+  request: RecordRequest,
+  setTimer: SetTimer,
+): Promise<readonly RecordedCluster[] | null> {
+  const asked = objects.getByName(RECORD_OBJECT).inspect(RECORD_PATH, JSON.stringify(request));
+  const { status, body } = await inTime('the record of the deployment', asked, setTimer);
+  return status === 200 ? (JSON.parse(body) as RecordedCluster[]) : null;
+}
+
+/** Where to look for a cluster of a release before 0.5.0, which has kept no record. */
+export const USUAL_FOUNDERS: readonly string[] = ['m1', 'default'];
+
+/**
+ * The first members of the cluster whose data an object has. It starts no member.
+ * @returns null if it has none, and an empty list if it was removed
+ * @throws Error if it does not respond
+ */
+export async function foundersAt(
+  object: Pick<MemberRpc, 'cluster'>,
+  name: string,
+  setTimer: SetTimer,
+) {
+  const reply = await inTime(name, object.cluster({ kind: 'describe' }), setTimer);
+  if (reply?.outcome !== 'absent') return null;
+  if (reply.successors) return [];
+  return reply.founders ?? (typeof reply.level === 'number' ? [name] : null);
+}
+
+/** The query of GET /version for an {@link ObjectsReport}. */
+export const OBJECTS_QUERY = 'objects=true';
+
+/** What the variables select, and what else the Worker has. */
+export interface ObjectsReport {
+  readonly cluster: string;
+  readonly jurisdiction: string | null;
+  /** The members in ETCD_INITIAL_CLUSTER; null in a federation. */
+  readonly listed: readonly string[] | null;
+  /** Those of the first start, if they are on record. */
+  readonly founders: readonly string[] | null;
+  /** The clusters with data, also the served one. Without members there are only named ones. */
+  readonly found: readonly {
+    readonly cluster: string;
+    readonly jurisdiction: string | null;
+    readonly members: readonly string[];
+  }[];
+}
+
+/** The value of ETCD_INITIAL_CLUSTER for members of one deployment. */
+export function initialClusterOf(members: readonly string[]): string {
+  return members.map((name) => `${name}=do://${name}`).join();
+}
