@@ -1,5 +1,13 @@
 import { allFlags, type Command, CommandLine, type Environment } from '../shared/lib/command.ts';
-import { type Format, GLOBAL_FLAGS, IGNORED_FLAGS, variablesOf } from './global_flags.ts';
+import { badArguments } from './failure.ts';
+import {
+  ALL_MEMBERS,
+  type Format,
+  GLOBAL_FLAGS,
+  IGNORED_FLAGS,
+  MEMBERS_FLAG,
+  variablesOf,
+} from './global_flags.ts';
 import type { Parsed } from './parsed.ts';
 import { type ClientFlag, spelled } from './spelling.ts';
 import type { Task } from './task.ts';
@@ -55,7 +63,10 @@ export function describedAs(name: string, command: ClientCommand | LocalCommand)
   };
 }
 
-/** Reads a command line by the rules of etcdctl. @throws CommandError */
+/** An empty one of these, as from an unset variable of a script, would mean another cluster. */
+const NAMING_FLAGS = ['endpoints', 'cluster', 'profile', 'local', 'owner', 'dest-cluster'];
+
+/** Reads a command line by the rules of etcdctl. @throws CommandError, Failure */
 export function parse(
   name: string,
   command: ClientCommand,
@@ -67,6 +78,13 @@ export function parse(
   const all = new Map([...variablesOf(environment), ...values]);
   const flags = [...all].map(([flag, value]) => `--${flag}=${value}`);
   const line = new CommandLine(described, [...flags, ...args]);
-  if (!line.help) line.check(Number.POSITIVE_INFINITY);
+  if (!line.help) {
+    line.check(Number.POSITIVE_INFINITY);
+    const empty = NAMING_FLAGS.find((flag) => all.get(flag)?.replaceAll(',', '').trim() === '');
+    if (empty) throw badArguments(`--${empty} is empty`);
+    if (all.get('cluster') === ALL_MEMBERS && !command.flags?.includes(MEMBERS_FLAG)) {
+      throw badArguments(`--cluster must be the name of one cluster, not "${ALL_MEMBERS}"`);
+    }
+  }
   return { line, args: [...line.args, ...(rest ?? [])], rest, typed: new Set(values.keys()) };
 }

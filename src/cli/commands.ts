@@ -75,6 +75,7 @@ const TABLE: Readonly<Record<Kind, Readonly<Record<string, Row>>>> = {
       () => import('./admin/in_place_command.ts'),
       { selectedBy: ['in-place', 'endpoints', 'endpoint', 'backup', 'all', 'cancel'] },
     ],
+    backups: ['list the backups of a cluster', () => import('./admin/backups_command.ts')],
     move: ['move the voters to a location', () => import('./admin/move_command.ts')],
     'cluster list': ['list named clusters', clusters],
     'cluster describe': ['describe a named cluster', clusters],
@@ -183,6 +184,13 @@ export function commandsBelow(group: string): [name: string, listed: Listed][] {
     return group === '' || (first === group && second !== undefined);
   });
 }
+
+/** The commands of the quick start and of the emergencies, which the short help lists. */
+export const FIRST_COMMANDS: Readonly<Record<string, readonly string[]>> = {
+  'To begin': ['init', 'dev', 'deploy', 'login', 'console'],
+  'To use keys': ['get', 'put', 'del', 'ls'],
+  'When something goes wrong': ['doctor', 'log', 'undo', 'backups', 'restore --in-place'],
+};
 
 export async function loadCommand(name: string): Promise<ClientCommand | LocalCommand> {
   const module = await COMMANDS.get(name)?.load();

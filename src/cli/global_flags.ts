@@ -46,8 +46,15 @@ export const GLOBAL_FLAGS: readonly ClientFlag[] = [
     meaning: 'Members or a deployment; also --endpoint',
     fallback: 'http://127.0.0.1:2379',
   },
-  { flag: 'cluster', value: '<name>', meaning: 'A named cluster of the deployment' },
+  { flag: 'cluster', value: '<name>', meaning: 'A named cluster, or . for the default one' },
   { flag: 'profile', value: '<name>', meaning: 'The profile to use: see login' },
+  {
+    flag: 'local',
+    value: '[=<folder>]',
+    alone: '.',
+    meaning: 'The cluster of edgetcd dev, in this project or that one',
+  },
+  { flag: 'remote', meaning: 'The current profile, also while edgetcd dev runs' },
   { flag: 'user', value: '<name[:password]>', meaning: 'Asks for a password that is not given' },
   { flag: 'password', value: '<text>', meaning: 'The password of --user' },
   {
@@ -95,12 +102,16 @@ const OWN_VARIABLES: Readonly<Record<string, string>> = {
   token: 'EDGETCD_TOKEN',
 };
 
-/** The flags whose variables are set, with their values: `ETCDCTL_ENDPOINTS` for `--endpoints`. */
+/** The variable of a flag: `ETCDCTL_ENDPOINTS` for `--endpoints`. */
+export function variableFor(flag: string): string {
+  return OWN_VARIABLES[flag] ?? `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`;
+}
+
+/** The flags whose variables are set, with their values. */
 export function variablesOf(environment: Environment): [flag: string, value: string][] {
   return GLOBAL_FLAGS.flatMap(({ flag }): [string, string][] => {
-    const ofEtcdctl = `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`;
     const jwt = flag === 'token' ? environment['ETCDCTL_AUTH_JWT_TOKEN'] : undefined;
-    const value = environment[OWN_VARIABLES[flag] ?? ofEtcdctl] || jwt;
+    const value = environment[variableFor(flag)] || jwt;
     return value ? [[flag, value]] : [];
   });
 }

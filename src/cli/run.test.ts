@@ -4,8 +4,15 @@ import { COMMANDS } from './commands.ts';
 
 const run = (line: string) => runHere(line.split(' ').filter(Boolean));
 
+it('the short help fits one screen, and has the commands of the emergencies', async () => {
+  const lines = (await run('--help')).output.trimEnd().split('\n');
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter((line) => line.length > 80 || line.includes('undefined'))).toEqual([]);
+  expect(lines.join('\n')).toMatch(/ init .* doctor .* restore .*--help --all/s);
+});
+
 it('one help text lists every command, and each command has its own', async () => {
-  const { output } = await run('');
+  const { output } = await run('--help --all');
   for (const name of COMMANDS.keys()) {
     expect(output).toContain(`\n  ${name}  `);
     const help = { code: 0, output: expect.stringContaining('\nExamples:\n'), errors: '' };

@@ -5,7 +5,14 @@ import { allFlags, CommandError, helpText } from '../shared/lib/command.ts';
 import { isHelp, nearest, parseFlags } from '../shared/lib/flags.ts';
 import { asTyped } from '../shared/lib/typed_command.ts';
 import { describedAs, isLocal, parse } from './command.ts';
-import { COMMANDS, commandsBelow, KINDS, type Kind, loadCommand } from './commands.ts';
+import {
+  COMMANDS,
+  commandsBelow,
+  FIRST_COMMANDS,
+  KINDS,
+  type Kind,
+  loadCommand,
+} from './commands.ts';
 import { asFailure, badArguments, Exit, Failure, reasonOf } from './failure.ts';
 import { type Found, findCommand, wordsBelow } from './find_command.ts';
 import { Task } from './task.ts';
@@ -68,6 +75,8 @@ async function runCommand(
 ): Promise<number | void> {
   const use = COMMANDS.get(name)?.needsNode;
   if (use !== undefined && !args.some(isHelp)) {
+    // The download of a Node may take a minute, in which no command may reach production.
+    if (name === 'dev') (await import('./local/dev_owner.ts')).announceStart(args);
     const node = await (await import('../node/toolchain.mjs')).currentNode(use);
     const { runWithNode } = await import('../node/run_program.mjs');
     if (node !== process.execPath) return runWithNode(node, process.argv.slice(1));
@@ -79,7 +88,7 @@ async function runCommand(
   }
   const parsed = parse(name, command, args, streams.environment);
   if (parsed.line.help) return help();
-  const task = new Task(parsed, streams);
+  const task = new Task(parsed, streams, COMMANDS.get(name)?.kind === 'etcdctl');
   started.task = task;
   const { formats = ['simple'] } = command;
   // Before the request, so that nothing is written without a result.
@@ -118,18 +127,26 @@ function overviewOf({ group, args, unknown }: Extract<Found, { group: string }>)
     throw badArguments(`${text}\n${hint}`);
   }
   if (args.length > 0 && !args.some(isHelp)) throw badArguments(`the command is missing\n${hint}`);
-  const commands = commandsBelow(group);
-  const width = Math.max(...commands.map(([name]) => name.length));
-  const sections = Object.entries(KINDS).flatMap(([kind, heading]) => {
-    const rows = commands
-      .filter(([, listed]) => listed.kind === kind)
-      .map(([name, { summary }]) => `  ${name.padEnd(width)}  ${summary}`);
-    return rows.length === 0 ? [] : [`${heading}:`, ...rows, ''];
+  const isShort = group === '' && !args.includes('--all');
+  const all = commandsBelow(group);
+  const sections = isShort
+    ? Object.entries(FIRST_COMMANDS)
+    : Object.entries(KINDS).map(([kind, heading]): [string, string[]] => [
+        heading,
+        all.filter(([, listed]) => listed.kind === kind).map(([name]) => name),
+      ]);
+  const width = Math.max(...sections.flatMap(([, names]) => names.map((name) => name.length)));
+  const lines = sections.flatMap(([heading, names]) => {
+    const rows = names.map((name) => `  ${name.padEnd(width)}  ${COMMANDS.get(name)?.summary}`);
+    return rows.length === 0 ? [] : [`${heading}:`, ...rows, ...(isShort ? [] : [''])];
   });
   return [
     ...(group === '' ? [ABOUT, ''] : []),
-    `Usage:\n  ${program} <command> [flags]\n`,
-    ...sections,
+    isShort ? `Usage: ${program} <command> [flags]` : `Usage:\n  ${program} <command> [flags]\n`,
+    ...lines,
+    ...(isShort
+      ? [`edgetcd --help --all lists all ${all.length} commands, with those of etcdctl.`]
+      : []),
     'edgetcd <command> --help lists the flags of a command.',
   ].join('\n');
 }

@@ -1,11 +1,13 @@
 import { writeFileSync } from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
 import { join, relative, resolve } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { recordingServer, runHere, scratchDirectory } from '../../test/support/cli/run.ts';
 import { must } from '../shared/lib/assert.ts';
 import type { Environment } from '../shared/lib/command.ts';
-import { type Profile, readProfiles, writeProfiles } from './profiles.ts';
+import { loginsOf, type Profile, readProfiles, writeProfiles } from './profiles.ts';
 
 const run = (line: string, environment: Environment = {}, isTTY = false) =>
   runHere(line.split(' '), { environment, isTTY });
@@ -117,7 +119,7 @@ it('login tries a token and saves it, with the files of TLS', async () => {
   const request = 'POST /clusters/room/v3/maintenance/status';
   const probe = { request: 'GET /edgetcd/version', token: undefined };
   expect(requests).toMatchObject([probe, { request, token: 'secret' }]);
-  expect(readProfiles(environment).profiles).toEqual({
+  expect(loginsOf(readProfiles(environment), process.cwd()).profiles).toEqual({
     p: { endpoints: [url], cluster: 'room', token: 'secret', cacert },
   });
 });
@@ -131,9 +133,40 @@ it('the command that undoes a deletion names the same cluster, and no secret', a
     `undo 8 --prefix 'a*' --endpoints=${url} --cluster=room`,
   );
   expect(await undo('del --user ann:hush --token hush -- -a', variables)).toBe(
-    `undo 8 --endpoints=${url} --user=ann -- -a`,
+    `undo 8 --endpoints=${url} --user=ann --cluster=. -- -a`,
   );
   expect(
     await undo('del a', withProfile({ endpoints: [url], cluster: 'room', token: 'hush' })),
-  ).toBe(`undo 8 a --endpoints=${url} --cluster=room --profile=p`);
+  ).toBe(`undo 8 a --endpoints=${url} --profile=p --cluster=room`);
+});
+
+it.each([
+  ['shop.example', 'https://shop.example'],
+  ['shop.example:8787 --token a', 'https://shop.example:8787'],
+  ['10.0.0.1:2379 --user ann:a', 'https://10.0.0.1:2379'],
+  ['10.0.0.1:2379', 'http://10.0.0.1:2379'],
+  ['localhost:8787 --token a', 'http://localhost:8787'],
+  ['http://shop.example --token a', 'http://shop.example'],
+])('login %s uses %s', async (words, origin) => {
+  const origins = new Set<string>();
+  for (const module of [http, https]) {
+    const spy = vi.spyOn(module, 'request').mockImplementation((url: unknown) => {
+      origins.add(new URL(`${url}`).origin);
+      throw new Error('this test sends nothing');
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+  await run(`login ${words} --as p --command-timeout 50ms`);
+  expect([...origins]).toEqual([origin]);
+});
+
+it.each([
+  ['put a 1', ''],
+  ['put a 1 --cluster room', 'target: the cluster room at URL\n'],
+  ['incr a', 'target: the default cluster at URL\n'],
+  ['get a --cluster room', ''],
+])('"%s" in a script begins with "%s"', async (line, first) => {
+  const { url } = await refusing();
+  const { errors } = await run(`${line} --endpoints ${url}`);
+  expect(errors.slice(0, errors.indexOf('Error:'))).toBe(first.replace('URL', url));
 });

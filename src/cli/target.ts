@@ -1,96 +1,25 @@
+import { resolve } from 'node:path';
 import { type AuthOptions, Etcd, type EtcdOptions } from '../client/index.ts';
 import { Tokens } from '../client/transport/tokens.ts';
 import { endpointOf } from '../node/common/endpoint_flags.ts';
-import { textValue } from '../node/common/flag_values.ts';
 import type { TlsContext } from '../node/tls/tls_context.ts';
 import { nameProblem } from '../shared/api/clusters/definition.ts';
 import { clusterUrl } from '../shared/api/clusters/url.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
-import { CommandError, type CommandLine, type Environment } from '../shared/lib/command.ts';
-import { findDevServer } from './dev_server.ts';
+import type { PrintedTarget } from '../shared/api/printed_command.ts';
+import { CommandError } from '../shared/lib/command.ts';
+import type { Access } from './access.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
-import { ALL_MEMBERS } from './global_flags.ts';
 import { type Fetch, fetchWith, socketUrl, tlsOf } from './http_fetch.ts';
-import type { Parsed } from './parsed.ts';
-import { type Profile, profileFor } from './profiles.ts';
 import { beforeWrites, readOnlyError } from './read_only.ts';
 import { Replies } from './replies.ts';
 import { loginOf, type Streams } from './terminal.ts';
 
-/** How to reach a cluster. It has a name if a saved profile is a part of it. */
-export type Access = Profile & {
-  readonly name?: string | undefined;
-  /** The cluster is that of `edgetcd dev`, and replaces this current profile, if there is one. */
-  readonly dev?: { readonly hidden: string | undefined };
-};
-
-/**
- * What the flags and their variables say, apart from the endpoints.
- * @param prefix of the flags: `dest-` for `--dest-user`
- */
-export function accessOf(line: CommandLine, prefix = ''): Omit<Profile, 'endpoints'> {
-  const flags = ['cluster', 'user', 'password', 'token', 'cacert', 'cert', 'key'];
-  const given = flags.filter((flag) => line.has(prefix + flag));
-  return {
-    ...Object.fromEntries(given.map((flag) => [flag, line.value(prefix + flag, textValue)])),
-    ...(line.isOn(`${prefix}insecure-skip-tls-verify`) && { insecure_skip_tls_verify: true }),
-  };
-}
-
-type Login = Pick<Profile, 'user' | 'password' | 'password_command' | 'token'>;
-
-/**
- * The user or the token that flags and variables name, or null. A flag counts before a variable.
- * @param operatorToken counts before the other variables
- */
-export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Login | null {
-  const [user, password, token] = ['user', 'password', 'token'].map(
-    (flag) => line.optional(flag, textValue) ?? undefined,
-  );
-  if (user && typed.has('user')) return { user, password };
-  if (token && typed.has('token')) return { token };
-  if (operatorToken) return { token: operatorToken };
-  if (user) return { user, password };
-  return token ? { token } : null;
-}
-
-/**
- * The cluster of a command. Flags and variables count first, then the project's `edgetcd dev`, then
- * the current profile.
- * @param isOperator the command accepts the operator's token also outside of the owner's route
- * @throws Failure
- */
-export function resolveAccess(
-  parsed: Parsed,
-  environment: Environment,
-  isOperator = false,
-): Access {
-  const { line, typed } = parsed;
-  // An empty variable of a script must not lead to the current profile.
-  const hasEndpoints = line.has('endpoints') || typed.has('endpoints');
-  if (hasEndpoints && !line.has('endpoints')) throw badArguments('--endpoints is empty');
-  const chosen = line.optional('profile', textValue);
-  const profile = profileFor(environment, chosen, hasEndpoints);
-  const { cluster: flagged, ...tls } = accessOf(line);
-  const cluster = flagged === ALL_MEMBERS ? environment['EDGETCD_NAMED_CLUSTER'] : flagged;
-  const endpoints =
-    profile === null || hasEndpoints
-      ? line.value('endpoints', textValue).split(',').filter(Boolean)
-      : profile.endpoints;
-  const dev = chosen === null ? findDevServer(process.cwd()) : null;
-  if (dev !== null && (!hasEndpoints || endpoints.join() === dev.url)) {
-    // The variables of the shell have the secrets of another cluster.
-    const login = typed.has('user') || typed.has('token') ? givenLogin(parsed) : null;
-    const own = { endpoints: [dev.url], cluster: cluster || undefined };
-    return { ...tls, ...own, ...(login ?? { token: dev.token }), dev: { hidden: profile?.name } };
-  }
-  // Another Worker's secret in the shell must not replace the one that `login` has saved.
-  const isOwner = endpoints.some((url) => isOwnerUrl(url.replace(/\/+$/, '')));
-  const takesSecret = isOwner ? profile?.token === undefined : isOperator;
-  const secret = takesSecret ? environment['EDGETCD_OPERATOR_TOKEN'] : undefined;
-  const { user, password, password_command, token } = givenLogin(parsed, secret) ?? profile ?? {};
-  const login = { user, password, password_command, token };
-  return { ...profile, ...tls, endpoints, cluster: cluster || profile?.cluster, ...login };
+/** The command that uses a target. */
+export interface User extends Streams {
+  readonly timeoutMs: number;
+  /** etcdctl has this command, and its scripts expect etcdctl's output. */
+  readonly isOfEtcdctl: boolean;
 }
 
 /** A cluster as a command reaches it: with its login, its certificates, and its limit to reads. */
@@ -102,27 +31,55 @@ export class Target {
   /** Whether the command has sent a request that may change something. */
   hasWritten = false;
   readonly replies = new Replies();
-  readonly #streams: Streams;
+  readonly #streams: User;
   readonly #timeoutMs: number;
   readonly #question: string;
   #auth: Promise<AuthOptions | null> | null = null;
   #etcd: Etcd | null = null;
+  #isAnnounced = false;
 
   /** @param question asks for a password that is missing @throws CommandError */
-  constructor(access: Access, streams: Streams, timeoutMs: number, question = 'Password: ') {
+  constructor(access: Access, streams: User, question = 'Password: ') {
     const { name, cluster, read_only: isReadonly } = access;
     const problem = cluster === undefined ? null : nameProblem(cluster);
     if (problem !== null) throw new CommandError(problem);
     this.access = access;
     this.#streams = streams;
-    this.#timeoutMs = timeoutMs;
+    this.#timeoutMs = streams.timeoutMs;
     this.#question = question;
     this.tls = tlsOf(access);
     this.fetch = beforeWrites(this.replies.observe(fetchWith(access, this.tls)), () => {
       if (isReadonly) throw readOnlyError(name ?? '');
       this.hasWritten = true;
-      if (name && streams.err.isTerminal) streams.err.text(`profile ${name}: ${this.endpoints}\n`);
+      this.announce();
     });
+  }
+
+  /**
+   * Names the target on standard error, once. That comes before each question and each write.
+   * @param cluster for a command whose argument names it
+   */
+  announce(cluster = this.access.cluster): void {
+    const { name, dev } = this.access;
+    const { err, isOfEtcdctl } = this.#streams;
+    const isPlain = !name && !dev && !cluster && !this.deploymentUrls.some(isOwnerUrl);
+    if (this.#isAnnounced || (isPlain && isOfEtcdctl && !err.isTerminal)) return;
+    this.#isAnnounced = true;
+    const which = cluster === undefined ? 'the default cluster' : `the cluster ${cluster}`;
+    err.line(`target: ${which} at ${this.printed.title}`);
+  }
+
+  /** How the console and printed commands name the target, wherever they are used later. */
+  get printed(): PrintedTarget {
+    const { endpoints, cluster, name, dev, typedUser: user, cacert, cert, key } = this.access;
+    const files = Object.entries({ cacert, cert, key }).map(([it, at]) => [it, at && resolve(at)]);
+    // The port of `edgetcd dev` may be that of another project tomorrow.
+    const place = dev ? { local: dev.folder } : { endpoints: endpoints.join(), profile: name };
+    const values = [...Object.entries({ ...place, user }), ...files];
+    const flags = values.flatMap(([flag, text]) => (text ? `--${flag}=${text}` : []));
+    if (this.access.insecure_skip_tls_verify) flags.push('--insecure-skip-tls-verify');
+    const source = dev ? ` (edgetcd dev in ${dev.folder})` : name ? ` (profile ${name})` : '';
+    return { title: endpoints.join() + source, flags, cluster };
   }
 
   /** As the user gave them. */

@@ -1,9 +1,10 @@
 import { parseDuration } from '../shared/lib/duration.ts';
+import { type Access, resolveAccess } from './access.ts';
 import { Exit, Failure } from './failure.ts';
 import { FORMATS, type Format } from './global_flags.ts';
 import type { Output } from './output.ts';
 import type { Parsed } from './parsed.ts';
-import { type Access, resolveAccess, Target } from './target.ts';
+import { Target } from './target.ts';
 import type { Streams } from './terminal.ts';
 
 /** One run of a command: its arguments, its output and its cluster. */
@@ -19,11 +20,14 @@ export class Task implements Parsed, Streams {
   readonly format: Format;
   readonly isHex: boolean;
   readonly timeoutMs: number;
+  readonly isOfEtcdctl: boolean;
   /** All that the command has used. */
   readonly targets: Target[] = [];
   #target: Target | null = null;
 
-  constructor({ line, args, rest, typed }: Parsed, { out, err, input, environment }: Streams) {
+  constructor({ line, args, rest, typed }: Parsed, streams: Streams, isOfEtcdctl = false) {
+    const { out, err, input, environment } = streams;
+    this.isOfEtcdctl = isOfEtcdctl;
     this.line = line;
     this.args = args;
     this.rest = rest;
@@ -56,8 +60,8 @@ export class Task implements Parsed, Streams {
   /** @throws Failure */
   targetOf(access: Access): Target {
     const hidden = this.targets.length === 0 ? access.dev?.hidden : undefined;
-    if (hidden) this.err.line(`edgetcd dev runs here: --profile ${hidden} selects that profile`);
-    const target = new Target(access, this, this.timeoutMs);
+    if (hidden) this.err.line(`edgetcd dev runs here: --remote selects the profile ${hidden}`);
+    const target = new Target(access, this);
     this.targets.push(target);
     return target;
   }

@@ -4,6 +4,7 @@ import type { Init, UnaryPath } from '../client/transport/channel.ts';
 import { hasClass, isError } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
 import type { ResponseHeader, UnaryMethods } from '../shared/api/gen/messages.ts';
+import { type PrintedTarget, TARGET_HEADER } from '../shared/api/printed_command.ts';
 import { followVisibility, isActive } from './activity.ts';
 import { observedConnections } from './reach.ts';
 
@@ -46,6 +47,18 @@ export const lastHeader = signal<(ResponseHeader & { readonly atMs: number }) | 
 /** The server behind this page: the folder above `/console/`. */
 export const serverUrl = new URL('..', location.href.replace(/[?#].*$/, '')).href;
 
+/** What `edgetcd console` has reached. Its own address ends with it, and names no deployment. */
+const forwarded = signal<PrintedTarget | null>(null);
+
+/** The deployment and the cluster of the page, as a command names them. */
+export const target = computed((): PrintedTarget => {
+  const url = serverUrl.slice(0, -1);
+  const own = { title: url, flags: [`--endpoints=${url}`] };
+  const { title, flags, cluster }: PrintedTarget = forwarded.value ?? own;
+  const user = identity.value === null ? [] : [`--user=${identity.value.user}`];
+  return { title, flags: [...flags, ...user], cluster: clusterName.value ?? cluster };
+});
+
 const transport = signal<'session' | 'fetch'>('session');
 
 /**
@@ -53,7 +66,10 @@ const transport = signal<'session' | 'fetch'>('session');
  * request has to find out.
  */
 async function findTransport(): Promise<void> {
-  const { status } = await fetch(`${serverUrl}v3/kv/history`, { method: 'POST', body: '{}' });
+  const init = { method: 'POST', body: '{}', headers: { [TARGET_HEADER]: 'wanted' } };
+  const { status, headers } = await fetch(`${serverUrl}v3/kv/history`, init);
+  const told = headers.get(TARGET_HEADER);
+  if (told !== null) forwarded.value = JSON.parse(decodeURIComponent(told));
   if (status === 404) transport.value = 'fetch';
 }
 

@@ -1,6 +1,6 @@
 import { LogOut, Radio, Unplug } from 'lucide-preact';
 import { ClusterChooser } from './cluster_chooser.tsx';
-import { identity, isEditing, logOut } from './connection.ts';
+import { identity, isEditing, logOut, target } from './connection.ts';
 import { isReachable } from './reach.ts';
 
 export function Header() {
@@ -11,7 +11,9 @@ export function Header() {
         <span>edgetcd</span>
       </a>
       <ClusterChooser />
-      <span class="space" />
+      <span class="target" title={target.value.title}>
+        {target.value.title.replace(/^https?:\/\//, '')}
+      </span>
       <Liveness />
       <label class="switch">
         <input

@@ -112,7 +112,10 @@ describe.each([1, 3])('a restore of %i members', (members) => {
       await shop.clock.advance(40 * DAY_MS);
     }
     expect([before, after].map((name) => bucket.names.has(name))).toEqual([true, false]);
-    await shop.restore('--backup', must(/--backup (\S+) takes/.exec(output)?.[1], 'the way back'));
+    await shop.restore(
+      '--backup',
+      must(/undo: edgetcd restore --backup=(\S+)/.exec(output)?.[1], 'the way back'),
+    );
     expect(await shop.get()).toBe('unsaved');
   });
 });

@@ -74,7 +74,10 @@ test('deletes only after a confirmation', async () => {
   const { url, requests } = await recordingServer();
   const args = ['cluster', 'delete', 'a', '--endpoints', url];
   const declined = await runHere(args, { isTTY: true, input: 'n\n' });
-  expect(declined).toMatchObject({ code: 1, errors: expect.stringContaining(`${url}: Delete`) });
+  expect(declined).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining(`a at ${url}\nDelete`),
+  });
   expect(requests).toEqual([]);
   expect(await runHere(args, { isTTY: true, input: 'y\n' })).toMatchObject({ code: 0 });
   expect(requests).toHaveLength(1);

@@ -125,7 +125,10 @@ function commandOf({ names, flags = [], isReading, read, ...described }: Action)
       const request = read(task, name, second);
       task.check(...names);
       const target = task.asOperator();
-      if (!isReading) target.checkWritable();
+      if (!isReading) {
+        target.checkWritable();
+        target.announce(task.args.at(-1));
+      }
       try {
         const cluster = await request((await target.etcd()).clusters);
         if (cluster) task.out.line(isJson(task) ? jsonOf(cluster) : descriptionOf(cluster));
@@ -177,7 +180,7 @@ async function remove(task: Task, clusters: Clusters, name: string): Promise<voi
     if (!task.input.isTTY) {
       throw new Failure(`nothing was deleted: add --yes to delete ${name} without a question`);
     }
-    const question = `${task.target.endpoints}: Delete the cluster ${name} and its data?`;
+    const question = `Delete the cluster ${name} and its data?`;
     if (!(await isConfirmed(task, question))) throw new Failure('nothing was deleted');
   }
   await clusters.delete(name);

@@ -3,23 +3,27 @@ import { resolve } from 'node:path';
 import { Console } from '../../node/common/console.ts';
 import { intIn } from '../../node/common/flag_values.ts';
 import { StartError } from '../../node/common/start_error.ts';
+import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import { isScratchName } from '../../shared/api/clusters/definition.ts';
 import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { BUMP_REVISION, RESTORED_REVISION_MAX } from '../../shared/config/restore.ts';
 import { counted } from '../client/go_text.ts';
 import type { Commands } from '../command.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG, SNAPSHOT_FLAGS } from '../global_flags.ts';
+import { commandFor } from '../shell_word.ts';
 import { DeploymentClient } from '../snapshot/deployment_client.ts';
-import { findBackup } from '../snapshot/find_backup.ts';
+import { findBackup, isOwnBackup } from '../snapshot/find_backup.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
 import { findLostWorker } from '../snapshot/lost_worker.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
-import { restoreAll, showPlan } from '../snapshot/restore_all.ts';
+import { type Printer, restoreAll, showPlan, showStrays } from '../snapshot/restore_all.ts';
 import {
   cancelRestore,
   type RestoreSource,
   restoreDeployment,
 } from '../snapshot/restore_deployment.ts';
 import { backupText, replacedText, summaryText } from '../snapshot/summaries.ts';
+import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { hasTerminal, isConfirmed } from '../terminal.ts';
 
@@ -42,9 +46,12 @@ export const commands: Commands = {
         value: '<id>',
         meaning: 'The Worker that --all or "latest" means: the 16 digits, "this" or "none"',
       },
-      { flag: 'overwrite', meaning: 'With --all: also replace clusters that were restored before' },
+      {
+        flag: 'overwrite',
+        meaning: "Accept another cluster's backup; with --all: also replace restored clusters",
+      },
       { flag: 'dry-run', meaning: 'Only show what would be replaced, and with what' },
-      { flag: 'yes', short: 'y', meaning: 'Do not ask, as --all does in a terminal' },
+      { flag: 'yes', short: 'y', meaning: 'Do not ask on a terminal' },
       { flag: 'cancel', meaning: 'End an interrupted restore: the members keep their data' },
       {
         flag: 'bump-revision',
@@ -72,8 +79,9 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** One run of the command. */
 interface Run {
   readonly task: Task;
+  readonly target: Target;
   readonly client: DeploymentClient;
-  readonly console: Console;
+  readonly console: Printer;
   readonly bumpRevision: number;
 }
 
@@ -87,7 +95,6 @@ async function restoreInPlace(task: Task): Promise<void> {
   }
   if (line.has('owner') && !isAll && wanted !== 'latest')
     line.refuse('--owner needs --all or --backup latest');
-  if (line.isOn('overwrite') && !isAll) line.refuse('--overwrite needs --all');
   if (cancels && isDry) line.refuse('--cancel has no --dry-run');
   if (line.has('in-place') && !line.isOn('in-place')) line.refuse('--in-place cannot be false');
   const bumpRevision = line.value('bump-revision', (text) => intIn(text, 0, RESTORED_REVISION_MAX));
@@ -100,9 +107,15 @@ async function restoreInPlace(task: Task): Promise<void> {
   }
   task.check();
   if (!isDry) target.checkWritable();
-  const console = new Console('info', { write: (text) => task.out.text(text) });
+  target.announce();
+  const log = new Console('info', { write: (text) => task.out.text(text) });
+  const console: Printer = {
+    line: (text) => log.line(text),
+    commandFor: (cluster, words) =>
+      commandFor(task, words, [], { ...target.printed, cluster: cluster ?? undefined }),
+  };
   const client = new DeploymentClient(target.urls, token, target.fetch);
-  const run = { task, client, console, bumpRevision };
+  const run = { task, target, client, console, bumpRevision };
   if (isAll) await restoreWorker(run);
   else if (wanted !== null) await restoreBackup(run, wanted);
   else if (file !== null) await restoreFile(run, resolve(file));
@@ -111,12 +124,14 @@ async function restoreInPlace(task: Task): Promise<void> {
 
 async function restoreBackup(run: Run, wanted: string): Promise<void> {
   const { task, client, console } = run;
+  const lists = await client.backups();
   const backup =
     (wanted !== 'latest' && (await client.backup(wanted))) ||
-    findBackup(await client.backups(), wanted, task.text('owner'), await client.members());
+    findBackup(lists, wanted, task.text('owner'), await client.members());
   console.line(`restoring ${backup.name}`);
   console.line(`the backup has ${backupText(backup)}`);
-  await replace(run, { backup: backup.name }, () => ['Writes after that backup are lost']);
+  const notices = () => ['Writes after that backup are lost'];
+  await replace(run, { backup: backup.name }, () => isOwnBackup(lists, backup), notices);
 }
 
 async function restoreFile(run: Run, path: string): Promise<void> {
@@ -125,20 +140,55 @@ async function restoreFile(run: Run, path: string): Promise<void> {
     const { mtimeMs: atMs, size: bytes } = statSync(path);
     run.console.line(`${path}: ${snapshot.title}`);
     run.console.line(`the file has ${summaryText({ revision: snapshot.revision, atMs, bytes })}`);
-    await replace(run, snapshot, () => lossNotice(snapshot, run.bumpRevision));
+    const isOwn = (statuses: Statuses) =>
+      statuses.some((it) => it.cluster && it.cluster === snapshot.info?.cluster);
+    await replace(run, snapshot, isOwn, () => lossNotice(snapshot, run.bumpRevision));
   } finally {
     snapshot.close();
   }
 }
 
-/** @param notices known only once the source has been read */
-async function replace(run: Run, source: RestoreSource, notices: () => string[]): Promise<void> {
-  const { task, client, console, bumpRevision } = run;
-  console.line(await replacedText(client, await client.members()));
+type Statuses = readonly RestoreStatus[];
+
+/**
+ * @param isOwn whether the cluster has saved the source itself
+ * @param notices known only once the source has been read
+ */
+async function replace(
+  { task, target, client, console, bumpRevision }: Run,
+  source: RestoreSource,
+  isOwn: (statuses: Statuses) => boolean,
+  notices: () => string[],
+): Promise<void> {
+  const { cluster = null, isNamed } = target.access;
+  const statuses = await client.members();
+  console.line(await replacedText(client, statuses));
+  const isForeign = !isOwn(statuses);
+  if (isForeign && cluster !== null && !isScratchName(cluster)) {
+    const way = 'to only look at it, use a cluster whose name begins with _';
+    console.line(
+      `another cluster has saved this, and the guests of ${cluster} will reach it: ${way}`,
+    );
+  }
   if (task.line.isOn('dry-run')) return;
-  await interruptible((signal) => restoreDeployment(client, source, bumpRevision, console, signal));
+  if (isForeign && !isNamed && !task.line.isOn('overwrite')) {
+    const way = 'name the target by --cluster, --profile or --endpoints, or add --overwrite';
+    throw new StartError(`nothing was restored, because another cluster has saved that: ${way}`);
+  }
+  await confirm(task, `Replace all data of ${cluster ?? 'the default cluster'}?`);
+  const printer = {
+    line: console.line,
+    commandFor: (backup: string) => console.commandFor(cluster, ['restore', `--backup=${backup}`]),
+  };
+  await interruptible((signal) => restoreDeployment(client, source, bumpRevision, printer, signal));
   for (const notice of notices()) console.line(notice);
   console.line('the cluster serves the restored data');
+}
+
+/** @throws StartError unless the user agrees */
+async function confirm(task: Task, question: string): Promise<void> {
+  if (!hasTerminal(task) || task.line.isOn('yes') || (await isConfirmed(task, question))) return;
+  throw new StartError('nothing was restored');
 }
 
 async function restoreWorker({ task, client, console, bumpRevision }: Run): Promise<void> {
@@ -146,15 +196,13 @@ async function restoreWorker({ task, client, console, bumpRevision }: Run): Prom
   const options = { bumpRevision, overwrites: task.line.isOn('overwrite') };
   const clusters = await showPlan(client, lost, options, console);
   if (task.line.isOn('dry-run')) return;
-  const asks = clusters.length > 0 && hasTerminal(task) && !task.line.isOn('yes');
-  if (asks && !(await isConfirmed(task, `Restore ${counted(clusters.length, 'cluster')}?`))) {
-    throw new StartError('nothing was restored');
-  }
+  if (clusters.length > 0) await confirm(task, `Restore ${counted(clusters.length, 'cluster')}?`);
   await interruptible((signal) =>
     restoreAll(client, { ...lost, clusters }, options, console, signal),
   );
   // The progress has pushed them out of sight.
   if (clusters.length > 0) for (const notice of lost.notices) console.line(notice);
+  await showStrays(client, lost, console);
   console.line('the deployment serves the restored data');
 }
 

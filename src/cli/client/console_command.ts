@@ -56,9 +56,11 @@ async function runConsole(task: Task): Promise<void> {
   });
   const [tls, isReadonly] = [target.tls, target.access.read_only === true];
   const options = { endpoints: target.urls, tls, isReadonly, port, token, console };
-  const server = await ConsoleServer.open(options).catch((error: unknown) => {
-    throw new Failure(messageOf(error));
-  });
+  const server = await ConsoleServer.open({ ...options, target: target.printed }).catch(
+    (error: unknown) => {
+      throw new Failure(messageOf(error));
+    },
+  );
   // The page can ask neither for its user nor for the name of its cluster.
   const { cluster: name } = target.access;
   const query = new URLSearchParams({ ...(user !== null && { user }), ...(name && { name }) });

@@ -55,5 +55,6 @@ async function mayDelete(
 ): Promise<boolean> {
   const etcd = await task.etcd();
   const { count } = await etcd.call('/v3/kv/range', { key, rangeEnd, countOnly: true });
-  return count < 2 || isConfirmed(task, `${task.target.urls}: Delete ${counted(count, 'key')}?`);
+  task.target.announce();
+  return count < 2 || isConfirmed(task, `Delete ${counted(count, 'key')}?`);
 }

@@ -1,12 +1,31 @@
 import { resolve } from 'node:path';
+import { endpointOf } from '../../node/common/endpoint_flags.ts';
+import { projectOf } from '../../node/common/wrangler_files.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
+import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
+import { accessOf, givenLogin } from '../access.ts';
 import type { Commands } from '../command.ts';
 import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
 import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
-import { type Profile, profilesPath, readProfiles, writeProfiles } from '../profiles.ts';
-import { accessOf, givenLogin, type Target } from '../target.ts';
+import { socketUrl } from '../http_fetch.ts';
+import {
+  currentProfile,
+  hasEndpoint,
+  loginsOf,
+  namedProfile,
+  type Profile,
+  type Profiles,
+  profilesPath,
+  readProfiles,
+  savedProfiles,
+  withLogins,
+  writeProfiles,
+} from '../profiles.ts';
+import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
-import { loginOf, readSecret } from '../terminal.ts';
+import { hasTerminal, isConfirmed, loginOf, readSecret } from '../terminal.ts';
+
+const SECRET = 'EDGETCD_OPERATOR_TOKEN';
 
 export const commands: Commands = {
   login: {
@@ -16,11 +35,13 @@ export const commands: Commands = {
       { flag: 'as', value: '<profile>', meaning: 'The name of the profile' },
       { flag: 'password-command', value: '<command>', meaning: 'Prints the password each time' },
       { flag: 'read-only', meaning: 'The profile cannot write' },
+      { flag: 'yes', short: 'y', meaning: 'Replace the profile of another URL without a question' },
     ],
     notes: [
       'It tries the connection first. Without a URL it switches to a profile that exists. A token,',
       'or a password without a command, is saved in a file that only you can read.',
       "At a Worker with the owner's route it asks for EDGETCD_OPERATOR_TOKEN, unless that is set.",
+      "A login in a project's folder belongs to that project.",
     ],
     examples: [
       'login https://my-worker.example.workers.dev --as prod',
@@ -33,56 +54,124 @@ export const commands: Commands = {
     about: 'Deletes a profile.',
     usage: '<profile> [flags]',
     examples: ['logout prod'],
-    run: async ({ args, environment, err }) => {
-      const [name, ...more] = args;
-      const { current, profiles } = readProfiles(environment);
-      if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
-      if (!Object.hasOwn(profiles, name)) throw badArguments(`there is no profile ${name}`);
-      const { [name]: _, ...others } = profiles;
-      const next = current === name ? undefined : current;
-      writeProfiles(environment, { current: next, profiles: others });
-      err.line(`the profile ${name} is deleted`);
-    },
+    run: logout,
   },
   profiles: {
-    about: 'Lists the profiles. A star marks the current one.',
+    about: 'Lists the profiles. A star marks the current one in this folder.',
     usage: '[flags]',
     examples: ['profiles'],
-    run: async ({ environment, out }) => {
-      const { current, profiles } = readProfiles(environment);
-      for (const [name, { endpoints, cluster, user, read_only }] of Object.entries(profiles)) {
-        const parts = [
-          `${name === current ? '*' : ' '} ${name}`,
-          endpoints.join(','),
-          ...(cluster === undefined ? [] : [`cluster ${cluster}`]),
-          ...(user === undefined ? [] : [`user ${user}`]),
-          ...(read_only ? ['read-only'] : []),
-        ];
-        out.line(parts.join('  '));
-      }
-    },
+    run: listProfiles,
   },
 };
+
+async function logout({ args, environment, err }: Task): Promise<void> {
+  const [name, ...more] = args;
+  if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
+  let all = readProfiles(environment);
+  const { project } = namedProfile(all, projectOf(process.cwd()), name);
+  // A project may have switched to a profile that belongs to none.
+  for (const each of project === null ? [null, ...Object.keys(all.projects ?? {})] : [project]) {
+    const { current, profiles } = loginsOf(all, each);
+    const { [name]: own, ...others } = profiles;
+    if (each !== project && own !== undefined) continue;
+    all = withLogins(all, each, {
+      current: current === name ? undefined : current,
+      profiles: others,
+    });
+  }
+  writeProfiles(environment, all);
+  err.line(`the profile ${name} is deleted`);
+}
+
+async function listProfiles({ environment, out }: Task): Promise<void> {
+  const [all, here] = [readProfiles(environment), projectOf(process.cwd())];
+  let current: Profile | undefined;
+  try {
+    current = currentProfile(all, here)?.profile;
+  } catch (error) {
+    // None is current where a command would ask for flags.
+    if (!(error instanceof Failure)) throw error;
+  }
+  for (const { name, project, profile } of savedProfiles(all, here)) {
+    const { endpoints, cluster, user, read_only } = profile;
+    const parts = [
+      `${profile === current ? '*' : ' '} ${name}`,
+      endpoints.join(','),
+      ...(cluster === undefined ? [] : [`cluster ${cluster}`]),
+      ...(user === undefined ? [] : [`user ${user}`]),
+      ...(read_only ? ['read-only'] : []),
+      ...(project === null ? [] : [`project ${project}`]),
+    ];
+    out.line(parts.join('  '));
+  }
+}
 
 async function login(task: Task): Promise<void> {
   const { args, environment, err } = task;
   const [urls, ...more] = args;
   const name = task.text('as');
-  if (name === null || more.length > 0) throw badArguments('login needs a URL and --as <profile>');
-  const { profiles } = readProfiles(environment);
-  if (urls === undefined) {
-    if (!Object.hasOwn(profiles, name)) {
-      throw badArguments(`there is no profile ${name} yet: login needs its URL`);
-    }
-    writeProfiles(environment, { current: name, profiles });
-    err.line(`${name} is the current profile`);
-    return;
+  if (name === null || urls === '' || more.length > 0) {
+    throw badArguments('login needs a URL and --as <profile>');
   }
-  const given = await profileOf(task, urls.split(','));
+  const here = projectOf(process.cwd());
+  const done = `${name} is the current profile${here === null ? '' : ` in ${here}`}`;
+  if (urls === undefined) {
+    const all = readProfiles(environment);
+    namedProfile(all, here, name);
+    writeProfiles(environment, withLogins(all, here, { ...loginsOf(all, here), current: name }));
+    return err.line(done);
+  }
+  const endpoints = urls.split(',').map((url) => withSafeScheme(task, url));
+  const given = await profileOf(task, endpoints);
   const target = task.targetOf({ ...given, name });
   const profile = (await asOwner(task, target, given)) ?? (await tried(target, given));
-  writeProfiles(environment, { current: name, profiles: { ...profiles, [name]: profile } });
-  err.line(`${name} is the current profile, saved in ${profilesPath(environment)}`);
+  const saved = loginsOf(readProfiles(environment), here).profiles;
+  if (Object.hasOwn(saved, name))
+    await checkReplacement(task, name, saved[name] as Profile, profile);
+  const all = withSecretOf(profile, readProfiles(environment));
+  const profiles = { ...loginsOf(all, here).profiles, [name]: profile };
+  writeProfiles(environment, withLogins(all, here, { current: name, profiles }));
+  err.line(`${done}, saved in ${profilesPath(environment)}`);
+}
+
+/** Whether the text has no scheme, so that etcdctl's rule would send HTTP to another machine. */
+function leavesUnencrypted(text: string): boolean {
+  const url = text.includes('://') || socketUrl(text) ? null : endpointOf(text);
+  return (
+    url !== null &&
+    !/^(127(\.\d+){3}|\[::1?\]|0\.0\.0\.0|(.+\.)?localhost)$/.test(new URL(url).hostname)
+  );
+}
+
+/** Only a host with a port, and without any secret, is plain HTTP as in etcdctl. */
+function withSafeScheme(task: Task, text: string): string {
+  const hasSecret = givenLogin(task, task.environment[SECRET]) !== null;
+  const isSecure = leavesUnencrypted(text) && (hasSecret || !/:\d+(\/|$)/.test(text));
+  return isSecure ? `https://${text.trim()}` : text;
+}
+
+/** Scripts and habits rely on what a name means. @throws Failure unless the user agrees */
+async function checkReplacement(task: Task, name: string, old: Profile, next: Profile) {
+  if (hasEndpoint(old, next.endpoints) && old.cluster === next.cluster) return;
+  const place = ({ endpoints, cluster }: Profile) =>
+    `${endpoints}${cluster ? `, cluster ${cluster}` : ''}`;
+  const change = `the profile ${name} of ${place(old)} with one of ${place(next)}`;
+  if (!hasTerminal(task) || task.line.isOn('yes')) return task.err.line(`replacing ${change}`);
+  if (await isConfirmed(task, `Replace ${change}?`)) return;
+  throw new Failure('nothing was saved: choose another name with --as');
+}
+
+/** An owner's route has one secret, so a new one also counts for its other profiles. */
+function withSecretOf({ endpoints, token }: Profile, saved: Profiles): Profiles {
+  if (token === undefined || !endpoints.every(isOwnerUrl)) return saved;
+  let all = saved;
+  for (const { name, project, profile } of savedProfiles(saved, null)) {
+    if (profile.token === undefined || profile.endpoints.join() !== endpoints.join()) continue;
+    const { current, profiles } = loginsOf(all, project);
+    const renewed = { ...profiles, [name]: { ...profile, token } };
+    all = withLogins(all, project, { current, profiles: renewed });
+  }
+  return all;
 }
 
 async function profileOf(task: Task, endpoints: readonly string[]): Promise<Profile> {
@@ -94,7 +183,7 @@ async function profileOf(task: Task, endpoints: readonly string[]): Promise<Prof
   );
   const base: Profile = {
     endpoints,
-    cluster,
+    cluster: cluster === DEFAULT_CLUSTER ? undefined : cluster,
     insecure_skip_tls_verify,
     ...Object.fromEntries(files),
     ...(task.line.isOn('read-only') && { read_only: true }),
@@ -112,10 +201,14 @@ async function asOwner(task: Task, target: Target, given: Profile): Promise<Prof
   const isWorker = others.length === 0 && (isOwnerUrl(url) || new URL(url).pathname === '/');
   const route = isWorker && given.user === undefined ? await findOwnerRoute(target, url) : null;
   if (route === null) return null;
-  const [variable, instead] = ['EDGETCD_OPERATOR_TOKEN', 'the secret: set EDGETCD_OPERATOR_TOKEN'];
+  if (route.startsWith('http:') && given.endpoints.some(leavesUnencrypted)) {
+    throw badArguments(
+      `the secret would go to ${route} unencrypted: type http:// if you want that`,
+    );
+  }
   const token =
-    givenLogin(task, task.environment[variable])?.token ??
-    (await readSecret(task, `${variable} of the Worker: `, instead));
+    givenLogin(task, task.environment[SECRET])?.token ??
+    (await readSecret(task, `${SECRET} of the Worker: `, `the secret: set ${SECRET}`));
   const profile = { ...given, endpoints: [route], token };
   try {
     if (await checkOwner(task.targetOf(profile), route)) return profile;

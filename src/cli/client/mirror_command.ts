@@ -2,11 +2,12 @@ import { randomInt } from 'node:crypto';
 import { Mirror } from '../../browse/mirror.ts';
 import type { Etcd } from '../../client/index.ts';
 import { equalBytes } from '../../shared/lib/bytes.ts';
+import { accessOf } from '../access.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, reasonOf } from '../failure.ts';
 import { FORMATS } from '../global_flags.ts';
 import { wholeNumber } from '../parsed.ts';
-import { accessOf, Target } from '../target.ts';
+import { Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { printLosses } from './changes.ts';
 import { firstSignal } from './child.ts';
@@ -110,7 +111,7 @@ function prefixesOf(task: Task): readonly [Uint8Array, Uint8Array] {
 
 function targetOf(task: Task, destination: string): Promise<Etcd> {
   const access = { ...accessOf(task.line, 'dest-'), endpoints: [destination] };
-  return new Target(access, task, task.timeoutMs, 'Destination Password: ').etcd();
+  return new Target(access, task, 'Destination Password: ').etcd();
 }
 
 /** The mirror would copy its own copies, without an end. @throws Failure */

@@ -29,10 +29,11 @@ export async function confirm(
   notes: readonly string[] = [],
 ): Promise<void> {
   if (summary.total === 0) return;
+  task.target.announce();
   printSummary(task.err, summary);
   printNotes(task.err, notes);
   const action = `${verb} ${counted(summary.total, 'key')} (${summary.text})`;
-  if (await isConfirmed(task, `${task.target.urls}: ${action}?`)) return;
+  if (await isConfirmed(task, `${action}?`)) return;
   throw new Failure('nothing was written');
 }
 

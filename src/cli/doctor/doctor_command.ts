@@ -2,6 +2,7 @@ import { readBackups } from '../../browse/backups.ts';
 import { type ReleaseReport, readReleases } from '../../browse/releases.ts';
 import { EtcdError, type messages } from '../../client/index.ts';
 import { release } from '../../node/common/version.ts';
+import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
 import { parseDuration } from '../../shared/lib/duration.ts';
@@ -11,6 +12,7 @@ import { asFailure, badArguments, Exit, reasonOf } from '../failure.ts';
 import { commandFor } from '../shell_word.ts';
 import type { Task } from '../task.ts';
 import { checkClocks } from './clock_check.ts';
+import { checkNamedBackups, checkObjects } from './deployment_checks.ts';
 import { Report } from './report.ts';
 
 const PREFIX = '/edgetcd-doctor/';
@@ -60,7 +62,11 @@ async function doctor(task: Task): Promise<number> {
   // Each further request would wait for a leader until its timeout.
   if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
-  await checkMetrics(task, report);
+  const { isEdgetcd, hasBucket } = await checkMetrics(task, report);
+  if (isEdgetcd && !task.target.urls.some(isClusterUrl)) {
+    await report.optional('settings', () => checkObjects(task, report));
+    if (hasBucket) await report.optional('backups', () => checkNamedBackups(task, report));
+  }
   if (found.length > 1) await report.optional('equal data', () => compareData(task, report));
   if (isThorough) {
     const { checkThoroughly } = await import('./thorough_check.ts');
@@ -130,7 +136,7 @@ async function checkQuorum(task: Task, report: Report): Promise<boolean> {
       (error) => asFailure(error)?.exit === Exit.denied,
     );
   if ((await serves(false)) || !(await serves(true))) return true;
-  const way = 'start a majority of the members, or see docs/operation/backup.md';
+  const way = 'start a majority of the members, or see docs/operation/self-hosted-recovery.md';
   report.line('FAIL', `a member responds, but no quorum confirms its reads: ${way}`);
   return false;
 }
@@ -168,12 +174,15 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
 }
 
 /** The release and the backups. In a federation, only the leader's metrics have the backups. */
-async function checkMetrics(task: Task, report: Report): Promise<void> {
+async function checkMetrics(task: Task, report: Report) {
+  const found = { isEdgetcd: false, hasBucket: false };
   for (const endpoint of task.target.endpoints) {
     const etcd = await task.target.clientOf([endpoint]);
     try {
       const metrics = await etcd.maintenance.metrics();
       const [deployed, backups] = [readReleases(metrics), readBackups(metrics)];
+      found.isEdgetcd ||= deployed !== null;
+      found.hasBucket ||= backups !== null;
       if (deployed) reportReleases(deployed, report);
       if (backups) report.line(backups.isHealthy ? 'ok' : 'FAIL', `backups: ${backups.text}`);
     } catch (error) {
@@ -181,6 +190,7 @@ async function checkMetrics(task: Task, report: Report): Promise<void> {
       report.line('note', `release and backups: the metrics cannot be read: ${reasonOf(error)}`);
     }
   }
+  return found;
 }
 
 function reportReleases({ releases, level, isWaiting }: ReleaseReport, report: Report): void {

@@ -75,3 +75,13 @@ export function flagValue(args: readonly string[], flag: string): string | null 
   if (arg === undefined) return null;
   return arg === flag ? (args[at + 1] ?? '') : arg.slice(flag.length + 1);
 }
+
+/** The values of a list, which wrangler takes up to the next flag, and from each repetition. */
+export function flagValues(args: readonly string[], flag: string): string[] {
+  let isInList = false;
+  return args.flatMap((arg) => {
+    if (!arg.startsWith('-')) return isInList ? arg : [];
+    isInList = arg === flag || arg.startsWith(`${flag}=`);
+    return isInList && arg !== flag ? arg.slice(flag.length + 1) : [];
+  });
+}

@@ -59,12 +59,25 @@ export class DeploymentClient {
     return clusters[0]?.name === name;
   }
 
+  /** All named clusters, with the time of their creation. @throws StartError */
+  async createdClusters(): Promise<{ readonly name: string; readonly created: string }[]> {
+    type Page = { clusters: { name: string; created: string }[]; next?: string };
+    const all: Page['clusters'] = [];
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const page: Page = await this.#fetch(this.#first, `/clusters${after && `?after=${after}`}`);
+      all.push(...page.clusters);
+      after = page.next;
+    }
+    return all;
+  }
+
   /** Whether a snapshot of this cluster leaves out named ones. An earlier release does not tell. */
   async omitsClusters(): Promise<boolean> {
     if (isClusterUrl(this.#first)) return false;
     const ask = (url: string) =>
       this.#fetch<{ namedClusters: boolean }>(url, '/snapshot?omitted').catch(() => null);
-    const replies = await Promise.all([...new Set(this.#addresses.values())].map(ask));
+    const urls = this.#addresses.size === 0 ? this.#endpoints : new Set(this.#addresses.values());
+    const replies = await Promise.all([...urls].map(ask));
     return replies.some((reply) => reply?.namedClusters);
   }
 
@@ -113,6 +126,8 @@ export class DeploymentClient {
       for (const status of statuses) {
         const { name, problem, lastEntry } = status;
         asked.add(name);
+        // An object that only the variables list has no data, and points to the members.
+        if (lastEntry === undefined && status.isOut) continue;
         if (lastEntry === undefined) problems.add(problem ?? `${name} runs an earlier release`);
         else found.push(status);
         if (lastEntry !== undefined) this.#addresses.set(name, endpoint);

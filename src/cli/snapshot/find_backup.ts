@@ -22,7 +22,8 @@ export function findBackup(
   owner: string | null = null,
   statuses: readonly RestoreStatus[] = [],
 ): Backup {
-  const all = (kind: keyof BackupList) => byTime(lists.flatMap((list) => list[kind] ?? []));
+  const all = (kind: Exclude<keyof BackupList, 'self'>) =>
+    byTime(lists.flatMap((list) => list[kind] ?? []));
   const [ours, ofDeleted] = [all('backups'), all('ofDeleted')];
   const living = byTime([...all('ofOthers'), ...ours]);
   const named = [...living, ...ofDeleted].find(({ name }) => name === wanted);
@@ -42,13 +43,41 @@ export function findBackup(
     owner === null
       ? certainLatest(owners, statuses)
       : living.findLast((backup) => owner === ownerOf(backup) || owner === backup.owner);
-  if (wanted === 'latest' && latest) return latest;
+  const rivals = latest ? rivalsOf(latest, owners.get(ownerOf(latest)) ?? [], statuses) : [];
+  if (wanted === 'latest' && latest && rivals.length === 0) return latest;
   const lines = [...owners].flatMap(([name, backups]) =>
-    backups.slice(-1).map((last) => `\n  ${last.name} (${whose(name)}): ${backupText(last)}`),
+    backups
+      .filter((backup, i) => i === backups.length - 1 || rivals.includes(backup))
+      .map((last) => `\n  ${last.name} (${whose(name)}): ${backupText(last)}`),
   );
-  const unclear = owner === null ? '"latest" is ambiguous' : `the owner ${owner} has no backup`;
+  const unclear =
+    owner === null || latest ? '"latest" is ambiguous' : `the owner ${owner} has no backup`;
   const problem = wanted === 'latest' ? unclear : missing;
   throw new StartError(`${problem}: give --backup a name; the newest are${lines.join('')}`);
+}
+
+/**
+ * The last backup of the history before that of `latest`, unless a restore has ended it. Releases
+ * before 0.5.0 began an empty cluster beside the old one after an edit of ETCD_INITIAL_CLUSTER.
+ * @param backups of the same owner
+ */
+function rivalsOf(latest: Backup, backups: readonly Backup[], statuses: readonly RestoreStatus[]) {
+  const history = latest.origin?.history;
+  const at = backups.findLastIndex(({ origin }) => origin && origin.history !== history);
+  const [before, first] = [backups[at], backups[at + 1]];
+  if (!history || !before || !first) return [];
+  if (statuses.some(({ cluster, restoredBy }) => cluster === history && restoredBy)) return [];
+  // A backup inherits the mark from its predecessor, so only a rise shows a second restore.
+  const isFurther = !before.origin?.isRestored || revisionOf(first) > revisionOf(before);
+  return first.origin?.isRestored && isFurther ? [] : [before];
+}
+
+/** Whether the cluster of these lists has saved the backup itself. */
+export function isOwnBackup(lists: readonly BackupList[], { name, owner }: Backup): boolean {
+  return lists.some(
+    ({ backups, replaced = [], self = owner }) =>
+      [...backups, ...replaced].some((each) => each.name === name) && (!owner || owner === self),
+  );
 }
 
 function whose(owner: string): string {

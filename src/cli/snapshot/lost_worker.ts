@@ -26,6 +26,8 @@ export interface LostWorker {
   readonly clusters: readonly LostCluster[];
   /** The named clusters that were deleted, with the time. */
   readonly deleted: ReadonlyMap<string, number>;
+  /** The backups of the named clusters that only other Workers had. */
+  readonly ofOthers: ReadonlyMap<string, readonly Backup[]>;
   /** What does not come back, or is uncertain. */
   readonly notices: readonly string[];
 }
@@ -83,7 +85,18 @@ export async function findLostWorker(client: Buckets, wanted: string | null): Pr
         `and come back even if that release deleted them${since}`,
     );
   }
-  return { owner, clusters, deleted, notices };
+  const others = [...workers].flatMap(([it, all]) =>
+    it === owner || it === main.worker ? [] : all,
+  );
+  return { owner, clusters, deleted, notices, ofOthers: namedBeside(clusters, others, prefix) };
+}
+
+/** The backups of named clusters other than these, by name. */
+function namedBeside(clusters: readonly LostCluster[], backups: readonly Backup[], prefix: string) {
+  const named = backups.filter((backup) => !backup.mark && folderOf(backup).startsWith(prefix));
+  const byName = groupBy(named, (backup) => folderOf(backup).slice(prefix.length));
+  for (const { name } of clusters) if (name !== null) byName.delete(name);
+  return byName;
 }
 
 /** A Worker is another owner in each jurisdiction, which only the origins of backups connect. */

@@ -4,10 +4,18 @@ import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
 import { backupLimits } from '../../shared/config/backup.ts';
 import type { DeploymentClient } from './deployment_client.ts';
 import type { LostCluster, LostWorker } from './lost_worker.ts';
-import { isRestoredFrom, isRestoreOf, restoreDeployment } from './restore_deployment.ts';
+import {
+  isRestoredFrom,
+  isRestoreOf,
+  type RestorePrinter,
+  restoreDeployment,
+} from './restore_deployment.ts';
 import { backupText, replacedText, timeText } from './summaries.ts';
 
-type Printer = Pick<Console, 'line'>;
+export interface Printer extends Pick<Console, 'line'> {
+  /** A complete command for a cluster of the deployment; null: the default one. */
+  commandFor(cluster: string | null, words: readonly string[]): string;
+}
 
 const labelOf = ({ name }: LostCluster) => name ?? '(default)';
 
@@ -66,6 +74,24 @@ export async function showPlan(
   return lost.clusters.filter((cluster) => !done.has(cluster));
 }
 
+/** Names the clusters that stay from a restore with a wrong `--owner`. */
+export async function showStrays(
+  client: DeploymentClient,
+  { ofOthers }: LostWorker,
+  console: Printer,
+): Promise<void> {
+  await inParallel([...ofOthers], async ([name, backups]) => {
+    if (!(await client.has(name))) return;
+    const statuses = await client
+      .named(name)
+      .members()
+      .catch(() => []);
+    if (!backups.some((backup) => isRestoredFrom(statuses, backup.name))) return;
+    const command = console.commandFor(null, ['cluster', 'delete', name]);
+    console.line(`${name} stays, but was restored from another Worker. To delete it: ${command}`);
+  });
+}
+
 /** Restores the clusters, and goes on after the failure of one. @throws StartError at the end */
 export async function restoreAll(
   client: DeploymentClient,
@@ -85,7 +111,11 @@ export async function restoreAll(
   };
   await inParallel(clusters, (cluster) =>
     attempt(labelOf(cluster), async () => {
-      const printer = { line: (text = '') => console.line(`${labelOf(cluster)}: ${text}`) };
+      const printer = {
+        line: (text = '') => console.line(`${labelOf(cluster)}: ${text}`),
+        commandFor: (backup: string) =>
+          console.commandFor(cluster.name, ['restore', `--backup=${backup}`]),
+      };
       const outcome = await restoreOne(client, cluster, options, printer, signal);
       printer.line(`${outcome} (${++count} of ${clusters.length})`);
     }),
@@ -106,7 +136,7 @@ async function restoreOne(
   client: DeploymentClient,
   cluster: LostCluster,
   { bumpRevision, overwrites }: Options,
-  printer: Printer,
+  printer: RestorePrinter,
   signal: AbortSignal,
 ): Promise<string> {
   const { name, backup, options, replacedMs } = cluster;

@@ -26,6 +26,12 @@ export type RestoreSource = Pick<SnapshotSource, 'chunks'> | { readonly backup: 
 /** The requests that a restore needs. */
 export type RestoreClient = Pick<DeploymentClient, 'members' | 'status' | 'step' | 'illness'>;
 
+/** Where a restore reports. */
+export interface RestorePrinter extends Pick<Console, 'line'> {
+  /** The command that restores this backup into the same cluster. */
+  commandFor?(backup: string): string;
+}
+
 /** One run of the command. */
 interface Restore {
   readonly client: RestoreClient;
@@ -44,7 +50,7 @@ export async function restoreDeployment(
   client: RestoreClient,
   source: RestoreSource,
   bumpRevision: number,
-  console: Pick<Console, 'line'>,
+  console: RestorePrinter,
   signal?: AbortSignal,
 ): Promise<void> {
   const statuses = await client.members();
@@ -153,14 +159,15 @@ async function stop(
 async function saveReplaced(
   { client, id, signal }: Restore,
   { name, hasBucket }: RestoreStatus,
-  console: Pick<Console, 'line'>,
+  console: RestorePrinter,
 ): Promise<void> {
   if (!hasBucket) return;
   try {
     for (let [before, starts] = [0, 1]; starts <= TRANSFERS_MAX; ) {
       if (signal?.aborted) return;
       const { saved = { bytes: 0 } } = await client.step(name, { step: 'save', id });
-      if (saved.name) return console.line(`--backup ${saved.name} takes this restore back`);
+      if (saved.name)
+        return console.line(`undo: ${console.commandFor?.(saved.name) ?? saved.name}`);
       if (saved.bytes <= before) starts++;
       before = saved.bytes;
     }

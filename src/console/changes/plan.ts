@@ -9,10 +9,10 @@ import { planUndo } from '../../browse/revert/undo.ts';
 import { type Span, spansText } from '../../browse/spans.ts';
 import { Summary } from '../../browse/summary.ts';
 import type { Etcd } from '../../client/index.ts';
-import { EMPTY_BYTES, equalBytes, textOrNull, toHex } from '../../shared/lib/bytes.ts';
-import { shellWord } from '../../shared/lib/shell_word.ts';
+import { printedCommand } from '../../shared/api/printed_command.ts';
+import { EMPTY_BYTES, equalBytes } from '../../shared/lib/bytes.ts';
 import { withoutPause } from '../activity.ts';
-import { clusterName, serverUrl, userName } from '../connection.ts';
+import { target } from '../connection.ts';
 import { notify } from '../ui/notices.tsx';
 import { doneAs, writeWithUndo } from '../write_with_undo.ts';
 
@@ -87,21 +87,11 @@ export class Recovery {
   /** Only a folder takes several transactions. */
   #command(isWhole: boolean): string {
     const [past, { key, rangeEnd = EMPTY_BYTES }] = [this.#past, this.#keys];
-    const values = {
-      endpoints: serverUrl.slice(0, -1),
-      cluster: clusterName.value,
-      user: userName.value,
-    };
     const prefix = equalBytes(rangeEnd, keysWith(key).rangeEnd) ? key : EMPTY_BYTES;
-    const text = textOrNull(prefix);
     const words = [
       ...(typeof past === 'number' ? ['restore', `--rev=${past}`] : ['undo', spansText([past])]),
       ...(isWhole ? ['--whole-revisions'] : []),
-      ...Object.entries(values).flatMap(([flag, value]) => (value ? `--${flag}=${value}` : [])),
-      ...['--prefix', ...(text?.startsWith('-') ? ['--'] : [])],
     ];
-    const isPlain = text !== null && !/\p{C}/u.test(text);
-    const folder = isPlain ? shellWord(text) : `$'${toHex(prefix).replace(/../g, '\\x$&')}'`;
-    return `npx edgetcd ${words.map(shellWord).join(' ')} ${folder}`;
+    return printedCommand(target.value, ['npx', 'edgetcd', ...words, '--prefix'], [prefix]);
   }
 }

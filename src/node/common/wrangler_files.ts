@@ -23,3 +23,10 @@ export function isShadowed(configuration: string): boolean {
     if (at === dirname(at)) return false;
   }
 }
+
+/** The folder of the Worker's project that contains the directory, or null. */
+export function projectOf(directory: string): string | null {
+  const names = [...CONFIGURATIONS, TYPED_CONFIGURATION];
+  if (names.some((name) => existsSync(join(directory, name)))) return directory;
+  return dirname(directory) === directory ? null : projectOf(dirname(directory));
+}

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type PrintedTarget, TARGET_HEADER } from '../../shared/api/printed_command.ts';
 import type { Console } from '../common/console.ts';
 import { ConsoleFiles } from '../console/console_files.ts';
 import { CONSOLE_PATH, isForConsole } from '../console/console_path.ts';
@@ -24,6 +25,8 @@ export interface ConsoleServerOptions {
   /** The client's certificate, and the accepted ones of the cluster. */
   readonly tls?: TlsContext | null;
   readonly isReadonly: boolean;
+  /** The page shows it, and puts it in the commands to copy. */
+  readonly target?: PrintedTarget;
   /** The token for requests without one; null for none. */
   readonly token: () => Promise<string | null>;
   readonly console: Pick<Console, 'warning'>;
@@ -81,6 +84,10 @@ export class ConsoleServer {
     }
     const { method = '', url = '', headers } = request;
     if (isForConsole(method, url, headers.accept)) return this.#files.serve(request, response);
+    const { target } = this.#options;
+    if (target && TARGET_HEADER in headers) {
+      response.setHeader(TARGET_HEADER, encodeURIComponent(JSON.stringify(target)));
+    }
     await this.#authorize(request);
     await this.#proxy.serve(request, response);
   }

@@ -1,0 +1,127 @@
+import { readBackups } from '../../browse/backups.ts';
+import { StartError } from '../../node/common/start_error.ts';
+import {
+  initialClusterOf,
+  OBJECTS_QUERY,
+  type ObjectsReport,
+} from '../../shared/api/clusters/deployment_record.ts';
+import { clusterPath } from '../../shared/api/clusters/objects.ts';
+import { nameInUrl } from '../../shared/api/placement/peer_url.ts';
+import { limits } from '../../shared/config.ts';
+import { counted } from '../client/go_text.ts';
+import { commandFor } from '../shell_word.ts';
+import { DeploymentClient } from '../snapshot/deployment_client.ts';
+import { folderOf, groupBy } from '../snapshot/find_backup.ts';
+import type { Task } from '../task.ts';
+import type { Report } from './report.ts';
+
+/** What only a deployment has: variables that select objects, and named clusters with backups. */
+
+/** Null at a release before 0.5.0, and for a user who may not read the metrics. */
+async function objectsOf({ target, timeoutMs }: Task): Promise<ObjectsReport | null> {
+  const token = await target.token();
+  const headers = token === null ? {} : { authorization: token };
+  const signal = AbortSignal.timeout(timeoutMs + 2 * limits.recordReplyMs);
+  try {
+    const response = await target.fetch(`${target.urls[0]}/version?${OBJECTS_QUERY}`, {
+      headers,
+      signal,
+    });
+    return (JSON.parse(await response.text()) as { objects?: ObjectsReport }).objects ?? null;
+  } catch {
+    return null;
+  }
+}
+
+/** Reports a cluster that an edit has left behind, and an edit that has had no effect. */
+export async function checkObjects(task: Task, report: Report): Promise<void> {
+  const objects = await objectsOf(task);
+  if (objects === null) return;
+  const members = (await (await task.etcd()).cluster.memberList()).map(
+    ({ ID, name, peerURLs }) => ({
+      id: ID.toString(16),
+      name: nameInUrl(peerURLs[0] ?? '') || name,
+    }),
+  );
+  const names = members.map(({ name }) => name);
+  for (const { cluster, jurisdiction, members: first } of objects.found) {
+    const isListed = first.length === 0 || first.some((name) => names.includes(name));
+    const settings = [
+      ...(cluster === objects.cluster ? [] : [`EDGETCD_CLUSTER = "${cluster}"`]),
+      ...(jurisdiction === objects.jurisdiction
+        ? []
+        : [`EDGETCD_JURISDICTION = "${jurisdiction ?? ''}"`]),
+      ...(isListed ? [] : [`ETCD_INITIAL_CLUSTER = "${initialClusterOf(first)}"`]),
+      ...(isListed || objects.listed ? [] : ['no ETCD_NAME']),
+    ];
+    if (settings.length === 0) continue;
+    const way = `a deploy with ${settings.join(' and ')} serves it instead of this one`;
+    report.line('note', `other settings have left a cluster behind, with its data: ${way}`);
+  }
+  const { listed, founders } = objects;
+  if (listed === null || founders === null || isSame(listed, founders) || isSame(listed, names))
+    return;
+  // A list of other names only says how many members the owner wants.
+  const kept = names.some((name) => listed.includes(name)) ? listed : names.slice(0, listed.length);
+  const extra = names.length > listed.length && members.find(({ name }) => !kept.includes(name));
+  const lacking = names.length < listed.length && listed.find((name) => !names.includes(name));
+  const next = lacking
+    ? commandFor(task, ['member', 'add', lacking, `--peer-urls=do://${lacking}`])
+    : extra && commandFor(task, ['member', 'remove', extra.id]);
+  const fact = `the members are ${names.join(', ')}, because ETCD_INITIAL_CLUSTER counts only at the first start`;
+  const way = next
+    ? `To have ${counted(listed.length, 'member')}, repeat doctor after this: ${next}`
+    : `Set it to "${initialClusterOf(names)}", or change them by member add and member remove`;
+  report.line('note', `${fact}. ${way}`);
+}
+
+function isSame(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((name) => b.includes(name));
+}
+
+/** The names of all named clusters, and of those without a backup. @throws StartError */
+async function findUnsaved(client: DeploymentClient) {
+  const main = await client.bucket();
+  const pages = [main, ...(await Promise.all(main.jurisdictions.map((it) => client.bucket(it))))];
+  const own = pages.flatMap(({ backups, owner }) =>
+    backups.filter((it) => !it.mark && (it.owner === owner || it.origin?.worker === main.worker)),
+  );
+  const folders = groupBy(own, folderOf);
+  const all = await client.createdClusters();
+  const unsaved = all.filter(
+    ({ name, created }) =>
+      !folders.get(clusterPath(main.cluster, name))?.some(({ atMs }) => atMs > Date.parse(created)),
+  );
+  return { count: all.length, unsaved: unsaved.map(({ name }) => name) };
+}
+
+/** Counts the named clusters of which the buckets have no backup. It needs the operator token. */
+export async function checkNamedBackups(task: Task, report: Report): Promise<void> {
+  const operator = task.asOperator();
+  const { token } = operator.access;
+  if (token === undefined) return;
+  const client = new DeploymentClient(operator.urls, token, operator.fetch);
+  if (!(await client.omitsClusters())) return;
+  const found = await findUnsaved(client).catch((error: unknown) => {
+    if (!(error instanceof StartError)) throw error;
+    report.line('note', `the backups of the named clusters are not counted: ${error.message}`);
+  });
+  if (!found) return;
+  const etcd = await operator.etcd();
+  const unsaved: string[] = [];
+  for (const [i, name] of found.unsaved.entries()) {
+    if (i < limits.unsavedProbesMax) {
+      const { maintenance } = etcd.cluster(name);
+      const status = await maintenance.status().catch(() => null);
+      // A cluster saves its first backup once it has data.
+      if (status?.header?.revision === 1) continue;
+      const health = readBackups(await maintenance.metrics().catch(() => ''));
+      if (health?.isHealthy === false) report.line('FAIL', `backups of ${name}: ${health.text}`);
+    }
+    unsaved.push(name);
+  }
+  const all = counted(found.count, 'named cluster');
+  if (unsaved.length === 0) return report.line('ok', `of ${all}, each with data has a backup`);
+  const some = unsaved.slice(0, 10).join(', ') + (unsaved.length > 10 ? ', …' : '');
+  report.line('note', `no backup yet of ${unsaved.length} of ${all}: ${some}`);
+}
