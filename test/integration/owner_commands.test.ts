@@ -1,0 +1,308 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, vi } from 'vitest';
+import { RECORD_OBJECT } from '../../src/shared/api/clusters/deployment_record.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { loadProduct, type Worker, World } from '../owner_model/world.ts';
+import { allowErrors } from '../support/error_logs.ts';
+import { fakeBucket } from '../support/testing/bucket.ts';
+import { THIS_CHECKOUT } from '../support/testing/site.ts';
+
+const product = await loadProduct(THIS_CHECKOUT);
+const HOUR_MS = 3_600_000;
+const THREE = 'm1=do://m1,m2=do://m2,m3=do://m3';
+
+const get = (worker: Worker, cluster?: string) => worker.client(cluster).get('key').string();
+const put = (worker: Worker, value: string, cluster?: string) =>
+  worker.client(cluster).put('key', value);
+const undoIn = (text: string) => must(/undo: edgetcd (.*)/.exec(text)?.[1], text);
+const lastOf = async (worker: Worker, cluster?: string) =>
+  must((await worker.backups(cluster)).backups.at(-1), 'a backup');
+
+/** A Worker with a key, to which the owner has logged in. */
+async function shopIn(world: World, variables = {}, bucket?: ReturnType<typeof fakeBucket>) {
+  const shop = await world.worker('shop', variables, bucket);
+  await put(shop, 'paid');
+  await world.logIn(shop, 'prod');
+  return shop;
+}
+
+describe('a login', () => {
+  it("in one project's folder does not count in another, nor outside if there are two", async () => {
+    await using world = new World(product);
+    const [shop, blog] = [await world.worker('shop'), await world.worker('blog')];
+    const [inShop, inBlog] = ['shop', 'blog'].map((name) => ({ folder: world.project(name) }));
+    await world.logIn(blog, 'prod', inBlog);
+    expect(await world.type('put key 1')).toMatchObject({ code: 0 });
+    expect(await world.type('put key 2 --profile prod', inShop)).toMatchObject({ code: 128 });
+    await world.logIn(blog, 'other');
+    expect((await world.type('put key 2', inShop)).errors).toContain("another project's");
+    await world.type('logout other');
+    await world.logIn(shop, 'prod', inShop);
+    for (const line of ['put key 2', 'put key 2 --profile prod']) {
+      expect((await world.type(line)).errors).toContain(`--profile prod --endpoints ${shop.url}`);
+    }
+    expect([await get(shop), await get(blog)]).toEqual([null, '1']);
+    expect((await world.type('profiles', inShop)).output).toMatch(
+      /^\* prod .*shop\n {2}prod .*blog\n$/,
+    );
+  });
+
+  it('asks, or says so, before it gives a name to another URL', async () => {
+    await using world = new World(product);
+    const [shop, blog] = [await shopIn(world), await world.worker('blog')];
+    expect(await world.logIn(blog, 'prod', { answer: 'n' })).toMatchObject({ code: 1 });
+    expect((await world.type('get key')).output).toContain('paid');
+    expect((await world.logIn(blog, 'prod')).errors).toContain(
+      `replacing the profile prod of ${shop.url}`,
+    );
+  });
+});
+
+it('the end of a second dev server does not hide the first', async () => {
+  await using world = new World(product);
+  const [shop, local, folder] = [
+    await shopIn(world),
+    await world.worker('dev'),
+    world.project('shop'),
+  ];
+  world.announceDev(folder, { url: `${local.url}/edgetcd`, token: local.secret });
+  const dead = { url: 'http://127.0.0.1:1/edgetcd', token: 'a', pid: 2 ** 30 };
+  writeFileSync(join(folder, `.wrangler/edgetcd-dev-${dead.pid}.json`), JSON.stringify(dead));
+  const starting = { pid: process.ppid };
+  writeFileSync(
+    join(folder, `.wrangler/edgetcd-dev-${starting.pid}.json`),
+    JSON.stringify(starting),
+  );
+  await world.type('put key test', { folder });
+  expect([await get(shop), await get(local)]).toEqual(['paid', 'test']);
+});
+
+it.each(['EDGETCD_NAMED_CLUSTER', 'EDGETCD_PROFILE', 'ETCDCTL_ENDPOINTS'])(
+  'an empty %s deletes nothing',
+  async (name) => {
+    await using world = new World(product);
+    const shop = await shopIn(world);
+    const { errors } = await world.type('del key', { variables: { [name]: '' } });
+    expect([errors, await get(shop)]).toEqual([
+      expect.stringContaining(`${name} is empty`),
+      'paid',
+    ]);
+  },
+);
+
+it('a printed undo keeps an invisible character', async () => {
+  await using world = new World(product);
+  const etcd = (await shopIn(world)).client();
+  await etcd.put('users/\u200eann/1', 'paid');
+  const { text } = await world.type('del --prefix users/\u200eann/', { answer: 'y' });
+  await world.type(undoIn(text));
+  expect(await etcd.get('users/\u200eann/1')).toBe('paid');
+});
+
+it("a restore takes another cluster's backup or file only for a named target", async () => {
+  await using world = new World(product);
+  const shop = await shopIn(world, {}, fakeBucket());
+  await put(shop, 'of the tenant', 'acme');
+  await world.clock.advance(HOUR_MS);
+  for (const flags of ['tenant.db --cluster acme', 'own.db']) await world.type(`snapshot ${flags}`);
+  const { name } = await lastOf(shop, 'acme');
+  for (const source of [`--backup ${name}`, '--in-place --snapshot tenant.db']) {
+    expect((await world.type(`restore ${source}`)).errors).toContain('--overwrite');
+  }
+  expect(await world.type('restore --in-place --snapshot own.db')).toMatchObject({ code: 0 });
+  expect(await get(shop)).toBe('paid');
+  await world.type(`restore --backup ${name} --overwrite`);
+  expect(await get(shop)).toBe('of the tenant');
+  expect((await world.type('backups')).output).toMatch(
+    /\.snapshot .*\n.*\.replaced .*\(replaced by/s,
+  );
+});
+
+describe('an edit of ETCD_INITIAL_CLUSTER', () => {
+  it.each([
+    [THREE, '', 2, 1],
+    ['', THREE, 2, 3],
+    ['m1=do://m1', THREE, 2, 3],
+    ['a=do://a', 'b=do://b', 0, 1],
+  ])(
+    'from "%s" to "%s" keeps the data, and doctor leads to the members',
+    async (from, to, steps, size) => {
+      allowErrors(/permanently removed/);
+      await using world = new World(product);
+      const shop = await shopIn(world, { ETCD_INITIAL_CLUSTER: from });
+      for (const line of [
+        'get key',
+        'snapshot a.db',
+        'restore --in-place --snapshot a.db',
+        'cost',
+      ]) {
+        shop.deploy({ ETCD_INITIAL_CLUSTER: to });
+        expect(await world.type(line), line).toMatchObject({ code: 0 });
+      }
+      for (let step = 0; step < steps; step++) {
+        const [, line = ''] =
+          /after this: edgetcd (.*)/.exec((await world.type('doctor')).text) ?? [];
+        for (let tries = 0; tries < 20 && (await world.type(line)).code !== 0; tries++)
+          await world.clock.advance(1_000);
+        await world.clock.advance(1_000);
+      }
+      shop.deploy();
+      expect([await get(shop), (await shop.client().cluster.memberList()).length]).toEqual([
+        'paid',
+        size,
+      ]);
+      expect((await world.type('doctor')).text).not.toMatch(/after this|left a cluster/);
+    },
+  );
+
+  /** As after an upgrade from 0.4.0. */
+  const forgetRecord = ({ deployment }: Worker) =>
+    deployment.object(RECORD_OBJECT).database.clear();
+
+  it('finds a cluster that is not on record', async () => {
+    await using world = new World(product);
+    const shop = await shopIn(world, { ETCD_INITIAL_CLUSTER: THREE });
+    forgetRecord(shop);
+    shop.deploy({ ETCD_INITIAL_CLUSTER: '' });
+    expect(await get(shop)).toBe('paid');
+  });
+
+  it('begins no cluster while the record does not respond', async () => {
+    await using world = new World(product);
+    const shop = await shopIn(world, { ETCD_INITIAL_CLUSTER: 'a=do://a' });
+    shop.deploy({ ETCD_INITIAL_CLUSTER: '' });
+    const record = shop.deployment.object(RECORD_OBJECT);
+    record.stop();
+    expect(
+      (
+        await shop.fetch('http://shop/edgetcd/v3/keys/key', {
+          headers: { authorization: shop.secret },
+        })
+      ).status,
+    ).toBe(503);
+    record.start();
+    await world.clock.advance(1_000);
+    expect(await get(shop)).toBe('paid');
+  });
+
+  it('that has begun a second history leaves it, and "latest" does not choose', async () => {
+    await using world = new World(product);
+    const shop = await shopIn(world, { ETCD_INITIAL_CLUSTER: 'a=do://a' }, fakeBucket());
+    await world.clock.advance(HOUR_MS);
+    const old = await lastOf(shop);
+    forgetRecord(shop);
+    shop.deploy({ ETCD_INITIAL_CLUSTER: '' });
+    await put(shop, 'new');
+    await world.clock.advance(25 * HOUR_MS);
+    for (const flags of ['', ' --owner this']) {
+      const { errors } = await world.type(`restore --backup latest${flags}`);
+      expect(errors).toMatch(
+        new RegExp(`ambiguous.*${old.name}.*${(await lastOf(shop)).name}`, 's'),
+      );
+    }
+    expect(await get(shop)).toBe('new');
+    await world.type(`restore --backup ${old.name}`);
+    await world.clock.advance(HOUR_MS);
+    expect(await world.type('restore --backup latest')).toMatchObject({ code: 0 });
+    expect(await get(shop)).toBe('paid');
+  });
+});
+
+it.each([
+  [{ EDGETCD_CLUSTER: 'first' }, { EDGETCD_CLUSTER: 'second' }, 'EDGETCD_CLUSTER = "first"'],
+  [{}, { EDGETCD_JURISDICTION: 'eu' }, 'EDGETCD_JURISDICTION = ""'],
+  [{ EDGETCD_JURISDICTION: 'eu' }, { EDGETCD_JURISDICTION: '' }, 'EDGETCD_JURISDICTION = "eu"'],
+  [
+    {},
+    { ETCD_NAME: 'a', ETCD_INITIAL_CLUSTER: '' },
+    'ETCD_INITIAL_CLUSTER = "m1=do://m1" and no ETCD_NAME',
+  ],
+])('doctor reports the cluster of %j after a deploy of %j', async (before, after, way) => {
+  await using world = new World(product);
+  const shop = await shopIn(world, before);
+  expect((await world.type('doctor')).text).not.toContain('left a cluster');
+  shop.deploy(after);
+  expect((await world.type('doctor')).text).toContain(
+    `behind, with its data: a deploy with ${way} serves`,
+  );
+});
+
+describe('backups', () => {
+  it('reach each tenant that sleeps, in the first bucket and in the next', async () => {
+    await using world = new World(product);
+    const shop = await shopIn(world);
+    const tenants = Array.from({ length: 10 }, (_, i) => `tenant-${i}`);
+    for (const tenant of tenants) await put(shop, 'paid', tenant);
+    await get(shop, 'empty');
+    await world.clock.advance(HOUR_MS);
+    for (const { bucket, saved } of [fakeBucket(), fakeBucket()]) {
+      shop.deploy({ BACKUPS: bucket });
+      await put(shop, 'more');
+      await world.clock.advance(25 * HOUR_MS);
+      expect(tenants.map(saved)).toEqual(tenants.map(() => [2]));
+    }
+    expect((await world.type('doctor')).text).toContain(
+      'of 11 named clusters, each with data has a backup',
+    );
+  });
+
+  it('that fail have their reason in doctor, which counts the tenants without one', async () => {
+    await using world = new World(product);
+    const bucket = fakeBucket();
+    vi.spyOn(bucket.bucket, 'put').mockRejectedValue(new Error('put: "R2" is off (10042)'));
+    await put(await shopIn(world, {}, bucket), 'paid', 'acme');
+    await world.clock.advance(HOUR_MS);
+    const { text } = await world.type('doctor');
+    expect(text).toMatch(
+      /FAIL {2}backups: .*"R2" is off \(10042\)\n.*FAIL {2}backups of acme: .*10042/s,
+    );
+    expect(text).toContain('no backup yet of 1 of 1 named cluster: acme');
+  });
+
+  it('of the right --owner follow those of a wrong one', async () => {
+    await using world = new World(product);
+    const bucket = fakeBucket();
+    const [lost, staging] = [
+      await world.worker('lost', {}, bucket),
+      await world.worker('staging', {}, bucket),
+    ];
+    for (const worker of [lost, staging]) await put(worker, worker.name, 'globex');
+    await put(staging, 'test', 'trial');
+    await world.clock.advance(HOUR_MS);
+    const [right, wrong] = [await lastOf(lost, 'globex'), await lastOf(staging, 'globex')];
+    await staging.client().clusters.delete('globex');
+    const shop = await world.worker('shop', {}, bucket);
+    await world.logIn(shop, 'prod');
+    await world.type(`restore --all --owner ${wrong.owner}`);
+    const { code, text } = await world.type(`restore --all --owner ${right.owner} --overwrite`);
+    expect([code, await get(shop, 'globex')]).toEqual([0, 'lost']);
+    expect(text).toMatch(/trial stays, .*: edgetcd cluster delete trial --endpoints=/);
+    await shop.client().clusters.delete('globex');
+    const again = await world.type(`restore --all --owner ${right.owner} --overwrite`);
+    expect(again.text).toContain('deleted in this Worker');
+  });
+});
+
+it('only the operator token reaches a scratch cluster', async () => {
+  await using world = new World(product);
+  const shop = await shopIn(world, { EDGETCD_CLUSTERS: 'open', ALLOW_NONE_AUTHENTICATION: 'yes' });
+  expect(await world.type('cluster create _rescue')).toMatchObject({ code: 0 });
+  await put(shop, 'private', '_rescue');
+  const root = { role: 'root' };
+  const replies = [
+    await shop.fetch('http://shop/clusters/_rescue/v3/keys/key', {}, 'fetch'),
+    await shop.fetch('http://shop/clusters/_rescue/v3/keys/key', {}, 'binding', root),
+    await shop.fetch('http://shop/v3/keys/key', {}, 'binding', { ...root, cluster: '_rescue' }),
+    await shop.fetch(
+      'http://shop/clusters/_rescue/copy',
+      { method: 'POST', body: '{"to":"a"}' },
+      'fetch',
+    ),
+  ];
+  expect(replies.map(({ status }) => status)).toEqual([400, 400, 400, 400]);
+  expect(await (await shop.fetch('http://shop/clusters', {}, 'binding', root)).json()).toEqual({
+    clusters: [],
+  });
+  expect((await world.type('cluster list')).output).toContain('_rescue');
+});

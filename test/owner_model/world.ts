@@ -1,0 +1,237 @@
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import timers from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { Etcd } from '../../src/client/index.ts';
+import type { BackupList } from '../../src/shared/api/backup/backup.ts';
+import { assert } from '../../src/shared/lib/assert.ts';
+import { ClusterClock } from '../../src/testing/clock.ts';
+import { Deployment } from '../../src/testing/platform/deployment.ts';
+import { type fakeBucket, withDigests } from '../support/testing/bucket.ts';
+import { type Release, releaseOf } from '../support/testing/site.ts';
+
+/** An owner's laptop and account in one process, with one virtual clock. */
+
+type Modules = typeof import('../../src/cli/run.ts') &
+  typeof import('../../src/cli/terminal.ts') &
+  typeof import('../../src/cli/dev_server.ts');
+
+export type Product = Modules & { readonly release: Release };
+export type Variables = Readonly<Record<string, unknown>>;
+
+/** The Worker and the commands of a checkout. */
+export async function loadProduct(checkout: string): Promise<Product> {
+  const urlOf = (name: string) => pathToFileURL(resolve(checkout, `src/cli/${name}.ts`)).href;
+  const urls = ['run', 'terminal', 'dev_server'].map(urlOf);
+  const modules = await Promise.all(urls.map((url) => import(/* @vite-ignore */ url)));
+  const release = withNamespaces(withDigests(await releaseOf(resolve(checkout))));
+  return Object.assign({ release }, ...modules);
+}
+
+/** Gives each Worker's namespace ids of its own, as the platform does. */
+function withNamespaces(release: Release): Release {
+  return (globals) => {
+    const worker = release(globals);
+    const construct = (Member: typeof worker.EtcdMember, [state, env]: [never, never]) =>
+      new Member(state, withIds(env));
+    return { ...worker, EtcdMember: new Proxy(worker.EtcdMember, { construct }) };
+  };
+}
+
+function withIds<Env extends object>(env: Env): Env {
+  const idFromName = () => Reflect.get(env, 'WORKER');
+  Object.assign(Reflect.get(env, 'MEMBER') as object, { idFromName });
+  return env;
+}
+
+/** A Worker that embeds edgetcd and has the owner's route. */
+export class Worker {
+  readonly name: string;
+  readonly secret: string;
+  readonly deployment: Deployment;
+  /** Set by {@link World.serve}. */
+  url = '';
+  readonly #clock: ClusterClock;
+  readonly #variables: Record<string, string>;
+  /** A new one is a new gateway, which knows only the variables. */
+  #env: object = {};
+
+  constructor(name: string, clock: ClusterClock, variables: Variables) {
+    this.name = name;
+    this.secret = `the-secret-of-${name}-0123456789abcdef0123456789`;
+    this.#clock = clock;
+    this.#variables = {
+      WORKER: name,
+      EDGETCD_ACCESS_LOG: 'off',
+      EDGETCD_CLUSTERS: 'on',
+      EDGETCD_OPERATOR_TOKEN: this.secret,
+      ETCD_INITIAL_CLUSTER: 'm1=do://m1',
+      ETCD_LOG_LEVEL: 'fatal',
+    };
+    this.deployment = new Deployment(clock, this.#variables);
+    this.deploy(variables);
+  }
+
+  deploy(variables: Variables = {}): void {
+    Object.assign(this.#variables, variables);
+    for (const object of this.deployment.objects) object.end();
+    this.#env = withIds({ ...this.deployment.env, ...this.#variables });
+  }
+
+  /** A request to a method of the gateway. The clock moves until the response begins. */
+  fetch(
+    url: string,
+    init: RequestInit = {},
+    door: Parameters<Deployment['fetch']>[4] = 'operate',
+    options?: object,
+  ) {
+    return this.#clock.hurry(this.deployment.fetch(url, init, this.#env, options, door), 60_000);
+  }
+
+  /** The owner's client. */
+  client(cluster?: string): Etcd {
+    const fetch = (url: string, init?: RequestInit) => this.fetch(url, init);
+    const auth = { token: this.secret };
+    const options = { endpoints: 'http://worker/edgetcd', auth, fetch, timeoutMs: 60_000 };
+    return new Etcd({ ...options, transport: 'fetch', ...(cluster && { cluster }) });
+  }
+
+  async backups(cluster?: string): Promise<BackupList> {
+    const url = `http://worker/edgetcd${cluster ? `/clusters/${cluster}` : ''}/backups`;
+    const response = await this.fetch(url, { headers: { authorization: `Bearer ${this.secret}` } });
+    assert(
+      response.ok || response.status === 404,
+      'the Worker lists its backups, or has no bucket',
+    );
+    return response.ok ? ((await response.json()) as BackupList) : { backups: [] };
+  }
+}
+
+export interface Typing {
+  /** The folder of the shell. */
+  readonly folder?: string;
+  readonly variables?: Readonly<Record<string, string>>;
+  /** The shell is a terminal, at which the user gives this answer. */
+  readonly answer?: 'y' | 'n';
+}
+
+/** It replaces the clocks and the directory of this process, so only one may be open at a time. */
+export class World {
+  readonly clock = new ClusterClock();
+  /** The home folder, which is in no project. */
+  readonly home = realpathSync(mkdtempSync(join(tmpdir(), 'edgetcd-owner-')));
+  readonly #product: Product;
+  readonly #workers: Worker[] = [];
+  readonly #servers: Server[] = [];
+  readonly #real = {
+    now: Date.now,
+    sleep: timers.setTimeout,
+    folder: process.cwd(),
+    loadWorker: Reflect.get(globalThis, 'loadWorker') as unknown,
+  };
+
+  constructor(product: Product) {
+    this.#product = product;
+    Object.assign(globalThis, { loadWorker: product.release });
+    Date.now = () => this.clock.nowMs();
+    performance.now = () => this.clock.nowMs() - performance.timeOrigin;
+    Object.assign(timers, { setTimeout: (ms: number) => this.clock.advance(ms) });
+    syncBuiltinESMExports();
+  }
+
+  /** @param bucket from {@link fakeBucket} */
+  async worker(name: string, variables: Variables = {}, bucket?: ReturnType<typeof fakeBucket>) {
+    const worker = new Worker(name, this.clock, { ...variables, BACKUPS: bucket?.bucket });
+    this.#workers.push(worker);
+    worker.url = await this.serve(() => worker);
+    return worker;
+  }
+
+  /** Opens a port for whichever Worker runs there. @returns its URL */
+  async serve(workerAt: () => Worker | undefined): Promise<string> {
+    const server = createServer(async (request, out) => {
+      const { method, headers, url = '' } = request;
+      const [body, worker] = [await buffer(request), workerAt()];
+      if (!worker || !url.startsWith('/edgetcd/')) return void out.writeHead(404).end('no page');
+      const init = { method, headers, ...(body.length > 0 && { body }) } as RequestInit;
+      const reply = await worker.fetch(`http://worker${url}`, init);
+      const bytes = await this.clock.hurry(reply.arrayBuffer(), 60_000);
+      out.writeHead(reply.status, Object.fromEntries(reply.headers)).end(Buffer.from(bytes));
+    }).listen(0, '127.0.0.1');
+    this.#servers.push(server);
+    await once(server, 'listening');
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  }
+
+  /** @returns the folder of a new project */
+  project(name: string): string {
+    const folder = join(this.home, name);
+    mkdirSync(join(folder, 'src'), { recursive: true });
+    writeFileSync(join(folder, 'wrangler.toml'), `name = "${name}"\n`);
+    return folder;
+  }
+
+  /** Does what `edgetcd dev` does when it starts, and when wrangler is ready. */
+  announceDev(folder: string, server: { readonly url: string; readonly token: string } | null) {
+    // Release 0.4.0 says nothing until it is ready.
+    if (server === null && !('findDevServers' in this.#product)) return;
+    const earlier = process.listeners('exit');
+    this.#product.announceDevServer(folder, server);
+    for (const each of process.listeners('exit'))
+      if (!earlier.includes(each)) process.off('exit', each);
+  }
+
+  stopDev(folder: string): void {
+    rmSync(join(folder, '.wrangler'), { recursive: true, force: true });
+  }
+
+  /** Runs `edgetcd` with these words, which have no spaces, or are in the quotes `$'\x61'`. */
+  async type(line: string, { folder = this.home, variables, answer }: Typing = {}) {
+    const texts = { output: '', errors: '', text: '' };
+    const isTTY = answer !== undefined;
+    const sink = (name: 'output' | 'errors') => ({
+      isTTY,
+      write(chunk: Uint8Array) {
+        for (const each of [name, 'text'] as const) texts[each] += Buffer.from(chunk);
+      },
+    });
+    const stdin = Object.assign(new PassThrough(), { isTTY }).end(`${answer ?? ''}\n`) as never;
+    const env = { XDG_CONFIG_HOME: this.home, XDG_STATE_HOME: this.home, ...variables };
+    const streams = this.#product.streamsOf({
+      stdin,
+      stdout: sink('output'),
+      stderr: sink('errors'),
+      env,
+    });
+    const unquoted = (word: string) =>
+      word.startsWith("$'") ? `${Buffer.from(word.replace(/[$']|\\x/g, ''), 'hex')}` : word;
+    process.chdir(folder);
+    return { code: await this.#product.run(line.split(' ').map(unquoted), streams), ...texts };
+  }
+
+  logIn({ url, secret }: Worker, name: string, typing: Typing = {}) {
+    const variables = { EDGETCD_OPERATOR_TOKEN: secret };
+    return this.type(`login ${url} --as ${name}`, { ...typing, variables });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { now, sleep, folder, loadWorker } = this.#real;
+    process.chdir(folder);
+    Date.now = now;
+    Reflect.deleteProperty(performance, 'now');
+    Object.assign(timers, { setTimeout: sleep });
+    syncBuiltinESMExports();
+    Object.assign(globalThis, { loadWorker });
+    for (const server of this.#servers) server.close().closeAllConnections();
+    for (const { deployment } of this.#workers) for (const it of deployment.objects) it.stop();
+    await this.#workers[0]?.deployment.close();
+    rmSync(this.home, { recursive: true });
+  }
+}
