@@ -15,7 +15,7 @@ import { Host } from './host.ts';
 import { freePorts } from './real_etcd.ts';
 
 /**
- * Runs the commands of docs/operation/backup.md, with addresses and directories of this machine.
+ * Runs the commands of docs/operation/self-hosted-recovery.md, with local addresses and folders.
  */
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -102,7 +102,9 @@ class Machine {
 }
 
 /** The blocks of the page that name their machine, in their order. */
-const steps = [...read('docs/operation/backup.md').matchAll(/```sh\n# on (\S+)\n(.*?)```/gs)].map(
+const steps = [
+  ...read('docs/operation/self-hosted-recovery.md').matchAll(/```sh\n# on (\S+)\n(.*?)```/gs),
+].map(
   ([, address, commands = '']) =>
     () =>
       must(

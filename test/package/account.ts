@@ -16,19 +16,29 @@ interface Configuration {
   readonly r2_buckets?: { binding: string; bucket_name: string }[];
 }
 
+interface Version {
+  readonly script: string;
+  readonly toml: string;
+  readonly secrets: Readonly<Record<string, string>>;
+}
+
 /**
  * A stand-in for a Cloudflare account with one Worker, under Miniflare. A deploy takes what
- * wrangler has built, and the project's wrangler.toml. Secrets, buckets and objects outlast it.
+ * wrangler has built, and the project's wrangler.toml. Buckets and objects outlast it. As on
+ * Cloudflare, secrets are part of a version, and a busy member keeps its version unless the deploy
+ * is immediate. Miniflare restarts all objects, so the account only notes which secrets stay alive.
  */
 export class Account {
   readonly url: string;
-  /** The secrets, and the variables that a test adds. They count from the next change. */
-  readonly secrets = new Map<string, string>();
+  /** The values of replaced secrets whose connections a busy member would still serve. */
+  readonly lingering = new Set<string>();
   readonly #project: string;
   readonly #port: number;
   readonly #buckets = new Set<string>();
   readonly #server: Server;
-  #versions: { readonly script: string; readonly toml: string }[] = [];
+  /** In the order of their deployments; a rollback repeats an earlier one. */
+  #deployed: Version[] = [];
+  #newest: Version | null = null;
   #deletions = 0;
   #miniflare: Miniflare | null = null;
 
@@ -53,6 +63,8 @@ export class Account {
     return `npx() {
       case "$*" in
         'edgetcd deploy') command npx "$@" --dry-run --outdir built && ${send}/deploy ;;
+        'edgetcd deploy --durable-objects-code-update-mode immediate')
+          command npx "$@" --dry-run --outdir built && ${send}/deploy/immediate ;;
         'edgetcd wrangler secret put '*) ${send}/secret/$5 --data-binary @- ;;
         'edgetcd wrangler r2 bucket create '*) ${send}/bucket/$6 ;;
         'edgetcd wrangler rollback') ${send}/rollback ;;
@@ -62,22 +74,26 @@ export class Account {
     }`;
   }
 
-  get script(): string {
-    return must(this.#versions.at(-1), 'the Worker is deployed').script;
+  /** The version that runs. */
+  get live(): Version {
+    return must(this.#deployed.at(-1), 'the Worker is deployed');
   }
 
-  deploy(script = this.script): Promise<void> {
-    this.#versions.push({ script, toml: this.#file('wrangler.toml') });
-    return this.#run();
+  /** @param added further secrets, or variables of a test */
+  deploy(script: string, added: Version['secrets'] = {}): Promise<void> {
+    const secrets = { ...this.#newest?.secrets, ...added };
+    this.#newest = { script, toml: this.#file('wrangler.toml'), secrets };
+    return this.#run(this.#newest);
   }
 
   /** Deletes the Worker with its objects and secrets. */
   async delete(): Promise<void> {
     await this.#miniflare?.dispose();
     this.#miniflare = null;
-    this.#versions = [];
+    this.#deployed = [];
+    this.#newest = null;
     this.#deletions++;
-    this.secrets.clear();
+    this.lingering.clear();
   }
 
   async close(): Promise<void> {
@@ -87,14 +103,23 @@ export class Account {
 
   async #obey([command, name = '']: string[], input: string): Promise<void> {
     if (command === 'bucket') return void this.#buckets.add(name);
-    if (command === 'deploy') return this.deploy(this.#file('built/index.js'));
-    if (command === 'secret') this.secrets.set(name, input);
-    else this.#versions.pop();
-    return this.#run();
+    if (command === 'rollback') return this.#run(must(this.#deployed.at(-2), 'an earlier version'));
+    if (command === 'deploy') {
+      await this.deploy(this.#file('built/index.js'));
+      if (name === 'immediate') this.lingering.clear();
+      return;
+    }
+    assert(this.live === this.#newest, 'the latest version is deployed (10215)');
+    this.#newest = { ...this.live, secrets: { ...this.live.secrets, [name]: input } };
+    return this.#run(this.#newest);
   }
 
-  async #run(): Promise<void> {
-    const { script, toml } = must(this.#versions.at(-1), 'the Worker is deployed');
+  async #run(version: Version): Promise<void> {
+    const { script, toml, secrets } = version;
+    for (const [name, value] of Object.entries(this.#deployed.at(-1)?.secrets ?? {})) {
+      if (secrets[name] !== value) this.lingering.add(value);
+    }
+    this.#deployed.push(version);
     const { vars, r2_buckets: buckets = [], ...own } = parse(toml) as unknown as Configuration;
     assert(
       buckets.every((each) => this.#buckets.has(each.bucket_name)),
@@ -107,7 +132,7 @@ export class Account {
       script,
       compatibilityDate: own.compatibility_date,
       compatibilityFlags: own.compatibility_flags,
-      bindings: { ...vars, ...OF_THE_TEST, ...Object.fromEntries(this.secrets) },
+      bindings: { ...vars, ...OF_THE_TEST, ...secrets },
       durableObjects: { MEMBER: { className: 'EtcdMember', useSQLite: true, unsafeUniqueKey } },
       r2Buckets: Object.fromEntries(buckets.map((each) => [each.binding, each.bucket_name])),
       resourcePersistencePath: join(this.#project, '..', 'account'),

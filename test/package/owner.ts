@@ -86,7 +86,7 @@ export class Owner {
   }
 
   get secret(): string {
-    return this.account.secrets.get('EDGETCD_OPERATOR_TOKEN') ?? '';
+    return this.account.live.secrets['EDGETCD_OPERATOR_TOKEN'] ?? '';
   }
 
   async #shell(script: string, variables: object, until: string | undefined) {

@@ -75,24 +75,32 @@ export const SYMPTOMS: Record<string, Symptom> = {
     await eventually('root has a password', 60_000, () => logsIn('forgotten'));
     await owner.run('rm -r "$XDG_CONFIG_HOME/edgetcd" && ! npx edgetcd ls --profile prod');
     const lost = owner.secret;
+    await owner.account.deploy(owner.account.live.script);
+    await owner.run('npx edgetcd wrangler rollback');
     await recover({ NEW_PASSWORD: 'remembered' });
     expect((await owner.atRoute('/version', undefined, lost)).status).toBe(401);
+    expect([...owner.account.lingering]).toEqual([]);
     expect([await logsIn('forgotten'), await logsIn('remembered')]).toEqual([false, true]);
   },
 
   async 'A deploy is bad'(owner, recover) {
     const visits = await owner.visit();
     const REVISION = await revisionOf(owner, 'get visits');
-    const { script } = owner.account;
+    const { script } = owner.account.live;
     await owner.account.deploy(script.replace('increment("visits")', 'increment("visits",1000)'));
     expect(await owner.visit()).toBe(visits + 1_000);
+    // The bad code has leaked the secret, and the owner has replaced that first.
+    const secret = 'the-secret-after-the-leak-0123456789';
+    await owner.run(`export EDGETCD_OPERATOR_TOKEN=${secret}
+      echo ${secret} | npx edgetcd wrangler secret put EDGETCD_OPERATOR_TOKEN
+      npx edgetcd login ${owner.account.url} --as prod`);
     await recover({ REVISION });
-    expect(await owner.visit()).toBe(visits + 1);
+    expect([await owner.visit(), owner.secret]).toEqual([visits + 1, secret]);
   },
 
   async 'Calls are slow'(owner, recover) {
     const entry = join(owner.project, 'built/entry.js');
-    writeFileSync(join(owner.project, 'built/worker.js'), owner.account.script);
+    writeFileSync(join(owner.project, 'built/worker.js'), owner.account.live.script);
     writeFileSync(
       entry,
       `import * as worker from './worker.js';
@@ -100,8 +108,8 @@ export const SYMPTOMS: Record<string, Symptom> = {
       const { default: gateway, EtcdMember } = withConditions(worker);
       export { EtcdMember, gateway as default };`,
     );
-    owner.account.secrets.set('EDGETCD_CONDITIONS', JSON.stringify(DEFAULTS));
-    await owner.account.deploy(await bundleWorker(entry));
+    const EDGETCD_CONDITIONS = JSON.stringify(DEFAULTS);
+    await owner.account.deploy(await bundleWorker(entry), { EDGETCD_CONDITIONS });
     await owner.visit();
     // The emulated round trip from Europe to Oceania is a lower bound on any machine.
     const startMs = performance.now();
