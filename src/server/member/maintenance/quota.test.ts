@@ -46,10 +46,10 @@ describe('the backend quota', () => {
   });
 
   /** A member with room for so many bytes. */
-  const setUp = (spare: number) => {
+  const setUp = (spare: number, reclaimSpace: 'none' | 'all' = 'none') => {
     const state = new Single();
     const quotaBackendBytes = state.machine.sizeBytes + spare;
-    const environment = new FakeEnvironment({ quotaBackendBytes, reclaimSpace: 'none' });
+    const environment = new FakeEnvironment({ quotaBackendBytes, reclaimSpace });
     const node = new FakeNode(environment, state);
     const quota = new Quota(
       environment,
@@ -71,6 +71,12 @@ describe('the backend quota', () => {
     expect(await refusal()).toEqual(NO_SPACE);
     expect(node.proposed).toHaveLength(1);
     expect(node.machine.alarms()).toMatchObject([{ memberID: 1n, alarm: AlarmType.NOSPACE }]);
+  });
+
+  it('lets a release pass the writes that wait for room', () => {
+    const { quota, refusal } = setUp(10_000, 'all');
+    void refusal();
+    expect([quota.admits(request.compact), quota.admits(request.delete)]).toEqual([false, true]);
   });
 
   it('counts the writes in flight, for which it raises no alarm', async () => {

@@ -1,4 +1,4 @@
-import { type CommandRequest, requestBytes } from '../../../shared/api/command.ts';
+import { type CommandRequest, isUrgent, requestBytes } from '../../../shared/api/command.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { type Command, type V2Change, V2Method } from '../../../shared/api/gen/command_pb.ts';
 import {
@@ -150,7 +150,7 @@ export class Quota {
 
   /** Whether the member may propose the command now. If not, {@link awaitRoom} decides. */
   admits(request: Command['request']): boolean {
-    if (this.#waiting.count > 0) return false;
+    if (this.#waiting.count > 0 && !isUrgent(request)) return false;
     const cost = costBytes(request);
     if (cost === 0) return !this.#awaitsCompaction(request);
     return !this.isDisarmable && cost < this.#space.admittedBytes;
@@ -291,8 +291,8 @@ export class Quota {
       else if (raisesAlarm) this.#refuse(request, this.#full, done);
       else done(this.#full);
     };
-    const write = { bytes: requestBytes(request), deadlineMs, done: decide };
-    this.#waiting.add(write, this.#environment.nowMs());
+    const write = { bytes: requestBytes(request), deadlineMs, isUrgent: isUrgent(request) };
+    this.#waiting.add({ ...write, done: decide }, this.#environment.nowMs());
     if (earlier === null) this.#begin(cost, check);
   }
 
