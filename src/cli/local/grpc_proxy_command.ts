@@ -36,6 +36,7 @@ async function run(argv: readonly string[]): Promise<void> {
   const http = new HttpServer(httpEndpoints(endpoints, metrics));
   const grpc = new GrpcProxy({
     ...upstreamsOf(options.endpoints, new SessionPool(endpoints), dial),
+    writeBytesMax: grpcProxyLimits.writeBytesMax,
     listedUrl: (callers) =>
       options.advertisedUrl ?? callers ?? urlOf({ host, port, isTls: tls !== null }),
     pages: () => http,

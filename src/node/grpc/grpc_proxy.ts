@@ -1,16 +1,20 @@
 import type { Duplex } from 'node:stream';
+import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import type { Adapter } from '../front/port.ts';
 import type { Upstream } from '../front/upstream.ts';
 import { GrpcProxyMetrics } from './grpc_proxy_metrics.ts';
 import { GrpcServer } from './grpc_server.ts';
 import { addHealthService } from './health_service.ts';
 import { NamedClusters } from './named_clusters.ts';
+import { PacedUpstream } from './paced_upstream.ts';
 import { addReflectionService } from './reflection_service.ts';
 import { addServices, type ServiceHost } from './services.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
 export interface GrpcProxyOptions extends Pick<ServiceHost, 'listedUrl'> {
   readonly upstream: Upstream;
+  /** Of the writes on their way to that cluster. By default it is a member beside this process. */
+  readonly writeBytesMax?: number;
   /** Connects to a named cluster. Without it the proxy serves only one cluster. */
   named?(name: string): Upstream;
   /** Serves the HTTP/2 requests other than gRPC of a connection. Null: they get status 415. */
@@ -27,11 +31,15 @@ export class GrpcProxy extends GrpcServer {
   readonly #upstream: Upstream;
   readonly #named: NamedClusters;
 
-  constructor({ upstream, named, isHealthy, pages, listedUrl }: GrpcProxyOptions) {
+  constructor({ named, isHealthy, pages, listedUrl, ...options }: GrpcProxyOptions) {
     super(pages);
+    const { ownWriteBytesMax, writeBytesMax } = grpcProxyLimits;
+    const upstream = new PacedUpstream(options.upstream, options.writeBytesMax ?? ownWriteBytesMax);
     const broadcasts = new WatchBroadcasts(upstream);
     this.#upstream = upstream;
-    this.#named = new NamedClusters(named ?? null);
+    this.#named = new NamedClusters(
+      named ? (name) => new PacedUpstream(named(name), writeBytesMax) : null,
+    );
     this.metrics = new GrpcProxyMetrics(() => broadcasts.sharedCount + this.#named.sharedCount);
     addServices(this, { upstream, broadcasts, metrics: this.metrics, listedUrl }, this.#named);
     addHealthService(this, isHealthy);

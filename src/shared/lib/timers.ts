@@ -1,3 +1,12 @@
+/** The runtime's clock and timers, for code that takes them as an argument. */
+export const wallClock = {
+  nowMs: (): number => Date.now(),
+  setTimer(callback: () => void, ms: number): () => void {
+    const timer = setTimeout(callback, ms);
+    return () => clearTimeout(timer);
+  },
+} as const;
+
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,5 +1,6 @@
 import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import { limits } from '../../../shared/config.ts';
+import { wallClock } from '../../../shared/lib/timers.ts';
 import { callContext } from '../call_context.ts';
 import { OpenWork } from '../open_work.ts';
 import { declaredBytes } from './body.ts';
@@ -21,13 +22,7 @@ export class LargeBodies {
   readonly #budget = new ByteBudget(
     limits.largeBodiesBytesMax,
     { countMax: limits.largeBodiesWaitingMax, refusal: 'tooManyLargeBodies' },
-    {
-      nowMs: () => Date.now(),
-      setTimer(callback, ms) {
-        const timer = setTimeout(callback, ms);
-        return () => clearTimeout(timer);
-      },
-    },
+    wallClock,
   );
   readonly #open = new OpenWork();
 

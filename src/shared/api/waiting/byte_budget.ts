@@ -12,8 +12,9 @@ export class ByteBudget {
   readonly #line: Line<Waiter & { readonly bytes: number; admit(): void }>;
   readonly #clock: Clock;
   #bytes = 0;
+  #reviewedMs: number | null = null;
 
-  constructor(bytesMax: number, rules: Pick<LineRules, 'countMax' | 'refusal'>, clock: Clock) {
+  constructor(bytesMax: number, rules: Omit<LineRules, 'order'>, clock: Clock) {
     this.#bytesMax = bytesMax;
     this.#line = new Line({ ...rules, order: 'arrival' });
     this.#clock = clock;
@@ -62,7 +63,11 @@ export class ByteBudget {
   }
 
   #admit(): void {
-    if (this.#line.length > 0) this.#line.review(this.#clock.nowMs());
+    if (this.#line.length === 0) return;
+    const nowMs = this.#clock.nowMs();
+    // The timers of thousands of callers may be due together.
+    if (nowMs !== this.#reviewedMs) this.#line.review(nowMs);
+    this.#reviewedMs = nowMs;
     for (let next = this.#line.first; next && this.#fits(next.bytes); next = this.#line.first) {
       this.#line.take();
       this.#bytes += next.bytes;

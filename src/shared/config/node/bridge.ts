@@ -22,6 +22,12 @@ export const grpcProxyLimits = {
    * A connection without operations: its client has disconnected, or its token has been renewed.
    */
   idleMs: 60_000,
+  /** Writes on their way to one cluster: less than the 2 MiB that the smallest member lets wait. */
+  writeBytesMax: 1.75 * 1024 * 1024,
+  /** The same at a self-hosted member's own port. It lets 32 MiB wait, for all of its doors. */
+  ownWriteBytesMax: 16 * 1024 * 1024,
+  /** Further writes that wait for that room. */
+  heldBytesMax: 256 * 1024 * 1024,
   /** Bytes buffered for a client of the bridge before its source is paused. */
   highWaterBytes: 1024 * 1024,
   /** A client with a shared source, which cannot be paused, is disconnected beyond this. */
