@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import type { ClusterClock } from '../../src/testing/clock.ts';
+import { blocksOf, read } from '../manual/markdown.ts';
 import { builtModule } from '../support/testing/build.ts';
 
 const { createCluster } = await builtModule();
@@ -118,4 +120,28 @@ it('an observer learns that nobody leads, also across an outage and a compaction
   await operator.call('/v3/kv/compaction', { revision });
   expect(await next()).toBe('eve');
   await leaders.return();
+});
+
+it("the guide's server is listed and leads again after an outage", async () => {
+  const { cluster, clock, etcd, operator } = await started();
+  const code = blocksOf(read('docs/guide/elections.md'))[1]?.code ?? '';
+  const body = code.replace(/^(import|const etcd) .*/gm, '');
+  const log: string[] = [];
+  const server = new Function('etcd', 'once', 'console', `return (async () => {${body}})()`);
+  const ended = vi.fn();
+  server(etcd, once, { log: (line: string) => log.push(line) }).catch(ended);
+  await vi.waitFor(() => expect(log).toHaveLength(1), WAIT);
+  await cluster.stop('m1');
+  await clock.advance(15_000);
+  expect(log[1]).toContain('no longer leads');
+  await cluster.start('m1');
+  // The leases from before the outage get their full time once more.
+  await clock.advance(15_000);
+  await vi.waitFor(async () => {
+    await clock.advance(1_000);
+    expect(log.at(-1)).toContain('leads with token');
+    expect(await operator.getAll().prefix('servers/').count()).toBe(1);
+  }, WAIT);
+  expect((await operator.election('primary').leader()).string()).toBe('http://10.0.0.7:8080');
+  expect(ended).not.toHaveBeenCalled();
 });
