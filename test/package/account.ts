@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Miniflare } from 'miniflare';
 import { parse } from 'smol-toml';
+import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { launchMiniflare, redeploy } from '../support/miniflare.ts';
 
@@ -105,7 +106,7 @@ export class Account {
     if (command === 'bucket') return void this.#buckets.add(name);
     if (command === 'rollback') return this.#run(must(this.#deployed.at(-2), 'an earlier version'));
     if (command === 'deploy') {
-      await this.deploy(this.#file('built/index.js'));
+      await this.deploy(await bundleWorker(join(this.#project, 'built/index.js')));
       if (name === 'immediate') this.lingering.clear();
       return;
     }

@@ -198,7 +198,8 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
   });
 
   it('builds the deployment, and serves it locally', async () => {
-    expect(edgetcd('deploy', '--dry-run')).toMatch(/env\.MEMBER \(EtcdMember\)/);
+    expect(edgetcd('deploy', '--dry-run', '--outdir', 'out')).toMatch(/env\.MEMBER \(EtcdMember\)/);
+    expect(readFileSync(join(directory, 'out/index.js'), 'utf8')).toContain('import("./edgetcd-');
     const port = String(await freeFirstPort());
     const server = start('dev', '--port', port, '--inspector-port', '0');
     await server.waitFor(/Ready on/, 120_000);
@@ -227,6 +228,11 @@ it.each([
   cpSync(tarball, join(directory, basename(tarball)));
   run(directory, manager, ...args);
   expect(run(directory, manager, 'run', 'check')).toContain('API version');
+  if (name !== 'pnpm') return;
+  // Wrangler cannot keep the modules of a linked package apart.
+  run(directory, manager, 'exec', 'edgetcd', 'init', '--yes');
+  const bin = join('node_modules', '.bin', 'edgetcd');
+  expect(run(directory, bin, 'deploy', '--dry-run')).not.toContain('edgetcd-');
 });
 
 /** Replaces the tarball with one of another build. @returns the id of that build */
@@ -279,9 +285,10 @@ describe("the quick start's user", () => {
     source = readFileSync(join(project, 'src/index.ts'), 'utf8');
     expect(await owner.visit()).toBe(1);
     expect((await owner.atRoute('/v3/keys/visits')).status).toBe(403);
+    writeFileSync(join(project, 'built/joined.js'), owner.account.live.script);
     await using site = inProduction({
       project,
-      script: 'built/index.js',
+      script: 'built/joined.js',
       toml: 'wrangler.toml',
       page,
     });

@@ -43,6 +43,14 @@ function apply(): [created: string[], changed: string[]] {
 
 const read = (path: string): string => readFileSync(join(directory, path), 'utf8');
 
+/** start_settings.test.ts has the other layouts. */
+const start = {
+  keep_names: false,
+  find_additional_modules: true,
+  base_dir: 'node_modules/edgetcd/dist',
+  rules: [{ type: 'ESModule', globs: ['**/edgetcd-*.js'], fallthrough: true }],
+};
+
 const members = {
   durable_objects: { bindings: [{ name: 'MEMBER', class_name: 'EtcdMember' }] },
   migrations: [{ tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] }],
@@ -157,6 +165,7 @@ enabled = true
     expect(read(path)).toContain('Mine');
     expect(parse(read(path))).toEqual({
       main: 'src/w.js',
+      ...start,
       vars: { A: '1', ...members.vars },
       durable_objects: {
         bindings: [{ name: 'R', class_name: 'R' }, ...members.durable_objects.bindings],
@@ -230,7 +239,11 @@ enabled = true
     const entry = '@astrojs/cloudflare/entrypoints/server';
     write({ 'wrangler.jsonc': JSON.stringify({ main: entry }) });
     apply();
-    expect(parseJson(read('wrangler.jsonc'))).toEqual({ main: 'src/worker.ts', ...members });
+    expect(parseJson(read('wrangler.jsonc'))).toEqual({
+      main: 'src/worker.ts',
+      ...start,
+      ...members,
+    });
     expect(read('src/worker.ts')).toContain(`export { default } from '${entry}';`);
     expect(plan()).toEqual({ changes: [], manual: [] });
   });
@@ -263,7 +276,7 @@ enabled = true
   it('adds tables to a configuration without any', () => {
     write({ 'wrangler.toml': 'main = "w.ts"', 'w.ts': '' });
     apply();
-    expect(parseToml(read('wrangler.toml'))).toEqual({ main: 'w.ts', ...members });
+    expect(parseToml(read('wrangler.toml'))).toEqual({ main: 'w.ts', ...start, ...members });
   });
 
   it.each([

@@ -6,6 +6,7 @@ import { BYTE_ORDER_MARK } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { exportMember, isPackageEntry, OWN_MAIN, SOURCE } from './main_module.ts';
 import { isOperable, ROUTE_BY_HAND, withOwnerRoute } from './owner_route.ts';
+import { fitTemplate, withStartSettings } from './start_settings.ts';
 import { readTypedConfiguration } from './typed_config.ts';
 import { configureWorker } from './wrangler_config.ts';
 
@@ -85,7 +86,8 @@ export function planProject(directory: string, template: string, spec: string): 
   if (configuration === undefined) {
     const own = read(MAIN);
     for (const path of FILES.filter((each) => own === null || each !== WORKER_TEST)) {
-      const content = fromTemplate(path).replace('my-worker', nameOf(directory));
+      const named = fromTemplate(path).replace('my-worker', nameOf(directory));
+      const content = path === 'wrangler.toml' ? fitTemplate(directory, named) : named;
       if (read(path) === null) changes.push({ path, content, adds: null });
     }
     if (own !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
@@ -96,7 +98,7 @@ export function planProject(directory: string, template: string, spec: string): 
     const { change, main, ...rest } =
       configuration === TYPED_CONFIGURATION
         ? readTypedConfiguration(text)
-        : configureWorker(configuration, text);
+        : withStartSettings(directory, [configuration, text], configureWorker(configuration, text));
     manual.push(...rest.manual);
     if (change !== null) changes.push(inOwnForm(change));
     const exported = exportMember(main, read);
