@@ -113,6 +113,10 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     const table = await measureSustained(options, options.minutes, generator, signal, progress);
     return console.log(`\n${renderFacts(facts)}\n\n${table}`);
   }
+  if (options.parts.includes('gateway')) {
+    console.log(`\n${await measureGatewayTime(options.against, options.rounds)}`);
+    if (options.parts.length === 1) return;
+  }
   const systems: System[] = [];
   try {
     progress(`load by ${facts.generator}`);
@@ -132,7 +136,6 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     const bounds = options.bounds ? await measureBounds(bench) : [];
     const report: Report = { facts, deployed, results, sessions, grpc, bounds };
     console.log(`\n${renderReport(report)}`);
-    if (options.parts.includes('gateway')) console.log(`\n${await measureGatewayTime()}`);
     if (options.json !== null) writeJson(options.json, { options, ...report });
     if (options.chart !== null)
       write(options.chart, renderChart(results.length > 0 ? results : deployed.plain));

@@ -23,6 +23,8 @@ export interface WorkerdSpec {
   readonly script: string;
   /** A module that serves instead of the Worker, and imports it as './worker.js'. */
   readonly entry?: string;
+  /** Further modules that the Worker imports, by their names. */
+  readonly modules?: Readonly<Record<string, string>>;
   readonly bindings: Record<string, string>;
   /** The directory of the Durable Object's databases. */
   readonly persistPath: string;
@@ -121,7 +123,11 @@ function launch(
     EDGETCD_RECLAIM_SPACE: 'named',
     ...spec.bindings,
   };
-  const files = { ...(entry === undefined ? {} : { 'entry.js': entry }), 'worker.js': script };
+  const files = {
+    ...(entry === undefined ? {} : { 'entry.js': entry }),
+    'worker.js': script,
+    ...spec.modules,
+  };
   const config = {
     modules: Object.keys(files),
     variables: Object.keys(variables),
