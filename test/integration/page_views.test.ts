@@ -53,7 +53,10 @@ function written(statements: readonly (readonly [string, ...unknown[]])[]): stri
 }
 
 /** The rows of one wake with so many batches. */
-const wake = (batches: number) => `epoch hardState ${'log '.repeat(batches)}leader`;
+function wake(members: number, batches: number): string {
+  const logs = Array(batches).fill('log').join(' ');
+  return members === 1 ? logs : `hardState ${logs} leader`;
+}
 
 describe.each([1, 3])('a cold view of %i members', (members) => {
   it.each([
@@ -63,7 +66,7 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
     ['put under a lock', 4],
   ] as const)('with %s has one short wake and no flush', async (name, batches) => {
     await using site = await evicted(members);
-    expect(await site.view(VIEWS[name])).toEqual(Array(members).fill(wake(batches)));
+    expect(await site.view(VIEWS[name])).toEqual(Array(members).fill(wake(members, batches)));
     const reads = await site.view(async (etcd) => {
       expect(await etcd.get('a')).not.toBe('first');
       expect(await etcd.getAll().prefix('job/').count()).toBe(0);
@@ -93,7 +96,8 @@ describe.each([1, 3])('a cold view of %i members', (members) => {
   });
 
   it('with puts at the pace of typing soon stays awake between them', async () => {
-    await using site = await evicted(members);
+    // With a retention, a single member records each sleep too.
+    await using site = await evicted(members, { ETCD_AUTO_COMPACTION_RETENTION: '1000h' });
     const typing = async (etcd: Etcd) => {
       for (let i = 0; i < 10; i++) {
         await etcd.put('a', 'x');
@@ -140,7 +144,9 @@ it.each(['m1', 'm2', 'm3'])(
     const rows = await site.view(() =>
       site.roleBinding('root').fetch('http://etcd/v3/kv/put', init),
     );
-    expect(rows).toEqual(Array(3).fill(wake(1)));
+    // A follower writes its epoch before it forwards the put, and so before its vote.
+    const forwards = (i: number) => i > 0 && name === `m${i + 1}`;
+    expect(rows).toEqual([0, 1, 2].map((i) => (forwards(i) ? 'epoch ' : '') + wake(3, 1)));
   },
 );
 

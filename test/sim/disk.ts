@@ -18,7 +18,7 @@ import {
   within,
 } from '../../src/server/state/store/table_store.ts';
 import { UndoLog } from '../../src/server/state/store/undo_log.ts';
-import type { KnownLeader, ValueName } from '../../src/server/storage/member_disk.ts';
+import type { KnownLeader, ValueName, Voter } from '../../src/server/storage/member_disk.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { mapKey } from '../../src/shared/lib/bytes.ts';
 import type { DiskChange, DiskImage } from './disk_image.ts';
@@ -89,9 +89,13 @@ export class InstanceDisk implements MemberDisk {
     this.#change({ type: 'value', name, value: value.slice() });
   }
 
-  write(batch: PersistBatch): void {
+  write(batch: PersistBatch, voter?: Voter): void {
     this.#observer.beforeBatch(batch);
-    this.#change({ type: 'batch', batch });
+    this.#change({ type: 'batch', batch, voter });
+  }
+
+  spellOutRecords(): void {
+    this.#change({ type: 'spellOut' });
   }
 
   checkCurrentInstance(): void {

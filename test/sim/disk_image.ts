@@ -2,13 +2,11 @@ import type { LoadedLog } from '../../src/server/member/node_environment.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../../src/server/raft/message.ts';
 import type { HardState, PersistBatch } from '../../src/server/raft/ready.ts';
 import { TABLES, type TableName } from '../../src/server/state/store/table_store.ts';
-import {
-  type KnownLeader,
-  type ValueName,
-  withKnownLeader,
-} from '../../src/server/storage/member_disk.ts';
+import type { KnownLeader, ValueName, Voter } from '../../src/server/storage/member_disk.ts';
+import { NodeRecords } from '../../src/server/storage/node_records.ts';
 import { assert, must } from '../../src/shared/lib/assert.ts';
 import { OrderedTable } from './ordered_table.ts';
+import { holds } from './violation.ts';
 
 /** One change of a member's database. It is first written, and later becomes durable. */
 export type DiskChange =
@@ -17,7 +15,8 @@ export type DiskChange =
   | { readonly type: 'commit'; readonly index: number }
   | { readonly type: 'leader'; readonly known: KnownLeader }
   | { readonly type: 'value'; readonly name: ValueName; readonly value: Uint8Array }
-  | { readonly type: 'batch'; readonly batch: PersistBatch }
+  | { readonly type: 'batch'; readonly batch: PersistBatch; readonly voter?: Voter | undefined }
+  | { readonly type: 'spellOut' }
   | { readonly type: 'compact'; readonly meta: SnapshotMeta }
   | {
       readonly type: 'put';
@@ -46,18 +45,27 @@ const NO_CONFIGURATION: ConfState = {
  * synced.
  */
 export class DiskImage {
+  /** This and the epoch are what the member has written. Its rows may only imply them. */
   hardState: HardState = { term: 0, vote: null };
   snapshot: SnapshotMeta = { index: 0, term: 0, confState: NO_CONFIGURATION };
   epoch = 0;
   commitHint = 0;
   /** Beyond this size of its tables, the database uses its headroom. */
   fullBytes = Number.POSITIVE_INFINITY;
-  knownLeader: KnownLeader | null = null;
+  rows = new Map<string, number | string>();
   values = new Map<ValueName, Uint8Array>();
   tables: Tables = emptyTables();
   #staged: Tables = emptyTables();
   /** Entries after the compaction point. */
   #log: Entry[] = [];
+  readonly #records = new NodeRecords(
+    {
+      number: (name) => (this.rows.get(name) as number) ?? null,
+      text: (name) => (this.rows.get(name) as string) ?? null,
+      set: (name, value) => this.rows.set(name, value),
+    },
+    { index: () => this.lastIndex, term: () => must(this.termAt(this.lastIndex), 'the last term') },
+  );
 
   clone(): DiskImage {
     const copy = new DiskImage();
@@ -66,7 +74,7 @@ export class DiskImage {
     copy.fullBytes = this.fullBytes;
     copy.epoch = this.epoch;
     copy.commitHint = this.commitHint;
-    copy.knownLeader = this.knownLeader;
+    copy.rows = new Map(this.rows);
     copy.values = new Map(this.values);
     copy.tables = copyTables(this.tables);
     copy.#staged = copyTables(this.#staged);
@@ -79,15 +87,13 @@ export class DiskImage {
   }
 
   load(): LoadedLog {
-    const { hardState, knownLeader } = this;
-    const loaded = {
-      hardState,
-      snapshot: this.snapshot,
-      lastIndex: this.lastIndex,
-      commit: Math.max(this.commitHint, this.snapshot.index),
-      epoch: this.epoch,
-    };
-    return withKnownLeader(loaded, knownLeader);
+    const { hardState, epoch, snapshot } = this;
+    const loaded = this.#records.load(Math.max(this.commitHint, snapshot.index));
+    const [found, written] = [loaded, { hardState, epoch }].map(
+      (each) => `term ${each.hardState.term}, vote ${each.hardState.vote}, epoch ${each.epoch}`,
+    );
+    holds(found === written, 'P2', () => `the rows imply ${found} instead of ${written}`);
+    return { ...loaded, snapshot };
   }
 
   /** The entry, or null if it has been compacted or does not exist yet. */
@@ -108,18 +114,19 @@ export class DiskImage {
         return;
       case 'epoch':
         this.epoch = change.epoch;
-        return;
+        return this.#records.saveEpoch(change.epoch);
       case 'commit':
         this.commitHint = change.index;
         return;
       case 'leader':
-        this.knownLeader = change.known;
-        return;
+        return this.#records.saveLeader(change.known);
+      case 'spellOut':
+        return this.#records.spellOut();
       case 'value':
         this.values.set(change.name, change.value);
         return;
       case 'batch':
-        return this.#applyBatch(change.batch);
+        return this.#applyBatch(change.batch, change.voter);
       case 'compact':
         return this.#compact(change.meta);
       case 'put': {
@@ -142,7 +149,9 @@ export class DiskImage {
     }
   }
 
-  #applyBatch(batch: PersistBatch): void {
+  #applyBatch(batch: PersistBatch, voter?: Voter): void {
+    this.#records.write(batch, voter);
+    this.epoch = voter?.epoch ?? this.epoch;
     if (batch.hardState !== null) this.hardState = batch.hardState;
     if (batch.snapshot !== null) {
       this.apply({ type: 'stageInstall' });

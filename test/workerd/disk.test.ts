@@ -126,6 +126,19 @@ describe('the batch of a turn', () => {
       expect(cost({})).toBe(0);
     }));
 
+  it('writes only its entries if they imply the vote and the epoch of a lone member', () =>
+    inScratch('disk-implied', (scratch) => {
+      const disk = scratch.disk();
+      const wake = (term: number, epoch: number) => {
+        const own = batch({ hardState: { term, vote: 'a' }, entries: entries(term, term, term) });
+        return scratch.rowsWritten(() => disk.write(own, { epoch, isAlone: true }));
+      };
+      wake(1, 1);
+      expect([wake(2, 2), wake(3, 4), wake(4, 5)]).toEqual([1, 2, 1]);
+      disk.compact(meta(4, 4));
+      expect(scratch.disk().load()).toMatchObject({ hardState: { term: 4, vote: 'a' }, epoch: 5 });
+    }));
+
   it('is rolled back completely if any part fails', () =>
     inScratch('disk-rollback', (scratch) => {
       const disk = scratch.disk();

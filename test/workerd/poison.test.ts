@@ -8,6 +8,7 @@ import { PutRequestSchema } from '../../src/shared/api/gen/rpc_pb.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
 import { post, put, readValue, until, untilWritable } from './client.ts';
+import { storedEpoch } from './stored_epoch.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'] as const;
 
@@ -36,7 +37,7 @@ async function speakerOf(name: string): Promise<Speaker> {
   const [databaseId, epoch] = await runInDurableObject(stub, (_, { storage }) => {
     const value = (row: string) =>
       storage.sql.exec('SELECT value FROM meta WHERE name = ?', row).one()['value'];
-    return [String(value('databaseId')), Number(value('epoch'))] as const;
+    return [String(value('databaseId')), storedEpoch(storage)] as const;
   });
   return {
     name,

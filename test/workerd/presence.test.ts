@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { Etcd } from '../../src/client/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { until } from './client.ts';
+import { storedEpoch } from './stored_epoch.ts';
 
 it('a socket holds its lease across evictions, and its pings start no member', async () => {
   const deployment = new Etcd({ binding: exports.default });
@@ -12,7 +13,7 @@ it('a socket holds its lease across evictions, and its pings start no member', a
   const member = () => env.MEMBER.getByName('edgetcd/clusters/held/m1');
   const read = () =>
     runInDurableObject(member(), async (_, { storage }) => ({
-      epoch: storage.sql.exec("SELECT value FROM meta WHERE name = 'epoch'").one()['value'],
+      epoch: storedEpoch(storage),
       alarmMs: must(await storage.getAlarm(), 'the member has an alarm'),
     }));
 

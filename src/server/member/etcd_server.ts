@@ -24,6 +24,7 @@ import { nearestPeers } from './peers/nearest_peers.ts';
 import { Node } from './raft_node/node.ts';
 import type { NodeOptions } from './raft_node/node_options.ts';
 import { Readiness } from './raft_node/readiness.ts';
+import type { SleepPolicy } from './raft_node/sleep_record.ts';
 import type { Route, StreamRoute } from './requests/service.ts';
 import { ExpiryTask } from './rpc/expiry_task.ts';
 import { PeerCalls } from './rpc/peer_calls.ts';
@@ -87,6 +88,9 @@ export class EtcdServer extends RunningMember {
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
     });
     this.events = eventsOf([...parts, this.scheduler]);
+    this.readiness.whenReady(() =>
+      node.guard(() => node.hasLastingSleep && this.scheduler.needsWake && node.wake()),
+    );
     try {
       this.#pusher.start();
       node.start();
@@ -134,7 +138,7 @@ function nodeOptions(
   { config, disk, identity, prng, backupBucket }: MemberEnvironment,
   observer: ServerObserver,
   server: () => EtcdServer,
-): NodeOptions {
+): NodeOptions & SleepPolicy {
   const memory = withinQuota(config.memory, config.quotaBackendBytes);
   return {
     memberId: identity.memberId,
@@ -161,6 +165,9 @@ function nodeOptions(
       isAwaited: (origin) => server().node.hasProposed(origin),
     },
     isFollowed: () => server().isFollowed,
+    // Any write gives these tasks a time, which only a leader can tell.
+    maySleepLast: () =>
+      backupBucket === null && config.autoCompaction === null && !server().isFollowed,
     isAttended: () => server().watches.isWatched,
     onApplied: (result) => {
       server().events.applied(result);

@@ -82,6 +82,11 @@ export class Scheduler implements Part {
     return atMs === Infinity ? undefined : Math.max(0, Math.ceil(atMs - nowMs));
   }
 
+  /** Whether a task needs a wake, as far as this member can tell in its role. */
+  get needsWake(): boolean {
+    return this.#jobs.some((job) => this.#latestMs(job, true) < Infinity);
+  }
+
   /**
    * The cluster has fallen asleep or woken up.
    * @param leaderAfterMs the leader's {@link wakeAfterMs}, after which a follower checks on it

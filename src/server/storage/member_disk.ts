@@ -53,16 +53,14 @@ export interface Sleep {
   readonly untilMs: number | null;
   /** A checksum of the release and the settings from which the tasks took that time. */
   readonly settings: number;
+  /** Of a lone member without tasks: the record also stands for its later terms and entries. */
+  readonly isLasting?: true;
 }
 
-/** Completes what a member has loaded by the record of its leader. */
-export function withKnownLeader(
-  loaded: Omit<LoadedLog, 'leader' | 'sleep'>,
-  known: KnownLeader | null,
-): LoadedLog {
-  const { leader = null, sleep = null } = known?.term === loaded.hardState.term ? known : {};
-  const commit = Math.max(loaded.commit, known?.sleep?.index ?? 0);
-  return { ...loaded, commit, leader, sleep: sleep?.index === loaded.lastIndex ? sleep : null };
+/** The instance that writes a hard state, in a cluster with the feature `impliedRecords`. */
+export interface Voter {
+  readonly epoch: number;
+  readonly isAlone: boolean;
 }
 
 /**
@@ -81,8 +79,13 @@ export interface MemberDisk extends LogReader {
   /** A value that this member saved for its next instance; null if there is none. */
   loadValue(name: ValueName): Uint8Array | null;
   saveValue(name: ValueName, value: Uint8Array): void;
-  /** Writes entries and hard state. A snapshot must be staged in `state`, and is installed here. */
-  write(batch: PersistBatch): void;
+  /**
+   * Writes entries and hard state. A snapshot must be staged in `state`, and is installed here.
+   * @param voter a hard state also records its epoch
+   */
+  write(batch: PersistBatch, voter?: Voter): void;
+  /** Writes the rows that the log only implies: see node_records.ts. */
+  spellOutRecords(): void;
   /**
    * Looks for a row, so that a replaced instance ends here: the platform stops such an instance
    * when it uses its storage.

@@ -4,17 +4,12 @@ import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import { inBackground } from '../../shared/lib/background.ts';
 import type { ConfState, Entry, SnapshotMeta } from '../raft/message.ts';
-import type { HardState, PersistBatch } from '../raft/ready.ts';
+import type { PersistBatch } from '../raft/ready.ts';
 import type { TableName } from '../state/store/table_store.ts';
 import { LogTable } from './log_table.ts';
-import {
-  type KnownLeader,
-  type LoadedLog,
-  type MemberDisk,
-  type ValueName,
-  withKnownLeader,
-} from './member_disk.ts';
+import type { KnownLeader, LoadedLog, MemberDisk, ValueName, Voter } from './member_disk.ts';
 import { MetaTable } from './meta_table.ts';
+import { NodeRecords } from './node_records.ts';
 import { Reserve } from './reserve.ts';
 import type { Sql } from './sql.ts';
 import { SqlTableStore } from './sql_table_store.ts';
@@ -39,6 +34,7 @@ export class SqlDisk implements MemberDisk {
   readonly state: SqlTableStore;
   readonly meta: MetaTable;
   readonly #log: LogTable;
+  readonly #records: NodeRecords;
   readonly #reserve: Reserve;
   readonly #quotaBytes: number;
   readonly #durability: Durability;
@@ -71,20 +67,16 @@ export class SqlDisk implements MemberDisk {
     this.#log = new LogTable(sql, this.meta, this.#snapshot.index, () =>
       this.isFull ? Math.min(segmentBytes, limits.fullSegmentBytes) : segmentBytes,
     );
+    const index = () => this.#log.lastIndex;
+    this.#records = new NodeRecords(this.meta, { index, term: () => this.term(index()) });
     this.#reserve = new Reserve(sql, this.meta);
     if (this.#reserve.bytes > 0 && !this.#space.keepsReserve) this.#reserve.release();
   }
 
   load(): LoadedLog {
-    const hardState = this.#loadJson<HardState>('hardState') ?? { term: 0, vote: null };
-    const loaded = {
-      hardState,
-      snapshot: this.#snapshot,
-      lastIndex: this.#log.lastIndex,
-      commit: Math.max(this.#log.commit, this.#snapshot.index, this.meta.number('commit') ?? 0),
-      epoch: this.meta.number('epoch') ?? 0,
-    };
-    return withKnownLeader(loaded, this.#loadJson<KnownLeader>('leader'));
+    const snapshot = this.#snapshot;
+    const commit = Math.max(this.#log.commit, snapshot.index, this.meta.number('commit') ?? 0);
+    return { ...this.#records.load(commit), snapshot };
   }
 
   bootstrap(meta: SnapshotMeta): void {
@@ -94,7 +86,7 @@ export class SqlDisk implements MemberDisk {
   }
 
   saveEpoch(epoch: number): void {
-    this.meta.set('epoch', epoch);
+    this.#records.saveEpoch(epoch);
   }
 
   saveCommit(index: number): void {
@@ -102,7 +94,11 @@ export class SqlDisk implements MemberDisk {
   }
 
   saveLeader(known: KnownLeader): void {
-    this.meta.set('leader', JSON.stringify(known));
+    this.#records.saveLeader(known);
+  }
+
+  spellOutRecords(): void {
+    this.#records.spellOut();
   }
 
   loadValue(name: ValueName): Uint8Array | null {
@@ -113,13 +109,13 @@ export class SqlDisk implements MemberDisk {
     this.meta.set(name, value);
   }
 
-  write(batch: PersistBatch): void {
+  write(batch: PersistBatch, voter?: Voter): void {
     const { hardState, snapshot, entries } = batch;
     const extending = entries[0]?.index === this.#log.lastIndex + 1;
     // The common case is a single statement, which is atomic by itself. Everything else needs a
     // transaction: if one statement fails, the implicit one would keep half of the batch.
     if (extending && !hardState && !snapshot) this.#log.append(entries, batch.commit);
-    else this.#durability.transactionSync(() => this.#writeAll(batch));
+    else this.#durability.transactionSync(() => this.#writeAll(batch, voter));
   }
 
   /** For work outside a member, whose failure does not end the instance. */
@@ -127,8 +123,9 @@ export class SqlDisk implements MemberDisk {
     this.#durability.transactionSync(work);
   }
 
-  #writeAll({ hardState, snapshot, entries, commit }: PersistBatch): void {
-    if (hardState) this.meta.set('hardState', JSON.stringify(hardState));
+  #writeAll(batch: PersistBatch, voter?: Voter): void {
+    const { snapshot, entries, commit } = batch;
+    this.#records.write(batch, voter);
     if (snapshot) this.#install(snapshot.meta);
     if (entries.length > 0) this.#log.append(entries, commit);
   }

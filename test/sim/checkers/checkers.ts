@@ -82,16 +82,18 @@ export class Checkers implements Observer {
 
   started(instance: Instance): void {
     const { raft } = instance.node.status;
+    // A lone member may begin with entries that none has committed. Its first step checks them.
+    const commit = Math.min(raft.commit, this.committed.lastIndex);
     this.#views.set(instance, {
       epoch: raft.epoch,
       term: raft.term,
       role: raft.role,
-      commit: raft.commit,
+      commit,
       applied: instance.node.machine.appliedIndex,
       machine: instance.node.machine,
       results: [],
       installed: null,
-      uncommitted: uncommittedEntries(instance.disk.live, raft.commit),
+      uncommitted: uncommittedEntries(instance.disk.live, commit),
       heardUs: new Map(),
       match: new Map(),
       confState: raft.confState,

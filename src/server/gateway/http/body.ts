@@ -129,26 +129,27 @@ export async function discardBody(request: Request): Promise<void> {
  * Waits for the body. If its sender stalls, it throws the error that becomes a 408, etcd's status
  * for this case.
  */
-export async function beforeDeadline<T>(
+export function beforeDeadline<T>(
   body: Promise<T>,
   timeoutMs: number,
   giveUp: () => void,
 ): Promise<T> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
       giveUp();
       reject(new EtcdError(Code.canceled, `request body did not arrive within ${timeoutMs} ms`));
     }, timeoutMs);
+    body.then(
+      (value) => {
+        clearTimeout(timer);
+        resolve(value);
+      },
+      (error: unknown) => {
+        clearTimeout(timer);
+        // An error of the runtime here means that the connection ended before the body did.
+        const isOwn = error instanceof EtcdError;
+        reject(isOwn ? error : new EtcdError(Code.invalidArgument, 'unexpected EOF'));
+      },
+    );
   });
-  try {
-    return await Promise.race([body, late]);
-  } catch (error) {
-    // An error of the runtime here means that the connection ended before the body did.
-    throw error instanceof EtcdError
-      ? error
-      : new EtcdError(Code.invalidArgument, 'unexpected EOF');
-  } finally {
-    clearTimeout(timer);
-  }
 }

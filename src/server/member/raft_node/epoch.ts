@@ -1,14 +1,57 @@
 /**
  * Each instance that takes part raises the epoch by one, so that peers recognize an older instance,
- * which the platform may leave running for a while. An instance that starts asleep writes that row
- * only when it wakes. Until the row is durable, a later instance may get the same epoch.
+ * which the platform may leave running for a while. An instance that starts asleep writes it
+ * only when it wakes. Until that is durable, a later instance may get the same epoch.
  */
-import type { Message } from '../../raft/message.ts';
+import { EntryKind, type Message } from '../../raft/message.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { Ready } from '../../raft/ready.ts';
+import type { PersistBatch, Ready } from '../../raft/ready.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
+import type { MemberDisk } from '../../storage/member_disk.ts';
 
 type Group = Pick<Raft, 'isQuiescent'>;
+
+/** Writes the epoch of an instance once: as a row, or with the hard state of a batch. */
+export class EpochRecord {
+  readonly #disk: Pick<MemberDisk, 'saveEpoch' | 'write' | 'spellOutRecords'>;
+  readonly #epoch: number;
+  readonly #written: () => void;
+  #isWritten = false;
+  #mayImply = false;
+
+  /** @param written runs in the transaction that writes the epoch */
+  constructor(disk: MemberDisk, epoch: number, written: () => void) {
+    this.#disk = disk;
+    this.#epoch = epoch;
+    this.#written = written;
+  }
+
+  get isWritten(): boolean {
+    return this.#isWritten;
+  }
+
+  /** Must run in the transaction that changes the level: earlier releases read only the rows. */
+  followLevel(machine: Pick<StateMachine, 'supports'>): void {
+    const mayImply = machine.supports('impliedRecords');
+    if (this.#mayImply && !mayImply) this.#disk.spellOutRecords();
+    this.#mayImply = mayImply;
+  }
+
+  /** Writes the epoch unless that is done, and the batch. */
+  write(batch: PersistBatch | null, isAlone: boolean): void {
+    // With a second member, later entries are no longer committed by being written.
+    if (batch?.entries.some(({ kind }) => kind === EntryKind.confChange))
+      this.#disk.spellOutRecords();
+    const epoch = this.#epoch;
+    const voter = this.#mayImply && batch?.hardState ? { epoch, isAlone } : undefined;
+    if (!this.#isWritten) {
+      if (voter === undefined) this.#disk.saveEpoch(epoch);
+      this.#written();
+      this.#isWritten = true;
+    }
+    if (batch !== null) this.#disk.write(batch, voter);
+  }
+}
 
 /** Without quorum reads, every call wakes the member. */
 export function mayDeferEpoch(raft: Group, machine: Pick<StateMachine, 'supports'>): boolean {

@@ -14,7 +14,7 @@ import type { NodeEnvironment } from '../node_environment.ts';
 import { Applier } from './applier.ts';
 import { createRaft, loadLog } from './boot.ts';
 import { Checkpoints } from './checkpoints.ts';
-import { beforeEpoch, mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
+import { beforeEpoch, EpochRecord, mayDeferEpoch, mayPrecedeEpoch, needsEpoch } from './epoch.ts';
 import { Fence } from './fencing.ts';
 import { GroupCommit } from './group_commit.ts';
 import { knownMessages } from './known_messages.ts';
@@ -24,7 +24,7 @@ import type { MayPass } from './pending_reads.ts';
 import { PendingRequests } from './pending_requests.ts';
 import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
-import { SleepRecord } from './sleep_record.ts';
+import { type SleepPolicy, SleepRecord } from './sleep_record.ts';
 import { SnapshotSender } from './snapshot_sender.ts';
 import { checkTurn } from './turn_order.ts';
 import { TurnScheduler } from './turn_scheduler.ts';
@@ -59,7 +59,7 @@ interface Turn {
  * whether the core needs to know when the rows are durable.
  */
 export class Node {
-  readonly #options: NodeOptions;
+  readonly #options: NodeOptions & SleepPolicy;
   readonly #environment: NodeEnvironment;
   readonly #raft: Raft;
   readonly #applier: Applier;
@@ -77,8 +77,7 @@ export class Node {
   readonly #sleepRecord: SleepRecord;
   /** The {@link shownIndex} of earlier instances. */
   readonly #earlierShownIndex: number;
-  /** Null once the instance has written it. */
-  #unwrittenEpoch: number | null;
+  readonly #epoch: EpochRecord;
   /** A read that waits for its turn needs the cluster awake. */
   #mustWake = false;
   /** The applier pauses between two slices, while turns go on without it. */
@@ -87,11 +86,13 @@ export class Node {
   #stopped = false;
 
   /** Loads the member from its rows. */
-  constructor(options: NodeOptions, environment: NodeEnvironment) {
+  constructor(options: NodeOptions & SleepPolicy, environment: NodeEnvironment) {
     this.#options = options;
     this.#environment = environment;
     const loaded = loadLog(environment.disk, options);
-    this.#unwrittenEpoch = loaded.epoch;
+    this.#epoch = new EpochRecord(environment.disk, loaded.epoch, () =>
+      options.epochWritten?.(loaded.epoch, this.machine.version.featureLevel),
+    );
     this.#sleepRecord = new SleepRecord(environment.disk, loaded, options.settingsChecksum ?? 0);
     this.#applier = new Applier(environment.disk.state, options, () => this.#raft.status.confState);
     const { index } = loaded.snapshot;
@@ -114,17 +115,18 @@ export class Node {
   }
 
   start(): void {
+    this.#epoch.followLevel(this.machine);
     this.#enqueue({ type: 'tick' });
     if (this.#sleepRecord.hasOtherSettings) this.wake();
     if (mayDeferEpoch(this.#raft, this.machine)) return this.#scheduler.open();
     if (this.#raft.isAlone) this.#scheduler.open();
-    this.#writeEpoch();
+    this.#write(null);
     this.#syncEpoch();
   }
 
   /** The epoch in the database: that of the previous instance, until this one takes part. */
   get writtenEpoch(): number {
-    return this.#raft.status.epoch - (this.#unwrittenEpoch === null ? 0 : 1);
+    return this.#raft.status.epoch - (this.#epoch.isWritten ? 0 : 1);
   }
 
   get machine(): StateMachine {
@@ -144,6 +146,10 @@ export class Node {
 
   get soft(): SoftState {
     return this.#soft;
+  }
+
+  get hasLastingSleep(): boolean {
+    return this.#sleepRecord.isLasting;
   }
 
   /** Whether the cluster sleeps: see raft/quiescence.ts. */
@@ -369,7 +375,7 @@ export class Node {
     checkTurn(ready, this.machine.appliedIndex, this.#raft);
     this.#fence.check(ready, nowMs);
     const messages = knownMessages(ready.messages, this.machine);
-    const writesEpoch = this.#unwrittenEpoch !== null && needsEpoch(this.#raft, ready);
+    const writesEpoch = !this.#epoch.isWritten && needsEpoch(this.#raft, ready);
     const afterEpoch = writesEpoch ? messages.filter((each) => !mayPrecedeEpoch(each)) : null;
     this.#peerRequests.sendNow(
       writesEpoch ? knownMessages(beforeEpoch(messages), this.machine) : messages,
@@ -390,10 +396,10 @@ export class Node {
     const { nowMs, ready, peerRequests, afterEpoch } = turn;
     const { persist } = ready;
     const messagesAfterAppend = knownMessages(ready.messagesAfterAppend, this.machine);
-    if (afterEpoch) this.#writeEpoch();
-    if (persist) this.#write(persist);
+    if (afterEpoch || persist) this.#write(persist);
 
     const results = this.#apply(turn);
+    this.#epoch.followLevel(this.machine);
     if (results.length > 0) this.#options.onTurnApplied?.(this.#nowMs - nowMs);
     const isStateWritten = this.#writeState(turn);
 
@@ -431,13 +437,6 @@ export class Node {
     return results;
   }
 
-  #writeEpoch(): void {
-    if (this.#unwrittenEpoch === null) return;
-    this.#environment.disk.saveEpoch(this.#unwrittenEpoch);
-    this.#options.epochWritten?.(this.#unwrittenEpoch, this.machine.version.featureLevel);
-    this.#unwrittenEpoch = null;
-  }
-
   /** No further turn may send before the epoch is durable. A lone member sends nothing anyway. */
   #syncEpoch(sequence?: number): void {
     if (this.#raft.isAlone) return this.#sync(sequence);
@@ -453,7 +452,9 @@ export class Node {
     if (!this.#isQuiescent) return this.#sleepRecord.woke();
     // No turn would end a request that the core has dropped, and it keeps both objects billed.
     this.#peerRequests.releaseAll();
-    this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs);
+    const mayLast = this.#raft.isAlone && this.machine.supports('impliedRecords');
+    const isLasting = mayLast && this.#options.maySleepLast?.() !== false;
+    this.#sleepRecord.fellAsleep(this.#soft, this.#raft.status.commit, untilMs, isLasting);
   }
 
   #takeInputs(nowMs: number): Input[] {
@@ -491,8 +492,9 @@ export class Node {
     this.#scheduler.schedule();
   }
 
-  #write(batch: PersistBatch): void {
-    this.#environment.disk.write(batch);
+  #write(batch: PersistBatch | null): void {
+    this.#epoch.write(batch, this.#raft.isAlone);
+    if (batch === null) return;
     if (!batch.snapshot) return this.machine.writeLargeValues();
     // The staged snapshot has replaced state and log.
     const { index } = batch.snapshot.meta;
@@ -571,9 +573,9 @@ export class Node {
   #scheduleNext(nowMs: number, { deadlineMs, hasMore }: Ready): void {
     const { readsDueMs } = this.#requests;
     const isReadDue = readsDueMs !== null && readsDueMs <= nowMs;
-    const readAlarmMs = isReadDue ? null : readsDueMs;
-    const deadlinesMs = this.#requests.deadlinesMs(nowMs, this.#applier.stalledMs(nowMs));
-    this.#scheduler.setAlarm([deadlineMs, readAlarmMs, ...deadlinesMs]);
+    const readAlarmMs = isReadDue ? Infinity : (readsDueMs ?? Infinity);
+    const requestsMs = this.#requests.deadlineMs(nowMs, this.#applier.stalledMs(nowMs));
+    this.#scheduler.setAlarm(Math.min(deadlineMs ?? Infinity, readAlarmMs, requestsMs));
     // A sleeping follower gets no heartbeats, whose turns would repeat a write that was lost.
     if (this.#isQuiescent && this.#requests.outstanding) {
       this.#scheduler.alarmNoLaterThan(nowMs + this.#options.heartbeatIntervalMs);

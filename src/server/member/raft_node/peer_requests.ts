@@ -118,6 +118,7 @@ export class PendingPeerRequests {
    * which of them the leader has accepted.
    */
   expire(beforeMs: number, proposedBeforeMs: number): void {
+    if (this.#open.length === 0) return;
     const isLate = ({ wait, sinceMs }: PeerRequest) =>
       sinceMs < (wait === 'propose' ? proposedBeforeMs : beforeMs);
     for (const { reply } of this.#takeWhere(isLate)) reply([]);
@@ -130,7 +131,7 @@ export class PendingPeerRequests {
   }
 
   #takeAll(kind: Wait): PeerRequest[] {
-    return this.#takeWhere(({ wait }) => wait === kind);
+    return this.#open.length === 0 ? [] : this.#takeWhere(({ wait }) => wait === kind);
   }
 
   #takeWhere(isTaken: (open: PeerRequest) => boolean): PeerRequest[] {

@@ -52,8 +52,8 @@ export class PendingConfChanges {
   }
 
   get deadlineMs(): number | null {
-    const deadlines = [...this.#queue, ...this.#handed].map(({ deadlineMs }) => deadlineMs);
-    return deadlines.length === 0 ? null : Math.min(...deadlines);
+    if (this.pendingCount === 0) return null;
+    return Math.min(...[...this.#queue, ...this.#handed].map(({ deadlineMs }) => deadlineMs));
   }
 
   add(

@@ -232,16 +232,16 @@ export class PendingRequests {
   }
 
   /**
-   * The times at which clients' requests next need a turn.
+   * When the clients' requests next need a turn; Infinity: never.
    * @param stalledMs how far the clock of their deadlines is behind
    */
-  deadlinesMs(nowMs: number, stalledMs: number): (number | null)[] {
-    return [
-      this.isHeld(nowMs) ? this.#holdUntilMs : null,
-      ...[this.#proposals, this.#confChanges, this.#reads].map(({ deadlineMs }) =>
-        deadlineMs === null ? null : deadlineMs + stalledMs,
-      ),
-    ];
+  deadlineMs(nowMs: number, stalledMs: number): number {
+    const timeoutMs = Math.min(
+      this.#proposals.deadlineMs ?? Infinity,
+      this.#confChanges.deadlineMs ?? Infinity,
+      this.#reads.deadlineMs ?? Infinity,
+    );
+    return Math.min(this.isHeld(nowMs) ? this.#holdUntilMs : Infinity, timeoutMs + stalledMs);
   }
 
   failAll(error: EtcdError): void {

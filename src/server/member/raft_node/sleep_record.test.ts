@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { type KnownLeader, withKnownLeader } from '../../storage/member_disk.ts';
-import { BEGINNING } from './boot.ts';
-import { confStateOf } from './conf_state.ts';
+import type { KnownLeader } from '../../storage/member_disk.ts';
+import { NodeRecords } from '../../storage/node_records.ts';
 import { SleepRecord } from './sleep_record.ts';
 
 const SETTINGS = 7;
@@ -16,13 +15,16 @@ function load({ term = 3, lastIndex = 9 } = {}) {
     { sleep: null },
     SETTINGS,
   );
-  record.fellAsleep(SOFT, 9, UNTIL_MS);
+  record.fellAsleep(SOFT, 9, UNTIL_MS, true);
   record.woke();
-  record.fellAsleep(SOFT, 9, UNTIL_MS);
+  record.fellAsleep(SOFT, 9, UNTIL_MS, true);
   expect(rows).toHaveLength(1);
-  const snapshot = { ...BEGINNING, confState: confStateOf([]) };
-  const log = { hardState: { term, vote: null }, snapshot, lastIndex, commit: 8, epoch: 1 };
-  return withKnownLeader(log, rows[0] ?? null);
+  const texts = {
+    hardState: JSON.stringify({ term, vote: null }),
+    leader: JSON.stringify(rows[0]),
+  };
+  const meta = { number: () => 1, text: (name: keyof typeof texts) => texts[name], set() {} };
+  return new NodeRecords(meta, { index: () => lastIndex, term: () => term }).load(8);
 }
 
 test('one row gives the next instance the leader and the commit index', () => {

@@ -1,6 +1,11 @@
 import type { SoftState } from '../../raft/ready.ts';
 import type { LoadedLog, MemberDisk, Sleep } from '../../storage/member_disk.ts';
 
+export interface SleepPolicy {
+  /** Whether the next instance of a lone member could tell the time of each task; by default so. */
+  readonly maySleepLast?: () => boolean;
+}
+
 /**
  * The one row that a member writes when it falls asleep. It has what idle_record.ts writes in an
  * idle cluster that stays awake, and tells how long reads may leave the cluster asleep.
@@ -34,9 +39,17 @@ export class SleepRecord {
     return sleep?.settings === this.#settings && wallClockMs < (sleep.untilMs ?? Infinity);
   }
 
-  fellAsleep({ term, leader }: SoftState, index: number, untilMs: number | null): void {
+  /** Whether the record may be older than the last entries, which may have given a task a time. */
+  get isLasting(): boolean {
+    return this.#sleep?.isLasting === true;
+  }
+
+  /** @param mayLast the record may stand for later sleeps too: see storage/node_records.ts */
+  fellAsleep(soft: SoftState, index: number, untilMs: number | null, mayLast: boolean): void {
+    const { term, leader } = soft;
     if (leader === null) return;
-    this.#sleep = { index, untilMs, settings: this.#settings };
+    const lasting = mayLast && untilMs === null && ({ isLasting: true } as const);
+    this.#sleep = { index, untilMs, settings: this.#settings, ...lasting };
     const known = { term, leader, sleep: this.#sleep };
     const text = JSON.stringify(known);
     if (text !== this.#saved) this.#disk.saveLeader(known);

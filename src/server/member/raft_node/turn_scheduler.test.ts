@@ -82,12 +82,11 @@ describe('a turn runs', () => {
   });
 });
 
-test('the alarm has the earliest time, and moves only forward', () => {
-  scheduler.setAlarm([null, 30, 20, null]);
+test('the alarm moves only forward', () => {
+  scheduler.setAlarm(20);
   scheduler.alarmNoLaterThan(25);
   scheduler.alarmNoLaterThan(10);
-  scheduler.setAlarm([null]);
-  scheduler.setAlarm([]);
+  scheduler.setAlarm(Infinity);
   scheduler.alarmNoLaterThan(5);
-  expect(alarms).toEqual([20, 10, null, null, 5]);
+  expect(alarms).toEqual([20, 10, null, 5]);
 });

@@ -40,7 +40,7 @@ export class TurnScheduler {
   /** Suspends turns for good, and stops the alarm. */
   stop(): void {
     this.#isOpen = false;
-    this.setAlarm([]);
+    this.setAlarm(Infinity);
   }
 
   /**
@@ -54,15 +54,15 @@ export class TurnScheduler {
     if (this.#isOpen) this.#request(this.#due);
   }
 
-  /** Sets the alarm to the earliest of these times, or stops it if there is none. */
-  setAlarm(timesMs: readonly (number | null)[]): void {
-    this.#alarmMs = Math.min(...timesMs.map((time) => time ?? Infinity));
+  /** Infinity stops the alarm. */
+  setAlarm(atMs: number): void {
+    this.#alarmMs = atMs;
     this.#environment.setAlarm(Number.isFinite(this.#alarmMs) ? this.#alarmMs : null);
   }
 
   /** Moves the alarm forward to this time, unless it is already earlier. */
   alarmNoLaterThan(atMs: number): void {
-    if (atMs < this.#alarmMs) this.setAlarm([atMs]);
+    if (atMs < this.#alarmMs) this.setAlarm(atMs);
   }
 
   #request(due: 'endOfEvent' | 'laterEvent'): void {

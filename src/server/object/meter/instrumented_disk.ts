@@ -17,14 +17,14 @@ export function instrumented<D extends Disk>(
 ): D {
   const written = { log: false, state: false, snapshot: false };
   const write = disk.write.bind(disk);
-  disk.write = (batch) => {
+  disk.write = (batch, voter) => {
     for (const { data } of batch.entries) metrics.walWriteBytes.add(data.length);
     written.log ||= batch.entries.length > 0 || batch.hardState !== null;
     if (batch.snapshot) {
       written.snapshot = true;
       installing.set(1);
     }
-    write(batch);
+    write(batch, voter);
   };
   const { state } = disk;
   const put = state.put.bind(state);

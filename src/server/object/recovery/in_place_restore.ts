@@ -319,6 +319,8 @@ export class InPlaceRestore {
     // A store remembers its tables, and a rollback does not undo that.
     const state = new SqlTableStore(this.#env.sql, this.#meta, TABLES);
     const level = installBackup(state, bumpRevision, seenRevision);
+    // The epoch must outlast the log that implies it.
+    this.#env.disk.spellOutRecords();
     forgetCluster(this.#env.sql, [OBJECT_NAME_ROW, USAGE_ROW, DEFINITION_ROW, FORMER_CLUSTERS_ROW]);
     this.#meta.set(FIRST_LEVEL_ROW, encodeLevel(level));
     if (replaces) recordFormerCluster(this.#meta, replaces);
