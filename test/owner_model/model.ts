@@ -56,12 +56,10 @@ interface Printed {
   readonly effect: () => Keys | null;
 }
 
-class Fault extends Error {}
-
 class Program {
   readonly log: string[] = [];
-  /** A fault that leaves the data right, so that the program can go on. */
-  unnamed: string | null = null;
+  /** After a fault the model takes the keys as they are, so that one does not hide the others. */
+  readonly faults: string[] = [];
   readonly #world: World;
   readonly #clusters: Cluster[] = [];
   readonly #projects: Project[] = [];
@@ -81,6 +79,11 @@ class Program {
     for (const shift of [13, -17, 5])
       this.#state ^= shift > 0 ? this.#state << shift : this.#state >>> -shift;
     return choices[(this.#state >>> 8) % choices.length] as T;
+  }
+
+  #fault(text: string): void {
+    this.faults.push(text);
+    this.log.push(`FAULT ${text}`);
   }
 
   async begin(): Promise<void> {
@@ -135,7 +138,7 @@ class Program {
     this.log.push(`${project.folder}$ login --as ${name}`);
     const worker = must(project.workers[name], 'a Worker');
     const { code, text } = await this.#world.logIn(worker, name, { folder: project.folder });
-    if (code !== 0) throw new Fault(`login: it fails: ${text}`);
+    if (code !== 0) this.#fault(`login: it fails: ${text}`);
     project.current = name;
   }
 
@@ -310,14 +313,19 @@ class Program {
         .join('')}${line}\n${text}[${code}]`,
     );
     const keys = code === 0 && cluster ? effect(cluster, text) : null;
-    await this.#compare(kind, code === 0 ? cluster : null, keys ?? cluster?.keys ?? {});
-    if (code === 0 && keys === null) throw new Fault(`${kind}: it succeeds, but must not`);
-    if (code !== 0 && cluster && !mayFail) throw new Fault(`${kind}: it fails`);
+    const meant = cluster && `${cluster.worker.name}${cluster.tenant ? `/${cluster.tenant}` : ''}`;
+    await this.#compare(
+      `${kind} for ${meant ?? 'no cluster'}`,
+      code === 0 ? cluster : null,
+      keys ?? cluster?.keys ?? {},
+    );
+    if (code === 0 && keys === null) this.#fault(`${kind}: it succeeds, but must not`);
+    if (code !== 0 && cluster && !mayFail) this.#fault(`${kind}: it fails`);
     if (code !== 0 || !cluster) return '';
     if (kind.endsWith('restore')) cluster.restores++;
     const isLocal = this.#dev?.project.local === cluster.worker;
     const target = `${cluster.tenant ?? 'cluster'} at ${isLocal ? this.#devUrl : cluster.worker.url}/`;
-    if (!errors.includes(target)) this.unnamed ??= `${kind}: it does not name its target`;
+    if (!errors.includes(target)) this.#fault(`${kind}: it does not name its target`);
     return text;
   }
 
@@ -330,7 +338,7 @@ class Program {
         .client(tenant)
         .call('/v3/kv/range', range)
         .catch((error) => {
-          throw new Fault(`${kind}: a cluster does not serve: ${title}: ${error}`);
+          throw new Error(`${this.log.join('\n')}\n${title} does not serve: ${error}`);
         });
       const keys = Object.fromEntries(
         kvs.map(({ key, value }) => [key, value].map((it) => `${Buffer.from(it)}`)),
@@ -338,7 +346,7 @@ class Program {
       if (!isDeepStrictEqual(keys, cluster === meant ? expected : cluster.keys)) {
         const fault =
           cluster === meant ? 'it exits with 0, but is not done' : 'it changes another cluster';
-        throw new Fault(`${kind}: ${fault}: ${title} has ${JSON.stringify(keys)}`);
+        this.#fault(`${kind}: ${fault}: ${title} has ${JSON.stringify(keys)}`);
       }
       cluster.keys = keys;
       cluster.history.set(header?.revision ?? 0, keys);
@@ -346,19 +354,14 @@ class Program {
   }
 }
 
-/** @returns null, or the fault in its first line, and then the steps */
+/** @returns null, or a line for each fault, and then the steps */
 export async function runOwner(product: Product, seed: number): Promise<string | null> {
   await using world = new World(product);
   const program = new Program(world, seed);
-  let fault: string | null;
-  try {
-    await program.begin();
-    for (let step = 0; step < STEPS; step++) await program.step();
-    await program.end();
-    fault = program.unnamed;
-  } catch (error) {
-    if (!(error instanceof Fault)) throw error;
-    fault = error.message;
-  }
-  return fault && [`seed ${seed}: ${fault}`, ...program.log].join('\n');
+  await program.begin();
+  for (let step = 0; step < STEPS; step++) await program.step();
+  await program.end();
+  const { faults, log } = program;
+  if (faults.length === 0) return null;
+  return [...faults.map((fault) => `seed ${seed}: ${fault}`), ...log].join('\n');
 }
