@@ -77,3 +77,15 @@ it('fails while the backups do', async () => {
   const { code, output } = await runHere(['doctor', '--endpoints', url]);
   expect([code, output]).toEqual([1, expect.stringMatching(/^FAIL +backups.*failed 2 times/m)]);
 });
+
+it.each([
+  ['history', () => 'doc', /^ok +the cluster drops old history/m],
+  ['live data', String, /^note +the store is nearly full.*raise the quota/m],
+])('tells when to raise a quota that %s fills', async (_, keyOf, line) => {
+  await using small = await createCluster({ variables: { ETCD_QUOTA_BACKEND_BYTES: '1000000' } });
+  for (let i = 0; i < 42; i++) await small.client().put(keyOf(i), 'v'.repeat(20_000));
+  const { url } = await behind(async (path, body) =>
+    small.binding.fetch(`http://etcd${path}`, body ? { method: 'POST', body } : {}),
+  );
+  expect((await runHere(['doctor', '--endpoints', url])).output).toMatch(line);
+});

@@ -5,6 +5,8 @@ import { release } from '../../node/common/version.ts';
 import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { readLeaseLimits } from '../../shared/config/reads/read_lease.ts';
+import { spaceOf } from '../../shared/config/space/space_of.ts';
+import { limits } from '../../shared/config.ts';
 import { parseDuration } from '../../shared/lib/duration.ts';
 import { counted, durationText, sizeText } from '../client/go_text.ts';
 import type { Commands } from '../command.ts';
@@ -46,9 +48,6 @@ const LAG_MAX = 1_000;
 
 const SILENCE_MS_MAX = 24 * 3_600_000;
 
-/** The part of the quota from which on the store is nearly full. */
-const FULL = 0.8;
-
 async function doctor(task: Task): Promise<number> {
   const isThorough = task.line.isOn('thorough');
   if (isThorough) task.target.checkWritable();
@@ -62,7 +61,8 @@ async function doctor(task: Task): Promise<number> {
   // Each further request would wait for a leader until its timeout.
   if (!hasLeader || !(await checkQuorum(task, report))) return Exit.error;
   await checkCluster(task, report);
-  const { isEdgetcd, hasBucket } = await checkMetrics(task, report);
+  const { isEdgetcd, hasBucket, nearlyFull } = await checkMetrics(task, report);
+  checkSpace(found, nearlyFull, report);
   if (isEdgetcd && !task.target.urls.some(isClusterUrl)) {
     await report.optional('settings', () => checkObjects(task, report));
     if (hasBucket) await report.optional('backups', () => checkNamedBackups(task, report));
@@ -118,10 +118,8 @@ function checkMembers(found: readonly messages.StatusResponse[], report: Report)
     const id = header?.memberId.toString(16);
     const lag = last - raftAppliedIndex;
     if (lag > LAG_MAX) report.line('note', `${id} is ${lag} entries behind`);
-    const isFull = dbSizeQuota > 0 && dbSize > dbSizeQuota * FULL;
     const space = dbSizeQuota > 0 ? ` of ${sizeText(dbSizeQuota)}` : '';
-    const advice = isFull ? ': compact the history, then run defrag' : '';
-    report.line(isFull ? 'note' : 'ok', `${id} stores ${sizeText(dbSize)}${space}${advice}`);
+    report.line('ok', `${id} stores ${sizeText(dbSize)}${space}`);
     for (const error of errors) report.line('FAIL', `${id}: ${error}`);
   }
   return found.some((status) => status.leader !== 0n);
@@ -175,7 +173,7 @@ async function checkCluster(task: Task, report: Report): Promise<void> {
 
 /** The release and the backups. In a federation, only the leader's metrics have the backups. */
 async function checkMetrics(task: Task, report: Report) {
-  const found = { isEdgetcd: false, hasBucket: false };
+  const found = { isEdgetcd: false, hasBucket: false, nearlyFull: '' };
   for (const endpoint of task.target.endpoints) {
     const etcd = await task.target.clientOf([endpoint]);
     try {
@@ -183,6 +181,7 @@ async function checkMetrics(task: Task, report: Report) {
       const [deployed, backups] = [readReleases(metrics), readBackups(metrics)];
       found.isEdgetcd ||= deployed !== null;
       found.hasBucket ||= backups !== null;
+      found.nearlyFull += /^edgetcd_nearly_full (\d)/m.exec(metrics)?.[1] ?? '';
       if (deployed) reportReleases(deployed, report);
       if (backups) report.line(backups.isHealthy ? 'ok' : 'FAIL', `backups: ${backups.text}`);
     } catch (error) {
@@ -191,6 +190,19 @@ async function checkMetrics(task: Task, report: Report) {
     }
   }
   return found;
+}
+
+/** @param nearlyFull the values of that metric, which etcd and earlier releases lack */
+function checkSpace(found: readonly messages.StatusResponse[], nearlyFull: string, report: Report) {
+  const isLarge = ({ dbSize: sizeBytes, dbSizeQuota: quotaBytes }: messages.StatusResponse) =>
+    quotaBytes > 0 && spaceOf({ roomBytes: Infinity, sizeBytes }, { quotaBytes }).lackingBytes > 0;
+  if (nearlyFull.includes('1')) {
+    const way = 'delete keys, compact if the cluster keeps its history, or raise the quota';
+    const plan = `the Free plan has room for ${limits.freePlanPeersQuotaBytes} bytes`;
+    report.line('note', `the store is nearly full: ${way} (ETCD_QUOTA_BACKEND_BYTES; ${plan})`);
+  } else if (!found.some(isLarge)) return;
+  else if (nearlyFull !== '') report.line('ok', 'the cluster drops old history when it needs room');
+  else report.line('note', 'unless the cluster drops old history by itself, compact and defrag it');
 }
 
 function reportReleases({ releases, level, isWaiting }: ReleaseReport, report: Report): void {
