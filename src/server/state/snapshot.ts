@@ -92,6 +92,11 @@ export class SnapshotReceiver {
     this.#isReadable = isReadable;
   }
 
+  /** Of the last entry in the snapshot; infinite before the first chunk. */
+  get index(): number {
+    return this.#place?.index ?? Number.POSITIVE_INFINITY;
+  }
+
   /** @throws SnapshotError when the chunk does not continue the snapshot */
   write(chunk: Uint8Array): void {
     refuseIf(this.#complete, 'bytes after the end');

@@ -135,6 +135,7 @@ export class Applier {
    */
   reportProgress(inputs: Input[]): void {
     const { appliedIndex } = this.#machine;
+    this.#staging.dropUpTo(appliedIndex);
     if (appliedIndex > this.#reportedIndex) {
       this.#reportedIndex = appliedIndex;
       inputs.push({ type: 'applied', index: appliedIndex });

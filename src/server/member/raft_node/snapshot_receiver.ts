@@ -9,6 +9,8 @@ export class StagedSnapshot {
   readonly #store: TableStore;
   #transferId: string | null = null;
   #nextSequence = 0;
+  /** The transfer goes on, but its rows are not kept. */
+  #isDropped = false;
   #receiver: SnapshotReceiver;
   #memberRows: Row[] = [];
 
@@ -46,6 +48,16 @@ export class StagedSnapshot {
     return matchesConfState(snapshot.confState, membersInRows(this.#memberRows));
   }
 
+  /**
+   * Frees the rows of a snapshot that the core would not install, which take as much room as the
+   * state. A leader sends one again if a reset has kept the member from acknowledging the first.
+   */
+  dropUpTo(appliedIndex: number): void {
+    if (this.#isDropped || this.#receiver.index > appliedIndex) return;
+    this.#isDropped = true;
+    this.#store.stageClear();
+  }
+
   /** What the rows of this transfer say about their snapshot; null unless it is complete. */
   staged(transferId: string): SnapshotMeta | null {
     if (this.#transferId !== transferId) return null;
@@ -63,6 +75,7 @@ export class StagedSnapshot {
   #begin(transferId: string): void {
     this.#store.stageClear();
     this.#transferId = transferId;
+    this.#isDropped = false;
     this.#nextSequence = 0;
     this.#receiver = this.#newReceiver();
   }
@@ -73,7 +86,7 @@ export class StagedSnapshot {
     return new SnapshotReceiver({
       stagePut: (table, rows) => {
         if (table === 'member') memberRows.push(...rows);
-        this.#store.stagePut(table, rows);
+        if (!this.#isDropped) this.#store.stagePut(table, rows);
       },
     });
   }
