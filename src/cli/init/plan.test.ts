@@ -54,7 +54,10 @@ const start = {
 const members = {
   durable_objects: { bindings: [{ name: 'MEMBER', class_name: 'EtcdMember' }] },
   migrations: [{ tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] }],
-  vars: { ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3' },
+  vars: {
+    ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+    ETCD_QUOTA_BACKEND_BYTES: '350000000',
+  },
 };
 
 describe('edgetcd init', () => {
@@ -94,6 +97,17 @@ describe('edgetcd init', () => {
     expect(JSON.parse(read('package.json')).scripts).toEqual({
       ...{ test: 'mocha', dev: 'edgetcd dev', deploy: 'edgetcd deploy', types: 'tsc' },
     });
+  });
+
+  it.each([
+    ['wrangler.toml', 'main = "w.ts"'],
+    ['wrangler.jsonc', '{\n  "main": "w.ts"\n}'],
+  ])('says in %s when to raise the quota, and sets none for existing members', (path, text) => {
+    write({ [path]: text, 'w.ts': '' });
+    apply();
+    expect(read(path)).toMatch(/(#|\/\/) Fits the Free plan.*doctor.*\n *"?ETCD_QUOTA/);
+    write({ [path]: read(path).replace('ETCD_QUOTA_BACKEND_BYTES', 'OTHER') });
+    expect(plan().changes).toEqual([]);
   });
 
   it('keeps a file whose change cannot be written', () => {

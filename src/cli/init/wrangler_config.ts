@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { applyEdits, modify } from 'jsonc-parser';
 import { OWNER_PATTERN } from '../../shared/api/owner_route.ts';
 import { RPC_DATE, SIGNAL_DATE, SIGNAL_FLAG } from '../../shared/config/compatibility.ts';
+import { limits } from '../../shared/config.ts';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
 import { type Change, ManualEdit } from './change.ts';
 import { isBuilt, isPackageEntry, OWN_MAIN } from './main_module.ts';
@@ -41,7 +42,10 @@ const MIGRATION = { tag: 'edgetcd', new_sqlite_classes: ['EtcdMember'] };
 export const DECLARATION = { type: 'durable-object', storage: 'sqlite' };
 export const VARIABLES: Readonly<Record<string, string>> = {
   ETCD_INITIAL_CLUSTER: 'm1=do://m1,m2=do://m2,m3=do://m3',
+  ETCD_QUOTA_BACKEND_BYTES: String(limits.freePlanPeersQuotaBytes),
 };
+const QUOTA_COMMENT =
+  'Fits the Free plan. On the paid one, raise it when `edgetcd doctor` finds the store nearly full.';
 
 const ROUTE = `"${OWNER_PATTERN}" in assets.run_worker_first`;
 
@@ -103,13 +107,21 @@ export function configureWorker(
   if (adds === '') return { change: null, main, manual };
   const { packageEntry } = missing;
   const start = packageEntry === null ? text : text.replace(packageEntry, OWN_MAIN);
-  const content = isToml ? extendToml(start, missing) : extendJson(start, before, missing);
+  const extension = isToml ? extendToml(start, missing) : extendJson(start, before, missing);
+  const content = explainQuota(path, text, extension);
   if (!isDeepStrictEqual(plain(safely(read, content)), plain(extended(before, missing)))) {
     throw new ManualEdit(
       `${path} has another form than usual: add ${missing.route ? `${ROUTE}, ` : ''}${byHand(before)}, and export EtcdMember from the Worker`,
     );
   }
   return { change: { path, content, adds, tips: tipsFor(before, missing) }, main, manual };
+}
+
+/** A file named .json gets no comment, because other programs may read it. */
+function explainQuota(path: string, before: string, text: string): string {
+  const line = /^([ \t]*)"?ETCD_QUOTA_BACKEND_BYTES\b/m;
+  if (path.endsWith('.json') || line.test(before)) return text;
+  return text.replace(line, `$1${path.endsWith('.toml') ? '#' : '//'} ${QUOTA_COMMENT}\n$&`);
 }
 
 function tipsFor(configuration: Configuration, { variables }: Missing): string[] {
