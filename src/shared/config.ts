@@ -11,7 +11,7 @@ import { presenceLimits } from './config/presence.ts';
 import { readCacheLimits } from './config/reads/read_cache.ts';
 import { sleepLimits } from './config/sleep.ts';
 import { overloadLimits, sliceLimits } from './config/slices.ts';
-import { spaceLimits } from './config/space.ts';
+import { spaceLimits } from './config/space/limits.ts';
 import { v2Limits } from './config/v2.ts';
 import { watchLimits } from './config/watch.ts';
 import { assert } from './lib/assert.ts';
@@ -259,8 +259,6 @@ export const limits = {
   authHashCharsMax: 512,
   /** Hashing time grows with the length, and no real password is longer. */
   authPasswordBytesMax: 1_024,
-  /** Users whose merged permissions are cached. */
-  authPermissionCacheUsersMax: 1_024,
   /** Endless logins must not fill the state: the newest token replaces the oldest. */
   authTokensPerUserMax: 512,
   authTokensMax: 8_192,
@@ -268,9 +266,6 @@ export const limits = {
   authTokensCrowd: 256,
   /** They share it for this part of its TTL, so each client still gets most of that. */
   authTokenSharedPart: 0.1,
-  /** Tokens whose row, digest or signature is cached. */
-  authTokenCacheMax: 4_096,
-  authTokenCacheBytesMax: 512 * 1_024,
   /** A token is a name, two numbers and a signature. */
   authTokenCharsMax: 4_096,
   /** Nothing limits the guesses at the owner's route. So many hex digits have 128 bits. */

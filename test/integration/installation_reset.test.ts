@@ -37,7 +37,7 @@ async function filled(members: number) {
       return site.binding.fetch(request);
     };
     const own = site.client({ binding: { fetch }, auth: { username: 'root', password: 'secret' } });
-    return site.hurry(own.getAll().options({ serializable: true }).keys());
+    return site.hurry(own.getAll().serializable().keys());
   };
   return { site, etcd, write, keysAt };
 }

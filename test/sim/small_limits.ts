@@ -36,7 +36,7 @@ function smallLimits(prng: Prng): Partial<Limits> {
     largeVersionBytes: 12,
     largeValuesWriteBytes: 100,
     fullKeptBytes: 100,
-    tombstoneSearchBytes: 1_500,
+    tombstoneSearchBytesMax: 3_000,
     movedRecordsPerStep: 4,
     kvCacheEntriesMax: pick(prng, [1, 4, 100]),
     historyCacheRowsMax: pick(prng, [1, 2, 32]),

@@ -4,15 +4,7 @@ import type { ProposalId } from './apply_result.ts';
 
 /** What the member sets for its state machine. Results never depend on it. */
 export interface StateMachineOptions {
-  readonly memory: Pick<
-    MemoryBudget,
-    | 'kvCacheEntriesMax'
-    | 'kvCacheBytesMax'
-    | 'versionIndexBytesMax'
-    | 'historyCacheBytesMax'
-    | 'overlayBytesMax'
-    | 'responseBytesMax'
-  >;
+  readonly memory: MemoryBudget;
   /** Whether a watcher needs the previous version of this key (see mapKey) when it changes. */
   readonly needsPrevKv: (name: string) => boolean;
   /** Whether a client waits for the response here. If not, a long command builds no large one. */

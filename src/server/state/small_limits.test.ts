@@ -42,7 +42,8 @@ vi.mock('../../shared/config.ts', async (original) => {
     scanPageBytes: 100,
     compactionBatchVersionsMin: 2,
     sliceRows: 4,
-    tombstoneSearchBytes: 500,
+    tombstoneSearchBytesMax: 1_000,
+    keyCountsBytesMax: 1_000,
     fullKeptBytes: 60,
     sliceObjects: 40,
   };

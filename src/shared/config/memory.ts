@@ -19,6 +19,16 @@ export interface MemoryBudget {
   readonly versionIndexBytesMax: number;
   /** Decoded rows of history: a walk back through versions reads the same rows repeatedly. */
   readonly historyCacheBytesMax: number;
+  /** The queues of locks and elections (state/mvcc/creation_order.ts), at 100 bytes a key. */
+  readonly creationOrdersBytesMax: number;
+  /** The counts of ranges and of the rests of lists, and the latest creations and deletions. */
+  readonly keyCountsBytesMax: number;
+  /** Rows of the v2 tree: each request reads its node's parents. */
+  readonly v2CacheBytesMax: number;
+  /** In {@link AUTH_CACHES} equal parts: rows of tokens, permissions, and checked credentials. */
+  readonly authCacheBytesMax: number;
+  /** The tombstones that a read of the past collects from history, for as long as it runs. */
+  readonly tombstoneSearchBytesMax: number;
   /** Changes that are applied and not written to state rows yet. */
   readonly overlayBytesMax: number;
   /**
@@ -65,6 +75,8 @@ export interface MemoryBudget {
   readonly repliesBytesMax: number;
 }
 
+export const AUTH_CACHES = 3;
+
 /** A member that shares its isolate with no other one. */
 export const loneMemory: MemoryBudget = {
   logCacheBytesMax: 8 * MiB,
@@ -72,6 +84,11 @@ export const loneMemory: MemoryBudget = {
   kvCacheBytesMax: 8 * MiB,
   versionIndexBytesMax: 8 * MiB,
   historyCacheBytesMax: 8 * MiB,
+  creationOrdersBytesMax: 2 * MiB,
+  keyCountsBytesMax: 1 * MiB,
+  v2CacheBytesMax: 2 * MiB,
+  authCacheBytesMax: 6 * MiB,
+  tombstoneSearchBytesMax: 8 * MiB,
   overlayBytesMax: 4 * MiB,
   idempotencyBytesMax: 4 * MiB,
   pendingProposalBytesMax: 32 * MiB,
@@ -86,8 +103,8 @@ export const loneMemory: MemoryBudget = {
 };
 
 /**
- * What members that share an isolate have together: 74 MiB, if everything is full. The code takes
- * 10, 100,000 leases and 10,000 watches 20, and a large response the rest.
+ * What members that share an isolate have together: 82 MiB, if everything is full at once. The code
+ * takes 10, 100,000 leases and 10,000 watches 20, and a long read the rest.
  */
 const together = {
   logCacheBytesMax: 6 * MiB,
@@ -95,6 +112,10 @@ const together = {
   kvCacheBytesMax: 6 * MiB,
   versionIndexBytesMax: 6 * MiB,
   historyCacheBytesMax: 3 * MiB,
+  creationOrdersBytesMax: 2.25 * MiB,
+  keyCountsBytesMax: 1.5 * MiB,
+  v2CacheBytesMax: 0.75 * MiB,
+  authCacheBytesMax: 3 * MiB,
   overlayBytesMax: 6 * MiB,
   idempotencyBytesMax: 3 * MiB,
   /** Each of seven members has room for the largest request. */
@@ -114,13 +135,19 @@ const together = {
 export const namedMemory: MemoryBudget = {
   /** Only for a follower that lags. A cluster of one member has none. */
   logCacheBytesMax: 64 * KiB,
-  kvCacheEntriesMax: 512,
-  kvCacheBytesMax: 256 * KiB,
+  kvCacheEntriesMax: 384,
+  kvCacheBytesMax: 192 * KiB,
   /** About 1,200 keys. Before it replaces any other key, a put reads a row. */
   versionIndexBytesMax: 64 * KiB,
   historyCacheBytesMax: 128 * KiB,
+  /** A key for each stream. */
+  creationOrdersBytesMax: 128 * KiB,
+  keyCountsBytesMax: 64 * KiB,
+  v2CacheBytesMax: 16 * KiB,
+  authCacheBytesMax: 96 * KiB,
+  tombstoneSearchBytesMax: 1 * MiB,
   /** Some hundred puts: a flush writes one row for each key that changed, and some of history. */
-  overlayBytesMax: 512 * KiB,
+  overlayBytesMax: 256 * KiB,
   /** Reached only at more than ten writes a second. */
   idempotencyBytesMax: 256 * KiB,
   /** The largest request, and some small ones beside it. */
@@ -138,8 +165,9 @@ export const namedMemory: MemoryBudget = {
   repliesBytesMax: 2 * MiB,
 };
 
-/** Limits that are not divided: only the leader has uncommitted entries, and responses pass. */
+/** Limits that are not divided: only the leader has uncommitted entries, and reads pass. */
 export const undivided = {
+  tombstoneSearchBytesMax: 8 * MiB,
   uncommittedBytesMax: 8 * MiB,
   replyCharsMax: 8 * MiB,
   responseBytesMax: 24 * MiB,

@@ -67,8 +67,6 @@ export const overloadLimits = {
   creationOrderLimitMax: 128,
   /** Each new key is compared with every kept range. All waiters of a member fit. */
   creationOrdersMax: 128,
-  /** For all ranges: some 20,000 keys of locks. */
-  creationOrdersBytesMax: 2 * 1024 * 1024,
   /** The deletions that an order remembers, for reads that have waited for some turns. */
   creationOrderDeletionsMax: 256,
 } as const;

@@ -4,9 +4,6 @@ export const v2Limits = {
   v2HistoryEvents: 1_000,
   /** An event and the previous node share a row up to this size; beyond it each has its own. */
   v2EventRowBytes: 1_048_576,
-  /** Decoded rows of the v2 tree: the path to a node is read repeatedly. */
-  v2CacheRowsMax: 2_048,
-  v2CacheBytesMax: 2 * 1024 * 1024,
   /** A listing is built in memory and takes a good part of the largest response. */
   v2ListingBytesMax: 12 * 1024 * 1024,
   /** Bytes of a v2 path: what HTTP servers accept, and far below the row limit. */
@@ -30,6 +27,4 @@ export const v2Limits = {
   v2WaitBufferBytesMax: 2 * 1024 * 1024,
   /** Names, patterns and lists of v2 users and roles: what fits in one row and in a header. */
   v2AuthRequestCharsMax: 256 * 1024,
-  /** Verified v2 passwords: verifying one again takes 30 ms of CPU. */
-  v2LoginCacheMax: 1_024,
 } as const;

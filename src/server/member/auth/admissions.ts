@@ -3,16 +3,17 @@ import type { Admission, CallContext } from '../../../shared/api/call.ts';
 import type { Access } from '../../../shared/api/clusters/access.ts';
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { limits } from '../../../shared/config.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
+import type { CredentialCache } from './credential_cache.ts';
 
 /** Keeps the answers to a kind of question for `clusterAccessMs`. Concurrent callers share one. */
 class RecentAnswers<T> {
-  readonly #answers = new Cache<{ readonly answer: T; readonly askedMs: number }>(
-    limits.clusterAccessMax,
-    Number.POSITIVE_INFINITY,
-  );
+  readonly #answers;
   readonly #asking = new Map<string, Promise<T>>();
+
+  constructor(cache: CredentialCache) {
+    this.#answers = cache.kind<{ readonly answer: T; readonly askedMs: number }>();
+  }
 
   get(key: string, nowMs: number, ask: () => Promise<T>): T | Promise<T> {
     const known = this.#answers.get(key);
@@ -25,7 +26,7 @@ class RecentAnswers<T> {
   async #keep(key: string, askedMs: number, asked: Promise<T>): Promise<T> {
     try {
       const answer = await asked;
-      this.#answers.set(key, { answer, askedMs }, 0);
+      this.#answers.set(key, { answer, askedMs });
       return answer;
     } finally {
       this.#asking.delete(key);
@@ -40,10 +41,12 @@ class RecentAnswers<T> {
 export class Admissions {
   readonly #environment: ReaderEnvironment;
   readonly #node: ReaderNode;
-  readonly #permissions = new RecentAnswers<boolean>();
-  readonly #laterTokens = new RecentAnswers<Access>();
+  readonly #permissions: RecentAnswers<boolean>;
+  readonly #laterTokens: RecentAnswers<Access>;
 
-  constructor(environment: ReaderEnvironment, node: ReaderNode) {
+  constructor(environment: ReaderEnvironment, node: ReaderNode, cache: CredentialCache) {
+    this.#permissions = new RecentAnswers(cache);
+    this.#laterTokens = new RecentAnswers(cache);
     this.#environment = environment;
     this.#node = node;
   }

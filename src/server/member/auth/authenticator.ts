@@ -6,12 +6,12 @@ import { ERRORS, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { MethodRule } from '../../../shared/api/methods.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { toHex } from '../../../shared/lib/bytes.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
 import type { FrameCaller } from '../../transport/frame.ts';
 import { awaitVersion } from '../maintenance/await_version.ts';
 import type { ReaderEnvironment, ReaderNode } from '../raft_node/reader_node.ts';
 import { Admissions } from './admissions.ts';
+import { CredentialCache } from './credential_cache.ts';
 import { SimpleTokens } from './simple_tokens.ts';
 
 /** The expiry of a name that another member has authenticated: it serves a single request. */
@@ -24,16 +24,19 @@ const NEVER_MS = Number.POSITIVE_INFINITY;
 export class Authenticator {
   readonly simple = new SimpleTokens();
   readonly admissions: Admissions;
+  readonly cache: CredentialCache;
   readonly #environment: ReaderEnvironment;
   readonly #node: ReaderNode;
-  /** Tokens whose signatures have been verified. */
-  readonly #verified = new Cache<Credential>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
+  /** Tokens that were valid, because signatures and digests take a pause to compute. */
+  readonly #verified;
   readonly #renewing = new Set<string>();
 
   constructor(environment: ReaderEnvironment, node: ReaderNode) {
     this.#environment = environment;
     this.#node = node;
-    this.admissions = new Admissions(environment, node);
+    this.cache = new CredentialCache(environment.config.memory);
+    this.#verified = this.cache.kind<Credential>();
+    this.admissions = new Admissions(environment, node, this.cache);
   }
 
   /**
@@ -87,11 +90,12 @@ export class Authenticator {
     if (token === '' || token.length > limits.authTokenCharsMax) {
       return this.#checked(rule, withInvalidToken(context));
     }
-    const known = this.#cachedCredential(token);
-    if (known !== null) return this.#checked(rule, { ...context, credential: known });
-    return this.#verify(token).then((credential) =>
-      this.#checked(rule, { ...context, credential }),
-    );
+    const known = this.#verified.get(token);
+    if (known !== undefined) return this.#checked(rule, { ...context, credential: known });
+    return this.#verify(token).then((credential) => {
+      if (credential !== INVALID) this.#verified.set(token, credential);
+      return this.#checked(rule, { ...context, credential });
+    });
   }
 
   /** Checks the rule of a method for a request that another member forwards. @throws EtcdError */
@@ -179,12 +183,6 @@ export class Authenticator {
     return context;
   }
 
-  #cachedCredential(token: string): Credential | null {
-    if (this.#environment.signedTokens !== null) return this.#verified.get(token) ?? null;
-    const name = this.simple.known(token);
-    return name === undefined ? (this.#verified.get(token) ?? null) : { kind: 'kept', ...name };
-  }
-
   async #verify(token: string): Promise<Credential> {
     if (isCertificateToken(token)) return this.#verifyCertificate(token);
     const { signedTokens } = this.#environment;
@@ -196,9 +194,7 @@ export class Authenticator {
       const isAhead = authRevision > BigInt(this.#machine.auth.revision);
       if (isAhead) await this.#linearizable();
       const caller = { username, subject, authRevision, internal: false };
-      const credential: Credential = { kind: 'vouched', caller, expiresMs };
-      this.#verified.set(token, credential, 0);
-      return credential;
+      return { kind: 'vouched', caller, expiresMs };
     }
     const name = await this.simple.nameOf(token);
     if (name === null) return INVALID;
@@ -206,17 +202,13 @@ export class Authenticator {
     // before this member has applied that entry.
     if (name.index > this.#machine.appliedIndex) await this.#linearizable();
     if (this.#machine.tokens.get(name.digest) === null) return INVALID;
-    this.simple.remember(token, name);
     return { kind: 'kept', ...name };
   }
 
   /** As in etcd, the name counts even if no such user exists: it then has no permissions. */
   async #verifyCertificate(token: string): Promise<Credential> {
     const name = await certifiedName(token, this.#environment.config.auth.certificateKey);
-    if (name === null) return INVALID;
-    const credential: Credential = { kind: 'admitted', ...admitAs(name) };
-    this.#verified.set(token, credential, 0);
-    return credential;
+    return name === null ? INVALID : { kind: 'admitted', ...admitAs(name) };
   }
 
   #userOf(digest: Uint8Array, index: number): string | null {

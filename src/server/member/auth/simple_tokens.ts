@@ -1,6 +1,4 @@
-import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
 
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 const LENGTH = 16;
@@ -18,9 +16,6 @@ export interface TokenName {
  * be used to log in.
  */
 export class SimpleTokens {
-  /** The keys of recently used tokens, because computing a digest is asynchronous. */
-  readonly #known = new Cache<TokenName>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
-
   /** The letters of a new token. */
   draw(): string {
     let letters = '';
@@ -38,20 +33,10 @@ export class SimpleTokens {
     return new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(letters)));
   }
 
-  /** The key of a recently used token. */
-  known(token: string): TokenName | undefined {
-    return this.#known.get(token);
-  }
-
   /** Computes the key of a token, or returns null if the format is wrong. */
   async nameOf(token: string): Promise<TokenName | null> {
     const [, letters, index] = FORMAT.exec(token) ?? [];
     if (letters === undefined) return null;
     return { digest: await this.digest(letters), index: Number(index) };
-  }
-
-  /** Caches the key of a valid token. */
-  remember(token: string, name: TokenName): void {
-    this.#known.set(token, name, 0);
   }
 }

@@ -4,7 +4,6 @@ import type { AuthLogin } from '../../../shared/api/gen/command_pb.ts';
 import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { equalSecrets } from '../../../shared/lib/constant_time.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { User } from '../../state/auth/auth_records.ts';
 import { ROOT } from '../../state/auth/permissions.ts';
@@ -31,7 +30,7 @@ export class Login {
   readonly #authentication: Authentication;
   readonly #consensus: Consensus;
   /** By user. */
-  readonly #shared = new Cache<SharedToken>(limits.authTokenCacheMax, Number.POSITIVE_INFINITY);
+  readonly #shared;
   #hasWarned = false;
 
   constructor(
@@ -44,6 +43,7 @@ export class Login {
     this.#node = node;
     this.#authentication = authentication;
     this.#consensus = consensus;
+    this.#shared = authentication.access.cache.kind<SharedToken>();
   }
 
   /** Returns a token for a user with the right password. @throws EtcdError */
@@ -106,7 +106,7 @@ export class Login {
       const { ttlMs } = this.#environment.config.auth.tokens;
       const untilMs = this.#environment.wallClockMs() + limits.authTokenSharedPart * ttlMs;
       const { name, passwordRevision } = user;
-      this.#shared.set(name, { token, digest: tokenDigest, passwordRevision, untilMs }, 0);
+      this.#shared.set(name, { token, digest: tokenDigest, passwordRevision, untilMs });
     }
     return token;
   }

@@ -1,4 +1,3 @@
-import { limits } from '../../../shared/config.ts';
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
 import { prefixRange } from '../mvcc/key_range.ts';
@@ -43,11 +42,16 @@ export class Auth {
   /** A field of its own, because every command reads it. */
   #enabled: boolean;
   /** Permissions for the current auth revision: by user, and by user and subject. */
-  readonly #permissions = permissionCache();
-  readonly #subjectPermissions = permissionCache();
+  readonly #permissions: Cache<Permissions>;
 
   /** @param storesCounts whether all members do; until then only memory has the counts */
-  constructor(store: TableStore, undoLog: UndoLog, storesCounts: () => boolean) {
+  constructor(
+    store: TableStore,
+    undoLog: UndoLog,
+    cacheBytes: number,
+    storesCounts: () => boolean,
+  ) {
+    this.#permissions = new Cache(Number.POSITIVE_INFINITY, cacheBytes);
     this.#storesCounts = storesCounts;
     this.table = new BufferedTable(store, 'auth', BYTES_CODEC, undoLog);
     this.#undoLog = undoLog;
@@ -125,14 +129,13 @@ export class Auth {
    * @param subject null: all keys are literal, as in etcd
    */
   permissionsOf(name: string, subject: string | null = null): Permissions | null {
-    const cache = subject === null ? this.#permissions : this.#subjectPermissions;
-    const key = subject === null ? name : JSON.stringify([name, subject]);
-    const known = cache.get(key);
+    const key = subject === null ? ` ${name}` : JSON.stringify([name, subject]);
+    const known = this.#permissions.get(key);
     if (known !== undefined) return known;
     const user = this.user(name);
     if (user === null) return null;
     const permissions = permissionsOf(user, (role) => this.role(role), subject);
-    cache.set(key, permissions, 0);
+    this.#permissions.set(key, permissions, permissions.bytes + key.length);
     return permissions;
   }
 
@@ -143,14 +146,9 @@ export class Auth {
       const { counts } = this;
       this.#configure({ ...this.#config, counts: { ...counts, [kind]: counts[kind] + growth } });
     }
-    this.#undoLog.record(() => this.#forgetPermissions());
+    this.#undoLog.record(() => this.#permissions.clear());
     this.table.set(key, row, before && EMPTY_BYTES);
-    this.#forgetPermissions();
-  }
-
-  #forgetPermissions(): void {
     this.#permissions.clear();
-    this.#subjectPermissions.clear();
   }
 
   #configure(config: AuthConfig): void {
@@ -167,8 +165,4 @@ export class Auth {
     this.#config = config;
     this.#enabled = config.enabled;
   }
-}
-
-function permissionCache(): Cache<Permissions> {
-  return new Cache(limits.authPermissionCacheUsersMax, Number.POSITIVE_INFINITY);
 }

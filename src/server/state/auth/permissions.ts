@@ -23,6 +23,8 @@ export interface Permissions {
   readonly namesSubject: boolean;
   readonly read: RangePermissions;
   readonly write: RangePermissions;
+  /** About their memory: each grant has two keys, as views of its role, and up to two ranges. */
+  readonly bytes: number;
 }
 
 /**
@@ -42,6 +44,7 @@ export function permissionsOf(
     namesSubject: granted.some(namesSubject),
     read: keySetOf(reading, subject),
     write: keySetOf(writing, subject),
+    bytes: granted.reduce((sum, { key }) => sum + 400 + 4 * key.length, 400),
   };
 }
 

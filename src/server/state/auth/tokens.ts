@@ -2,6 +2,7 @@ import { limits } from '../../../shared/config.ts';
 import { BinaryReader } from '../../../shared/lib/binary.ts';
 import { ALL_KEYS } from '../mvcc/key_range.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
+import { cacheWithin } from '../store/generational_cache.ts';
 import type { RowCodec } from '../store/row_codec.ts';
 import type { TableStore } from '../store/table_store.ts';
 import type { UndoLog } from '../store/undo_log.ts';
@@ -36,11 +37,14 @@ const TOKEN_CODEC: RowCodec<Token> = {
 export class Tokens {
   readonly table: BufferedTable<Token>;
 
-  constructor(store: TableStore, undoLog: UndoLog) {
-    this.table = new BufferedTable(store, 'token', TOKEN_CODEC, undoLog, {
-      entriesMax: limits.authTokenCacheMax,
-      bytesMax: limits.authTokenCacheBytesMax,
-    });
+  constructor(store: TableStore, undoLog: UndoLog, cacheBytesMax: number) {
+    this.table = new BufferedTable(
+      store,
+      'token',
+      TOKEN_CODEC,
+      undoLog,
+      cacheWithin(cacheBytesMax),
+    );
   }
 
   get(digest: Uint8Array): Token | null {

@@ -51,8 +51,8 @@ export class CreationOrder {
   }
 
   /** Adds a key of the first scan, unless the order is too large to be kept. `sort` must follow. */
-  collect({ key, createRevision }: KeyVersion): void {
-    if (this.bytes <= limits.creationOrdersBytesMax) this.append(mapKey(key), createRevision);
+  collect({ key, createRevision }: KeyVersion, bytesMax: number): void {
+    if (this.bytes <= bytesMax) this.append(mapKey(key), createRevision);
   }
 
   sort(): void {
@@ -119,6 +119,11 @@ export class CreationOrder {
 export class CreationOrders {
   /** The least recently used is first. */
   #orders: CreationOrder[] = [];
+  readonly bytesMax: number;
+
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
+  }
 
   find(range: KeyRange): CreationOrder | null {
     const [start, end] = [mapKey(range.start), range.end && mapKey(range.end)];
@@ -130,8 +135,7 @@ export class CreationOrders {
 
   /** @param order has collected the present keys of a range that has no order yet */
   keep(order: CreationOrder): void {
-    if (order.length < limits.creationOrderKeysMin) return;
-    if (order.bytes > limits.creationOrdersBytesMax) return;
+    if (order.length < limits.creationOrderKeysMin || order.bytes > this.bytesMax) return;
     order.sort();
     this.#orders.push(order);
     this.#trim();
@@ -157,7 +161,7 @@ export class CreationOrders {
   #trim(): void {
     const orders = this.#orders.filter(({ length }) => length > 0).slice(-limits.creationOrdersMax);
     let bytes = orders.reduce((sum, order) => sum + order.bytes, 0);
-    while (bytes > limits.creationOrdersBytesMax) bytes -= orders.shift()?.bytes ?? 0;
+    while (bytes > this.bytesMax) bytes -= orders.shift()?.bytes ?? 0;
     this.#orders = orders;
   }
 }

@@ -23,7 +23,7 @@ describe('counts of keys', () => {
     // More keys than fences, and more changes than are remembered.
     const name = () => String(intBetween(prng, 0, 3_000)).padStart(intBetween(prng, 1, 6), '0');
     const live = new Set<string>(Array.from({ length: 1_000 }, name));
-    const counts = new KeyCounts(live.size, 1);
+    const counts = new KeyCounts(live.size, 1, 330_000);
     const past = new Map([[1, new Set(live)]]);
     const counted = (wanted: Range, keys: Set<string> = live) => countIn(keys, wanted);
     for (let revision = 2; revision < 4_000; revision++) {
@@ -44,7 +44,7 @@ describe('counts of keys', () => {
   });
 
   it('read only the part of the range that was not counted before', () => {
-    const counts = new KeyCounts(100, 1);
+    const counts = new KeyCounts(100, 1, 1_000);
     const read: string[] = [];
     const countInStore = ({ start, end }: Range) => {
       read.push(`${mapKey(start)}-${end && mapKey(end)}`);

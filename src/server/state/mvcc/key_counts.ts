@@ -3,12 +3,9 @@ import { lowerBound } from '../store/binary_search.ts';
 import type { PartialCount } from '../store/buffered_table.ts';
 import type { KeyRange } from '../store/table_store.ts';
 
-/** Beyond this many fences, or characters in them, every second one is dropped. */
-const FENCES_MAX = 1_024;
-const FENCE_CHARS_MAX = 256 * 1024;
-/** Creations and deletions that are remembered, at 100 bytes and a key each. */
-const GROWTHS_MAX = 2_048;
-const GROWTH_CHARS_MAX = 256 * 1024;
+/** The memory of a fence, and of a remembered creation or deletion, besides the key. */
+const FENCE_BYTES = 48;
+const GROWTH_BYTES = 100;
 
 /** To count fewer keys again costs less than to forget the count of the part around them. */
 const FENCED_KEYS_MIN = 16;
@@ -37,14 +34,17 @@ export class KeyCounts {
   /** The first name of each part, sorted. */
   #fences: string[] = [''];
   #counts: number[];
-  #fenceChars = 0;
+  #fenceBytes = 0;
   /** The latest creations and deletions, by which a count at an earlier revision differs. */
   #growths: Growth[] = [];
-  #growthChars = 0;
+  #growthBytes = 0;
+  /** Growths get two thirds of it, and fences the rest. */
+  readonly #bytesMax: number;
   /** All growths of later revisions are remembered. */
   #knownSince: number;
 
-  constructor(keyCount: number, revision: number) {
+  constructor(keyCount: number, revision: number, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.total = keyCount;
     this.#counts = [keyCount];
     this.#knownSince = revision;
@@ -101,11 +101,11 @@ export class KeyCounts {
     const part = this.#partOf(name);
     this.#counts[part] = (this.#counts[part] as number) + by;
     this.#growths.push({ revision, name, by });
-    this.#growthChars += name.length;
-    if (this.#growths.length <= GROWTHS_MAX && this.#growthChars <= GROWTH_CHARS_MAX) return;
+    this.#growthBytes += GROWTH_BYTES + name.length;
+    if (this.#growthBytes <= (2 / 3) * this.#bytesMax) return;
     const dropped = this.#growths.splice(0, Math.ceil(this.#growths.length / 2));
     for (const growth of dropped) {
-      this.#growthChars -= growth.name.length;
+      this.#growthBytes -= GROWTH_BYTES + growth.name.length;
       this.#knownSince = growth.revision;
     }
   }
@@ -138,12 +138,13 @@ export class KeyCounts {
     const outside = () => (fences.length === 2 ? UNKNOWN : whole - inside);
     this.#fences.splice(part + 1, 0, ...fences);
     this.#counts.splice(part, 1, ...left.map(outside), inside, ...right.map(outside));
-    for (const name of fences) this.#fenceChars += name.length;
+    for (const name of fences) this.#fenceBytes += FENCE_BYTES + name.length;
     return counted;
   }
 
+  /** Drops every second fence until they fit. */
   #thin(): void {
-    while (this.#fences.length > FENCES_MAX || this.#fenceChars > FENCE_CHARS_MAX) {
+    while (this.#fences.length > 1 && this.#fenceBytes > this.#bytesMax / 3) {
       const counts: number[] = [];
       for (const [at, count] of this.#counts.entries()) {
         if (at % 2 === 0) counts.push(count);
@@ -151,7 +152,7 @@ export class KeyCounts {
       }
       this.#counts = counts;
       this.#fences = this.#fences.filter((_, at) => at % 2 === 0);
-      this.#fenceChars = this.#fences.reduce((chars, name) => chars + name.length, 0);
+      this.#fenceBytes = this.#fences.reduce((sum, name) => sum + FENCE_BYTES + name.length, 0);
     }
   }
 }

@@ -67,8 +67,8 @@ export class Mvcc {
   readonly #index: KeyIndex;
   readonly counts: KeyCounts;
   readonly pageCounts: PageCounts;
-  readonly creationOrders = new CreationOrders();
-  readonly #options: StateMachineOptions;
+  readonly creationOrders: CreationOrders;
+  readonly options: StateMachineOptions;
   readonly #undoLog: UndoLog;
   #revision: number;
   #compactRevision: number;
@@ -110,14 +110,16 @@ export class Mvcc {
     this.history = new History(store, values, options.memory.historyCacheBytesMax);
     this.infos = new RevisionInfos(store);
     this.#index = new KeyIndex(options.memory.versionIndexBytesMax);
-    this.#options = options;
+    this.options = options;
     this.#undoLog = undoLog;
     this.#revision = meta.revision;
     this.#compactRevision = meta.compactRevision;
     this.#compactedRevision = meta.compactedRevision;
     this.#unindexedRevision = meta.unindexedRevision;
-    this.counts = new KeyCounts(meta.keyCount, this.currentRevision);
-    this.pageCounts = new PageCounts(this.counts);
+    const { keyCountsBytesMax, creationOrdersBytesMax } = options.memory;
+    this.counts = new KeyCounts(meta.keyCount, this.currentRevision, (3 / 4) * keyCountsBytesMax);
+    this.pageCounts = new PageCounts(this.counts, keyCountsBytesMax / 4);
+    this.creationOrders = new CreationOrders(creationOrdersBytesMax);
     this.#someDead = !this.tombstones.scan(ALL_KEYS).next().done;
   }
 
@@ -163,7 +165,7 @@ export class Mvcc {
 
   /** For one request. A transaction has one for all its operations. */
   responseRoom(): ResponseRoom {
-    return new ResponseRoom(this.#options.memory.responseBytesMax);
+    return new ResponseRoom(this.options.memory.responseBytesMax);
   }
 
   /** The number of live keys. Maintained, because counting them would be slow and billed. */
@@ -332,7 +334,7 @@ export class Mvcc {
     if (slot === undefined) {
       const indexed = whole ? null : this.#index.get(key);
       const isSpared = indexed?.isApart || room < limits.largeVersionBytes;
-      if (indexed !== null && (isSpared || !this.#options.needsPrevKv(name))) {
+      if (indexed !== null && (isSpared || !this.options.needsPrevKv(name))) {
         return { slot: this.kv.uncached(name), old: indexed };
       }
       slot = row

@@ -4,9 +4,8 @@ import type { KeyRange } from '../store/table_store.ts';
 import type { KeyCounts } from './key_counts.ts';
 import { keyAfter } from './key_range.ts';
 
-/** Each page leaves two bookmarks, which must last until its client asks for the next page. */
-const BOOKMARKS_MAX = 512;
-const BOOKMARK_CHARS_MAX = 128 * 1024;
+/** The memory of a bookmark besides its name. */
+const BOOKMARK_BYTES = 160;
 
 /** What a read in key order has seen of its range when its limit ends it. */
 export interface CutPage {
@@ -33,10 +32,12 @@ interface Bookmark {
  */
 export class PageCounts {
   readonly #counts: KeyCounts;
-  readonly #bookmarks = new Cache<Bookmark>(BOOKMARKS_MAX, BOOKMARK_CHARS_MAX);
+  /** Each page leaves two, which must last until its client asks for the next page. */
+  readonly #bookmarks: Cache<Bookmark>;
 
-  constructor(counts: KeyCounts) {
+  constructor(counts: KeyCounts, bytesMax: number) {
     this.#counts = counts;
+    this.#bookmarks = new Cache(Number.POSITIVE_INFINITY, bytesMax);
   }
 
   /** The number of keys in the range of the page; null unless it continues a known one. */
@@ -60,8 +61,8 @@ export class PageCounts {
   remember(page: CutPage, count: number): void {
     const name = nameOf(restFrom(page, page.nextKey));
     const bookmark = { revision: page.revision, count: count - page.passed };
-    this.#bookmarks.set(`${page.revision}${name}`, bookmark, name.length);
-    this.#bookmarks.set(name, bookmark, name.length);
+    this.#bookmarks.set(`${page.revision}${name}`, bookmark, BOOKMARK_BYTES + name.length);
+    this.#bookmarks.set(name, bookmark, BOOKMARK_BYTES + name.length);
   }
 }
 

@@ -146,7 +146,7 @@ function* readSorted(
   const needOf = (version: KeyVersion) => (passesMod(version, request) ? need : 'key');
   yield* scanVersions(mvcc, { range, revision, needOf }, (version) => {
     count++;
-    order?.collect(version);
+    order?.collect(version, mvcc.creationOrders.bytesMax);
     if (!passes(version, request)) return true;
     passed++;
     ranking.add(version);

@@ -5,7 +5,6 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { responseLimits } from '../../../shared/config/memory.ts';
-import { limits } from '../../../shared/config.ts';
 import { compareBytes } from '../../../shared/lib/bytes.ts';
 import { type KeyVersion, type Revision, revisionOf, toKeyValue } from './key_version.ts';
 import { Packer, payloadBytes } from './packed_key_values.ts';
@@ -92,7 +91,7 @@ export class Ranking {
     const by = sortValue(version, sortTarget);
     if (typeof by === 'number') return { kv, by, cutFrom: null };
     if (!keysOnly) return { kv, by: null, cutFrom: null };
-    if (this.#comparedBytes <= limits.responseBytesMax) return { kv, by, cutFrom: null };
+    if (this.#comparedBytes <= this.#room.bytesMax) return { kv, by, cutFrom: null };
     return { kv, by: by.slice(0, BEGINNING_BYTES), cutFrom: revisionOf(version) };
   }
 

@@ -5,7 +5,6 @@ import { bytesOfMapKey, mapKey, ownBytes } from '../../../shared/lib/bytes.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { ALL_KEYS, isEmptyRange, isInRange, keyAfter } from '../mvcc/key_range.ts';
 import { lowerBound } from './binary_search.ts';
-import { Doorkeeper } from './doorkeeper.ts';
 import { Gaps } from './gaps.ts';
 import {
   type CacheEntry,
@@ -47,8 +46,6 @@ export class BufferedTable<T> {
   readonly #codec: RowCodec<T>;
   readonly #undoLog: UndoLog;
   readonly #slots: GenerationalCache<T>;
-  /** Null if nothing is cached. */
-  readonly #doorkeeper: Doorkeeper | null;
   /** In the order of their first change. */
   #dirty: CacheEntry<T>[] = [];
   /** The names of dirty entries, sorted; null until a scan needs them. */
@@ -72,7 +69,6 @@ export class BufferedTable<T> {
     this.#codec = codec;
     this.#undoLog = undoLog;
     this.#slots = new GenerationalCache(codec, remembered);
-    this.#doorkeeper = remembered === null ? null : new Doorkeeper(remembered.entriesMax);
   }
 
   get name(): TableName {
@@ -109,8 +105,7 @@ export class BufferedTable<T> {
   read(key: Uint8Array, name: string, outline?: (value: T) => T): CacheEntry<T> {
     const row = (outline ? null : this.#codec.find?.(key)) ?? this.#readRow(key, name);
     const slot = newSlot(name, row && ((outline ?? this.#codec.complete)?.(row) ?? row));
-    const isWhole = !outline || slot.value === row;
-    if (isWhole && this.#doorkeeper?.knows(key)) this.#slots.cache(slot);
+    if (!outline || slot.value === row) this.#slots.cache(slot);
     return slot;
   }
 

@@ -22,6 +22,11 @@ export interface CacheLimits {
   readonly bytesMax: number;
 }
 
+/** The limits within so much memory. An entry takes 300 bytes besides its key and value. */
+export function cacheWithin(bytes: number): CacheLimits {
+  return { entriesMax: bytes / 2 / 300, bytesMax: bytes / 2 };
+}
+
 /**
  * A cache in two generations. Entries that were written or read recently are in the young one. When
  * that has accounted for half of the limit, it becomes the old one, and the previous old one is
@@ -67,8 +72,9 @@ export class GenerationalCache<T> {
 
   /** Caches a value from the store, unless it is large enough to evict much else. */
   cache(slot: CacheEntry<T>): void {
+    if (this.#limits === null) return;
     const size = this.sizeOf(slot);
-    if (this.#limits === null || size > this.#limits.bytesMax / 2) return;
+    if (size > this.#limits.bytesMax / 2) return;
     this.touch(slot);
     this.account(size);
   }

@@ -1,4 +1,5 @@
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
+import { AUTH_CACHES } from '../../../shared/config/memory.ts';
 import { Alarms } from '../alarm.ts';
 import { Auth } from '../auth/auth_store.ts';
 import { Authorizer } from '../auth/authorizer.ts';
@@ -53,10 +54,11 @@ export class Store {
     this.alarms = new Alarms(store, this.undoLog);
     this.members = new MemberTable(store, this.undoLog, meta.confIndex);
     this.version = new ClusterVersion(store, this.undoLog);
-    this.auth = new Auth(store, this.undoLog, () => this.version.supports('authCounts'));
-    this.tokens = new Tokens(store, this.undoLog);
+    const authBytes = options.memory.authCacheBytesMax / AUTH_CACHES;
+    this.auth = new Auth(store, this.undoLog, authBytes, () => this.version.supports('authCounts'));
+    this.tokens = new Tokens(store, this.undoLog, authBytes);
     this.authorizer = new Authorizer(this.auth, this.leases, this.version);
-    this.v2 = new V2Store(store, this.undoLog);
+    this.v2 = new V2Store(store, this.undoLog, options.memory.v2CacheBytesMax);
     this.idempotency = new IdempotencyRecord(store);
     this.seal = new Seal(store, this.undoLog);
     this.subscriptions = new Subscriptions(store, this.undoLog);

@@ -3,6 +3,7 @@ import type { V2Action, V2Event, V2Node } from '../../../shared/api/v2/v2_event.
 import { limits } from '../../../shared/config.ts';
 import { crc32c } from '../../../shared/lib/crc32c.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
+import { cacheWithin } from '../store/generational_cache.ts';
 import { BYTES_CODEC } from '../store/row_codec.ts';
 import type { TableStore } from '../store/table_store.ts';
 import type { UndoLog } from '../store/undo_log.ts';
@@ -56,11 +57,8 @@ export class V2Store implements V2Reader {
   #changes: V2Change[] = [];
   #digest = 0;
 
-  constructor(store: TableStore, undoLog: UndoLog) {
-    this.table = new BufferedTable(store, 'v2', BYTES_CODEC, undoLog, {
-      entriesMax: limits.v2CacheRowsMax,
-      bytesMax: limits.v2CacheBytesMax,
-    });
+  constructor(store: TableStore, undoLog: UndoLog, cacheBytes: number) {
+    this.table = new BufferedTable(store, 'v2', BYTES_CODEC, undoLog, cacheWithin(cacheBytes));
     this.tree = new Tree(this.table);
     this.#history = new History(this.table);
   }

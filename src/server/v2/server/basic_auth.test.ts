@@ -4,7 +4,9 @@ import { CERTIFICATE_KEY, tokenOfName } from '../../../../test/support/api/certi
 import { Single } from '../../../../test/support/state/single.ts';
 import { V2AuthSwitchSchema, V2UserPutSchema } from '../../../shared/api/gen/command_pb.ts';
 import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
+import { loneMemory } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
+import { CredentialCache } from '../../member/auth/credential_cache.ts';
 import type { RunningMember } from '../../member/running_member.ts';
 import { V2Logins } from './basic_auth.ts';
 
@@ -29,7 +31,7 @@ function logins(open: boolean): V2Logins {
   return new V2Logins({
     machine: member.machine,
     environment: { config: { auth: { open, certificateKey: CERTIFICATE_KEY } } },
-    authentication: { passwords },
+    authentication: { passwords, access: { cache: new CredentialCache(loneMemory) } },
     consensus: { linearizable: async () => behind() },
   } as unknown as RunningMember);
 }

@@ -4,7 +4,6 @@ import type { BasicCredentials } from '../../../shared/api/v2/v2_call.ts';
 import { insufficientCredentials, V2Error } from '../../../shared/api/v2/v2_error.ts';
 import { limits } from '../../../shared/config.ts';
 import { toHex, utf8 } from '../../../shared/lib/bytes.ts';
-import { Cache } from '../../../shared/lib/lru_cache.ts';
 import type { RunningMember } from '../../member/running_member.ts';
 import { V2Accounts } from '../../state/v2/v2_users.ts';
 
@@ -16,11 +15,12 @@ const CLOSED =
 /** Authenticates the users of v2, by HTTP Basic or by the common name of a certificate. */
 export class V2Logins {
   readonly #member: RunningMember;
-  /** Digests of verified pairs of a password and its hash. */
-  readonly #right = new Cache<true>(limits.v2LoginCacheMax, Number.POSITIVE_INFINITY);
+  /** Digests of verified pairs of a password and its hash: each takes 30 ms to verify. */
+  readonly #right;
 
   constructor(member: RunningMember) {
     this.#member = member;
+    this.#right = member.authentication.access.cache.kind<true>();
   }
 
   get accounts(): V2Accounts {
@@ -77,7 +77,7 @@ export class V2Logins {
     const name = toHex(new Uint8Array(await crypto.subtle.digest('SHA-256', pair)));
     if (this.#right.get(name) === true) return true;
     const fits = await this.#member.authentication.passwords.matches(password, hash);
-    if (fits) this.#right.set(name, true, 0);
+    if (fits) this.#right.set(name, true);
     return fits;
   }
 }

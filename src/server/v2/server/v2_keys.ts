@@ -147,7 +147,7 @@ export class V2Keys {
       ...indexHeaders(etcdIndex, raftIndex, this.#member.node.soft.term),
     };
     const body = isBare ? encodeBareV2Event(event) : encodeV2Event(shownToClients(event));
-    if (body.length > limits.replyCharsMax) throw tooLarge();
+    if (body.length > this.#member.environment.config.memory.responseBytesMax) throw tooLarge();
     return v2Json(isCreation(event) ? 201 : 200, headers, body);
   }
 }

@@ -45,7 +45,7 @@ function readsThePast(seed: number): void {
 
 it('a page of the past has the keys of its revision, whatever changes in its pauses', () => {
   useSmallSlices();
-  Object.assign(limits, { tombstoneSearchBytes: 4_000, historyCacheRowsMax: 8 });
+  Object.assign(limits, { tombstoneSearchBytesMax: 8_000, historyCacheRowsMax: 8 });
   fc.assert(fc.property(fc.noBias(fc.nat()), readsThePast), {
     numRuns: cases(40),
     endOnFailure: true,

@@ -22,6 +22,7 @@ const OBJECTS_PER_RECORD = 3;
 export class TombstoneSearch {
   readonly #mvcc: Mvcc;
   readonly #reverse: boolean;
+  readonly #bytesMax: number;
   #found = new Map<string, KeyVersion>();
   #bytes = 0;
   /** The first record that was not read. */
@@ -36,6 +37,7 @@ export class TombstoneSearch {
   constructor(mvcc: Mvcc, range: KeyRange, { revision, reverse = false }: Past, findsAll: boolean) {
     this.findsAll = findsAll;
     this.#mvcc = mvcc;
+    this.#bytesMax = mvcc.options.memory.tombstoneSearchBytesMax;
     this.#reverse = reverse;
     this.#next = { revision: revision + 1, sub: 0 };
     this.range = range;
@@ -77,7 +79,7 @@ export class TombstoneSearch {
     if (this.#found.has(name)) return;
     this.#found.set(name, detached(tombstone));
     this.#bytes += memoryOf(name);
-    if (this.#bytes > 2 * limits.tombstoneSearchBytes) this.#trim();
+    if (this.#bytes > this.#bytesMax) this.#trim();
   }
 
   /** Keeps the first tombstones of the range, and ends the range where memory is full. */
@@ -90,7 +92,7 @@ export class TombstoneSearch {
       if (!isInRange(tombstone.key, this.range)) continue;
       this.#found.set(name, tombstone);
       this.#bytes += memoryOf(name);
-      if (this.#bytes >= limits.tombstoneSearchBytes) this.#endAt(tombstone.key);
+      if (this.#bytes >= this.#bytesMax / 2) this.#endAt(tombstone.key);
     }
     return [...this.#found.values()];
   }

@@ -29,8 +29,6 @@ export const spaceLimits = {
   fullSegmentBytes: 1 * MiB,
   /** Open snapshots may keep so much there, which lets them survive the ends of a few leases. */
   fullKeptBytes: 1 * MiB,
-  /** The tombstones that a read of the past finds in one pass over history, in memory. */
-  tombstoneSearchBytes: 4 * MiB,
   /** Between these sizes, a database may be at the 1 GB of the Free plan, by either definition. */
   probeFromBytes: 900_000_000,
   probeToBytes: 1040 * MiB,
