@@ -47,23 +47,39 @@ export type Fields = Readonly<Record<string, unknown>>;
 /** Every method of etcd's v3 API, by path. */
 export type Methods = UnaryMethods & StreamMethods;
 
-const lines = MESSAGES.trim()
-  .split('\n')
-  .map((line) => line.split(' '));
+const LINES = MESSAGES.split('\n');
 
-const messages: ReadonlyMap<string, MessageSchema> = new Map(
-  lines.filter(([name = '']) => !name.startsWith('#')).map(messageOfLine),
-);
+/** Reads a line of the table at its first use, because all would slow the start of a Worker. */
+class Schemas<Schema> {
+  readonly #known = new Map<string, Schema>();
+  readonly #mark: string;
+  readonly #parse: (name: string, texts: readonly string[]) => Schema;
 
-const enums: ReadonlyMap<string, EnumSchema> = new Map(
-  lines.filter(([name = '']) => name.startsWith('#')).map(enumOfLine),
-);
+  /** @param mark what the lines of this kind have before their name */
+  constructor(mark: string, parse: (name: string, texts: readonly string[]) => Schema) {
+    this.#mark = mark;
+    this.#parse = parse;
+  }
 
-function messageOfLine([name = '', ...texts]: string[]): [string, MessageSchema] {
+  of(name: string): Schema {
+    const known = this.#known.get(name);
+    if (known !== undefined) return known;
+    const [head, start] = [this.#mark + name, `${this.#mark}${name} `];
+    const line = LINES.find((each) => each === head || each.startsWith(start));
+    const schema = this.#parse(name, must(line, `${name} has no schema`).split(' ').slice(1));
+    this.#known.set(name, schema);
+    return schema;
+  }
+}
+
+const messages = new Schemas('', messageOf);
+const enums = new Schemas('#', enumOf);
+
+function messageOf(name: string, texts: readonly string[]): MessageSchema {
   const fields = texts.map(fieldOf);
   const byNumber = new Map(fields.map((field) => [field.number, field]));
   const byName = new Map(fields.map((field) => [field.name, field]));
-  return [name, { name, fields, byNumber, byName }];
+  return { name, fields, byNumber, byName };
 }
 
 function fieldOf(text: string): FieldSchema {
@@ -82,19 +98,19 @@ function fieldOf(text: string): FieldSchema {
   };
 }
 
-function enumOfLine([name = '', ...texts]: string[]): [string, EnumSchema] {
+function enumOf(_: string, texts: readonly string[]): EnumSchema {
   const values = texts.map((text) => text.split('=')).map(([value = '', n]) => [value, Number(n)]);
   const pairs = values as [string, number][];
   const nameByNumber = new Map(pairs.map(([value, number]) => [number, value]));
-  return [name.slice(1), { numberByName: new Map(pairs), nameByNumber }];
+  return { numberByName: new Map(pairs), nameByNumber };
 }
 
 export function messageSchema(name: string): MessageSchema {
-  return must(messages.get(name), `${name} is no message`);
+  return messages.of(name);
 }
 
 export function enumSchema(name: string): EnumSchema {
-  return must(enums.get(name), `${name} is no enumeration`);
+  return enums.of(name);
 }
 
 export function requestSchema(path: keyof Methods): MessageSchema {
