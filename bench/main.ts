@@ -9,6 +9,7 @@ import { measureClusters } from './clusters/clusters.ts';
 import { measureCold } from './cold/cold.ts';
 import { measureViews } from './cold/views.ts';
 import { measureDeployed, summariesOf } from './deployed/deployed.ts';
+import { measureGarbage } from './deployed/garbage.ts';
 import { measureGatewayTime } from './deployed/gateway_time.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
 import { measureGrpc } from './grpc/grpc_series.ts';
@@ -67,7 +68,7 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
   if (options.cold) {
     console.log(`\n${renderFacts(facts)}`);
     for (const part of options.cold) {
-      const tables = part === 'views' ? measureViews(signal) : measureCold(options.against, signal);
+      const tables = (part === 'views' ? measureViews : measureCold)(options.against, signal);
       console.log(`\n${await tables}`);
     }
     return;
@@ -115,6 +116,7 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
   }
   if (options.parts.includes('gateway')) {
     console.log(`\n${await measureGatewayTime(options.against, options.rounds)}`);
+    console.log(`\n${await measureGarbage(options.against, signal)}`);
     if (options.parts.length === 1) return;
   }
   const systems: System[] = [];

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Bill } from '../../src/cli/conditions/meter.ts';
@@ -49,17 +50,28 @@ const TABLES: Readonly<Record<string, (series: readonly Sample[]) => string>> = 
     fixed(median(series.map(({ tailMs }) => tailMs)), 0),
 };
 
-/** Measures series of page views, each of which finds all objects evicted. */
-export async function measureViews(signal: AbortSignal): Promise<string> {
+/**
+ * Measures series of page views, each of which finds all objects evicted.
+ * @param against another checkout, whose first two layouts run beside these; null: none
+ */
+export async function measureViews(against: string | null, signal: AbortSignal): Promise<string> {
   const stops: (() => Promise<void>)[] = [];
+  const own = fileURLToPath(new URL('.', import.meta.url));
+  const subjects = [
+    ...LAYOUTS.map((layout) => ({ layout, name: `${layout.name}`, folder: own })),
+    ...LAYOUTS.slice(0, against === null ? 0 : 2).map((layout) => ({
+      ...{ layout, name: `${layout.name}, rival` },
+      folder: join(resolve(against ?? ''), 'bench/cold'),
+    })),
+  ];
   try {
     const apps: App[] = [];
-    for (const layout of LAYOUTS)
-      apps.push(new App(await start(layout, stops), layout.members === 0, signal));
+    for (const { layout, folder } of subjects)
+      apps.push(new App(await start(layout, folder, stops), layout.members === 0, signal));
     const columns = await Promise.all(apps.map((app) => app.measure()));
     const tables = Object.entries(TABLES).map(([title, cell]) => {
       const rows = NAMES.map((name, i) => [name, ...columns.map((all) => cell(all[i] ?? []))]);
-      return renderRows([[title, ...LAYOUTS.map(({ name }) => name)], ...rows]);
+      return renderRows([[title, ...subjects.map(({ name }) => name)], ...rows]);
     });
     return tables.join('\n\n');
   } finally {
@@ -69,9 +81,10 @@ export async function measureViews(signal: AbortSignal): Promise<string> {
 
 async function start(
   { members, variables }: (typeof LAYOUTS)[number],
+  folder: string,
   stops: (() => Promise<void>)[],
 ): Promise<string> {
-  const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
+  const pathOf = (name: string) => join(folder, name);
   const script = await bundleWorker(
     pathOf(members ? 'view_worker.ts' : '../regions/object_worker.ts'),
   );

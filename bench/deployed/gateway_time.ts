@@ -88,7 +88,11 @@ export async function measureGatewayTime(against: string | null, rounds: number)
   }
   const rows = [...samples].map(([name, columns]) => {
     const [empty = 0, ...others] = columns.map((each) => median(each));
-    return [name, fixed(empty, 1), ...others.map((ms) => `+${fixed(ms - empty, 1)}`)];
+    return [
+      name,
+      fixed(empty, 1),
+      ...others.map((ms) => `${ms < empty ? '' : '+'}${fixed(ms - empty, 1)}`),
+    ];
   });
   return renderRows([['CPU time in a new isolate, ms', ...Object.keys(subjects)], ...rows]);
 }
