@@ -271,7 +271,8 @@ describe('profiles', () => {
     expect(await run('put', 'p', '2', '--profile', 'one')).toMatchObject({ code: 0 });
     const file = join(environment.XDG_CONFIG_HOME, 'edgetcd', 'profiles.json');
     expect(statSync(file).mode & 0o777).toBe(0o600);
-    expect(Object.keys(JSON.parse(readFileSync(file, 'utf8')).profiles)).toEqual(['one', 'two']);
+    const { profiles } = JSON.parse(readFileSync(file, 'utf8')).projects[process.cwd()];
+    expect(Object.keys(profiles)).toEqual(['one', 'two']);
   });
 
   it('sends no password to endpoints from elsewhere', async () => {

@@ -55,7 +55,7 @@ export class Owner {
 
   /** Writes a key. @returns its revision */
   async put(key: string, value: string, flags = ''): Promise<number> {
-    const reply = await this.run(`npx edgetcd put ${key} ${value} ${flags} -w json`);
+    const reply = await this.run(`npx edgetcd put ${key} ${value} ${flags} -w json 2>/dev/null`);
     return JSON.parse(reply).header.revision;
   }
 
