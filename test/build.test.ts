@@ -48,6 +48,7 @@ it('an isolate compiles only so many bytes at its start, and for a request', asy
   };
   const start = withImports('worker.js');
   expect(start.size).toBe(2);
+  expect(readdirSync(directory).map(text).join('')).toContain('roleOf=loadRoles()');
   expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(220_000);
   const [member, ...routes] = readdirSync(directory)
     .map((name) => bytesOf([...withImports(name)].filter((each) => !start.has(each))))

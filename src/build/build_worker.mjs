@@ -10,6 +10,9 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 const ENTRY = 'src/index.ts';
 
+/** The member's module: its imports, its code, and its one export. */
+const MEMBER = /^((?:import[^;]*;)+)(.*)export\{([\w$]+) as roleOf\};\n$/s;
+
 const options = {
   ...workerBundle,
   absWorkingDir: root,
@@ -33,15 +36,24 @@ export async function buildWorker(outdir) {
   });
   mkdirSync(outdir, { recursive: true });
   // Another wrangler may read or watch the directory meanwhile, so unchanged files stay.
-  for (const { path, text } of outputFiles) {
+  for (const { path, text: built } of outputFiles) {
+    const text = built.replace(MEMBER, inFunction);
     if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text);
   }
-  const built = new Set(outputFiles.map(({ path }) => path));
+  const current = new Set(outputFiles.map(({ path }) => path));
   for (const name of readdirSync(outdir)) {
     const path = join(outdir, name);
-    if (name.startsWith('edgetcd-') && !built.has(path)) rmSync(path, { force: true });
+    if (name.startsWith('edgetcd-') && !current.has(path)) rmSync(path, { force: true });
   }
   return Object.keys(metafile.inputs);
+}
+
+/**
+ * A bundler that joins the modules puts this one into an arrow function, and V8 would parse all of
+ * that a second time at its call. In a declared function it skips the inner ones.
+ */
+function inFunction(_, imports, code, name) {
+  return `${imports}function loadRoles(){${code}return ${name}}export const roleOf=loadRoles();\n`;
 }
 
 /**
