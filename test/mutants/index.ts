@@ -7,6 +7,7 @@ import { READ_LEASE_MUTANTS } from './read_lease.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
+import { SILENT_LEADER_MUTANTS } from './silent_leader.ts';
 import { SIZE_MUTANTS } from './size.ts';
 import { SLEEP_MUTANTS } from './sleep.ts';
 import { STATE_MUTANTS } from './state.ts';
@@ -24,6 +25,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DEADLINE_MUTANTS,
   ...SIZE_MUTANTS,
   ...SLEEP_MUTANTS,
+  ...SILENT_LEADER_MUTANTS,
 ];
 
 interface PlacedEdit extends Edit {

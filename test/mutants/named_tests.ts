@@ -1,3 +1,5 @@
+import { SILENT_LEADER_MUTANTS } from './silent_leader.ts';
+
 /** A test that `npm test` passes, and that must fail with a mutant. */
 export interface NamedTest {
   readonly mutant: string;
@@ -7,6 +9,11 @@ export interface NamedTest {
 
 /** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
+  ...SILENT_LEADER_MUTANTS.map(({ name, title }) => ({
+    mutant: name,
+    file: 'src/server/raft/silent_leader.test.ts',
+    title,
+  })),
   {
     mutant: 'removed-leader-retries',
     file: 'test/sim/sleep.test.ts',

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { StorageLossError } from '../../src/server/raft/storage_loss.ts';
 import { InvariantError } from '../../src/shared/lib/assert.ts';
 import { chaos, converge } from '../support/raft/chaos.ts';
 import { withActive } from './index.ts';
@@ -18,7 +19,8 @@ test.each([
       converge(chaos(seed));
       return false;
     } catch (error) {
-      if (error instanceof InvariantError) return true;
+      // No member loses data here, so such a report is a violation too.
+      if (error instanceof InvariantError || error instanceof StorageLossError) return true;
       throw error;
     }
   };

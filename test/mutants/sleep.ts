@@ -9,8 +9,8 @@ export const SLEEP_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/raft/quorum_read.ts',
-        find: 'if (message.lastIndex <= read.index)',
-        replace: 'if (MUTATED || message.lastIndex <= read.index)',
+        find: 'read.lastIndexes.set(message.from, message.lastIndex);',
+        replace: 'read.lastIndexes.set(message.from, MUTATED ? 0 : message.lastIndex);',
       },
     ],
   },

@@ -4,7 +4,7 @@ import { emitCommitted, maybeLeaveJoint } from './conf_change.ts';
 import { advanceTransfer, transferIfRemoved } from './leader_transfer.ts';
 import { advanceHeldProposals } from './propose.ts';
 import { maybeQuiesce } from './quiescence.ts';
-import { advanceQuorumReads } from './quorum_read.ts';
+import { advanceQuorumReads, readWithoutLeader } from './quorum_read.ts';
 import { advanceReads, forwardReads } from './read_index.ts';
 import type { HardState, PersistBatch, SoftState } from './ready.ts';
 import { broadcastAppend, maybeCommit } from './replication.ts';
@@ -19,7 +19,9 @@ export function advance(state: RaftState): void {
   if (isLeader(state)) tickHeartbeat(state);
   else tickElection(state);
   if (isLeader(state)) advanceLeader(state);
-  if (!isLeader(state)) forwardReads(state);
+  if (isLeader(state)) return;
+  forwardReads(state);
+  readWithoutLeader(state);
 }
 
 /** The rows that this step must write; null when nothing durable has changed. */

@@ -57,6 +57,16 @@ export function appendConfChange(state: RaftState, data: Uint8Array): void {
   state.pendingConfIndex = state.log.lastIndex;
 }
 
+/**
+ * Whether a configuration change may be among the entries up to the index that are not emitted yet.
+ * It reads one batch of them at most.
+ */
+export function holdsConfChange({ log, options }: RaftState, index: number): boolean {
+  const entries = log.slice(log.applying + 1, index + 1, options.applyBytesMax);
+  if (log.applying + entries.length < index) return true;
+  return entries.some(({ kind }) => kind === EntryKind.confChange);
+}
+
 /** Drops configurations that no future snapshot can need. */
 export function pruneConfigHistory(state: RaftState): void {
   const { compactedIndex } = state.log;

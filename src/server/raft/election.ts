@@ -1,13 +1,8 @@
 /** Elections: pre-vote, vote, and the lease of a live leader (thesis §3.4, §4.2.3, §9.6). */
 import { assert } from '../../shared/lib/assert.ts';
+import { holdsConfChange } from './conf_change.ts';
 import { membersOf } from './configuration.ts';
-import {
-  EntryKind,
-  type MemberId,
-  type TimeoutNow,
-  type VoteReply,
-  type VoteRequest,
-} from './message.ts';
+import type { MemberId, TimeoutNow, VoteReply, VoteRequest } from './message.ts';
 import { quorumVote } from './quorum.ts';
 import {
   becomeCandidate,
@@ -146,10 +141,7 @@ function mayCampaign(state: RaftState): boolean {
  *     would by 3 have to hold change j+2, which C(j+1) committed, and by 1 it does not: it loses.
  */
 function hasUnappliedConfChanges(state: RaftState): boolean {
-  const { applying: handedOut, commit } = state.log;
-  const entries = state.log.slice(handedOut + 1, commit + 1, state.options.applyBytesMax);
-  if (handedOut + entries.length < commit) return true;
-  return entries.some(({ kind }) => kind === EntryKind.confChange);
+  return holdsConfChange(state, state.log.commit);
 }
 
 function pollResult(state: RaftState) {

@@ -14,6 +14,8 @@ import { onlyHolder } from './storage_loss.ts';
 /** Handles AppendEntries: takes the leader's entries and its commit index. The term is ours. */
 export function handleAppend(state: RaftState, message: AppendRequest): void {
   if (!followLeader(state, message.from)) return;
+  const silenceMs = message.heedsReports ? state.options.leaderSilenceMs : undefined;
+  state.leaderSilentMs = state.nowMs + (silenceMs ?? Number.POSITIVE_INFINITY);
   const lastNew = appendFromLeader(state, message);
   if (lastNew === null) {
     rejectAppend(state, message);
@@ -76,6 +78,7 @@ function replyTo(state: RaftState, to: MemberId) {
     ...messageHeader(state, to),
     type: 'appendReply',
     hasWatchers: state.hasWatchers,
+    reportedIndex: state.reportedIndex,
   } as const;
 }
 

@@ -69,9 +69,20 @@ export interface AppendRequest extends Envelope {
   readonly quiesce: boolean;
   /** Beside `quiesce`: see `wakeAfterMs` in options.ts. */
   readonly wakeAfterMs?: number | undefined;
+  /** The leader's reads wait for each `reportedIndex`. Leaders before 0.5.0 do not say so. */
+  readonly heedsReports?: boolean;
 }
 
-export interface AppendReply extends Envelope {
+/** A message by which a follower confirms reads of its leader. */
+interface Confirmation extends Envelope {
+  /**
+   * With the sender's help, followers may have committed up to here: see quorum_read.ts. A member
+   * before 0.5.0 does not say, and an earlier instance of it may have helped with any entry.
+   */
+  readonly reportedIndex?: number | undefined;
+}
+
+export interface AppendReply extends Confirmation {
   readonly type: 'appendReply';
   readonly round: number;
   readonly accepted: boolean;
@@ -120,7 +131,7 @@ export interface InstallSnapshot extends Envelope {
 }
 
 /** Asks the leader for a read index. `id` rises with each request of an instance. */
-export interface ReadRequest extends Envelope {
+export interface ReadRequest extends Confirmation {
   readonly type: 'read';
   readonly id: number;
 }
@@ -132,7 +143,7 @@ export interface ReadReply extends Envelope {
   readonly index: number | null;
 }
 
-/** Asks where the log of a voter ends, for a read in a sleeping group: see quorum_read.ts. */
+/** Asks where the log of a voter ends, for a read without the leader: see quorum_read.ts. */
 export interface QuorumReadRequest extends Envelope {
   readonly type: 'quorumRead';
   readonly id: number;
@@ -142,6 +153,8 @@ export interface QuorumReadReply extends Envelope {
   readonly type: 'quorumReadReply';
   readonly id: number;
   readonly lastIndex: number;
+  /** The sender follows in the term of the request, and has that term's log on disk up to here. */
+  readonly durableIndex?: number | undefined;
 }
 
 /** Proposals of another member's clients, in order. Only the leader takes them. */

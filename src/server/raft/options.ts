@@ -38,6 +38,8 @@ export interface RaftOptions {
    * it ends.
    */
   readonly readGatherMs?: number;
+  /** A follower asks the other voters when its leader has been silent so long. Default: never. */
+  readonly leaderSilenceMs?: number;
   /** The peers in the order of their distance. Without them, a quorum read asks all voters. */
   readonly nearestPeers?: (() => readonly MemberId[]) | undefined;
   /** The group falls silent after this long without work; 0: never. */

@@ -16,6 +16,8 @@ export function wake(state: RaftState): void {
   state.quiescent = false;
   adaptIdleTime(state);
   if (!isLeader(state)) {
+    // The leader may have to start first.
+    state.leaderSilentMs = Number.POSITIVE_INFINITY;
     armElectionTimer(state);
     return;
   }

@@ -4,7 +4,7 @@
  * acknowledged that round: no other member led at that moment. Only round numbers confirm reads,
  * never ids that other members choose (etcd #20418).
  */
-import type { MemberId, ReadReply, ReadRequest } from './message.ts';
+import type { AppendReply, MemberId, ReadReply, ReadRequest } from './message.ts';
 import { quorumIndex } from './quorum.ts';
 import type { ForwardedReads, PendingRead, RaftState, WaitingRead } from './state.ts';
 import { commitMatchedTo, hasCommittedInTerm, isLeader, messageHeader } from './state.ts';
@@ -22,8 +22,31 @@ export function handleReadIndex(state: RaftState, message: ReadRequest): void {
     state.ready.send({ ...messageHeader(state, from), type: 'readReply', id, index: null });
     return;
   }
+  heedReport(state, message);
   const known = state.pendingReads.some((read) => read.from === from && read.id === id);
   if (!known) state.pendingReads.push(newRead(from, id));
+}
+
+/** The leader notes how far its followers may have committed without it (R11). */
+export function heedReport(state: RaftState, message: AppendReply | ReadRequest): void {
+  const index = Math.min(message.reportedIndex ?? Infinity, state.log.lastIndex);
+  state.reportedIndex = Math.max(state.reportedIndex, index);
+}
+
+/** The ids of a follower's reads that have no read index yet. */
+export function readsForLeader({ forwardedReads, waitingReads }: RaftState): number[] {
+  return [...forwardedReads.flatMap(({ reads }) => reads), ...waitingReads].map(({ id }) => id);
+}
+
+/** A follower needs no read index for this read. @returns false if the read has ended */
+export function takeBackRead(state: RaftState, id: number): boolean {
+  if (!readsForLeader(state).includes(id)) return false;
+  const isOther = (read: WaitingRead) => read.id !== id;
+  state.waitingReads = state.waitingReads.filter(isOther);
+  state.forwardedReads = state.forwardedReads
+    .map((request) => ({ ...request, reads: request.reads.filter(isOther) }))
+    .filter(({ reads }) => reads.length > 0);
+  return true;
 }
 
 /**
@@ -139,7 +162,7 @@ export function failPendingReads(state: RaftState): void {
 }
 
 function newRead(from: MemberId | null, id: number): PendingRead {
-  return { from, id, round: null, index: 0 };
+  return { from, id, round: null, index: 0, isConfirmed: false };
 }
 
 function answerConfirmed(state: RaftState): void {
@@ -175,11 +198,13 @@ function confirmReadsByRequest(state: RaftState): void {
 function answerReads(state: RaftState, ready: (read: PendingRead) => boolean): void {
   const rest: PendingRead[] = [];
   for (const read of state.pendingReads) {
-    if (!ready(read)) {
+    if (!read.isConfirmed && ready(read)) confirm(state, read);
+    const { index } = read;
+    // A read index is also a commit index.
+    if (!read.isConfirmed || index > state.log.commit) {
       rest.push(read);
       continue;
     }
-    const index = read.round === null ? state.log.commit : read.index;
     if (read.from === null) state.ready.answerRead(read.id, index);
     else {
       const base = messageHeader(state, read.from);
@@ -187,6 +212,14 @@ function answerReads(state: RaftState, ready: (read: PendingRead) => boolean): v
     }
   }
   state.pendingReads = rest;
+}
+
+/** The quorum that confirms a read includes a member of each quorum that has committed alone. */
+function confirm(state: RaftState, read: PendingRead): void {
+  const commit = read.round === null ? state.log.commit : read.index;
+  read.index = Math.max(commit, state.reportedIndex);
+  read.round ??= state.round;
+  read.isConfirmed = true;
 }
 
 function isCurrent(state: RaftState, request: ForwardedReads): boolean {
@@ -221,5 +254,6 @@ function patienceMs(state: RaftState): number {
 
 function sendRequest(state: RaftState, request: ForwardedReads): void {
   const base = messageHeader(state, request.leader);
-  state.ready.send({ ...base, type: 'read', id: request.wireId });
+  const { reportedIndex } = state;
+  state.ready.send({ ...base, type: 'read', id: request.wireId, reportedIndex });
 }

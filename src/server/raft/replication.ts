@@ -12,6 +12,7 @@ import {
 } from './message.ts';
 import type { Progress } from './progress.ts';
 import { quorumIndex } from './quorum.ts';
+import { heedReport } from './read_index.ts';
 import { isLeader, messageHeader, type RaftState } from './state.ts';
 import { proofIn, sendLossNotice } from './storage_loss.ts';
 
@@ -43,6 +44,7 @@ export function handleAppendReply(state: RaftState, message: AppendReply): void 
   progress.lastContactMs = state.nowMs;
   progress.hasResponded = true;
   progress.hasWatchers = message.hasWatchers;
+  heedReport(state, message);
   progress.roundAcked = Math.max(progress.roundAcked, Math.min(message.round, state.round));
   if (message.accepted) {
     progress.maybeUpdate(message.index, log.firstIndex, state.round);
@@ -304,6 +306,7 @@ function sendAppend(
     round: state.round,
     quiesce: state.quiescent,
     wakeAfterMs: state.quiescent ? state.options.wakeAfterMs?.() : undefined,
+    heedsReports: true,
   };
   state.ready.send(message);
 }

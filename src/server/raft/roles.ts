@@ -20,6 +20,7 @@ export function becomeFollower(state: RaftState, term: number, leader: MemberId 
   if (term > state.term) {
     state.term = term;
     state.vote = null;
+    state.reportedIndex = 0;
   }
   if (wasLeader) leaveLeadership(state);
   state.role = 'follower';
@@ -48,6 +49,7 @@ export function becomeCandidate(state: RaftState): void {
   state.quiescent = false;
   state.term++;
   state.vote = null;
+  state.reportedIndex = 0;
   castVote(state, state.id);
   startPoll(state);
 }
@@ -67,6 +69,7 @@ export function becomeLeader(state: RaftState): void {
   state.leader = state.id;
   state.votes.clear();
   state.busyMs = state.nowMs;
+  state.leaderSilentMs = Number.POSITIVE_INFINITY;
   const { log } = state;
   for (const id of membersOf(state.config)) {
     if (id !== state.id) state.progress.set(id, new Progress(log.lastIndex + 1, state.nowMs));

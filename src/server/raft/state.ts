@@ -17,6 +17,8 @@ export interface PendingRead {
   /** The round whose acknowledgements confirm it; null until one starts. */
   round: number | null;
   index: number;
+  /** A quorum has confirmed it, and it waits only for the commit of its index. */
+  isConfirmed: boolean;
 }
 
 /** A read of this member's clients that needs the leader's read index. */
@@ -34,14 +36,19 @@ export interface ForwardedReads {
   sentMs: number;
 }
 
-/** A read in a sleeping group that waits for the voters' replies. */
+/** A question to the voters that waits for their replies. */
 export interface QuorumRead {
-  readonly id: number;
+  /** The reads that it may answer. */
+  readonly ids: readonly number[];
   readonly wireId: number;
-  /** The end of this member's log when the read began. */
+  /** The group slept when it began. Otherwise the leader was silent, and has the reads too. */
+  readonly isAsleep: boolean;
+  /** The term and the end of this member's log when it began. */
+  readonly term: number;
   readonly index: number;
-  /** The members whose logs are not longer. */
-  readonly confirmed: Set<MemberId>;
+  /** The replies so far, with this member's own. */
+  readonly lastIndexes: Map<MemberId, number>;
+  readonly durableIndexes: Map<MemberId, number>;
   /** The voters that the read has not asked, and when it asks them too. */
   readonly unasked: Set<MemberId>;
   readonly hedgeMs: number;
@@ -137,6 +144,15 @@ export interface RaftState {
   quorumReadsInRow: number;
   /** A peer has failed or was late, so each quorum read of this instance asks all voters. */
   asksAllVoters: boolean;
+  /** From when on the leader counts as silent. Never, until an append has come since the wake. */
+  leaderSilentMs: number;
+  /** The end of the log when this member last asked the voters because of that silence. */
+  askedIndex: number;
+  /**
+   * Followers may have committed up to here without the leader. A follower counts the commits that
+   * it has helped with, and a leader those that its followers have reported.
+   */
+  reportedIndex: number;
 
   quiescent: boolean;
   /** When the last work ended; null while the leader has some. */
@@ -206,6 +222,8 @@ export function startState(
     // epoch, of which 21 bits fit into an exact number: an id returns after two million starts.
     lastWireId: (initial.epoch % 2 ** 21) * 2 ** 32,
     ...awake(options, nowMs),
+    // An earlier instance has not recorded which of its entries it has reported.
+    reportedIndex: initial.lastIndex,
   };
 }
 
@@ -215,6 +233,8 @@ function awake({ quiesceAfterMs }: RaftOptions, nowMs: number) {
     quorumReadMs: Number.NEGATIVE_INFINITY,
     quorumReadsInRow: 0,
     asksAllVoters: false,
+    leaderSilentMs: Number.POSITIVE_INFINITY,
+    askedIndex: 0,
     quiescent: false,
     busyMs: nowMs,
     idleMs: quiesceAfterMs,

@@ -23,8 +23,10 @@ function packed(type: Message['type'], seed = 1): unknown[] {
 
 /** The number of trailing fields that members of earlier releases do not send. */
 const ADDED_LATER: ReadonlyMap<Message['type'], number> = new Map([
-  ['append', 1],
-  ['appendReply', 1],
+  ['append', 2],
+  ['appendReply', 2],
+  ['read', 1],
+  ['quorumReadReply', 1],
 ]);
 
 describe.each(MESSAGE_TYPES)('a message of type %s', (type) => {

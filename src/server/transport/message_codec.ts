@@ -47,6 +47,7 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['round', 'n'],
     ['quiesce', 'b'],
     ['wakeAfterMs', 'o'],
+    ['heedsReports', 'b?'],
   ]),
   layout('appendReply', [
     ['round', 'n'],
@@ -55,6 +56,7 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['hintIndex', 'n'],
     ['hintTerm', 'n'],
     ['hasWatchers', 'b?'],
+    ['reportedIndex', 'o'],
   ]),
   layout('vote', [
     ['pre', 'b'],
@@ -72,7 +74,10 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
     ['transferId', 's'],
     ['round', 'n'],
   ]),
-  layout('read', [['id', 'n']]),
+  layout('read', [
+    ['id', 'n'],
+    ['reportedIndex', 'o'],
+  ]),
   layout('readReply', [
     ['id', 'n'],
     ['index', 'n?'],
@@ -90,6 +95,7 @@ const LAYOUTS: readonly { readonly type: Message['type']; readonly fields: reado
   layout('quorumReadReply', [
     ['id', 'n'],
     ['lastIndex', 'n'],
+    ['durableIndex', 'o'],
   ]),
   layout('wake', []),
 ];

@@ -38,6 +38,7 @@ function startRun(seed: number, options: TestOptions): Run {
   const prng = seededPrng(seed);
   const size = intBetween(prng, 1, 5);
   const overrides = {
+    leaderSilenceMs: 50,
     ...options,
     prng,
     inflightAppendsMax: intBetween(prng, 1, 4),

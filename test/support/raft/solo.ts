@@ -33,7 +33,7 @@ export function append(fields: Partial<AppendRequest> = {}): AppendRequest {
 
 export function appendReply(fields: Partial<AppendReply> = {}): AppendReply {
   const nothing = { round: 0, index: 0, hintIndex: 0, hintTerm: 0, hasWatchers: false };
-  return { ...TO_ME, type: 'appendReply', accepted: true, ...nothing, ...fields };
+  return { ...TO_ME, type: 'appendReply', accepted: true, reportedIndex: 0, ...nothing, ...fields };
 }
 
 export function voteRequest(fields: Partial<VoteRequest> = {}): VoteRequest {

@@ -8,6 +8,7 @@ const count = fc.oneof(
   fc.nat(30),
   fc.constantFrom(255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1),
 );
+const optional = fc.option(count, { nil: undefined });
 const flag = fc.boolean();
 const data = fc.uint8Array({ maxLength: 40 });
 const ids = fc.array(id, { maxLength: 3 });
@@ -48,7 +49,8 @@ const MESSAGES: {
     commit: count,
     round: count,
     quiesce: flag,
-    wakeAfterMs: fc.option(count, { nil: undefined }),
+    wakeAfterMs: optional,
+    heedsReports: flag,
   }),
   appendReply: fc.record({
     type: fc.constant('appendReply'),
@@ -59,6 +61,7 @@ const MESSAGES: {
     hintIndex: count,
     hintTerm: count,
     hasWatchers: flag,
+    reportedIndex: optional,
   }),
   vote: fc.record({
     type: fc.constant('vote'),
@@ -77,7 +80,7 @@ const MESSAGES: {
     transferId: fc.string(),
     round: count,
   }),
-  read: fc.record({ type: fc.constant('read'), ...envelope, id: count }),
+  read: fc.record({ type: fc.constant('read'), ...envelope, id: count, reportedIndex: optional }),
   readReply: fc.record({
     type: fc.constant('readReply'),
     ...envelope,
@@ -88,6 +91,7 @@ const MESSAGES: {
   wake: fc.record({ type: fc.constant('wake'), ...envelope }),
   quorumReadReply: fc.record({
     type: fc.constant('quorumReadReply'),
+    durableIndex: optional,
     ...envelope,
     id: count,
     lastIndex: count,

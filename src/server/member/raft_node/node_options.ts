@@ -85,6 +85,8 @@ export function raftOptions(options: NodeOptions, machine: () => StateMachine): 
     },
     wakeCostMs: (isAlone) =>
       isAlone && machine().leaseCount === 0 ? limits.loneWakeCostMs : limits.wakeCostMs,
+    // A heartbeat may be a little late. A needless question costs only a request.
+    leaderSilenceMs: Math.ceil(1.25 * options.heartbeatIntervalMs),
     nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
     commitDelayMs: limits.commitDelayMs,
