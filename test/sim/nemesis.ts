@@ -85,6 +85,8 @@ export class Nemesis {
           () => (member.diskFactor = pick(this.#prng, [5, 30, 100])),
           () => (member.diskFactor = 1),
         );
+      case 'stall':
+        return this.#leaderOr(member).stall(this.#whileMs(), chance(this.#prng, 0.2));
       case 'failSync':
         member.failNextSync = true;
         return;

@@ -86,7 +86,7 @@ export class Network {
       return;
     }
     const link = `${from}>${to}`;
-    const delayMs = this.#latencyMs() + extraMs;
+    const delayMs = this.#latencyMs() + extraMs + (this.#find(from)?.stallLeftMs ?? 0);
     const atUs = this.#world.nowUs + Math.ceil(delayMs * 1000);
     if (atUs < (this.#lastArrivalUs.get(link) ?? 0)) coverage.add('messagesOvertaken');
     else this.#lastArrivalUs.set(link, atUs);

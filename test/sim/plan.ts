@@ -27,7 +27,7 @@ export const FAULT_KINDS = [
   'slowKinds',
   'unfence',
 ] as const;
-export type FaultKind = (typeof FAULT_KINDS)[number];
+export type FaultKind = (typeof FAULT_KINDS)[number] | 'stall';
 
 /** What a run exercises in addition to the consensus core. */
 export const PROFILES = [
@@ -74,6 +74,8 @@ export interface Plan {
   readonly faultsMs: number;
   readonly faultIntervalMs: number;
   readonly faultWeights: readonly (readonly [FaultKind, number])[];
+  /** While the faults last, every alarm is so late. */
+  readonly alarmDelayMs: number;
   readonly latencyMs: number;
   readonly lossProbability: number;
   readonly duplicateProbability: number;
@@ -172,7 +174,8 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     fullBytes: seed % 3 === 2 ? 200 + ((37 * seed) % 2_000) : Number.POSITIVE_INFINITY,
     faultsMs: electionTimeoutMs * intBetween(prng, 10, 24),
     faultIntervalMs: electionTimeoutMs * pick(prng, [0.5, 1, 2]),
-    faultWeights: faultWeights(prng, members.length),
+    faultWeights: [...faultWeights(prng, members.length), ['stall', seed % 5 < 2 ? 6 : 0]],
+    alarmDelayMs: seed % 7 === 3 ? 1_000 * (1 + (seed % 20)) : 0,
     latencyMs: (electionTimeoutMs / 100) * pick(prng, [0.2, 1, 3]),
     lossProbability: stormy ? 0.15 : pick(prng, [0, 0.01, 0.03]),
     duplicateProbability: pick(prng, [0, 0.02, 0.1]),
@@ -246,6 +249,7 @@ function withResets(plan: Plan): Plan {
     faultsMs: 25_000,
     faultIntervalMs: 3_000,
     faultWeights: [['transfer', 1]],
+    alarmDelayMs: 0,
     lossProbability: Math.min(plan.lossProbability, 0.01),
     strayProbability: 0,
     clients: 1,

@@ -36,6 +36,8 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
   protected readonly world: World;
   #queue: Transaction[] = [];
   #wakeup = 0;
+  #nextStall: { readonly ms: number; readonly endsByReset: boolean } | null = null;
+  #stalledUntilUs = 0;
   /** Falsely confirmed syncs keep their order, too. */
   #pretendedUs = 0;
 
@@ -97,6 +99,16 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
     });
   }
 
+  /** The next write takes so long. The object runs and receives meanwhile, but sends nothing. */
+  stall(ms: number, endsByReset: boolean): void {
+    this.#nextStall = { ms, endsByReset };
+  }
+
+  /** How long the output gate still holds what the object sends. */
+  get stallLeftMs(): number {
+    return Math.max(0, this.#stalledUntilUs - this.world.nowUs) / 1000;
+  }
+
   wallClockMs(): number {
     return 1_700_000_000_000 + Math.floor(this.world.nowUs / 1000) + this.wallClockJumpMs;
   }
@@ -117,14 +129,20 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
         current.track(current.alarm().then(handled));
       });
     };
-    this.world.after(Math.max(0, atMs - this.wallClockMs()), ring);
+    const { plan, nowUs, coverage } = this.world;
+    const inMs = Math.max(0, atMs - this.wallClockMs());
+    const lateMs = Math.max(0, Math.min(plan.alarmDelayMs, plan.faultsMs - nowUs / 1000 - inMs));
+    if (lateMs > 0) coverage.add('lateAlarms');
+    this.world.after(inMs + lateMs, ring);
   }
 
   sync(instance: ObjectInstance, changes: readonly DiskChange[], done: Transaction['done']): void {
     if (instance.diskFailed) return;
     if (instance.state === 'superseded') return this.#pretend(instance, done);
     const { prng, plan, faulty } = this.world;
-    const delayMs = exponential(prng, plan.syncMs) * (faulty ? this.diskFactor : 1);
+    if (changes.length > 0) this.#beginStall(instance);
+    const usualMs = exponential(prng, plan.syncMs) * (faulty ? this.diskFactor : 1);
+    const delayMs = usualMs + this.stallLeftMs;
     const last = this.#queue[this.#queue.length - 1];
     const earliestUs = last === undefined ? 0 : last.durableAtUs;
     const atUs = Math.max(this.world.nowUs + Math.ceil(delayMs * 1000), earliestUs);
@@ -137,11 +155,28 @@ export abstract class SimulatedObject<I extends ObjectInstance> implements Insta
   recoverDisk(): void {
     this.diskFactor = 1;
     this.failNextSync = false;
+    this.#nextStall = null;
+    this.#stalledUntilUs = 0;
     const soonUs = this.world.nowUs + 1_000;
     for (const transaction of this.#queue) {
       transaction.durableAtUs = Math.min(transaction.durableAtUs, soonUs);
       this.world.at(soonUs, () => this.#settle(transaction));
     }
+  }
+
+  #beginStall(instance: ObjectInstance): void {
+    const stall = this.#nextStall;
+    if (stall === null) return;
+    const { world } = this;
+    this.#nextStall = null;
+    this.#stalledUntilUs = world.nowUs + Math.ceil(stall.ms * 1000);
+    world.coverage.add('stalls');
+    if (!stall.endsByReset) return;
+    world.at(this.#stalledUntilUs, () => {
+      if (!world.faulty || this.current !== instance) return;
+      world.coverage.add('stallsEndedByReset');
+      this.crash();
+    });
   }
 
   #settle(transaction: Transaction): void {

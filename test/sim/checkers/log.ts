@@ -98,6 +98,7 @@ export class LogChecker {
         if (this.#log.commit(entry, instance.name)) {
           this.#committedIn.set(index, status.term);
           this.#checkQuorum(instance, entry);
+          if (status.role === 'follower') this.#coverage.add('commitsByFollowers');
         }
       } else if (index <= live.snapshot.index) this.#checkSnapshot(instance);
       else {
