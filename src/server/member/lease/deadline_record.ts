@@ -16,17 +16,24 @@ export interface SleepingLeases {
   /** The deadlines, and the time, by the clock of leases. */
   readonly deadlines: Iterable<readonly [id: bigint, deadlineMs: number]>;
   readonly nowMs: number;
+  /** See {@link Remaining.prolonged}. */
+  readonly prolonged: ReadonlySet<bigint>;
 }
 
 /** What is left of the leases after a sleep. */
 export interface Remaining {
   /** A lease that is missing has its full TTL. */
   readonly byLeaseMs: ReadonlyMap<bigint, number>;
-  /** No lease has less, unless its TTL is shorter. */
+  /** No lease has less, unless its TTL is shorter. Infinity after an outage. */
   readonly leastMs: number;
+  /**
+   * A late wake has prolonged these leases since their last keepalive. The next one does not, or
+   * they would never end while all alarms are late.
+   */
+  readonly prolonged: ReadonlySet<bigint>;
 }
 
-export const NO_DEADLINES: Remaining = { byLeaseMs: new Map(), leastMs: 0 };
+export const NO_DEADLINES: Remaining = { byLeaseMs: new Map(), leastMs: 0, prolonged: new Set() };
 
 /**
  * Keeps the deadlines of leases while the leader may be evicted. Without it, each wake would
@@ -46,11 +53,14 @@ export class DeadlineRecord {
   }
 
   /** Leases that do not fit in a row are left out, and get their full TTL again. */
-  write({ index, atMs, sleepMs, deadlines, nowMs }: SleepingLeases): void {
+  write({ index, atMs, sleepMs, deadlines, nowMs, prolonged }: SleepingLeases): void {
     const writer = new BinaryWriter(1_024).varint(index).varint(atMs).varint(sleepMs);
     for (const [id, deadlineMs] of deadlines) {
-      if (writer.length > limits.rowBytesMax - 16) break;
-      writer.int64(id).varint(Math.max(0, Math.ceil(deadlineMs - nowMs)));
+      if (writer.length > limits.rowBytesMax - 32) break;
+      const leftMs = Math.max(0, Math.ceil(deadlineMs - nowMs));
+      writer.int64(id).varint(leftMs);
+      // A prolonged lease stands twice, which releases before 0.5.0 read as once.
+      if (prolonged.has(id)) writer.int64(id).varint(leftMs);
     }
     this.#disk.saveValue('leaseDeadlines', writer.written.slice());
     this.#isWritten = true;
@@ -67,11 +77,17 @@ export class DeadlineRecord {
     const elapsedMs = wallClockMs - reader.varint();
     const sleepMs = reader.varint();
     const { lateWakeMs, outageMs } = limits;
-    if (elapsedMs > sleepMs + outageMs) return NO_DEADLINES;
     const sleptMs = countedMs(elapsedMs, sleepMs);
     const byLeaseMs = new Map<bigint, number>();
-    while (!reader.done) byLeaseMs.set(reader.int64(), reader.varint() - sleptMs);
-    return { byLeaseMs, leastMs: elapsedMs > sleepMs + lateWakeMs ? lateWakeMs : 0 };
+    const prolonged = new Set<bigint>();
+    while (!reader.done) {
+      const id = reader.int64();
+      if (byLeaseMs.has(id)) prolonged.add(id);
+      byLeaseMs.set(id, reader.varint() - sleptMs);
+    }
+    const lateMs = elapsedMs - sleepMs;
+    const leastMs = lateMs > outageMs ? Infinity : lateMs > lateWakeMs ? lateWakeMs : 0;
+    return { byLeaseMs, leastMs, prolonged };
   }
 
   erase(): void {

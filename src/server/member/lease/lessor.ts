@@ -49,6 +49,8 @@ export class Lessor implements Part {
   readonly #shortestTtl: ShortestTtl;
   /** What was left of the leases when the cluster fell asleep. */
   #remaining: Remaining = NO_DEADLINES;
+  /** See `prolonged` in deadline_record.ts. */
+  #prolonged = new Set<bigint>();
   /** The leases with a running TTL; null on a follower. */
   #tracked: LeaseTable | null = null;
   #checkpoints: LeaseCheckpoints | null = null;
@@ -176,7 +178,8 @@ export class Lessor implements Part {
     const atMs = this.#environment.databaseClockMs();
     const { lastIndex: index } = this.#node.status.raft;
     this.#sleptIndex = index;
-    this.#record.write({ index, atMs, sleepMs, nowMs, deadlines: tracked.deadlines() });
+    const deadlines = tracked.deadlines();
+    this.#record.write({ index, atMs, sleepMs, nowMs, deadlines, prolonged: this.#prolonged });
   }
 
   resume(): void {
@@ -268,8 +271,10 @@ export class Lessor implements Part {
   #track(row: Lease): LeaseTiming {
     const { id, generation } = row;
     const ttlMs = ttlMsOf(row);
-    const { byLeaseMs, leastMs } = this.#remaining;
-    const leftMs = Math.max(byLeaseMs.get(id) ?? ttlMs, Math.min(ttlMs, leastMs));
+    const { byLeaseMs, leastMs, prolonged } = this.#remaining;
+    const ownMs = byLeaseMs.get(id) ?? ttlMs;
+    const leftMs = Math.max(ownMs, prolonged.has(id) ? 0 : Math.min(ttlMs, leastMs));
+    if (leftMs > ownMs && leastMs > 0) this.#prolonged.add(id);
     const deadlineMs = this.#clock.nowMs() + leftMs;
     const lease = { generation, ttlMs, deadlineMs, isExpiring: false };
     this.#tracked?.add(id, lease);
@@ -281,8 +286,9 @@ export class Lessor implements Part {
     this.#tracked = new LeaseTable();
     this.#loadedUpTo = { id: null };
     this.#remaining = this.#record.take(index, this.#environment.databaseClockMs());
-    const { byLeaseMs, leastMs } = this.#remaining;
-    if (byLeaseMs.size !== this.#node.machine.leaseCount) {
+    const { byLeaseMs, leastMs, prolonged } = this.#remaining;
+    this.#prolonged = new Set(prolonged);
+    if (byLeaseMs.size !== this.#node.machine.leaseCount || leastMs === Infinity) {
       this.#checkpoints?.restarted();
       return this.#loadSome(this.#term);
     }
@@ -313,12 +319,14 @@ export class Lessor implements Part {
 
   #forget(id: bigint): void {
     this.#tracked?.delete(id);
+    this.#prolonged.delete(id);
     const waiting = this.#revocationWaiters.get(id) ?? [];
     this.#revocationWaiters.delete(id);
     for (const wake of waiting) wake();
   }
 
   #extend(id: bigint, { ttlMs }: LeaseTiming): void {
+    this.#prolonged.delete(id);
     this.#tracked?.extend(id, this.#clock.nowMs() + ttlMs);
   }
 
