@@ -178,8 +178,9 @@ export class LeaseRenewer {
   async #askLeader(ids: readonly bigint[], areHeld: boolean): Promise<readonly bigint[]> {
     const request = create(RenewLeasesRequestSchema, { leaseIds: [...ids], areHeld });
     const { renewLeases } = Leader.method;
-    const { ttls } = await this.#leaderClient.call(renewLeases, request, ANONYMOUS);
-    return ttls;
+    const told = await this.#leaderClient.ask(renewLeases, request, ANONYMOUS);
+    if (told === null) throw EtcdError.of('leaderChanged');
+    return told.ttls;
   }
 
   #withTimeout(work: Promise<unknown>): Promise<unknown> {

@@ -8,8 +8,8 @@ import { assert } from '../../../shared/lib/assert.ts';
 import type { MemberId } from '../../raft/message.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 
-export type ProposalOutcome =
-  | { readonly result: ApplyResult; readonly error?: undefined }
+export type ProposalOutcome<Result = ApplyResult> =
+  | { readonly result: Result; readonly error?: undefined }
   | { readonly error: EtcdError; readonly result?: undefined };
 
 /** The parts of a command without its sequence number. */

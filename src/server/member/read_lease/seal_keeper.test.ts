@@ -11,6 +11,7 @@ import { ReadLeasesRequestSchema, SealPhase } from '../../../shared/api/gen/read
 import { DeleteRangeRequestSchema } from '../../../shared/api/gen/rpc_pb.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
+import type { WriteResult } from '../requests/raft_requests.ts';
 import { waitAtLeast } from './lease_wait.ts';
 
 const SEAL = { case: 'seal', value: create(SealSchema) } as const;
@@ -27,8 +28,11 @@ function sealedMember(...keys: string[]): FakeMember {
 }
 
 /** Increments a counter under the prefix. The list gets the outcome. */
-function count(member: FakeMember, context: Partial<typeof ANONYMOUS> = {}): ProposalOutcome[] {
-  const outcomes: ProposalOutcome[] = [];
+function count(
+  member: FakeMember,
+  context: Partial<typeof ANONYMOUS> = {},
+): ProposalOutcome<WriteResult>[] {
+  const outcomes: ProposalOutcome<WriteResult>[] = [];
   const value = increment('flags/n');
   member.requests.write({ case: 'increment', value }, value, { ...ANONYMOUS, ...context }, (each) =>
     outcomes.push(each),

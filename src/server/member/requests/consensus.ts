@@ -5,7 +5,8 @@ import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import type { ApplyResult } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { MayPass } from '../raft_node/pending_reads.ts';
-import type { ProposalCallback, RaftRequests, ReadKind } from './raft_requests.ts';
+import type { ProposalOutcome } from '../raft_node/proposals.ts';
+import type { RaftRequests, ReadKind, WriteResult } from './raft_requests.ts';
 
 /** Writes and linearizable reads with promises, on top of the callbacks of {@link RaftRequests}. */
 export class Consensus {
@@ -23,7 +24,7 @@ export class Consensus {
   }
 
   /** Like `propose`, under the idempotency key of the call: see {@link RaftRequests.write}. */
-  write(request: Command['request'], sent: Message, context: CallContext): Promise<ApplyResult> {
+  write(request: Command['request'], sent: Message, context: CallContext): Promise<WriteResult> {
     return new Promise((resolve, reject) => {
       this.#requests.write(request, sent, context, settling(resolve, reject));
     });
@@ -63,9 +64,7 @@ export class Consensus {
 }
 
 /** Settles a promise with the outcome of a proposal. */
-function settling(
-  resolve: (result: ApplyResult) => void,
-  reject: (error: EtcdError) => void,
-): ProposalCallback {
-  return ({ result, error }) => (error ? reject(error) : resolve(result));
+function settling<T>(resolve: (result: T) => void, reject: (error: EtcdError) => void) {
+  return (outcome: ProposalOutcome<T>) =>
+    outcome.error ? reject(outcome.error) : resolve(outcome.result);
 }

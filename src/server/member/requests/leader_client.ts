@@ -61,6 +61,28 @@ export class LeaderClient {
     }
   }
 
+  /**
+   * Like {@link call}, for a request that may be repeated. A stalled leader breaks no connection.
+   * @returns null as soon as the member knows another leader, which may be the member itself
+   */
+  async ask<O extends DescMessage>(
+    method: DescMethod & { output: O },
+    request: MessageShape<DescMessage>,
+    context: CallContext,
+  ): Promise<MessageShape<O> | null> {
+    const environment = this.#environment;
+    const asked = this.#node.soft.leader;
+    let cancel = () => {};
+    const replaced = new Promise<null>((resolve) => {
+      const check = (): void => {
+        if ((this.#node.soft.leader ?? asked) !== asked) resolve(null);
+        else cancel = environment.setTimer(check, environment.config.heartbeatIntervalMs);
+      };
+      check();
+    });
+    return Promise.race([this.call(method, request, context), replaced]).finally(() => cancel());
+  }
+
   async #forward<O extends DescMessage>(
     method: DescMethod & { output: O },
     request: MessageShape<DescMessage>,

@@ -6,6 +6,7 @@ import { ClusterVersionSetSchema } from '../../../shared/api/gen/command_pb.ts';
 import { ETCD_CLUSTER_VERSION } from '../../../shared/config/etcd_version.ts';
 import { FEATURE_LEVEL } from '../../../shared/config/features.ts';
 import type { ProposalOutcome } from '../raft_node/proposals.ts';
+import type { WriteResult } from './raft_requests.ts';
 
 const CONTEXT = { token: null, timeoutMs: null, requireLeader: false };
 
@@ -17,7 +18,7 @@ describe('a write with an idempotency key during an upgrade', () => {
       member.apply({ case: 'clusterVersionSet', value: create(ClusterVersionSetSchema, fields) });
     };
     const send = (since: number) =>
-      new Promise<ProposalOutcome>((done) => {
+      new Promise<ProposalOutcome<WriteResult>>((done) => {
         const value = put('a');
         const context = { ...CONTEXT, idempotency: { key: 'k', since } };
         member.requests.write({ case: 'put', value }, value, context, done);

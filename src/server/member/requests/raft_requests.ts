@@ -13,7 +13,7 @@ import {
 import { hasClass, isRefusal } from '../../../shared/api/errors/classify.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Idempotency } from '../../../shared/api/gen/command_pb.ts';
-import { type IdempotencyKey, REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
+import { type IdempotencyKey, isDefinite, REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
 import { writesOf } from '../../../shared/api/txn_operations.ts';
 import { withinQuota } from '../../../shared/config/disk.ts';
 import { isEnabled, levelOf } from '../../../shared/config/features.ts';
@@ -21,6 +21,7 @@ import { READ_LEASE_WAIT_MS_MAX } from '../../../shared/config/reads/read_lease.
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
 import { NO_SPACE } from '../../state/alarm.ts';
+import type { ApplyResult } from '../../state/apply_result.ts';
 import { authorize } from '../../state/auth/command_rules.ts';
 import type { VersionInfo } from '../../state/cluster_version.ts';
 import { STALE_TERM } from '../../state/entry.ts';
@@ -54,6 +55,11 @@ const NEVER_MS = Number.NEGATIVE_INFINITY;
 
 /** Called once, with the result of applying the write (never an error result) or with an error. */
 export type ProposalCallback = (outcome: ProposalOutcome) => void;
+
+/** What a write with an idempotency key has, also if its result comes from the record. */
+export type WriteResult = Pick<ApplyResult, 'response' | 'refusal' | 'revision' | 'firstRevision'>;
+
+export type WriteCallback = (outcome: ProposalOutcome<WriteResult>) => void;
 
 /**
  * Passes the clients' requests to the node: checks them, sets their deadlines, translates timeouts,
@@ -115,6 +121,38 @@ export class RaftRequests {
     request: CommandRequest,
     sent: SentRequest,
     context: CallContext,
+    done: WriteCallback,
+  ): void {
+    if (!context.idempotency?.since || this.#node.soft.role === 'leader') {
+      return this.#writeWhenKnown(request, sent, context, done);
+    }
+    // A leader that is silent may have sent the first attempt. A read does not wait for it.
+    let isOver = false;
+    const end: WriteCallback = (outcome) => {
+      if (isOver) return;
+      isOver = true;
+      done(outcome);
+    };
+    this.#writeWhenKnown(request, sent, context, end);
+    const recall = async (): Promise<void> => {
+      await this.#catchUp(context);
+      const first = isOver ? null : this.#recorded(request, sent, context);
+      if (first?.error && isDefinite(first.error.code)) end({ error: first.error });
+      if (!first?.response) return;
+      const { response, firstRevision = null } = first;
+      const { revision } = this.#node.machine;
+      end({ result: { response, firstRevision, revision, refusal: null } });
+    };
+    // The proposal reports every failure.
+    recall().catch((error) => {
+      if (!(error instanceof EtcdError)) throw error;
+    });
+  }
+
+  #writeWhenKnown(
+    request: CommandRequest,
+    sent: SentRequest,
+    context: CallContext,
     done: ProposalCallback,
   ): void {
     const isIncrement = hasIncrement(request);
@@ -145,12 +183,17 @@ export class RaftRequests {
     if (request.case === 'txn' && isReadOnlyTxn(request.value)) return null;
     const isFinal = error.code === Code.resourceExhausted && !isRefusal(error.message);
     if (isFinal) await this.#catchUp(context);
-    const idempotency = this.#digestsOf(key, request.value as SentRequest, context);
-    const caller = this.#authentication.access.caller(context);
-    const nowMs = this.#environment.wallClockMs();
-    const first = this.#node.machine.recall(caller, request, idempotency, nowMs);
+    const first = this.#recorded(request, request.value as SentRequest, context);
     // The key of another request says nothing about this one, whose error a client may act on.
     return first?.error?.code === Code.invalidArgument ? null : first;
+  }
+
+  #recorded(request: CommandRequest, sent: SentRequest, context: CallContext) {
+    const { machine } = this.#node;
+    if (!context.idempotency || !machine.supports('idempotencyKeys')) return null;
+    const idempotency = this.#digestsOf(context.idempotency, sent, context);
+    const caller = this.#authentication.access.caller(context);
+    return machine.recall(caller, request, idempotency, this.#environment.wallClockMs());
   }
 
   /** Proposes a command of the member itself, without the checks for clients. */

@@ -33,8 +33,10 @@ export function leaseService(member: RunningMember): Route[] {
       return { header: member.header(), ID, TTL };
     }),
     unary(Lease.method.leaseTimeToLive, async (request, context) => {
-      if (!member.lessor.leading)
-        return member.leaderClient.call(Lease.method.leaseTimeToLive, request, context);
+      while (!member.lessor.leading) {
+        const told = await member.leaderClient.ask(Lease.method.leaseTimeToLive, request, context);
+        if (told !== null) return told;
+      }
       await member.readable({ case: 'leaseTimeToLive', value: request }, context);
       return member.longReads.run(() => timeToLive(member, request, context), context);
     }),

@@ -221,6 +221,8 @@ export class StreamEndpoint {
     }
     const hungUp = new AbortController();
     const streamingResponse = new StreamingResponse(() => [[...EARLY_HEAD]], this.#nowMs());
+    // At every second sweep, so that the gateway need not probe: see `laterProbeMs`.
+    streamingResponse.heartbeatMs = limits.streamSweepMs / 2;
     streamingResponse.whenGone(() => hungUp.abort());
     streamingResponse.whenOver(() => streams.forget(streamingResponse));
     streams.addHeartbeat(streamingResponse);

@@ -17,6 +17,7 @@ export class StreamingResponse {
   #response: Promise<Response> | null;
   /** Without it, the response has heartbeats. */
   whenIdle: CallContext['whenIdle'];
+  heartbeatMs: number = limits.streamHeartbeatMs;
   readonly #headers: () => HeadersInit;
   #respond: (response: Response) => void = () => {};
   #controller: ReadableStreamDefaultController<Uint8Array> | null = null;
@@ -131,7 +132,7 @@ export class StreamingResponse {
     const busy = this.begun && (buffered > 0 || taken !== this.#takenBytes);
     this.#takenBytes = taken;
     if (busy) this.#idleSinceMs = nowMs;
-    const silenceMs = this.whenIdle && !isFull ? limits.streamProbeMs : limits.streamHeartbeatMs;
+    const silenceMs = this.whenIdle && !isFull ? limits.streamProbeMs : this.heartbeatMs;
     if (this.whenIdle === 'nothing' || nowMs - this.#idleSinceMs < silenceMs) return;
     this.#idleSinceMs = nowMs;
     this.write(filler());
