@@ -36,7 +36,8 @@ export interface MemberEnvironment extends NodeEnvironment {
   databaseClockMs(): number;
   /**
    * `nowMs`, if no timer holds it back; otherwise null. The platform's clock does not pass a timer
-   * until its callback has run, so that callback gets no reading either.
+   * until its callback has run, so that callback gets no reading either. It includes the time by
+   * which that clock is behind SQLite's.
    */
   trustedNowMs(): number | null;
   /**

@@ -69,7 +69,12 @@ export class ObjectPlatform {
     if (++this.#slices % limits.slicesPerAlarm === 0) inBackground(this.alarm.set(Date.now()));
     this.after(callback, slicePauseMs(lagMs, restMs));
   };
-  readonly trustedNowMs = () => this.#timers.trustedNowMs();
+  /** In a busy object `Date.now()` can lag by seconds, although its timers are punctual. */
+  readonly trustedNowMs = () => {
+    const nowMs = this.#timers.trustedNowMs();
+    return nowMs === null ? null : nowMs + Math.max(0, this.#databaseClockMs() - Date.now());
+  };
+  readonly #databaseClockMs: () => number;
   readonly schedule: Schedule = (callback, ms) => this.#timers.schedule(callback, ms);
   /** Resolves when everything written so far is durable. */
   readonly sync = () => this.ctx.storage.sync();
@@ -81,6 +86,7 @@ export class ObjectPlatform {
   constructor(ctx: DurableObjectState) {
     this.ctx = ctx;
     this.sql = new Sql(ctx.storage.sql as unknown as SqlBackend);
+    this.#databaseClockMs = databaseClock(this.sql);
     this.alarm = new MemberAlarm(ctx.storage, this.sql.counters);
     this.meter = new MetricsRecorder(this.sql, this.nowMs, undefined, (work) =>
       this.schedule(work, 0),
@@ -120,7 +126,7 @@ export class ObjectPlatform {
     return {
       nowMs: this.nowMs,
       wallClockMs: () => Date.now(),
-      databaseClockMs: databaseClock(this.sql),
+      databaseClockMs: this.#databaseClockMs,
       trustedNowMs: this.trustedNowMs,
       prng: cryptoRandom(),
       setTimer: this.after,
