@@ -193,7 +193,7 @@ describe('plain endpoints', () => {
     expect(response.status).toBe(503);
     expect(await response.json()).toEqual({
       health: 'false',
-      reason: 'etcdserver: request timed out, possibly due to connection lost',
+      reason: expect.stringMatching(/^etcdserver: request timed out, .*m3 has failed: lost$/),
     });
     expect((await members.fetch('/readyz')).status).toBe(503);
   });

@@ -398,7 +398,8 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     return plainAnswer(path, { ...reply, body: reply.body + bill });
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== Code.unavailable) throw error;
-    return plainAnswer(path, unhealthyReply(path, error.message));
+    const cause = typeof error.cause === 'string' ? `: ${error.cause}` : '';
+    return plainAnswer(path, unhealthyReply(path, error.message + cause));
   }
 }
 

@@ -54,6 +54,15 @@ export function traitsOf(body: string): BodyTraits {
   return traits;
 }
 
+/** Of a waiter at a lock. Without a lease, each attempt gets one, and so a place of its own. */
+export function namesLease(body: string): boolean {
+  try {
+    return BigInt(JSON.parse(body).lease) !== 0n;
+  } catch {
+    return false;
+  }
+}
+
 /** The position after the string that begins at `start`, or the end of the text. */
 function stringEnd(text: string, start: number): number {
   for (let quote = text.indexOf('"', start + 1); quote >= 0; quote = text.indexOf('"', quote + 1)) {

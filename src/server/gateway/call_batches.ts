@@ -7,7 +7,13 @@ import { within } from '../../shared/lib/timers.ts';
 import { SubrequestsSpent } from './subrequests.ts';
 
 /** Chooses a member, and asks it. @throws EtcdError if there is no reply */
-export type Send = (ask: (member: MemberRpc) => Promise<CallReply>) => Promise<CallReply>;
+export type Send = (
+  ask: (member: MemberRpc) => Promise<CallReply>,
+  whenSilent?: Silent,
+) => Promise<CallReply>;
+
+/** Of a write with an idempotency key: see `silent` in api/silence.ts. */
+type Silent = (() => boolean) | undefined;
 
 /** Sends a write again under its idempotency key. Null: the reply proves nothing. */
 export type Repeat = () => Promise<CallReply | null>;
@@ -17,6 +23,7 @@ type Result = BatchResult | undefined;
 
 interface Waiting {
   readonly call: BatchedCall;
+  readonly whenSilent: Silent;
   resolve(result: Result): void;
   reject(error: unknown): void;
 }
@@ -84,6 +91,7 @@ export class CallBatches {
     call: BatchedCall,
     send: Send,
     repeat?: Repeat,
+    whenSilent?: Silent,
   ): Promise<Result> {
     const isShared = isKeptAlive && this.#mayShare;
     const key = isShared ? `shared ${route}` : route;
@@ -96,7 +104,7 @@ export class CallBatches {
     const expected = load?.expected ?? 0;
     // Calls that come one after another would only wait for the timer.
     if (load?.open === 0 && expected === 1 && !known) {
-      const sent = send((member) => member.call(...call));
+      const sent = send((member) => member.call(...call), whenSilent);
       return counted(load, 1, sent);
     }
     const batch = known ?? {
@@ -109,7 +117,7 @@ export class CallBatches {
     };
     const flush = () => this.#flush(key, batch, send);
     const result = new Promise<Result>((resolve, reject) => {
-      batch.waiting.push({ call, resolve, reject });
+      batch.waiting.push({ call, whenSilent, resolve, reject });
     });
     if (!known) this.#open.set(key, batch);
     if (batch.waiting.length === batchLimits.callsMax) this.#open.delete(key);
@@ -162,14 +170,17 @@ export class CallBatches {
   async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
     if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
     const batch = waiting.map(({ call }) => call);
-    const reply = await send(async (member) => {
+    const ask = async (member: MemberRpc) => {
       try {
         return await member.batch(batch, isShared);
       } catch (error) {
         if (isUnknownMethod(error)) return UNSUPPORTED;
         throw error;
       }
-    });
+    };
+    // A batch of reads goes to a second member as a whole. Of writes, each keyed one goes alone.
+    const tellAll = () => waiting.filter(({ whenSilent }) => whenSilent?.() === false).length === 0;
+    const reply = await send(ask, waiting.some((each) => each.whenSilent) ? tellAll : undefined);
     if (reply.retry) return batch.map(() => reply);
     if (!reply.results) this.#unsupportedUntilMs = Date.now() + batchLimits.unsupportedMs;
     return reply.results ?? [];

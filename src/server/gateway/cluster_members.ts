@@ -9,6 +9,7 @@ import {
 } from '../../shared/api/placement/location.ts';
 import type { MemberHint } from '../../shared/api/placement/member_hint.ts';
 import { type Origin, placeOf } from '../../shared/api/placement/origin.ts';
+import { Hedges } from '../../shared/api/silence.ts';
 import { type Feature, isEnabled } from '../../shared/config/features.ts';
 import { limits } from '../../shared/config.ts';
 import { assert, must } from '../../shared/lib/assert.ts';
@@ -16,6 +17,7 @@ import { CallBatches } from './call_batches.ts';
 import { Distances, type Layout, type Timing } from './distances.ts';
 import type { MemberNamespace, RetryOptions, Settings } from './gateway_config.ts';
 import { MemberLoad } from './member_load.ts';
+import { PlatformErrors } from './platform_errors.ts';
 import { ClusterReplicas } from './replicas/cluster_replicas.ts';
 
 /** The name of a member's object in the namespace. */
@@ -72,6 +74,8 @@ export class Cluster {
   #layout: Layout | null = null;
   readonly #distances = new Distances();
   readonly load = new MemberLoad();
+  readonly hedges = new Hedges();
+  readonly errors: PlatformErrors;
   readonly batches: CallBatches;
   readonly replicas: ClusterReplicas;
 
@@ -80,6 +84,7 @@ export class Cluster {
     this.#namespace = namespace;
     this.#settings = settings;
     this.#origin = origin;
+    this.errors = new PlatformErrors(settings);
     this.batches = new CallBatches(settings.sharesBatches);
     this.#jurisdiction = settings.jurisdiction;
     this.#members = settings.members;
@@ -105,6 +110,16 @@ export class Cluster {
   /** All known members of this deployment. */
   get names(): readonly string[] {
     return [...this.#members, ...this.#learners];
+  }
+
+  /** Whether the gateway has a choice of members. */
+  get hasPeers(): boolean {
+    return this.#members.length > 1;
+  }
+
+  /** Whether a second attempt would find a member that is not silent. */
+  get hasResponsive(): boolean {
+    return this.#members.some((member) => !this.load.isSilent(member));
   }
 
   has(member: string): boolean {
@@ -141,8 +156,8 @@ export class Cluster {
 
   /** The next member to try, or null if all have been tried. */
   another(tried: readonly string[]): string | null {
-    if (!tried.includes(this.#preferred)) return this.#preferred;
-    return this.#members.find((member) => !tried.includes(member)) ?? null;
+    const left = this.load.responsive(this.#members.filter((member) => !tried.includes(member)));
+    return left.includes(this.#preferred) ? this.#preferred : (left[0] ?? null);
   }
 
   /**

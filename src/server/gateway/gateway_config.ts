@@ -11,6 +11,7 @@ import {
 import { type ReplicaSettings, readReplicas } from '../../shared/api/placement/replicas.ts';
 import { defaults } from '../../shared/config.ts';
 import { EnvReader, SettingsError } from '../../shared/lib/env_reader.ts';
+import { parseLogLevel } from '../../shared/lib/log_level.ts';
 import { readPairs } from '../../shared/lib/pairs.ts';
 import {
   type NamedClusterEnv,
@@ -55,6 +56,7 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly ETCD_NAME?: string;
   readonly ETCD_INITIAL_CLUSTER?: string;
   readonly ETCD_LOCATION_HINTS?: string;
+  readonly ETCD_LOG_LEVEL?: string;
   readonly ETCD_CORS?: string;
   readonly ETCD_ENABLE_V2?: string;
   readonly ETCD_HOST_WHITELIST?: string;
@@ -102,6 +104,7 @@ export interface Settings {
   readonly sendsHeartbeats: boolean;
   /** Whether the other idle streams get probes. Null: only if nothing else reveals a departure. */
   readonly sendsProbes: boolean | null;
+  readonly logsWarnings: boolean;
   /** Whether the v2 API is enabled. */
   readonly v2: boolean;
   /** Null if the discovery service is off. */
@@ -135,6 +138,8 @@ export function settingsOf(env: GatewayVariables): Settings {
     sharesBatches: read.flag('EDGETCD_SHARED_BATCHES', true),
     sendsHeartbeats: read.flag('EDGETCD_STREAM_HEARTBEATS', false),
     sendsProbes: env.EDGETCD_STREAM_PROBES ? read.flag('EDGETCD_STREAM_PROBES', true) : null,
+    // The members reject an unknown level.
+    logsWarnings: parseLogLevel(env.ETCD_LOG_LEVEL ?? '') !== 'error',
     // On by default, unlike in etcd 3.4.
     v2: read.flag('ETCD_ENABLE_V2', true),
     discovery: discoverySettings(read, open),

@@ -6,10 +6,18 @@ import { limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
 import { disconnect } from '../../shared/lib/disconnect.ts';
 import { pause, within } from '../../shared/lib/timers.ts';
+import { namesLease } from './body_traits.ts';
+import type { Cluster } from './cluster_members.ts';
 import type { Deployment } from './deployment.ts';
 import { methodResponse } from './http/responses.ts';
-import { callWithFailover, destinationOf } from './member_call.ts';
+import { callWithFailover, destinationOf, type RoutingHints } from './member_call.ts';
 import { openEndedHeaders } from './open_stream.ts';
+
+interface WaitingCall {
+  readonly path: string;
+  readonly body: string;
+  readonly context: CallContext;
+}
 
 /** White space, which JSON allows before and after a value. */
 const BLANK_BYTE = 0x0a;
@@ -43,15 +51,13 @@ function lengthFor(requestBody: string): number {
 export async function respondWhenDone(
   request: Request,
   site: Deployment,
-  call: { readonly path: string; readonly body: string; readonly context: CallContext },
+  call: WaitingCall,
 ): Promise<Response> {
   const hungUp = new AbortController();
   request.signal.addEventListener('abort', () => hungUp.abort());
   // The event does not fire again for a client that disconnected while its request was read.
   if (request.signal.aborted) hungUp.abort();
-  const reply = callWithFailover(site.cluster, destinationOf(request, false), (member) =>
-    askWaiting(member, call, hungUp.signal),
-  );
+  const reply = callWaiting(site.cluster, destinationOf(request, false), call, hungUp.signal);
   const first = await within(limits.streamHeartbeatMs, reply);
   if (first !== 'late') return methodResponse(first.status, first.body);
   const lengthBytes = lengthFor(call.body);
@@ -60,20 +66,63 @@ export async function respondWhenDone(
   return new Response(readable, { headers: openEndedHeaders() });
 }
 
-/** Calls the member in a way that tells it when the client has disconnected. */
-export async function askWaiting(
-  member: MemberRpc,
-  { path, body, context }: { path: string; body: string; context: CallContext },
+/**
+ * Waits for a lock or an election. If its member is silent, the call also waits at a second one,
+ * for the same key. The first call stays open until one has won: its end would remove that key.
+ * @throws EtcdError if there is no reply
+ */
+export function callWaiting(
+  cluster: Cluster,
+  to: RoutingHints,
+  call: WaitingCall,
   signal: AbortSignal,
+): Promise<CallReply> {
+  const send = (own: RoutingHints, left: AbortSignal) =>
+    callWithFailover(cluster, { ...own, waits: true }, (member, heard) =>
+      askWaiting(member, call, left, heard),
+    );
+  if (to.endpoint !== null || !cluster.hasPeers || !namesLease(call.body)) return send(to, signal);
+  const over = new AbortController();
+  const hangUp = () => over.abort();
+  if (signal.aborted) hangUp();
+  signal.addEventListener('abort', hangUp);
+  const isFinal = ({ status }: CallReply) => status === 200;
+  const again = () => callWaiting(cluster, to, call, over.signal);
+  return cluster.hedges
+    .run({
+      first: (whenSilent) => send({ ...to, whenSilent }, over.signal),
+      hasOther: () => cluster.hasResponsive,
+      second: () => again().then((reply) => (isFinal(reply) ? reply : null)),
+      isFinal,
+    })
+    .finally(hangUp);
+}
+
+/** Calls the member in a way that tells it when the client has disconnected. */
+async function askWaiting(
+  member: MemberRpc,
+  { path, body, context }: WaitingCall,
+  signal: AbortSignal,
+  heard: () => void,
 ): Promise<CallReply> {
   const call = encodeStreamCall(
     { delivery: 'wait', path, context },
     { method: 'POST', body, signal, headers: [[...EARLY_HEAD]] },
   );
   const response = await member.fetch(call);
-  if (response.headers.has(EARLY_HEAD[0])) return (await response.json()) as CallReply;
+  if (response.headers.has(EARLY_HEAD[0])) return afterHeartbeats(response, heard);
   const hints = decodeHints(response.headers);
   return { status: response.status, body: await response.text(), ...hints };
+}
+
+async function afterHeartbeats({ body }: Response, heard: () => void): Promise<CallReply> {
+  const decoder = new TextDecoder();
+  let text = '';
+  for await (const chunk of body ?? []) {
+    heard();
+    text = (text + decoder.decode(chunk, { stream: true })).trimStart();
+  }
+  return JSON.parse(text) as CallReply;
 }
 
 /**

@@ -7,13 +7,14 @@ import {
 } from '../../shared/api/errors/outcome.ts';
 import { isRead } from '../../shared/api/methods.ts';
 import type { Origin } from '../../shared/api/placement/origin.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { pause } from '../../shared/lib/timers.ts';
 import type { BodyTraits } from './body_traits.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
 import { releaseOf } from './http/large_bodies.ts';
-import { invocationOf, originOf, workerContext } from './invocation.ts';
+import { type Invocation, invocationOf, originOf, workerContext } from './invocation.ts';
 import { refuseIfSpent, SubrequestsSpent } from './subrequests.ts';
 
 /**
@@ -48,6 +49,14 @@ export interface RoutingHints {
   readonly traits?: BodyTraits | undefined;
   /** For a large body: the gateway calls it when the write waits for read leases at a member. */
   readonly release?: (() => void) | undefined;
+  /** A transaction without writes. It goes where a write goes, but may be sent twice. */
+  readonly isReadOnly?: boolean;
+  /** A waiter at a lock. */
+  readonly waits?: boolean;
+  /** Lets a probe outlast the response, so that the gateway learns when a stall has ended. */
+  readonly background?: Invocation['context'];
+  /** The caller makes its own second attempt: see `silent` in api/silence.ts. */
+  readonly whenSilent?: (() => boolean) | undefined;
 }
 
 /** For requests of the gateway itself, which no client is near. */
@@ -71,10 +80,12 @@ const RESUMES_IN_OWN_REQUEST =
 export function callDestination(request: Request, path: string, traits?: BodyTraits): RoutingHints {
   const read = isRead(path);
   const confirms = read && !traits?.isSerializable;
-  const isKeptAlive = RESUMES_IN_OWN_REQUEST && workerContext(invocationOf(request)) !== undefined;
+  const destination = destinationOf(request, read);
+  const isKeptAlive = RESUMES_IN_OWN_REQUEST && destination.background !== undefined;
+  const isReadOnly = path === '/v3/kv/txn' && traits?.writes === false;
   const avoidLeader = isCpuHeavy(path);
   const own = { avoidLeader, shared: read, confirms, isKeptAlive, release: releaseOf(request) };
-  return { ...destinationOf(request, read), ...own, traits };
+  return { ...destination, ...own, isReadOnly, traits };
 }
 
 /** Reads the destination from a request. */
@@ -83,6 +94,7 @@ export function destinationOf(request: Request, read: boolean): RoutingHints {
     read,
     endpoint: request.headers.get('x-etcd-endpoint'),
     origin: originOf(request),
+    background: workerContext(invocationOf(request)),
     avoidLeader: false,
     shared: false,
   };
@@ -97,19 +109,49 @@ const PLATFORM_RETRY = { timeoutMs: limits.objectRetryMs } as const;
 /** The parts of a reply that {@link callWithFailover} needs; it passes the rest on unread. */
 interface Reply extends ClusterHints {
   readonly retry: boolean;
+  readonly status?: number;
   readonly isAbsent?: boolean;
   readonly servedMs?: number;
+}
+
+/** @param heard for a call whose member sends heartbeats before its reply */
+export type Ask<T> = (member: MemberRpc, heard: () => void) => Promise<T>;
+
+/**
+ * Calls a cluster. A read also goes to a second member if the first is silent, unless the caller
+ * has its own rule for that.
+ * @param discard frees what the later of two replies holds
+ * @throws EtcdError if there is no reply
+ */
+export function callWithFailover<T extends Reply>(
+  cluster: Cluster,
+  destination: RoutingHints,
+  ask: Ask<T>,
+  discard?: (reply: T) => void,
+): Promise<T> {
+  const { read, isReadOnly, endpoint, isScrape, whenSilent } = destination;
+  const isForAny = (read || isReadOnly) && endpoint === null && !isScrape;
+  if (!isForAny || whenSilent || !cluster.hasPeers) return callCluster(cluster, destination, ask);
+  return cluster.hedges.run({
+    first: (silent) => callCluster(cluster, { ...destination, whenSilent: silent }, ask),
+    hasOther: () => cluster.hasResponsive,
+    second: async () => {
+      const reply = await callWithFailover(cluster, destination, ask, discard);
+      // The first member may still serve what this one cannot.
+      return reply.retry || reply.status === 429 || (reply.status ?? 0) >= 500 ? null : reply;
+    },
+    discard,
+  });
 }
 
 /**
  * Calls a cluster, and first creates it if a client uses it for the first time. A new gateway knows
  * only the first member of a named cluster, and looks for others if that one is unreachable.
- * @throws EtcdError if there is no reply
  */
-export async function callWithFailover<T extends Reply>(
+async function callCluster<T extends Reply>(
   cluster: Cluster,
   destination: RoutingHints,
-  ask: (member: MemberRpc) => Promise<T>,
+  ask: Ask<T>,
 ): Promise<T> {
   try {
     const reply = await callMembers(cluster, destination, ask);
@@ -154,12 +196,12 @@ const FOUNDING_PAUSE_MS = 50;
 async function callMembers<T extends Reply>(
   cluster: Cluster,
   destination: RoutingHints,
-  ask: (member: MemberRpc) => Promise<T>,
+  ask: Ask<T>,
 ): Promise<T> {
   const tried: string[] = [];
   let refusal: T | null = null;
   // A function, because an error records its stack, and most calls need none.
-  let failure = connectionLost;
+  let failure = () => connectionLost();
   const { endpoint } = destination;
   if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
   let member: string | null = firstMember(cluster, destination);
@@ -169,7 +211,10 @@ async function callMembers<T extends Reply>(
     const startMs = Date.now();
     try {
       const isLast = !destination.read || endpoint !== null || cluster.another(tried) === null;
-      const reply = await ask(isLast ? cluster.stub(member, PLATFORM_RETRY) : cluster.stub(member));
+      const stub = isLast ? cluster.stub(member, PLATFORM_RETRY) : cluster.stub(member);
+      const reply = await (cluster.hasPeers
+        ? watched(cluster, member, destination, (heard) => ask(stub, heard))
+        : ask(stub, ignore));
       cluster.learn(reply);
       const { servedMs } = reply;
       if (servedMs !== undefined) {
@@ -183,13 +228,14 @@ async function callMembers<T extends Reply>(
     } catch (error) {
       refuseIfSpent(error);
       const outcome = outcomeOfPlatformError(error);
+      const cause = cluster.errors.report(member, error);
       if (outcome === 'none') {
         cluster.load.spare(member);
-        failure = overloaded;
+        failure = () => Object.assign(overloaded(), { cause });
       } else {
         cluster.load.failed(member);
         cluster.failed(member);
-        failure = connectionLost;
+        failure = () => connectionLost(cause);
       }
       if (!mayRepeat(outcome, destination.read)) throw failure();
     } finally {
@@ -201,12 +247,49 @@ async function callMembers<T extends Reply>(
   return refusal;
 }
 
+function ignore(): void {}
+
+/**
+ * Makes a call, and finds out meanwhile whether the member is silent. One that responds without a
+ * leader counts as silent too: it may be cut off from the others.
+ */
+export async function watched<T extends Partial<ClusterHints>>(
+  cluster: Cluster,
+  member: string,
+  { read, waits, background, whenSilent }: Partial<RoutingHints>,
+  call: (heard: () => void) => Promise<T>,
+): Promise<T> {
+  const responsiveness = cluster.load.responsivenessOf(member);
+  const sent = call(() => responsiveness.heard());
+  const ended = responsiveness.watch({
+    isRead: read === true,
+    waits,
+    probesMax: silenceLimits.gatewayProbesMax,
+    probe: async () => {
+      // No ticket is empty, so the member replies at once, and names its leader.
+      const probe = cluster.object(member).late('');
+      // Other requests may wait for the batch of this one, although a second member has served it.
+      background?.waitUntil(Promise.allSettled([probe, sent]));
+      return (await probe).leader !== null;
+    },
+    silent: whenSilent ?? (() => true),
+  });
+  let isServed = false;
+  try {
+    const reply = await sent;
+    isServed = Boolean(reply.leader);
+    return reply;
+  } finally {
+    ended(isServed);
+  }
+}
+
 function firstMember(cluster: Cluster, destination: RoutingHints): string {
   const { read, endpoint, origin, confirms, avoidLeader, shared } = destination;
   if (endpoint !== null) return endpoint;
   if (destination.isScrape) return must(cluster.names[0], 'a cluster has a member');
   const other = avoidLeader ? cluster.another([cluster.preferred]) : null;
-  if (other !== null) return other;
+  if (other !== null && !cluster.load.isSilent(other)) return other;
   if (!read) return cluster.writer(origin);
   return shared ? cluster.reader(origin, confirms) : cluster.nearest(origin, confirms);
 }
@@ -223,6 +306,7 @@ function overloaded(): EtcdError {
   return new EtcdError(Code.unavailable, ERRORS.memberOverloaded[1]);
 }
 
-function connectionLost(): EtcdError {
-  return EtcdError.of('timeoutDueToConnectionLost');
+/** Clients get etcd's text. @param cause what the platform has said, for /health */
+function connectionLost(cause?: string): EtcdError {
+  return Object.assign(EtcdError.of('timeoutDueToConnectionLost'), { cause });
 }

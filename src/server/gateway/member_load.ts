@@ -1,18 +1,39 @@
+import { Responsiveness } from '../../shared/api/silence.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
+import { after } from '../../shared/lib/timers.ts';
 import { OpenWork } from './open_work.ts';
 
 /**
  * The calls of this isolate that members have not answered yet, and the members that should get no
- * calls for a moment, because they were overloaded or have failed. An object serves about a
- * thousand requests a second.
+ * calls for a moment, because they are silent, were overloaded or have failed. An object serves
+ * about a thousand requests a second.
  */
 export class MemberLoad {
   readonly #calls = new Map<string, number>();
   readonly #open = new OpenWork();
   readonly #sparedMs = new Map<string, number>();
   readonly #failedMs = new Map<string, number>();
+  readonly #responsiveness = new Map<string, Responsiveness>();
   #turn = 0;
+
+  responsivenessOf(member: string): Responsiveness {
+    let known = this.#responsiveness.get(member);
+    known ??= new Responsiveness(() => Date.now(), after, silenceLimits.gatewayProbeMs);
+    this.#responsiveness.set(member, known);
+    return known;
+  }
+
+  isSilent(member: string): boolean {
+    return this.#responsiveness.get(member)?.isSilent === true;
+  }
+
+  /** Those that are not silent, or all if none is left. */
+  responsive(members: readonly string[]): readonly string[] {
+    const left = members.filter((member) => !this.isSilent(member));
+    return left.length > 0 ? left : members;
+  }
 
   /** @returns a function for the end of the call */
   started(member: string): () => void {
@@ -35,8 +56,9 @@ export class MemberLoad {
     this.#failedMs.set(member, Date.now());
   }
 
-  /** Those that need not be spared, or all if none is left. */
-  free(members: readonly string[]): readonly string[] {
+  /** The responsive ones that need not be spared, or all of them if none is left. */
+  free(all: readonly string[]): readonly string[] {
+    const members = this.responsive(all);
     if (this.#sparedMs.size === 0) return members;
     const nowMs = Date.now();
     for (const [member, sinceMs] of this.#sparedMs) {

@@ -50,7 +50,10 @@ export async function callMethod(
   throw EtcdError.of('deadlineExceeded');
 }
 
-/** Sends a write with an idempotency key, and repeats it if its call or its batch may be lost. */
+/**
+ * Sends a write with an idempotency key. The gateway repeats it if its member is silent, or if its
+ * call or its batch may be lost.
+ */
 function sendOnce(
   cluster: Cluster,
   to: RoutingHints,
@@ -61,13 +64,17 @@ function sendOnce(
   const elapsedMs = () => Date.now() - startMs;
   const leftMs = () => Math.min(context.timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX) - elapsedMs();
   const existing = { ...to, mustExist: true };
-  const sendRepeat = (own: number) => {
+  const sendRepeat = (own: number): Promise<CallReply> => {
     const marked = { ...context, idempotency: { ...key, since: own }, timeoutMs: leftMs() };
-    return route(cluster, existing, [REPEAT_PREFIX + path, body, marked]);
+    const call: BatchedCall = [REPEAT_PREFIX + path, body, marked];
+    // Of five members, two may be silent.
+    const send = (whenSilent?: () => boolean) => route(cluster, { ...existing, whenSilent }, call);
+    return hedged(cluster, existing, send, () => ifFinal(sendRepeat(own)), isFinal);
   };
   const ask = async (agoMs: number): Promise<number> => {
     const own = { ...context, idempotency: undefined, timeoutMs: leftMs() };
-    const reply = await deliver(cluster, existing, [STATUS_PATH, `{"ago_ms":${agoMs}}`, own]);
+    const call: BatchedCall = [STATUS_PATH, `{"ago_ms":${agoMs}}`, own];
+    const reply = await deliver(cluster, { ...existing, isReadOnly: true }, call);
     return Number(JSON.parse(reply.body).earlier_revision ?? 0);
   };
   const repeat = async (): Promise<CallReply | null> => {
@@ -82,22 +89,37 @@ function sendOnce(
   };
   const ifFinal = (repeated: Promise<CallReply | null>) =>
     repeated.then((reply) => (reply && isFinal(reply) ? reply : null)).catch(() => null);
-  /** The repeat that runs beside a slow batch. */
+  /** The repeat that runs beside the first attempt. */
   let beside: Promise<CallReply | null> | null = null;
   const repeatBeside: Repeat = () => {
-    beside = repeat();
+    beside ??= repeat();
     return ifFinal(beside);
   };
   const first: BatchedCall = [since ? REPEAT_PREFIX + path : path, body, context];
-  return route(cluster, to, first, repeatBeside).then(
-    async (reply) => (beside && !isFinal(reply) && (await overruling(beside))) || reply,
-    async (lost: unknown) => {
-      const mayBeDone = lost instanceof EtcdError && outcomeOfError(lost) === 'unknown';
-      const reply = await (mayBeDone ? ifFinal(repeat()) : beside && overruling(beside));
-      if (reply === null) throw lost;
-      return reply;
-    },
-  );
+  const sendFirst = (whenSilent?: () => boolean) =>
+    route(cluster, whenSilent ? { ...to, whenSilent } : to, first, repeatBeside).then(
+      async (reply) => (beside && !isFinal(reply) && (await overruling(beside))) || reply,
+      async (lost: unknown) => {
+        const mayBeDone = lost instanceof EtcdError && outcomeOfError(lost) === 'unknown';
+        const reply = await (mayBeDone ? ifFinal(repeat()) : beside && overruling(beside));
+        if (reply === null) throw lost;
+        return reply;
+      },
+    );
+  return hedged(cluster, to, sendFirst, repeatBeside);
+}
+
+/** Makes the second attempt if the member of the first is silent, and another one may serve. */
+function hedged(
+  cluster: Cluster,
+  { endpoint }: RoutingHints,
+  first: (whenSilent?: () => boolean) => Promise<CallReply>,
+  second: Repeat,
+  isFinal = (_reply: CallReply) => true,
+): Promise<CallReply> {
+  if (endpoint !== null || !cluster.hasPeers) return first();
+  const hasOther = () => cluster.hasResponsive;
+  return cluster.hedges.run({ first, hasOther, second, isFinal, discard: discardContent });
 }
 
 /** Any other error of one attempt would deny the effect that another may have had. */
@@ -137,42 +159,49 @@ async function deliver(
   call: BatchedCall,
   repeat?: Repeat,
 ): Promise<CallReply> {
-  const send: Send = (ask) => callWithFailover(cluster, to, ask);
-  const alone = (own: BatchedCall) => send((member) => member.call(...own));
-  if (to.release && !to.read) return deliverLarge(cluster, call, alone, to.release);
+  const { whenSilent } = to;
+  const send: Send = (ask, own) => {
+    const destination = own === whenSilent ? to : { ...to, whenSilent: own };
+    return callWithFailover(cluster, destination, ask, discardContent);
+  };
+  const alone = (own: BatchedCall) => send((member) => member.call(...own), whenSilent);
+  if (to.release && !to.read) return deliverLarge(cluster, to, call, alone);
   if (!isBatched(call, to.traits?.asksForValues)) return alone(call);
   const way = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
   const startMs = Date.now();
-  const first = await cluster.batches.call(way, to.isKeptAlive === true, call, send, repeat);
-  const fetchLate = to.read ? lateResult : lateReply;
-  const result = first && 'ticket' in first ? await fetchLate(cluster, first) : first;
-  if (result) return result;
-  const [path, body, context] = call;
-  const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
-  return alone([
-    path,
-    body,
-    { ...context, timeoutMs, ...(result === null && { isCounted: true }) },
-  ]);
+  const isKeptAlive = to.isKeptAlive === true;
+  const result = await cluster.batches.call(way, isKeptAlive, call, send, repeat, whenSilent);
+  if (result && 'body' in result) return result;
+  const again = () => {
+    const [path, body, context] = call;
+    const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
+    const counted = result !== undefined && { isCounted: true };
+    return alone([path, body, { ...context, timeoutMs, ...counted }]);
+  };
+  if (!result) return again();
+  if (!to.read) return lateReply(cluster, to, result);
+  const fetchLate = async (silent?: () => boolean) =>
+    (await lateResult(cluster, { ...to, whenSilent: silent }, result)) ?? again();
+  return hedged(cluster, to, fetchLate, () => again().then((it) => (it.status < 429 ? it : null)));
 }
 
 /** A write that waits for read leases takes the member's room, and no longer the gateway's. */
 async function deliverLarge(
   cluster: Cluster,
+  to: RoutingHints,
   [path, body, context]: BatchedCall,
   send: (call: BatchedCall) => Promise<CallReply>,
-  release: () => void,
 ): Promise<CallReply> {
   const reply = await send([path, body, { ...context, mayDefer: true }]);
   const late = reply.results?.[0];
   if (!late || !('ticket' in late)) return reply;
-  release();
-  return lateReply(cluster, late);
+  to.release?.();
+  return lateReply(cluster, to, late);
 }
 
 /** The write has begun, so no failure may say that it had no effect. */
-async function lateReply(cluster: Cluster, late: LateCall): Promise<CallReply> {
-  const reply = await lateResult(cluster, late);
+async function lateReply(cluster: Cluster, to: RoutingHints, late: LateCall): Promise<CallReply> {
+  const reply = await lateResult(cluster, to, late);
   if (reply === null) throw EtcdError.of('timeoutDueToConnectionLost');
   return reply;
 }
@@ -180,9 +209,10 @@ async function lateReply(cluster: Cluster, late: LateCall): Promise<CallReply> {
 /** Null if the member has lost the call, or cannot be reached. */
 async function lateResult(
   cluster: Cluster,
+  { background, whenSilent }: RoutingHints,
   { member, ticket }: LateCall,
 ): Promise<CallReply | null> {
-  const to = { ...ANYWHERE, endpoint: member, mustExist: true };
+  const to = { ...ANYWHERE, endpoint: member, mustExist: true, background, whenSilent };
   const reply = await callWithFailover(cluster, to, (object) => object.late(ticket)).catch(
     () => null,
   );

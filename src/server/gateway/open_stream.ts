@@ -16,6 +16,9 @@ import type { PiecewiseBody } from './pieces.ts';
 /** A member's Response with its hints. */
 interface StreamReply extends StreamHints {
   readonly response: Response;
+  readonly status: number;
+  /** What this member gets of a body that is still arriving. */
+  readonly sent?: ReadableStream | string;
 }
 
 const WATCH_PATH = '/v3/watch';
@@ -34,17 +37,18 @@ export async function openStream(
   const { delivery, path, body, context } = call;
   // The signal tells the member that its client has disconnected. Where the platform does not
   // provide it, the member finds out on its own.
-  const ask = (member: MemberRpc) => {
+  const ask = async (member: MemberRpc) => {
     const content = typeof body === 'string' ? { body } : { body: body.open(), duplex: 'half' };
     const init = { method: 'POST', signal: request.signal, ...content };
-    return askForStream(member, encodeStreamCall({ delivery, path, context }, init));
+    const reply = await askForStream(member, encodeStreamCall({ delivery, path, context }, init));
+    return { ...reply, sent: content.body };
   };
   // A misspelled name would otherwise get an empty backup.
   const mustExist = path === '/v3/maintenance/snapshot';
   const destination = { ...destinationOf(request, true), mustExist };
   const isWatch = path === WATCH_PATH && !context.requireLeader;
-  const { response } = await connect(site, destination, isWatch, ask);
-  if (typeof body !== 'string') body.accepted();
+  const { response, sent } = await connect(site, destination, isWatch, ask);
+  if (typeof body !== 'string' && typeof sent === 'object') body.accepted(sent);
   return new Response(response.body, {
     status: response.status,
     headers: headersOf(response, delivery),
@@ -115,15 +119,12 @@ async function connect(
 ): Promise<StreamReply> {
   const mayUse = isWatch && destination.endpoint === null;
   const replicas = mayUse ? cluster.replicas.near(destination.origin) : null;
-  const askReplica = async (replica: MemberRpc) => {
-    const reply = await ask(replica);
-    return { ...reply, status: reply.response.status };
-  };
-  const near = await replicas?.call('watch', askReplica, null, hangUp);
-  return near ?? callWithFailover(cluster, destination, ask);
+  const near = await replicas?.call('watch', ask, null, hangUp);
+  return near ?? callWithFailover(cluster, destination, ask, hangUp);
 }
 
-function hangUp({ response: { webSocket, body } }: StreamReply): void {
+/** Ends a stream that no client will get. */
+export function hangUp({ response: { webSocket, body } }: StreamReply): void {
   webSocket?.accept();
   webSocket?.close(1000, '');
   body?.cancel().catch(() => {});
@@ -135,12 +136,12 @@ function hangUp({ response: { webSocket, body } }: StreamReply): void {
 export async function askForStream(member: MemberRpc, call: Request): Promise<StreamReply> {
   const response = await member.fetch(call);
   const hints = decodeHints(response.headers);
-  if (!hints.retry) return { ...hints, response };
+  const { status } = response;
+  if (!hints.retry) return { ...hints, status, response };
   // The response may be discarded for another member's, and an unread body would keep the
   // connection open.
-  const { status } = response;
   const headers = { 'Content-Type': 'application/json' };
-  return { ...hints, response: new Response(await response.text(), { status, headers }) };
+  return { ...hints, status, response: new Response(await response.text(), { status, headers }) };
 }
 
 /** The headers of an open stream or of its error response. */

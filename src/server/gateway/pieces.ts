@@ -36,7 +36,8 @@ export class PiecewiseBody {
   readonly #bytesMax: number;
   readonly #pieces = new Map<number, Promise<Uint8Array | null>>();
   #keptBytes: number;
-  #isAccepted = false;
+  /** The body of the member that has accepted the call. */
+  #accepted: ReadableStream | null = null;
 
   constructor(reader: Reader, first: Uint8Array, bytesMax: number) {
     this.start = textOf(first);
@@ -49,23 +50,26 @@ export class PiecewiseBody {
   /** Returns the entire body for one member. */
   open(): ReadableStream<Uint8Array> {
     let next = 0;
-    return new ReadableStream<Uint8Array>({
+    const body: ReadableStream<Uint8Array> = new ReadableStream<Uint8Array>({
       pull: async (controller) => {
+        // A silent member may still be reading when another one has accepted the call.
+        if (this.#accepted !== null && this.#accepted !== body) return controller.close();
         const piece = await this.#piece(next);
-        if (this.#isAccepted) this.#pieces.delete(next);
+        if (this.#accepted === body) this.#pieces.delete(next);
         next++;
         if (piece === null) controller.close();
         else controller.enqueue(piece);
       },
       cancel: async () => {
-        if (this.#isAccepted) await this.#reader.cancel();
+        if (this.#accepted === body) await this.#reader.cancel();
       },
     });
+    return body;
   }
 
-  /** A member has accepted the call, so no other member needs the body. */
-  accepted(): void {
-    this.#isAccepted = true;
+  /** The member with this body has accepted the call, so no other member needs its own. */
+  accepted(body: ReadableStream): void {
+    this.#accepted = body;
   }
 
   #piece(number: number): Promise<Uint8Array | null> {
@@ -81,7 +85,7 @@ export class PiecewiseBody {
     if (done) return null;
     this.#keptBytes += value.length;
     // The member has already rejected a single message of this size.
-    if (!this.#isAccepted && this.#keptBytes > 2 * this.#bytesMax) {
+    if (this.#accepted === null && this.#keptBytes > 2 * this.#bytesMax) {
       throw messageTooLarge(this.#keptBytes);
     }
     return value;

@@ -17,6 +17,13 @@ export const gatewayLimits = {
    * seconds.
    */
   overloadMs: 5_000,
+  /**
+   * An outage fails every call, and each error may have a reference of its own. So a gateway logs a
+   * few different errors of the platform in this time, each with room for its reference.
+   */
+  platformErrorMs: 60_000,
+  platformErrorsMax: 10,
+  platformErrorCharsMax: 300,
   /** How often a removed member that gateways still call looks for the current members. */
   forwardingSearchMs: 60_000,
   /** When a replaced member drops its data, and how often it looks again until a move has ended. */

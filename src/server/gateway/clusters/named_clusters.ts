@@ -22,6 +22,7 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import { Cluster } from '../cluster_members.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv, Settings } from '../gateway_config.ts';
+import { watched } from '../member_call.ts';
 
 interface KnownCluster {
   readonly settings: Settings;
@@ -63,12 +64,26 @@ export class NamedClusters {
 
   /** Most clusters are where the template puts them: they need no directory. */
   async #locate(name: string, known: KnownCluster): Promise<void> {
-    const reply = await ask(known.cluster.first(), { kind: 'describe' });
+    const { cluster } = known;
+    const describe = async () => ({
+      // The member responds in its sleep, so this reply says nothing about the time of a call.
+      leader: null,
+      reply: await ask(cluster.first(), { kind: 'describe' }),
+    });
+    const reply = await cluster.hedges.run<ClusterReply | 'found'>({
+      first: async (whenSilent) =>
+        (await watched(cluster, FIRST_MEMBER, { read: true, whenSilent }, describe)).reply,
+      hasOther: () => true,
+      second: async () => ((await cluster.findOthers()) ? 'found' : null),
+    });
+    if (reply === 'found') return;
     if (reply.outcome === 'absent') await this.#lookUp(name, known);
+    if (reply.outcome === 'failed') cluster.errors.report(FIRST_MEMBER, reply.reason);
     if (reply.outcome !== 'described') return;
     known.isLocated = true;
-    const { isRemoved, members } = reply.description;
-    if (isRemoved && members) known.cluster.learn({ leader: null, members });
+    // With the other members, the gateway can leave the first one if it falls silent.
+    const { members } = reply.description;
+    if (members) cluster.learn({ leader: null, members });
   }
 
   /** Finds the cluster in the directory. @returns its members @throws EtcdError */

@@ -12,8 +12,8 @@ import { type BodyBounds, readBuffer } from '../http/body.ts';
 import { CORS_HEADERS, OWN_HEADERS, PROVENANCE_HEADERS } from '../http/cors.ts';
 import { KEYS_PATH } from '../http/path.ts';
 import { KEY_HEADERS } from '../keys/key_responses.ts';
-import { askWaiting } from '../long_call.ts';
-import { callDestination, callWithFailover } from '../member_call.ts';
+import { callWaiting } from '../long_call.ts';
+import { callDestination } from '../member_call.ts';
 import { knownBody } from '../text_fields.ts';
 import { type WebProtocol, webProtocolOf } from './grpc_web.ts';
 
@@ -135,10 +135,8 @@ function ask(
   const { path } = method;
   if (!waits(path))
     return serveCall(request, site, { path, body, context: { ...context, pieces } });
-  const known = knownBody(site.cluster, method, body);
-  return callWithFailover(site.cluster, callDestination(request, path), (member) =>
-    askWaiting(member, { path, body: known, context }, request.signal),
-  );
+  const known = { path, body: knownBody(site.cluster, method, body), context };
+  return callWaiting(site.cluster, callDestination(request, path), known, request.signal);
 }
 
 /** Reads the call context from the headers, which have no gateway prefix in these protocols. */

@@ -12,7 +12,7 @@ import { type BodyBounds, readBuffer } from '../../gateway/http/body.ts';
 import { CORS_HEADERS } from '../../gateway/http/cors.ts';
 import { textError } from '../../gateway/http/responses.ts';
 import { callWithFailover, destinationOf, type RoutingHints } from '../../gateway/member_call.ts';
-import { askForStream, OPEN_ENDED } from '../../gateway/open_stream.ts';
+import { askForStream, hangUp, OPEN_ENDED } from '../../gateway/open_stream.ts';
 import { basicCredentials } from './basic_credentials.ts';
 
 const FORM = 'application/x-www-form-urlencoded';
@@ -69,7 +69,7 @@ export async function openLongPoll(
   const ask = (member: MemberRpc) =>
     askForStream(member, encodeStreamCall({ delivery: 'keys', path: '/v2/keys', context }, init));
   return guarded(async () => {
-    const { response } = await callWithFailover(site.cluster, placeOf(request, true), ask);
+    const { response } = await callWithFailover(site.cluster, placeOf(request, true), ask, hangUp);
     const headers = new Headers(CORS_HEADERS);
     for (const name of INDEX_HEADERS) {
       const value = response.headers.get(name);

@@ -11,7 +11,7 @@ export const proxyLimits = {
   endpointsMax: 64,
   /** A list of members in JSON. */
   memberListBytesMax: 1_048_576,
-  /** How often the proxy checks for members that are late with a response or may be tried again. */
+  /** How often the proxy checks for members that may be tried again. */
   tickMs: 500,
   /** The timeout of a health probe. */
   probeTimeoutMs: 2_000,

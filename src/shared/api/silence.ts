@@ -1,0 +1,218 @@
+/**
+ * Silence is a failure. An object whose storage stalls goes on receiving, but sends nothing, and no
+ * connection breaks. The gateway, the Node front, the bridge, the proxy and the client all treat it
+ * by the rule in this file (docs/internals/requests.md).
+ */
+import { silenceLimits } from '../config/calls/silence.ts';
+import type { after } from '../lib/timers.ts';
+
+/** A call that waits for its member. */
+export interface WatchedCall {
+  /** Reads and writes differ in their usual time. */
+  readonly isRead: boolean;
+  /** Asks the member for a reply that needs no work. @returns whether it serves */
+  probe(): Promise<boolean>;
+  /** The member is silent. @returns false to be told again in a moment */
+  silent(): boolean;
+  /** The call waits for other clients, so its time says nothing about the member. */
+  readonly waits?: boolean | undefined;
+  /** The call loses something if it leaves, such as its place at a lock. So it is told later. */
+  readonly isPatient?: boolean;
+  readonly probesMax?: number;
+}
+
+/**
+ * Whether a member responds. One that is only slow, with a long read or an overload, goes on
+ * responding to other calls or to a probe. One that responds to neither is silent.
+ */
+export class Responsiveness {
+  readonly #nowMs: () => number;
+  readonly #after: typeof after;
+  readonly #probeMsMin: number;
+  /** A clock that stands still cannot tell whether a reply came before or after a probe. */
+  #replies = 0;
+  #heardMs = -Infinity;
+  /** Moving averages for writes and for reads. */
+  readonly #usualMs: [number, number];
+  /** Until then a probe is on its way. Its request may have ended, so this needs a limit. */
+  #probingUntilMs = 0;
+  #silentUntilMs = 0;
+
+  constructor(
+    nowMs: () => number,
+    timer: typeof after,
+    probeMsMin: number = silenceLimits.remoteProbeMs,
+  ) {
+    this.#after = timer;
+    this.#nowMs = nowMs;
+    this.#probeMsMin = probeMsMin;
+    this.#usualMs = [2 * probeMsMin, 2 * probeMsMin];
+  }
+
+  /** Later calls avoid a silent member. */
+  get isSilent(): boolean {
+    return this.#silentUntilMs > 0 && this.#nowMs() < this.#silentUntilMs;
+  }
+
+  /** The member has sent something that shows that it serves. */
+  heard(): void {
+    this.#replies++;
+    this.#heardMs = this.#nowMs();
+    this.#probingUntilMs = this.#silentUntilMs = 0;
+  }
+
+  /**
+   * Watches a call that begins now. Each call has its own timer, because in a Worker a timer ends
+   * with its request.
+   * @returns the function for its end, which takes whether its reply shows that the member serves
+   */
+  watch(call: WatchedCall): (isServed: boolean) => void {
+    const { coldProbeMs, laterProbeMs, warmMs } = silenceLimits;
+    const kind = Number(call.isRead);
+    const startMs = this.#nowMs();
+    const usualMs = this.#usualMs[kind] as number;
+    const warmProbeMs = Math.min(Math.max(2 * usualMs, this.#probeMsMin), coldProbeMs);
+    const isWarm = startMs - this.#heardMs < warmMs;
+    const firstMs = Math.ceil(isWarm ? warmProbeMs : coldProbeMs);
+    let pauseMs = firstMs;
+    let probes = 0;
+    let probedMs = 0;
+    let replies = this.#replies;
+    const listen = (): void => {
+      if (replies === this.#replies) return probe();
+      pauseMs = call.waits ? laterProbeMs : Math.min(2 * pauseMs, laterProbeMs);
+      wait(listen, this.#heardMs + pauseMs - this.#nowMs());
+    };
+    const probe = (): void => {
+      if (++probes > (call.probesMax ?? Infinity)) return;
+      probedMs = this.#nowMs();
+      this.#probe(call);
+      pauseMs = Math.min(pauseMs, coldProbeMs) / 2;
+      wait(judge, pauseMs);
+    };
+    const judge = (): void => {
+      if (replies !== this.#replies) {
+        pauseMs = laterProbeMs;
+        return wait(listen, pauseMs);
+      }
+      this.#silentUntilMs = Math.max(
+        this.#probingUntilMs,
+        this.#nowMs() + silenceLimits.leaderlessMs,
+      );
+      const isEarly = call.isPatient && this.#nowMs() < probedMs + laterProbeMs;
+      if (isEarly || !call.silent()) wait(judge, pauseMs);
+    };
+    const wait = (next: () => void, ms: number): void => {
+      replies = this.#replies;
+      cancel = this.#after(Math.max(0, Math.ceil(ms)), next);
+    };
+    let cancel = this.#after(firstMs, listen);
+    return (isServed) => {
+      cancel();
+      if (!isServed) return;
+      this.heard();
+      // A cold start, a stall or a long read says little about the next call.
+      if (call.waits || !isWarm) return;
+      const tookMs = Math.min(this.#heardMs - startMs, 1.5 * firstMs);
+      const knownMs = this.#usualMs[kind] as number;
+      this.#usualMs[kind] = knownMs + (tookMs - knownMs) / 4;
+    };
+  }
+
+  /** All calls share one probe, because a stalled member keeps the connection of each. */
+  #probe(call: WatchedCall): void {
+    if (this.#nowMs() < this.#probingUntilMs) return;
+    this.#probingUntilMs = this.#nowMs() + silenceLimits.stallMsMax;
+    const failed = (): void => {
+      this.#probingUntilMs = 0;
+      const untilMs = this.#nowMs() + silenceLimits.leaderlessMs;
+      this.#silentUntilMs = Math.min(this.#silentUntilMs, untilMs);
+    };
+    call.probe().then((isServing) => (isServing ? this.heard() : failed()), failed);
+  }
+}
+
+/** The attempts of a call that may be sent twice: a read, a keepalive, or a write with a key. */
+export interface Attempts<T> {
+  /** @param silent for {@link WatchedCall.silent} */
+  first(silent: () => boolean): Promise<T>;
+  /** Whether a member that is not silent is left. */
+  hasOther(): boolean;
+  /** Null or an error: the reply proves nothing, because the first attempt may still succeed. */
+  second(): Promise<T | null>;
+  /** False for a reply to the first attempt that must wait for the second. */
+  isFinal?(reply: T): boolean;
+  /** Frees what a reply holds that came too late. */
+  discard?: ((reply: T) => void) | undefined;
+}
+
+/**
+ * Sends calls to a second member, within a share of all calls. An attempt that wins was needed, and
+ * does not count. So all calls leave a stalled member, but few go twice if all members are slow.
+ */
+export class Hedges {
+  #left: number = silenceLimits.hedgesAtStart;
+
+  /** A call begins. */
+  count(): void {
+    this.#earn(silenceLimits.hedgeShare);
+  }
+
+  /** @returns whether a second attempt may begin now */
+  take(): boolean {
+    if (this.#left < 1) return false;
+    this.#left--;
+    return true;
+  }
+
+  won(): void {
+    this.#earn(1);
+  }
+
+  /** @returns the first reply that counts, or else the result of the first attempt */
+  run<T>(attempts: Attempts<T>): Promise<T> {
+    this.count();
+    return new Promise<T>((resolve, reject) => {
+      let isOver = false;
+      let second: Promise<unknown> | null = null;
+      const end = (reply: T): void => {
+        if (isOver) attempts.discard?.(reply);
+        isOver = true;
+        resolve(reply);
+      };
+      const won = (reply: T | null): void => {
+        if (reply === null) return;
+        if (!isOver) this.won();
+        end(reply);
+      };
+      // The request that has sent a batch calls `silent`. Through this promise, the second attempt
+      // runs in its own request.
+      let begin: () => void;
+      const begun = new Promise<void>((resolve) => {
+        begin = resolve;
+      });
+      const silent = (): boolean => {
+        if (isOver || second) return true;
+        if (!attempts.hasOther() || !this.take()) return false;
+        second = begun.then(() => attempts.second()).then(won, () => {});
+        begin();
+        return true;
+      };
+      const fail = (error: unknown): void => {
+        isOver = true;
+        reject(error);
+      };
+      attempts.first(silent).then(
+        (reply) => {
+          if (second && attempts.isFinal?.(reply) === false) void second.then(() => end(reply));
+          else end(reply);
+        },
+        (error) => (second ? second.then(() => fail(error)) : fail(error)),
+      );
+    });
+  }
+
+  #earn(hedges: number): void {
+    this.#left = Math.min(this.#left + hedges, silenceLimits.hedgesMax);
+  }
+}

@@ -1,0 +1,27 @@
+/** When a door takes a member for silent, and how often it may then ask a second one. */
+export const silenceLimits = {
+  /**
+   * A gateway probes a member after twice the usual time of a call, but not before this. Most
+   * stalls in production last for about ten times as long.
+   */
+  gatewayProbeMs: 60,
+  /** Other doors may have a gateway behind them, or a network with pauses of its own. */
+  remoteProbeMs: 500,
+  /** A cold call starts one member and then its peers, and a start has taken 700 ms. */
+  coldProbeMs: 1_500,
+  /** The platform evicts an object after ten idle seconds. */
+  warmMs: 9_000,
+  /** The pause between the probes for a long call. A waiter at a lock gets heartbeats sooner. */
+  laterProbeMs: 2_500,
+  /** Each probe of a gateway is a subrequest, and a stream may send its head only after hours. */
+  gatewayProbesMax: 16,
+  /** The platform resets an object whose storage has stalled for so long. */
+  stallMsMax: 30_000,
+  /** A member that responds without a leader is avoided for a few elections. */
+  leaderlessMs: 5_000,
+  /** The second attempts that each call earns. One that wins costs nothing. */
+  hedgeShare: 0.1,
+  /** What a new door may spend, and what a busy one may save: about one batch of calls. */
+  hedgesAtStart: 4,
+  hedgesMax: 64,
+} as const;
