@@ -21,10 +21,10 @@ describe('the published client', () => {
   }, 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is about 49 kB compressed', () => {
+  it('is about 52 kB compressed', () => {
     const code = readFileSync(bundle, 'utf8');
-    expect(gzipSync(code).length).toBeLessThan(50_000);
-    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(36_500);
+    expect(gzipSync(code).length).toBeLessThan(53_000);
+    expect(gzipSync(transformSync(code, { minify: true }).code).length).toBeLessThan(38_500);
   });
 
   it('imports nothing and uses no platform-specific names', () => {

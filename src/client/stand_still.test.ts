@@ -174,7 +174,7 @@ describe('an unresponsive endpoint', () => {
     expect(await failure(etcd.put('a').value('2'))).toBe('no error');
     await vi.advanceTimersByTimeAsync(7_000);
     expect(await first).toMatchObject({ outcome: 'unknown' });
-    expect(servers.asked).toEqual(['a /v3/kv/put', 'b /v3/kv/put']);
+    expect(servers.asked).toEqual(['a /v3/kv/put', 'a /v3/maintenance/status', 'b /v3/kv/put']);
   });
 
   it('blocks neither a new watch nor a waiting lock', async () => {

@@ -39,6 +39,10 @@ export class WriteOnce<T> {
   readonly #startMs = nowMs();
   /** The first attempt that may have been applied. */
   #unclear: Promise<T> | null = null;
+  /** Marks the first attempt as such while it is open, for a second one beside it. */
+  #markUnclear: (() => void) | null = null;
+  /** The repeats that a server may have accepted. */
+  #repeats = 0;
   /** The token of that attempt. */
   #token: string | null = null;
   /** Aborts that attempt, if it may still run. */
@@ -55,8 +59,11 @@ export class WriteOnce<T> {
     this.#deadlineMs = deadlineMs;
   }
 
-  readonly attempt: Try<T> = (endpoint, context) =>
-    this.#unclear ? this.#repeat(this.#unclear, endpoint, context) : this.#first(endpoint, context);
+  readonly attempt: Try<T> = (endpoint, context) => {
+    this.#markUnclear?.();
+    const first = this.#unclear;
+    return first ? this.#repeat(first, endpoint, context) : this.#first(endpoint, context);
+  };
 
   /** The result of the call after its last attempt has failed. The first may still succeed. */
   failed(error: unknown): Promise<T> {
@@ -78,6 +85,9 @@ export class WriteOnce<T> {
       return await this.#sendFirst(endpoint, context);
     } catch (error) {
       if (this.#isKeyOptional || !(error instanceof EtcdError && isUnsupported(error))) throw error;
+      // A repeat has gone to another server meanwhile, which may have applied it.
+      if (this.#repeats > 0) throw error;
+      this.#unclear = null;
       this.#isKeyOptional = true;
       // A proxy's error says nothing about the next write.
       if (!isOfProxy(error)) endpoint.keylessUntilMs = nowMs() + KEYLESS_MS;
@@ -99,16 +109,19 @@ export class WriteOnce<T> {
       idempotency,
       isKeyOptional,
     });
+    const markUnclear = (): void => {
+      this.#unclear = sent;
+      this.#token = context.token;
+      this.#running = running;
+    };
+    this.#markUnclear = markUnclear;
     try {
       return await (running ? within(sent, context, 'unknown') : sent);
     } catch (error) {
-      if (error instanceof EtcdError && error.outcome === 'unknown') {
-        this.#unclear = sent;
-        this.#token = context.token;
-        this.#running = running;
-      }
+      if (error instanceof EtcdError && error.outcome === 'unknown') markUnclear();
       throw error;
     } finally {
+      this.#markUnclear = null;
       if (this.#unclear === null) running?.done();
     }
   }
@@ -139,9 +152,11 @@ export class WriteOnce<T> {
   async #sendRepeat(endpoint: Endpoint, context: CallContext): Promise<T> {
     const send = (since: number) =>
       this.#send(endpoint, { ...context, idempotency: { key: this.#key, since } });
+    this.#repeats++;
     try {
       return await send(1);
     } catch (error) {
+      if (error instanceof EtcdError && isUnsupported(error)) this.#repeats--;
       if ((error as EtcdError).code !== Code.unknown) throw error;
       const { channel } = endpoint;
       const path = '/v3/maintenance/status';

@@ -8,6 +8,7 @@ import {
   type StreamMethods,
   type UnaryMethods,
 } from '../../shared/api/gen/messages.ts';
+import { isDefinite } from '../../shared/api/idempotency.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { Clock } from '../clock.ts';
 import { Dependents } from '../dependents.ts';
@@ -16,6 +17,7 @@ import {
   clientClosed,
   connectionLost,
   EtcdError,
+  EtcdLeaseInvalidError,
   isIntercepted,
   isOverloaded,
   isPassing,
@@ -66,6 +68,15 @@ export interface UnaryOptions extends WriteOptions, Partial<Limits> {
   /** The client may repeat the call although its outcome is unknown. */
   readonly idempotent?: boolean;
   readonly freshness?: Freshness;
+}
+
+/** Why a call may be sent twice, or `once` if it may not. */
+type Repetition = 'read' | 'keyed' | 'idempotent' | 'once';
+
+/** Whether the error of a second attempt is about the keys, so that the first cannot do better. */
+function isResult(error: unknown): error is EtcdError {
+  if (error instanceof EtcdLeaseInvalidError) return true;
+  return error instanceof EtcdError && isDefinite(error.code);
 }
 
 export interface Settings {
@@ -176,12 +187,12 @@ export class Calls {
     const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
     const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
     const response = await (write
-      ? this.#repeat(limits, true, write.attempt)
+      ? this.#repeat(limits, 'keyed', write.attempt)
           .catch((error) => write.failed(error))
           .finally(() => write.end())
       : options.idempotent
         ? this.#repeatWrite(limits, once)
-        : this.#repeat(limits, READ_PATHS.includes(path), once));
+        : this.#repeat(limits, READ_PATHS.includes(path) ? 'read' : 'once', once));
     this.#note(response.header);
     return response;
   }
@@ -197,7 +208,7 @@ export class Calls {
     const once: Try<unknown> = async ({ channel }, context) =>
       channel.json?.(method, path, body, context);
     if (method === 'PATCH') return this.#repeatWrite(limits, once);
-    return this.#repeat(limits, method === 'GET', once);
+    return this.#repeat(limits, method === 'GET' ? 'read' : 'once', once);
   }
 
   /**
@@ -214,7 +225,16 @@ export class Calls {
     const { endpoint, hangUp } = this.#startLongRunning(limits);
     const context = this.#context(token, { ...limits, signal: hangUp.signal });
     try {
-      const response = await endpoint.channel.unary(path, encoded, context);
+      const endpoints = this.#endpoints;
+      const sent = endpoint.channel.unary(path, encoded, context);
+      // The same lease cannot wait at a second server: etcd deletes its key when one call ends.
+      const leave = (): boolean => {
+        if (endpoints.hasResponsive) hangUp.abort(connectionLost(true, 'the server is silent'));
+        return endpoints.hasResponsive;
+      };
+      const response = await (endpoints.hasChoice
+        ? endpoints.watch(endpoint, sent, 'wait', context, leave)
+        : sent);
       this.#note(response.header);
       return response;
     } catch (error) {
@@ -232,7 +252,7 @@ export class Calls {
     limits: Limits,
   ): Promise<StreamMethods[P]['response']> {
     const encoded = this.#encode(path, request);
-    return this.#repeat(limits, true, async ({ channel }, context) => {
+    return this.#repeat(limits, 'read', async ({ channel }, context) => {
       const hangUp = new HangUp(context.deadlineMs, context.signal);
       try {
         const own = { ...context, signal: hangUp.signal };
@@ -376,7 +396,7 @@ export class Calls {
       const encoded = this.#encode(path, user);
       const once: Try<UnaryMethods[typeof path]['response']> = ({ channel }, context) =>
         channel.unary(path, encoded, context);
-      return this.#repeat(limits, true, once, true);
+      return this.#repeat(limits, 'read', once, true);
     }
     const deployment = this.#named.deployment();
     const url = this.#named.path + path;
@@ -384,7 +404,7 @@ export class Calls {
       if (!deployment.#tokens.openClusters) {
         const once: Try<unknown> = async ({ channel }, context) =>
           channel.json?.('POST', url, user, context);
-        return (await deployment.#repeat(limits, true, once, true)) as { token: string };
+        return (await deployment.#repeat(limits, 'read', once, true)) as { token: string };
       }
     } catch (error) {
       if (!(error instanceof EtcdError && isTokenInvalid(error))) throw error;
@@ -404,7 +424,8 @@ export class Calls {
    * Repeats the call until it succeeds, fails permanently, or may have been done and is not
    * idempotent.
    */
-  async #repeat<T>(limits: Limits, idempotent: boolean, once: Try<T>, isLogin = false): Promise<T> {
+  async #repeat<T>(limits: Limits, kind: Repetition, once: Try<T>, isLogin = false): Promise<T> {
+    const idempotent = kind !== 'once';
     let logins = 0;
     let cause: EtcdError | null = null;
     for (let tries = 1; ; tries++) {
@@ -414,15 +435,13 @@ export class Calls {
       const deadlineMs = idempotent ? this.#tryUntil(limits.deadlineMs, tries) : limits.deadlineMs;
       const context = this.#context(token, { signal: limits.signal, deadlineMs });
       const sentMs = nowMs();
-      endpoint.begun();
       try {
-        const answer = await once(endpoint, context);
-        endpoint.settled(true);
+        const answer = await this.#hedged(endpoint, context, kind, once, limits);
         this.#tokens.accepted();
         this.#lastError = null;
         return answer;
       } catch (error) {
-        this.#attemptFailed(error, endpoint);
+        if (error instanceof EtcdError) this.#lastError = error;
         if (!(error instanceof EtcdError)) throw error;
         const isRefused = isTokenInvalid(error) && !isLogin;
         if (isRefused && logins++ < LOGINS_MAX && this.#forget(token)) {
@@ -445,15 +464,51 @@ export class Calls {
     }
   }
 
+  /** Makes an attempt, and a second one beside it if its endpoint is silent. */
+  #hedged<T>(
+    endpoint: Endpoint,
+    context: CallContext,
+    kind: Repetition,
+    once: Try<T>,
+    limits: Limits,
+  ): Promise<T> {
+    const endpoints = this.#endpoints;
+    const send = () => endpoint.attempt(once(endpoint, context));
+    // A gateway cannot know that this write may be sent twice.
+    if (!endpoints.hasChoice && kind !== 'idempotent') return send();
+    const watched = (silent?: () => boolean) =>
+      endpoints.watch(endpoint, send(), kind === 'read' ? 'read' : 'write', context, silent);
+    if (kind === 'once') return watched();
+    const second = (): Promise<T> => {
+      const own = { ...context, deadlineMs: this.#tryUntil(limits.deadlineMs, 2) };
+      return this.#hedged(this.#pick(), own, kind, once, limits);
+    };
+    return endpoints.hedges
+      .run<T | EtcdError>({
+        first: watched,
+        hasOther: () => endpoints.hasResponsive,
+        second: () => second().catch((error) => (isResult(error) ? error : null)),
+      })
+      .then((result) => (result instanceof EtcdError ? Promise.reject(result) : result));
+  }
+
   /** Repeats an idempotent write. Its error tells the outcome of all attempts, not of the last. */
   async #repeatWrite<T>(limits: Limits, once: Try<T>): Promise<T> {
     let mayBeDone = false;
+    let open = 0;
     const noted = (error: unknown): never => {
       mayBeDone ||= error instanceof EtcdError && error.outcome === 'unknown';
       throw error;
     };
+    const attempt: Try<T> = (...args) => {
+      mayBeDone ||= open > 0;
+      open++;
+      return once(...args)
+        .catch(noted)
+        .finally(() => open--);
+    };
     try {
-      return await this.#repeat(limits, true, (...args) => once(...args).catch(noted));
+      return await this.#repeat(limits, 'idempotent', attempt);
     } catch (error) {
       throw mayBeDone ? afterUnknownOutcome(error) : error;
     }
@@ -475,17 +530,6 @@ export class Calls {
     if (isPassing(error) || error.code === Code.deadlineExceeded) return true;
     // Another endpoint may be an etcd server, or a newer member.
     return error.code === Code.unimplemented && tries < this.#endpoints.count;
-  }
-
-  /**
-   * Records a failed attempt. If the endpoint has stopped responding, its long-running calls fail.
-   */
-  #attemptFailed(error: unknown, endpoint: Endpoint): void {
-    const isEtcdError = error instanceof EtcdError;
-    if (isEtcdError) this.#lastError = error;
-    const isAnswered = isEtcdError && error.code !== Code.deadlineExceeded;
-    if (!endpoint.settled(isAnswered) || !isEtcdError) return;
-    endpoint.failLasting();
   }
 
   /** Records the failure of a long-running call. @returns the error to throw */

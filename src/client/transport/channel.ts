@@ -63,6 +63,11 @@ export interface Channel {
   readonly json?:
     | ((method: string, path: string, body: object | null, ctx: CallContext) => Promise<unknown>)
     | undefined;
+  /**
+   * Of a channel that keeps one connection: leaves that to its open calls.
+   * @returns false if the server has not accepted it, so that another one would not help
+   */
+  reconnect?(): boolean;
   close(): void;
   /** Whether the member at this endpoint is the leader; null or absent: unknown. */
   readonly leads?: boolean | null;

@@ -1,10 +1,15 @@
+import { Hedges, Responsiveness } from '../../shared/api/silence.ts';
 import { must } from '../../shared/lib/assert.ts';
-import { connectionLost } from '../error.ts';
+import { after } from '../../shared/lib/timers.ts';
+import { Code, connectionLost, EtcdError, isResumableOrLate } from '../error.ts';
 import { type HangUp, nowMs } from '../limits.ts';
-import type { Channel } from './channel.ts';
+import type { CallContext, Channel } from './channel.ts';
 
-/** New calls avoid an endpoint that has not responded to pending calls for this long. */
-const STALLED_MS = 3_000;
+/** A probe without a response must not keep a process running for long. */
+const PROBE_MS = 3_000;
+
+/** What a call does: a read, a write, or a wait for a lock, which outlasts an election. */
+export type CallKind = 'read' | 'write' | 'wait';
 
 /** A timeout of a call counts against its endpoint only after this much silence. */
 const SILENT_MS = 1_500;
@@ -22,6 +27,7 @@ export class Endpoint {
   readonly lasting = new Set<HangUp>();
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
+  responsiveness = new Responsiveness(nowMs, after);
   #open = 0;
   /** Start of the current silence: the last response, or the start of the first pending call. */
   #silentSinceMs = 0;
@@ -30,25 +36,21 @@ export class Endpoint {
     this.channel = channel;
   }
 
-  get isStalled(): boolean {
-    return this.#open > 0 && nowMs() - this.#silentSinceMs > STALLED_MS;
-  }
-
-  begun(): void {
-    if (this.#open === 0) this.#silentSinceMs = nowMs();
-    this.#open++;
-  }
-
-  /**
-   * @param answered false after a timeout or an abort. @returns whether the endpoint is
-   * unresponsive
-   */
-  settled(answered: boolean): boolean {
-    this.#open--;
-    const atMs = nowMs();
-    const isSilent = !answered && atMs - this.#silentSinceMs >= SILENT_MS;
-    if (answered) this.#silentSinceMs = atMs;
-    return isSilent;
+  /** Waits for a call. If it times out after a long silence, the long-running calls fail too. */
+  async attempt<T>(call: Promise<T>): Promise<T> {
+    if (this.#open++ === 0) this.#silentSinceMs = nowMs();
+    try {
+      const response = await call;
+      this.#silentSinceMs = nowMs();
+      return response;
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      if (error.code !== Code.deadlineExceeded) this.#silentSinceMs = nowMs();
+      if (nowMs() - this.#silentSinceMs >= SILENT_MS) this.failLasting();
+      throw error;
+    } finally {
+      this.#open--;
+    }
   }
 
   /** Fails the long-running calls, because the endpoint has stopped responding. */
@@ -56,6 +58,18 @@ export class Endpoint {
     const error = connectionLost(true, 'the server does not respond');
     for (const each of this.lasting) each.abort(error);
   }
+}
+
+/** A member without a leader may be cut off from the others. */
+function serves(channel: Channel, kind: CallKind, context: CallContext): Promise<boolean> {
+  const path = '/v3/maintenance/status';
+  const own = { ...context, signal: null, deadlineMs: nowMs() + PROBE_MS };
+  const status = channel.unary(path, channel.encode(path, {}), own);
+  return status.then(({ leader }) => kind === 'wait' || leader !== 0n, isAnswer);
+}
+
+function isAnswer(error: unknown): boolean {
+  return error instanceof EtcdError && !isResumableOrLate(error);
 }
 
 /** The endpoints of a client. The client prefers the endpoint that responded last. */
@@ -68,6 +82,7 @@ export class Endpoints {
    */
   #moves = 0;
   #searchPausedUntilMs = 0;
+  readonly hedges = new Hedges();
 
   constructor(channels: readonly Channel[]) {
     this.#all = channels.map((channel) => new Endpoint(channel));
@@ -77,12 +92,55 @@ export class Endpoints {
     return this.#all.length;
   }
 
+  /** Whether the client chooses members. Behind a single URL, a gateway does so for requests. */
+  get hasChoice(): boolean {
+    return this.count > 1 || this.#all[0]?.channel.reconnect !== undefined;
+  }
+
+  get hasResponsive(): boolean {
+    return this.#all.some(({ responsiveness }) => !responsiveness.isSilent);
+  }
+
+  /**
+   * Waits for a call, and finds out meanwhile whether its endpoint is silent. At the only endpoint,
+   * the next call then uses a new connection, for which the gateway chooses another member.
+   * @param silent see api/silence.ts
+   */
+  watch<T>(
+    endpoint: Endpoint,
+    call: Promise<T>,
+    kind: CallKind,
+    context: CallContext,
+    silent = () => true,
+  ): Promise<T> {
+    const { channel, responsiveness } = endpoint;
+    const ended = responsiveness.watch({
+      isRead: kind === 'read',
+      waits: kind === 'wait',
+      isPatient: kind === 'wait',
+      // A gateway responds to a probe, whatever has become of the call.
+      probe: async () => this.hasChoice && serves(channel, kind, context),
+      silent: () => {
+        const isFirst = this.count === 1 && endpoint.responsiveness === responsiveness;
+        if (isFirst && channel.reconnect?.() !== false) {
+          endpoint.responsiveness = new Responsiveness(nowMs, after);
+        }
+        return silent();
+      },
+    });
+    call.then(
+      () => ended(true),
+      (error) => ended(isAnswer(error)),
+    );
+    return call;
+  }
+
   /** The endpoint for the next call. */
   pick(): Endpoint {
     for (let passed = 0; ; passed++) {
       const endpoint = must(this.#all[this.#preferred], 'a client has an endpoint');
       if (passed === this.count) return endpoint;
-      if (!endpoint.isStalled) {
+      if (!endpoint.responsiveness.isSilent) {
         if (endpoint.channel.leads !== false || this.#moves + 1 >= this.count) return endpoint;
         if (nowMs() < this.#searchPausedUntilMs) return endpoint;
         this.#moves++;

@@ -26,7 +26,7 @@ export class SessionChannel implements Channel {
   /** That of the same endpoint over HTTP. */
   json: Channel['json'];
   #connection: ClientSession | null = null;
-  /** Connections with an earlier token, which finish their operations. */
+  /** Connections with an earlier token or a silent member, which finish their operations. */
   #replaced: ClientSession[] = [];
   #connecting: Promise<ClientSession> | null = null;
   readonly #writer = new WireWriter();
@@ -92,6 +92,14 @@ export class SessionChannel implements Channel {
     } catch {
       return false;
     }
+  }
+
+  reconnect(): boolean {
+    const live = this.#live;
+    if (!live?.welcome) return false;
+    this.#replaced.push(live);
+    this.#connection = null;
+    return true;
   }
 
   close(): void {
