@@ -3,6 +3,7 @@ import type { Console } from '../common/console.ts';
 import { originOf } from '../common/listen_url.ts';
 import { messageOf } from '../common/start_error.ts';
 import type { Dial } from '../front/endpoints.ts';
+import { whenClockIsSetBack } from './clock_steps.ts';
 import {
   type DiskFault,
   diskFaultIn,
@@ -158,11 +159,11 @@ export class SupervisedMember {
     let waitMs: number | null = null;
     while (!this.stopping.signal.aborted) {
       const bornMs = performance.now();
-      const cause: string =
+      const cause: string | null =
         running === null ? `${this.name} does not start` : await this.waitForDeath(running);
       if (this.stopping.signal.aborted) return;
-      if (this.fault !== null) {
-        await this.standIn(this.fault);
+      if (this.fault !== null || cause === null) {
+        if (this.fault !== null) await this.standIn(this.fault);
         running = await this.relaunch();
         continue;
       }
@@ -200,13 +201,23 @@ export class SupervisedMember {
     this.lastRefusal = null;
   }
 
-  /** Waits until the process exits. @returns a description for the operator */
-  private async waitForDeath(running: WorkerdProcess): Promise<string> {
-    const exit = await running.exited;
+  /**
+   * Waits until the process exits.
+   * @returns a description for the operator; null if the supervisor has ended it for a restart
+   */
+  private async waitForDeath(running: WorkerdProcess): Promise<string | null> {
+    let isRestart = false;
+    const stopWatching = whenClockIsSetBack((stepMs) => {
+      isRestart = true;
+      const step = `the clock was set back by ${Math.round(stepMs / 1_000)} s`;
+      this.options.console.warning(`${step}, which stops the timers of ${this.name}; it restarts`);
+      sendSignal(running.pid, 'SIGKILL');
+    });
+    const exit = await running.exited.finally(stopWatching);
     await sleep(signalDelayMs);
     if (!this.stopping.signal.aborted) await running.stop();
     this.setPid(null);
-    return `${this.name} (pid ${running.pid}) died (${describeExit(exit)})`;
+    return isRestart ? null : `${this.name} (pid ${running.pid}) died (${describeExit(exit)})`;
   }
 
   /** Starts a new process. @returns null when it does not start, which counts as an exit */
