@@ -6,7 +6,7 @@ import {
 } from '../../node/common/endpoint_flags.ts';
 import { oneOf, textValue } from '../../node/common/flag_values.ts';
 import { type Address, readListenUrls } from '../../node/common/listen_url.ts';
-import type { Timeouts } from '../../node/front/forwarder.ts';
+import type { Timeouts } from '../../node/front/http_attempt.ts';
 import type { Start } from '../../node/proxy/member_discovery.ts';
 import { originOf } from '../../node/proxy/member_list.ts';
 import type { MemberTls } from '../../node/tls/tls_settings.ts';

@@ -4,8 +4,10 @@ import { connect, isIP, type Socket, type SocketConstructorOpts } from 'node:net
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { AT_ROOT_HEADER } from '../../shared/api/clusters/url.ts';
+import type { Method } from '../../shared/api/methods.ts';
+import { Hedges, Responsiveness } from '../../shared/api/silence.ts';
 import { httpLimits } from '../../shared/config/http.ts';
-import { must } from '../../shared/lib/assert.ts';
+import { after } from '../../shared/lib/timers.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
 
 type SocketOptions = Pick<SocketConstructorOpts, 'onread' | 'allowHalfOpen'>;
@@ -30,8 +32,9 @@ export function dialer(tls?: TlsContext | null): Dial {
 export class Endpoint {
   /** Without a trailing slash. */
   readonly url: string;
-  /** Requests without a response, oldest first. */
-  readonly inFlight = new Set<RequestInFlight>();
+  /** By its responses to requests. Each session has its own. */
+  readonly responsiveness = new Responsiveness(() => performance.now(), after);
+  readonly #silent = new Set<Responsiveness>();
   readonly #parsed: URL;
   readonly #dial: Dial;
   readonly #agent = new Agent({
@@ -50,6 +53,16 @@ export class Endpoint {
 
   get host(): string {
     return this.#parsed.host;
+  }
+
+  /** Whether the requests or a session have found the member silent. */
+  get isSilent(): boolean {
+    for (const each of this.#silent) if (!each.isSilent) this.#silent.delete(each);
+    return this.#silent.size > 0;
+  }
+
+  fellSilent(responsiveness: Responsiveness): void {
+    this.#silent.add(responsiveness);
   }
 
   connect(options?: SocketOptions): Socket {
@@ -73,35 +86,49 @@ export class Endpoint {
   }
 }
 
-/** A request that a member has not answered yet. */
-export interface RequestInFlight {
-  readonly startedMs: number;
-  readonly isRepeatable: boolean;
-  end(reason: string): void;
-}
-
 /** The endpoints of a cluster. */
 export interface Endpoints {
   /** The endpoints to try, in order. */
   readonly available: readonly Endpoint[];
+  /** At the port of one member: the other members of this process, which serve if it is silent. */
+  readonly standby?: readonly Endpoint[] | undefined;
+  readonly hedges: Hedges;
   /** The endpoint was unreachable, or its connection broke during a request. */
   failed(endpoint: Endpoint, reason: string): void;
+}
+
+/**
+ * The endpoints for a call, the silent ones last.
+ * @param isForAny false if the call asks about the member at whose port it has arrived
+ */
+export function responsiveFirst(
+  { available, standby = [] }: Endpoints,
+  isForAny: boolean,
+): readonly Endpoint[] {
+  if (!available.some(({ isSilent }) => isSilent)) return available;
+  const all = isForAny ? [...available, ...standby] : [...available];
+  return all.sort((a, b) => Number(a.isSilent) - Number(b.isSilent));
+}
+
+/** Whether any member gives the same response. */
+export function isForAny({ path }: Pick<Method, 'path'>): boolean {
+  return path.startsWith('/v3/') && !path.startsWith('/v3/maintenance/');
 }
 
 /** Endpoints that the user has named. One that fails goes to the end of the list. */
 export class FixedEndpoints implements Endpoints {
   available: readonly Endpoint[];
+  readonly standby: readonly Endpoint[] | undefined;
+  readonly hedges = new Hedges();
 
-  /** @param urls at least one */
-  constructor(urls: readonly string[], dial?: Dial) {
+  /** @param urls at least one @param standby they reach the other members at the first URL */
+  constructor(urls: readonly string[], dial?: Dial, standby?: readonly Dial[]) {
+    this.standby = standby?.map((other) => new Endpoint(urls[0] as string, other));
     this.available = urls.map((url) => new Endpoint(url, dial));
   }
 
-  get first(): Endpoint {
-    return must(this.available[0], 'a cluster has an endpoint');
-  }
-
   failed(endpoint: Endpoint): void {
+    if (!this.available.includes(endpoint)) return;
     this.available = [...this.available.filter((each) => each !== endpoint), endpoint];
   }
 }

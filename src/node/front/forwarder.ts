@@ -1,30 +1,18 @@
-import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
-import type { Duplex } from 'node:stream';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { withoutBeta } from '../../server/gateway/http/path.ts';
-import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
 import { isRead } from '../../shared/api/methods.ts';
 import { NOTHING_DONE } from '../../shared/api/stream_call.ts';
-import { closeSoon, credentials, reset } from './connection.ts';
-import type { Endpoint, Endpoints, RequestInFlight } from './endpoints.ts';
-import { endToEndHeaders, requestHeaders } from './http_headers.ts';
+import { httpLimits } from '../../shared/config/http.ts';
+import { closeSoon } from './connection.ts';
+import { type Answered, hasBody, type Route } from './http_attempt.ts';
+import { HttpAttempts, hasChoice } from './http_attempts.ts';
+import { bodyOf } from './http_call.ts';
+import { endToEndHeaders } from './http_headers.ts';
 import { isUpgrade, pathOf } from './http_server.ts';
 import { hasMessages } from './lasting_calls.ts';
 import { relayLines } from './relay_lines.ts';
-
-/** In milliseconds; 0 for no timeout. */
-export interface Timeouts {
-  readonly dialMs: number;
-  readonly writeMs: number;
-  readonly readMs: number;
-}
-
-export interface Route {
-  readonly endpoints: Endpoints;
-  readonly timeouts?: Timeouts;
-  /** Whether the member gets the Host of the client, because the client has addressed it. */
-  readonly keepsHost?: boolean;
-}
+import { repetitionOf } from './repetition.ts';
 
 /** What has become of a request. */
 export interface Forwarded {
@@ -39,30 +27,35 @@ export interface Forwarded {
 /**
  * Forwards a request, also one for a WebSocket, and streams the response back. A second member gets
  * the request only if the first received none of it, if the first reports that it had no effect, or
- * if the request is read-only.
- * @param body the whole body; without it the body is streamed, and so can be sent only once
+ * if the request is read-only. {@link HttpAttempts} deals with a member that is silent.
+ * @param read the whole body, if the caller has read it. One that is streamed is sent only once.
  */
 export async function forward(
   request: IncomingMessage,
   response: ServerResponse,
   route: Route,
-  body: Buffer | null = null,
+  read: Buffer | null = null,
 ): Promise<Forwarded> {
+  const bytes = read === null ? bytesToKeep(request, route) : 0;
+  const body = bytes > 0 ? await bodyOf(request, bytes) : read;
   const isKept = body !== null || !hasBody(request);
   const isRepeatable = isKept && changesNothing(request);
   const failures: string[] = [];
   const { socket: client } = request;
-  const { available } = route.endpoints;
-  let attempt: Attempt | null = null;
-  response.once('close', () => attempt?.end('the client has disconnected'));
-  for (const endpoint of available) {
+  const attempts = new HttpAttempts(response, route, body, isKept);
+  const { order, waiter } = attempts;
+  response.once('close', () => attempts.end('the client has disconnected'));
+  for (const endpoint of order) {
     if (client.destroyed) break;
-    attempt = new Attempt(endpoint, request, body, route, isRepeatable);
-    const outcome = await attempt.outcome;
+    const outcome = await attempts.send(endpoint);
+    if (waiter !== null && response.headersSent) {
+      void waiter.finish(outcome);
+      return { isAnswered: true, failures, isNothingDone: false };
+    }
     if ('answer' in outcome) {
       const { answer } = outcome;
       const isRefused = answer.headers[NOTHING_DONE[0].toLowerCase()] !== undefined;
-      if (isRefused && isKept && endpoint !== available.at(-1)) {
+      if (isRefused && isKept && endpoint !== order.at(-1)) {
         answer.resume();
         continue;
       }
@@ -80,11 +73,11 @@ export async function forward(
   return { isAnswered: response.writableEnded, failures, isNothingDone: true };
 }
 
-/** What follows the request for a WebSocket is no body, and waits until the member has agreed. */
-export function hasBody(request: IncomingMessage): boolean {
-  if (isUpgrade(request)) return false;
-  const { headers } = request;
-  return headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
+/** The length of a body that a second member may need; otherwise 0. */
+function bytesToKeep(request: IncomingMessage, route: Route): number {
+  if (!hasBody(request) || !hasChoice(request, route)) return 0;
+  const bytes = Number(request.headers['content-length'] ?? 0);
+  return bytes <= httpLimits.callBytesMax && repetitionOf(request) !== null ? bytes : 0;
 }
 
 function changesNothing(request: IncomingMessage): boolean {
@@ -96,94 +89,6 @@ function changesNothing(request: IncomingMessage): boolean {
 /** Whether the path is that of a method without effects. */
 export function namesRead(request: IncomingMessage): boolean {
   return isRead(withoutBeta(pathOf(request)));
-}
-
-interface Answered {
-  readonly answer: IncomingMessage;
-  /** The connection, if the member has accepted a WebSocket. */
-  readonly switched?: Duplex;
-}
-
-type Outcome = Answered | { readonly isSent: boolean; readonly reason: string };
-
-/** A request to one member. */
-class Attempt implements RequestInFlight {
-  readonly startedMs = performance.now();
-  readonly isRepeatable: boolean;
-  readonly outcome: Promise<Outcome>;
-  readonly #sent: ClientRequest;
-  #isSent = false;
-
-  constructor(
-    endpoint: Endpoint,
-    request: IncomingMessage,
-    body: Buffer | null,
-    { timeouts, keepsHost }: Route,
-    isRepeatable: boolean,
-  ) {
-    const { method = 'GET', url = '/', headers } = request;
-    const host = keepsHost ? (headers.host ?? '') : endpoint.host;
-    const sent = endpoint.request(method, url, headersOf(request, host, body));
-    this.#sent = sent;
-    this.isRepeatable = isRepeatable;
-    endpoint.inFlight.add(this);
-    this.outcome = new Promise<Outcome>((resolve) => {
-      sent.once('response', (answer) => resolve({ answer }));
-      sent.once('upgrade', (answer, switched, head) => {
-        switched.unshift(head);
-        resolve({ answer, switched });
-      });
-      // The listener stays for later errors, which do not change the outcome.
-      sent.on('error', ({ message }) => resolve({ isSent: this.#isSent, reason: message }));
-    }).finally(() => endpoint.inFlight.delete(this));
-    const { dialMs = 0, writeMs = 0, readMs = 0 } = timeouts ?? {};
-    if (readMs > 0) sent.setTimeout(readMs, () => this.end('i/o timeout'));
-    // The body stays unread until there is a connection, so that another member can still get it.
-    const send = (): void => {
-      this.#isSent = true;
-      if (body !== null || !hasBody(request))
-        return void sent.end(body ?? undefined, this.#within(writeMs));
-      // The member's time limit for the body begins with the head.
-      if (request.readableLength === 0) sent.flushHeaders();
-      request.pipe(sent).on('close', () => request.resume());
-    };
-    sent.once('socket', (socket) => {
-      if (!socket.connecting) return send();
-      const connected = 'encrypted' in socket ? 'secureConnect' : 'connect';
-      socket.once(connected, this.#within(dialMs));
-      // An earlier listener may have refused the certificate of the member.
-      socket.once(connected, () => socket.destroyed || send());
-    });
-  }
-
-  /** Aborts the request. A complete response is not affected. */
-  end(reason: string): void {
-    const { destroyed, socket } = this.#sent;
-    if (destroyed) return;
-    this.#sent.emit('error', new Error(reason));
-    // Only a reset tells the member that the client has disconnected.
-    if (socket !== null) reset(socket);
-    this.#sent.destroy();
-  }
-
-  /** Aborts the request unless the returned function is called in time. */
-  #within(timeoutMs: number): () => void {
-    if (timeoutMs === 0) return () => undefined;
-    const timer = setTimeout(() => this.end('i/o timeout'), timeoutMs).unref();
-    return () => clearTimeout(timer);
-  }
-}
-
-function headersOf(request: IncomingMessage, host: string, body: Buffer | null): string[] {
-  const { socket, rawHeaders, headers } = request;
-  const scheme = 'encrypted' in socket ? 'https' : 'http';
-  const sent = requestHeaders(rawHeaders, host, { address: socket.remoteAddress, scheme });
-  const credential = credentials.get(socket);
-  if (credential) sent.push(CERTIFICATE_HEADER, credential);
-  if (isUpgrade(request)) return [...sent, 'Connection', 'Upgrade', 'Upgrade', 'websocket'];
-  if (body === null && headers['transfer-encoding'])
-    return [...sent, 'Transfer-Encoding', 'chunked'];
-  return [...sent, 'Content-Length', String(body?.length ?? headers['content-length'] ?? 0)];
 }
 
 /**

@@ -21,7 +21,16 @@ export function hasMessages(request: IncomingMessage, { headers }: IncomingMessa
   return method ? method.kind !== 'unary' : awaitsEvents(request);
 }
 
-function calledBy(request: IncomingMessage): Method | undefined {
-  const path = withoutBeta(pathOf(request).replace(/^\/clusters\/[^/]+/, ''));
+export function calledBy(request: IncomingMessage): Method | undefined {
+  const path = apiPathOf(request);
   return methodOf(path) ?? methodNamed(path.slice(1));
+}
+
+/** The part of the path that names a cluster, or an empty string. */
+export function clusterPathOf(request: IncomingMessage): string {
+  return /^\/clusters\/[^/]+/.exec(pathOf(request))?.[0] ?? '';
+}
+
+export function apiPathOf(request: IncomingMessage): string {
+  return withoutBeta(pathOf(request).slice(clusterPathOf(request).length));
 }

@@ -8,15 +8,28 @@ import {
 } from '../../client/transport/session_connection.ts';
 import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
-import { SESSION_PATH } from '../../shared/api/session/methods.ts';
+import { type StatusResponse, StatusResponseSchema } from '../../shared/api/gen/rpc_pb.ts';
+import { decodeJson } from '../../shared/api/json/json.ts';
+import { type Method, methodOf } from '../../shared/api/methods.ts';
+import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
+import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
+import { methodNumber, SESSION_PATH } from '../../shared/api/session/methods.ts';
+import { Responsiveness } from '../../shared/api/silence.ts';
 import { httpLimits } from '../../shared/config/http.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { after } from '../../shared/lib/timers.ts';
 import type { Endpoint } from './endpoints.ts';
+
+const STATUS_PATH = '/v3/maintenance/status';
 
 export type { Operation } from '../../client/transport/session_connection.ts';
 
 /** A session with a member, for one identity. */
 export class SessionClient extends SessionConnection {
+  readonly endpoint: Endpoint;
+  /** Of this session alone: each session with a deployment may be at another member. */
+  readonly responsiveness = new Responsiveness(() => performance.now(), after);
   readonly #fate: Fate;
 
   /** @param ended called when the session takes no more operations, before the pending ones fail */
@@ -43,6 +56,40 @@ export class SessionClient extends SessionConnection {
       welcomed: stopWaiting,
     });
     this.#fate = fate;
+    this.endpoint = endpoint;
+  }
+
+  /**
+   * Watches a call of this session: see api/silence.ts. A ping would prove nothing, because the
+   * platform answers it for a stalled object.
+   */
+  watch({ effect, waits }: Method, needsLeader: boolean, silent: () => boolean) {
+    return this.responsiveness.watch({
+      isRead: effect === 'read',
+      waits,
+      probe: async () => {
+        const status = await this.status();
+        return status === null ? !this.over : !needsLeader || status.leader !== 0n;
+      },
+      silent: () => {
+        this.endpoint.fellSilent(this.responsiveness);
+        return silent();
+      },
+    });
+  }
+
+  /** The member's status; null after an error. */
+  status(agoMs = 0): Promise<StatusResponse | null> {
+    return new Promise((resolve) => {
+      if (this.over) return resolve(null);
+      const { input } = must(methodOf(STATUS_PATH), 'the status is a method');
+      const request = encodeBinary(descriptorOf(input), decodeJson(input, `{"ago_ms":${agoMs}}`));
+      this.begin(methodNumber(STATUS_PATH), request, 0, {
+        answered: ({ response }) =>
+          resolve(response && (decodeBinary(StatusResponseSchema, response) as StatusResponse)),
+        lost: () => resolve(null),
+      });
+    });
   }
 
   /** The error with which the server rejected the session itself; null if it did not. */

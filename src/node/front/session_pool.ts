@@ -2,22 +2,28 @@ import type { SessionIdentity } from '../../client/transport/session_connection.
 import type { CallContext } from '../../shared/api/call.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { mayRepeat, outcomeOfLoss } from '../../shared/api/errors/outcome.ts';
-import type { Method } from '../../shared/api/methods.ts';
+import { type Method, methodOf } from '../../shared/api/methods.ts';
 import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
 import { clearSerializable } from '../../shared/api/serializable.ts';
-import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
+import { methodPath } from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
 import type { Answer } from '../../shared/api/session/response.ts';
 import { httpLimits } from '../../shared/config/http.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
-import { EMPTY_BYTES } from '../../shared/lib/bytes.ts';
-import type { FixedEndpoints } from './endpoints.ts';
+import { must } from '../../shared/lib/assert.ts';
+import { type Endpoint, type FixedEndpoints, isForAny, responsiveFirst } from './endpoints.ts';
+import { type Others, SessionAttempts } from './session_attempts.ts';
 import { type Operation, SessionClient } from './session_client.ts';
 import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
 
 /** The calls of a lane share sessions only with each other. */
 export type Lane = 'grpc' | 'writes' | 'reads' | 'lists';
+
+/** Takes one operation. */
+export interface AcceptedSession {
+  begin(...operation: Parameters<SessionClient['begin']>): void;
+}
 
 /**
  * The sessions with a cluster (docs/reference/protocols.md): calls with the same token share a few
@@ -38,9 +44,12 @@ export class SessionPool implements Upstream {
   open(method: Method, context: CallContext, listener: CallListener): UpstreamCall {
     const session = (): SessionClient =>
       method.front === 'dedicated'
-        ? this.#connect(context, null)
-        : this.#sharedSession(context, 'grpc');
-    return new SessionCall(method, context, listener, session, this.#endpoints.available.length);
+        ? this.#connect(context, null, this.#endpointFor(isForAny(method)))
+        : this.#sharedSession(context, 'grpc', isForAny(method));
+    const { available, standby = [] } = this.#endpoints;
+    const others = this.#others(session, isForAny(method));
+    const tries = available.length + standby.length;
+    return new SessionCall(method, context, listener, session, others, tries);
   }
 
   /**
@@ -50,11 +59,22 @@ export class SessionPool implements Upstream {
   whenAccepted(
     identity: SessionIdentity,
     lane: Lane,
-    callback: (session: SessionClient | null) => void,
+    callback: (session: AcceptedSession | null) => void,
   ): void {
     const isFull = this.#sessions.size >= httpLimits.sessionsMax;
-    if (isFull && !this.#shared.has(nameOf(identity, lane))) callback(null);
-    else this.#sharedSession(identity, lane).whenAccepted(callback);
+    if (isFull && !this.#shared.has(nameOf(identity, lane))) return callback(null);
+    const connect = () => this.#sharedSession(identity, lane, true);
+    const others = this.#others(connect, true);
+    connect().whenAccepted((session) => {
+      if (session === null || others === null) return callback(session);
+      callback({
+        begin: (number, request, timeoutMs, to, action = Action.send, idempotency, freshness) => {
+          const method = must(methodOf(methodPath(number) ?? ''), 'a method has this number');
+          const head = { method, timeoutMs, action, idempotency, freshness };
+          new SessionAttempts(head, to, others).begin(session, request);
+        },
+      });
+    });
   }
 
   get isIdle(): boolean {
@@ -65,23 +85,50 @@ export class SessionPool implements Upstream {
     for (const session of this.#sessions) session.close();
   }
 
-  /** The least busy session. Another one opens meanwhile if all are busy. */
-  #sharedSession(identity: SessionIdentity, lane: Lane): SessionClient {
-    const name = nameOf(identity, lane);
-    const sessions = this.#shared.get(name) ?? [];
+  /** Null if the call can only go to the member of this port. */
+  #others(connect: () => SessionClient, mayMove: boolean): Others | null {
+    const { available, standby, hedges } = this.#endpoints;
+    if (standby !== undefined && (!mayMove || standby.length === 0)) return null;
+    // A single URL may be that of a gateway, which opens the next session at another member.
+    const isLone = standby === undefined && available.length === 1;
+    return {
+      hedges,
+      // The client of a member's port learns from its errors that the member has no leader.
+      needsLeader: standby === undefined,
+      exist: ({ welcome }) => (isLone ? welcome !== null : !this.#endpointFor(true).isSilent),
+      connect,
+    };
+  }
+
+  #endpointFor(mayMove: boolean): Endpoint {
+    return must(responsiveFirst(this.#endpoints, mayMove)[0], 'a cluster has an endpoint');
+  }
+
+  /** The least busy session that is not silent. Another one opens meanwhile if all are busy. */
+  #sharedSession(identity: SessionIdentity, lane: Lane, mayMove: boolean): SessionClient {
+    const endpoint = this.#endpointFor(mayMove);
+    const place = this.#endpoints.standby?.indexOf(endpoint) ?? -1;
+    // Sessions with a standby have other names, so that calls return to the member of the port.
+    const name = place < 0 ? nameOf(identity, lane) : `${place} ${nameOf(identity, lane)}`;
+    const sessions = (this.#shared.get(name) ?? []).filter((each) =>
+      each.endpoint === endpoint ? isUsable(each) : !each.endpoint.isSilent,
+    );
     let least = sessions[0];
-    if (least === undefined) return this.#connect(identity, name);
+    if (least === undefined) return this.#connect(identity, name, endpoint);
     for (const session of sessions) {
       if (session.welcome !== null && session.openCount < least.openCount) least = session;
     }
     const { links, callsPerLink } = lane === 'grpc' ? grpcProxyLimits : httpLimits;
     const mayGrow = sessions.length < links && sessions.at(-1)?.welcome !== null;
-    if (mayGrow && least.openCount >= callsPerLink) this.#connect(identity, name);
+    if (mayGrow && least.openCount >= callsPerLink) this.#connect(identity, name, endpoint);
     return least;
   }
 
-  #connect({ token, requireLeader }: SessionIdentity, name: string | null): SessionClient {
-    const endpoint = this.#endpoints.first;
+  #connect(
+    { token, requireLeader }: SessionIdentity,
+    name: string | null,
+    endpoint: Endpoint,
+  ): SessionClient {
     const session: SessionClient = new SessionClient(
       endpoint,
       { token, requireLeader },
@@ -103,6 +150,11 @@ export class SessionPool implements Upstream {
   }
 }
 
+/** A further session would fare no better than one that the server has not accepted yet. */
+function isUsable({ responsiveness, welcome }: SessionClient): boolean {
+  return welcome === null || !responsiveness.isSilent;
+}
+
 function nameOf({ token, requireLeader }: SessionIdentity, lane: Lane): string {
   return `${lane} ${requireLeader}${token === null ? '' : `=${token}`}`;
 }
@@ -113,9 +165,10 @@ class SessionCall implements UpstreamCall, Operation {
   readonly #context: CallContext;
   readonly #listener: CallListener;
   readonly #connect: () => SessionClient;
+  readonly #others: Others | null;
   #triesLeft: number;
   #session: SessionClient | null = null;
-  #id = 0;
+  #attempts: SessionAttempts | null = null;
   /** The request of a unary call, kept to repeat it. */
   #request: Uint8Array | null = null;
   #over = false;
@@ -125,8 +178,10 @@ class SessionCall implements UpstreamCall, Operation {
     context: CallContext,
     listener: CallListener,
     connect: () => SessionClient,
+    others: Others | null,
     tries: number,
   ) {
+    this.#others = method.front === 'dedicated' ? null : others;
     this.#method = method;
     this.#context = context;
     this.#listener = listener;
@@ -136,21 +191,21 @@ class SessionCall implements UpstreamCall, Operation {
 
   send(bytes: Uint8Array): void {
     if (this.#over) return;
-    if (this.#session !== null) return this.#session.more(this.#id, bytes);
+    if (this.#attempts !== null) return this.#attempts.more(bytes);
     if (this.#method.kind === 'unary') this.#request = bytes;
     this.#begin(bytes);
   }
 
   finish(): void {
     if (this.#over || this.#method.kind === 'unary') return;
-    if (this.#session === null) this.#end(null);
-    else this.#session.more(this.#id, EMPTY_BYTES, Action.finish);
+    if (this.#attempts === null) this.#end(null);
+    else this.#attempts.finish();
   }
 
   cancel(): void {
     if (this.#over) return;
     this.#over = true;
-    this.#session?.cancel(this.#id);
+    this.#attempts?.cancel();
     this.#closeDedicated();
   }
 
@@ -184,21 +239,13 @@ class SessionCall implements UpstreamCall, Operation {
 
   #begin(bytes: Uint8Array): void {
     this.#session = this.#connect();
-    // Only methods of the gateway are registered, and all of them have a number in sessions.
-    const method = methodNumber(this.#method.path as SessionPath);
     const timeoutMs = Math.ceil(this.#context.timeoutMs ?? 0);
     const idempotency = this.#method.kind === 'unary' ? this.#context.idempotency : undefined;
     const freshness = this.#method.freshness ? this.#context.freshness : undefined;
     const own = freshness ? linearizable(this.#method, bytes) : bytes;
-    this.#id = this.#session.begin(
-      method,
-      own,
-      timeoutMs,
-      this,
-      Action.send,
-      idempotency,
-      freshness,
-    );
+    const head = { method: this.#method, timeoutMs, action: Action.send, idempotency, freshness };
+    this.#attempts = new SessionAttempts(head, this, this.#others);
+    this.#attempts.begin(this.#session, own);
   }
 
   #end(error: EtcdError | null): void {

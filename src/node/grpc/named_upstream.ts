@@ -14,11 +14,13 @@ export function namedUpstreams(
   urls: readonly string[],
   deployment: Upstream,
   dial?: Dial,
+  standby?: readonly Dial[],
 ): (name: string) => Upstream {
   return (name) => {
     const endpoints = new FixedEndpoints(
       urls.map((url) => clusterUrl(url, name)),
       dial,
+      standby,
     );
     return new NamedUpstream(new SessionPool(endpoints), deployment);
   };

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import { limits } from '../../shared/config.ts';
-import { hasBody } from '../front/forwarder.ts';
+import { hasBody } from '../front/http_attempt.ts';
 
 /** Why a body was rejected. */
 export type BodyFailure = 'too large' | 'too many' | 'gone';

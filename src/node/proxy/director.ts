@@ -1,3 +1,4 @@
+import { Hedges } from '../../shared/api/silence.ts';
 import { proxyLimits } from '../../shared/config/node/proxy.ts';
 import type { Console } from '../common/console.ts';
 import type { Dial, Endpoint, Endpoints } from '../front/endpoints.ts';
@@ -25,6 +26,7 @@ export interface DirectorOptions {
  * failure wait is over and it responds again.
  */
 export class Director implements Endpoints {
+  readonly hedges = new Hedges();
   readonly #options: DirectorOptions;
   readonly #probe: (endpoint: Endpoint) => Promise<ProbeResult | null>;
   readonly #now: () => number;
@@ -43,7 +45,7 @@ export class Director implements Endpoints {
     return this.#endpoints.filter(({ isAvailable }) => isAvailable);
   }
 
-  /** The member was unreachable, or its connection broke during a request. */
+  /** The member was unreachable or silent, or its connection broke during a request. */
   failed(endpoint: ProbedEndpoint, reason: string): void {
     const { console } = this.#options;
     if (endpoint.fail(this.#now())) {
@@ -68,11 +70,9 @@ export class Director implements Endpoints {
     const intervalMs = isLost ? Math.min(searchIntervalMs, refreshIntervalMs) : refreshIntervalMs;
     if (nowMs - this.#refreshedMs >= intervalMs) void this.refresh();
     for (const endpoint of this.#endpoints) {
-      const [oldest] = endpoint.inFlight;
-      const waitsMs = endpoint.failedMs ?? oldest?.startedMs ?? nowMs;
-      const isDue = nowMs - Math.max(waitsMs, endpoint.probedMs) >= failureWaitMs;
-      if (isDue && (endpoint.failedMs !== null || oldest !== undefined))
-        void this.#probeEndpoint(endpoint);
+      const { failedMs, probedMs } = endpoint;
+      const isDue = failedMs !== null && nowMs - Math.max(failedMs, probedMs) >= failureWaitMs;
+      if (isDue) void this.#probeEndpoint(endpoint);
     }
   }
 

@@ -26,16 +26,10 @@ export class ProbedEndpoint extends Endpoint {
     return this.#failedMs;
   }
 
-  /**
-   * Excludes the member until it is reachable. Its repeatable requests end, so that the proxy can
-   * send them to another member.
-   * @returns whether the member was available until then
-   */
+  /** Excludes the member until it is reachable. @returns whether it was available until then */
   fail(nowMs: number): boolean {
     const isNews = this.#failedMs === null;
     this.#failedMs = nowMs;
-    for (const attempt of [...this.inFlight])
-      if (attempt.isRepeatable) attempt.end('it has failed');
     return isNews;
   }
 

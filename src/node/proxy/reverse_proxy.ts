@@ -2,7 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
-import { forward, hasBody, namesRead, type Route } from '../front/forwarder.ts';
+import { forward, namesRead } from '../front/forwarder.ts';
+import { hasBody, type Route } from '../front/http_attempt.ts';
 import { isUpgrade, pathOf } from '../front/http_server.ts';
 import { BodyBuffer, type BodyFailure } from './body_buffer.ts';
 import {

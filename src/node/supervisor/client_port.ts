@@ -13,18 +13,18 @@ const probeTimeoutMs = 2_000;
  * The client port of a member. Like etcd's, it serves gRPC and HTTP: it translates gRPC itself,
  * sends the most common HTTP calls over sessions, and forwards all other requests to the member.
  * @param listener the address for clients
- * @param dial connects to the member's own port
+ * @param dials they connect to the member's own port, and to those of the others in this process
  * @param environment the member's variables; some require the gateway to process every request
  * @param hasGrpc false for an address of --listen-client-http-urls
  */
 export function clientPort(
   listener: Address,
-  dial: Dial,
+  [dial, ...standby]: readonly [Dial, ...Dial[]],
   environment: Readonly<Record<string, string | undefined>>,
   hasGrpc: boolean,
 ): Port {
   const url = originOf(urlOf({ ...listener, isTls: false }));
-  const endpoints = new FixedEndpoints([url], dial);
+  const endpoints = new FixedEndpoints([url], dial, standby);
   const pool = new SessionPool(endpoints);
   const forPages = 'host' in listener && isLoopback(listener.host);
   const fast = needsGateway(environment) ? null : { pool, isLoopback: forPages };
@@ -38,7 +38,7 @@ export function clientPort(
   }
   const grpc = new GrpcProxy({
     upstream: pool,
-    named: namedUpstreams([url], pool, dial),
+    named: namedUpstreams([url], pool, dial, standby),
     // Like etcd, the port serves pages by HTTP/2 only with TLS.
     pages: (socket) => ('encrypted' in socket ? http : null),
     isHealthy: async () => (await probeMember(url, probeTimeoutMs, dial)).state === 'ready',

@@ -132,7 +132,7 @@ export class LocalCluster {
 
   /** @throws StartError when a member's process does not start */
   async start(): Promise<void> {
-    for (const ports of this.ports) await ports.open();
+    for (const ports of this.ports) await ports.open(this.ports.filter((it) => it !== ports));
     const starts = this.members.map((member) =>
       member.start().catch((error) => {
         throw new StartError(`${member.name} does not start: ${messageOf(error)}`);

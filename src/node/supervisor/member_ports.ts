@@ -51,6 +51,12 @@ interface Front {
   readonly isForClients?: boolean;
 }
 
+/** A client port. Its front is made last, because it needs the other members of the process. */
+interface ClientAddress extends Pick<Front, 'address' | 'tls'> {
+  readonly dial: Dial;
+  readonly hasGrpc: boolean;
+}
+
 /**
  * Divides the addresses of a member between this process and workerd.
  *
@@ -64,6 +70,7 @@ export class MemberPorts {
   readonly services: Record<string, Address> = {};
   readonly bindings: Record<string, string>;
   #fronts: Front[] = [];
+  #clients: ClientAddress[] = [];
   readonly #plan: PortPlan;
   readonly #tls: ProcessTls | null;
   /** Reaches workerd itself, with all routes. */
@@ -93,10 +100,11 @@ export class MemberPorts {
     const ports = new MemberPorts(plan, tls, [first, ...own.slice(1)]);
     const bound = await bothFamilies([
       ...ports.listeners,
-      ...ports.#fronts.map((at) => at.address),
+      ...[...ports.#fronts, ...ports.#clients].map((at) => at.address),
     ]);
     ports.listeners = ports.listeners.map(bound);
     ports.#fronts = ports.#fronts.map((front) => ({ ...front, address: bound(front.address) }));
+    ports.#clients = ports.#clients.map((at) => ({ ...at, address: bound(at.address) }));
     return ports;
   }
 
@@ -105,8 +113,16 @@ export class MemberPorts {
     return urlOf(must(this.#plan.clientListeners[0], 'a member has a client listener'));
   }
 
-  /** @throws StartError when a port is unavailable */
-  async open(): Promise<void> {
+  /**
+   * @param others the other members of this process, whose client ports are of the same kinds
+   * @throws StartError when a port is unavailable
+   */
+  async open(others: readonly MemberPorts[]): Promise<void> {
+    for (const [i, { address, tls, dial, hasGrpc }] of this.#clients.entries()) {
+      const standby = others.flatMap((other) => other.#clients[i]?.dial ?? []);
+      const port = clientPort(address, [dial, ...standby], this.#plan.variables, hasGrpc);
+      this.#fronts.push({ port, address, tls, isForClients: true });
+    }
     for (const { port, address, tls } of this.#fronts) {
       await port.listen(address, tls, (user) => this.#tls?.tokenOf(user) ?? null);
     }
@@ -123,13 +139,12 @@ export class MemberPorts {
   }
 
   #addClients(address: Address, hasGrpc: boolean): void {
-    const { guardsLoopback, variables } = this.#plan;
+    const { guardsLoopback } = this.#plan;
     const tls = (address.isTls && this.#tls?.clients) || null;
     const isForPages = 'host' in address && isLoopback(address.host) && !tls?.verifiesClients;
     const dial =
       guardsLoopback && isForPages ? dialerOf(this.#markedSocket('loopback')) : this.dial;
-    const port = clientPort(address, dial, variables, hasGrpc);
-    this.#fronts.push({ port, address, tls, isForClients: true });
+    this.#clients.push({ address, tls, dial, hasGrpc });
   }
 
   #addTls(tls: ProcessTls): void {
