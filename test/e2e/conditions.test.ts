@@ -1,7 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { FAULT_PATH } from '../../src/cli/conditions/with_conditions.ts';
 import { must } from '../../src/shared/lib/assert.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { eventually, freeFirstPort, StartedCommand, Workshop } from './cluster.ts';
 import { openTextSocket } from './text_socket.ts';
 
@@ -59,6 +61,28 @@ describe('a local deployment under the conditions of the platform', () => {
     expect((await put(port, 'a')).ms).toBeGreaterThan(11 + 85 + 30 - 4);
     const unknown = await post(port, '/v3/kv/range', range, 'XX');
     expect(unknown).toMatchObject({ status: 400, text: expect.stringContaining('AF, AS, EU') });
+  });
+
+  it('serves through a stall, and through errors at a statement and at a commit', async () => {
+    allowErrors(/Durable Object storage|SQLITE_NOMEM|Network connection lost/);
+    const port = await start({});
+    await isWritable(port);
+    const inject = (fault: object) =>
+      fetch(`http://127.0.0.1:${port}${FAULT_PATH}`, {
+        method: 'POST',
+        body: JSON.stringify(fault),
+      });
+    expect(await (await inject({ member: 'm9' })).text()).toContain('m1, m2, m3');
+    for (const fault of [{ error: 'statement' }, { error: 'commit' }, { stallMs: 600_000 }]) {
+      expect((await inject({ member: 'm1', ...fault })).status).toBe(204);
+      const headers = { 'idempotency-key': JSON.stringify(Object.values(fault)[0]) };
+      const url = `http://127.0.0.1:${port}/v3/keys/${Object.values(fault)[0]}`;
+      const signal = AbortSignal.timeout(25_000);
+      const written = async () =>
+        (await fetch(url, { method: 'PUT', body: 'v', headers, signal })).ok;
+      await eventually('a write', 25_000, written);
+    }
+    expect(command?.output).toContain('Internal error in Durable Object storage');
   });
 
   it('delivers the messages of a WebSocket in order', async () => {

@@ -28,7 +28,7 @@ export class EtcdMember extends DurableObject {
       timer: () => timers.sleep(${WAIT_MS}),
       distance: () => pass({ durable: null, ms: ${WAIT_MS} }),
       write() {
-        const gate = new OutputGate(${WAIT_MS});
+        const gate = new OutputGate({ nextMs: () => ${WAIT_MS}, isStalled: false }, () => {});
         gate.guard(ctx);
         ctx.storage.sql.exec('CREATE TABLE written (a)');
         return gate.durable;

@@ -2,11 +2,14 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { nearestLocation, roundTripMs } from '../../shared/api/placement/round_trips.ts';
 import { seededPrng } from '../../shared/lib/prng.ts';
-import { readConditions, readDeploy } from './conditions.ts';
+import { DEFAULTS, readConditions, readDeploy, readFault } from './conditions.ts';
 import { DailyLimits } from './daily_limits.ts';
 import { withEndOfWaitUntil } from './edge.ts';
+import { Invocation } from './invocation.ts';
 import { Meter } from './meter.ts';
 import { ObjectConditions, rowBytes } from './object_conditions.ts';
+import { OutputGate } from './output_gate.ts';
+import { StorageFaults } from './storage_faults.ts';
 import { Versions } from './versions.ts';
 
 describe('the file of --conditions', () => {
@@ -68,6 +71,60 @@ it.each([
   expect(() => readDeploy(text)).toThrow(message);
 });
 
+it('a fault has a known kind', () => {
+  expect(() => readFault('{"member":"m1","error":"disk"}')).toThrow('error must be one of');
+  expect(() => readFault('{"member":"m1","stallMs":"long"}')).toThrow('stallMs must be a number');
+});
+
+it('writes and stalls have the times that were asked for', () => {
+  vi.useFakeTimers();
+  const conditions = { ...DEFAULTS, syncMs: 25, syncMsP99: 100, stallsPerMinute: 4 };
+  const storage = new StorageFaults(conditions, seededPrng(1));
+  const minutes = 200;
+  const times = Array.from({ length: 60 * minutes }, () => {
+    vi.advanceTimersByTime(1_000);
+    return storage.nextMs();
+  }).sort((a, b) => a - b);
+  const [writes, stalls] = [times.filter((ms) => ms < 500), times.filter((ms) => ms >= 500)];
+  const at = (list: number[], share: number) => list[Math.floor(share * list.length)] ?? 0;
+  expect(stalls.length / minutes).toBeCloseTo(4, 0);
+  for (const ratio of [at(writes, 0.5) / 25, at(writes, 0.99) / 100, at(stalls, 0.5) / 595])
+    expect(ratio).toBeCloseTo(1, 0.7);
+  vi.useRealTimers();
+});
+
+it.each([
+  [24_000, []],
+  [31_000, [[expect.stringContaining('exceeded timeout')]]],
+])('a stall of %i ms holds the later writes too', async (stallMs, resets) => {
+  vi.useFakeTimers();
+  const times = [stallMs, 1];
+  const reset = vi.fn();
+  const gate = new OutputGate({ nextMs: () => times.shift() ?? 0, isStalled: false }, reset);
+  const ctx = { storage: { sql: { exec: vi.fn() } }, acceptWebSocket() {}, getWebSockets() {} };
+  gate.guard(ctx as never);
+  for (let i = 0; i < 2; i++) {
+    ctx.storage.sql.exec('DELETE FROM meta');
+    await vi.advanceTimersByTimeAsync(10_000);
+  }
+  expect(gate.durable).not.toBeNull();
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect([gate.durable === null, reset.mock.calls]).toEqual([resets.length === 0, resets]);
+  vi.useRealTimers();
+});
+
+it('the seventh call of a request waits for one of the six', async () => {
+  const invocation = new Invocation('paid', 1, 6);
+  const replies: (() => void)[] = [];
+  const calls = Array.from({ length: 7 }, () =>
+    invocation.open(() => new Promise<void>((resolve) => replies.push(resolve))),
+  );
+  expect(replies).toHaveLength(6);
+  replies[0]?.();
+  await calls[0];
+  expect(replies).toHaveLength(7);
+});
+
 it('a rollout only adds objects, and resets those that stay awake too long', () => {
   vi.useFakeTimers();
   const versions = new Versions(seededPrng(1));
@@ -120,7 +177,8 @@ it.each([
 ])('a write to %s is billed and waited for as %i rows', async (table, rows) => {
   const bill = { requests: 0, rowsRead: 0, rowsWritten: 0, activeSeconds: 0 };
   const platform = {
-    conditions: { syncMs: 0 },
+    conditions: DEFAULTS,
+    storageOf: () => new StorageFaults(DEFAULTS, seededPrng(1)),
     versions: { ofObject: vi.fn() },
     meterOf: () => new Meter(bill, null),
     invocation: vi.fn(),

@@ -18,8 +18,20 @@ export interface Conditions {
   /** The continent of clients that do not name theirs. */
   readonly client: Continent;
   readonly roundTripMs: RoundTrips;
-  /** The time until a write is durable. */
+  /** The share of objects that are {@link FAR_MS} from the others at their location. */
+  readonly farProbability: number;
+  /** The median time until a write is durable. */
   readonly syncMs: number;
+  /** The time that one write in a hundred exceeds; up to `syncMs`, all take equally long. */
+  readonly syncMsP99: number;
+  /** How often the storage of each object stalls for more than half a second. */
+  readonly stallsPerMinute: number;
+  /** The share of stalls that last for many seconds. */
+  readonly longStallShare: number;
+  /** The share of writes that fail, at their statement or at their commit. */
+  readonly storageErrorProbability: number;
+  /** The size above which the commit of a write fails; 0: none. */
+  readonly databaseBytesMax: number;
   /** The mean time until the platform replaces an object; 0: never. */
   readonly crashIntervalMs: number;
   /** The share of calls that the platform refuses because the object is overloaded. */
@@ -30,8 +42,12 @@ export interface Conditions {
   readonly dailyShare: number;
   /** The continent where the Worker runs; null: near each client. */
   readonly placement: Continent | null;
+  /** The calls of one request that may wait for their replies at a time; 0: any number. */
+  readonly openCallsMax: number;
   /** The most by which an alarm is late. */
   readonly alarmDelayMs: number;
+  /** Every alarm is at least so late. */
+  readonly alarmDelayMsMin: number;
   /** The mean number of requests until a gateway forgets its cluster; 0: never. */
   readonly gatewayRequests: number;
 }
@@ -43,17 +59,27 @@ export interface Conditions {
  */
 const syncMs = 10;
 
+export const FAR_MS = 30;
+
 export const DEFAULTS: Conditions = {
   seed: 1,
   client: 'EU',
   roundTripMs: {},
+  farProbability: 0,
   syncMs,
+  syncMsP99: 0,
+  stallsPerMinute: 0,
+  longStallShare: 0,
+  storageErrorProbability: 0,
+  databaseBytesMax: 0,
   crashIntervalMs: 0,
   overloadProbability: 0,
   plan: 'paid',
   dailyShare: 1,
   placement: null,
+  openCallsMax: 0,
   alarmDelayMs: 0,
+  alarmDelayMsMin: 0,
   gatewayRequests: 0,
 };
 
@@ -93,6 +119,26 @@ export function readDeploy(text: string): Deploy {
   throw new ConditionsError('variables must be an object of strings');
 }
 
+/** A fault of the storage of one member, in every cluster that has a member of this name. */
+export interface Fault {
+  readonly member: string;
+  /** Its writes stall for so long from now on; 0 ends such a stall. */
+  readonly stallMs: number;
+  /** Where its next write fails. */
+  readonly error: 'statement' | 'commit' | null;
+}
+
+const FAULT: Fault = { member: '', stallMs: 0, error: null };
+
+/** Reads the body of a request for a fault. @throws ConditionsError */
+export function readFault(text: string): Fault {
+  const given = entriesOf('', parse(text), Object.keys(FAULT));
+  const fault: Fault = { ...FAULT, ...Object.fromEntries(given) };
+  number('stallMs', fault.stallMs, Number.MAX_SAFE_INTEGER);
+  choice('error', fault.error, ['statement', 'commit', null]);
+  return fault;
+}
+
 function check(key: keyof Conditions, value: unknown): unknown {
   switch (key) {
     case 'client':
@@ -102,6 +148,7 @@ function check(key: keyof Conditions, value: unknown): unknown {
     case 'plan':
       return choice(key, value, [...Object.keys(platformLimits.subrequestsMax), null]);
     case 'alarmDelayMs':
+    case 'alarmDelayMsMin':
       return number(key, value, 3_600_000);
     case 'roundTripMs':
       for (const [from, row] of entriesOf(key, value, PLACES)) {
@@ -111,8 +158,14 @@ function check(key: keyof Conditions, value: unknown): unknown {
       }
       return value;
     case 'overloadProbability':
+    case 'farProbability':
+    case 'longStallShare':
+    case 'storageErrorProbability':
       return number(key, value, 1);
+    case 'stallsPerMinute':
+      return number(key, value, 12);
     case 'syncMs':
+    case 'syncMsP99':
       return number(key, value, 10_000);
     default:
       return number(key, value, Number.MAX_SAFE_INTEGER);

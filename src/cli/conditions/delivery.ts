@@ -125,6 +125,7 @@ export function delayBody(
     lane.send(() => writer.close().catch(() => {}));
   };
   pump().catch((error) => writer.abort(error));
-  writer.closed.finally(ended).catch((error) => reader.cancel(error));
+  // A body that has broken off cannot be cancelled.
+  writer.closed.finally(ended).catch((error) => reader.cancel(error).catch(() => {}));
   return readable;
 }

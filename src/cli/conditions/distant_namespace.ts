@@ -2,6 +2,7 @@ import type { MemberNamespace } from '../../server/gateway/gateway_config.ts';
 import type { MemberRpc } from '../../shared/api/call.ts';
 import type { FeedRpc } from '../../shared/api/feed.ts';
 import { type Delay, delayBody, delaySocket, pass, relayOf } from './delivery.ts';
+import type { Invocation } from './invocation.ts';
 
 type Method = Exclude<keyof (MemberRpc & FeedRpc), 'fetch'>;
 type Call = (...args: unknown[]) => Promise<unknown>;
@@ -20,8 +21,8 @@ export interface Route {
   durable(): Promise<void> | null;
   /** The round trip to the object with this name. */
   roundTripMs(name: string): number;
-  /** Counts a call against the caller's limits. @returns its depth @throws Error beyond them */
-  count(): number;
+  /** The one whose limits apply to the next call. */
+  invocation(): Invocation;
   /** A call of this depth reaches the object. */
   arrives(name: string, depth: number): void;
   /** The caller has opened a socket. */
@@ -52,15 +53,18 @@ function distantMember(member: MemberRpc, name: string, route: Route): MemberRpc
   const far =
     <A extends unknown[], R>(call: (...args: A) => Promise<R>) =>
     async (...args: A): Promise<R> => {
-      const depth = route.count();
-      await pass(there());
-      try {
-        if (route.isRefused()) throw overloaded();
-        route.arrives(name, depth);
-        return await call(...args);
-      } finally {
-        await pass(back());
-      }
+      const invocation = route.invocation();
+      const depth = invocation.call();
+      return invocation.open(async () => {
+        await pass(there());
+        try {
+          if (route.isRefused()) throw overloaded();
+          route.arrives(name, depth);
+          return await call(...args);
+        } finally {
+          await pass(back());
+        }
+      });
     };
   /** What the object sends from now on is on its way before the response has arrived. */
   const distant = (response: Response): Response => {

@@ -5,10 +5,27 @@ export class Invocation {
   readonly #plan: Plan | null;
   readonly #depth: number;
   #subrequests = 0;
+  #freeCalls: number;
+  readonly #queue: (() => void)[] = [];
 
-  constructor(plan: Plan | null, depth = 1) {
+  /** @param openCallsMax 0: any number */
+  constructor(plan: Plan | null, depth = 1, openCallsMax = 0) {
     this.#plan = plan;
+    this.#freeCalls = openCallsMax || Infinity;
     this.#depth = depth;
+  }
+
+  /** Makes a call as soon as few enough others wait for their replies. */
+  async open<R>(call: () => Promise<R>): Promise<R> {
+    if (this.#freeCalls > 0) this.#freeCalls--;
+    else await new Promise<void>((resolve) => this.#queue.push(resolve));
+    try {
+      return await call();
+    } finally {
+      const next = this.#queue.shift();
+      if (next) next();
+      else this.#freeCalls++;
+    }
   }
 
   /** Counts a call. @returns its depth @throws Error as the platform does */

@@ -8,12 +8,20 @@ import {
 } from '../../shared/api/placement/round_trips.ts';
 import { parsePairs } from '../../shared/lib/pairs.ts';
 import { type Prng, seededPrng } from '../../shared/lib/prng.ts';
-import { type Conditions, DEFAULTS, type Deploy } from './conditions.ts';
+import {
+  type Conditions,
+  ConditionsError,
+  DEFAULTS,
+  type Deploy,
+  FAR_MS,
+  type Fault,
+} from './conditions.ts';
 import { DailyLimits } from './daily_limits.ts';
 import { distantNamespace } from './distant_namespace.ts';
 import { createScope, Invocation } from './invocation.ts';
 import { type Bill, Meter } from './meter.ts';
 import type { OutputGate } from './output_gate.ts';
+import { StorageFaults } from './storage_faults.ts';
 import { type Version, Versions } from './versions.ts';
 
 interface Env extends Pick<GatewayEnv, 'MEMBER' | 'ETCD_LOCATION_HINTS'> {
@@ -45,6 +53,9 @@ export class LocalPlatform {
   readonly #depths = new Map<string, number>();
   /** By the name of the object; those of ETCD_LOCATION_HINTS by the name of the member. */
   readonly #locations = new Map<string, HostLocation>();
+  /** By the name of the object, like {@link #far}. */
+  readonly #storage = new Map<string, StorageFaults>();
+  readonly #far = new Map<string, boolean>();
   /** By continent and version. A gateway learns where the leader is, and keeps that for its env. */
   readonly #gatewayEnvs = new Map<string, object>();
 
@@ -70,6 +81,22 @@ export class LocalPlatform {
     this.#gatewayEnvs.clear();
   }
 
+  /** @throws ConditionsError */
+  inject(fault: Fault): void {
+    const names = [...this.#storage.keys()];
+    const hit = names.filter((name) => memberOf(name) === fault.member);
+    for (const name of hit) this.storageOf(name).inject(fault);
+    if (hit.length > 0) return;
+    const known = [...new Set(names.map(memberOf))].sort().join(', ') || 'none so far';
+    throw new ConditionsError(`member must be one that has started: ${known}`);
+  }
+
+  storageOf(object: string): StorageFaults {
+    const storage = this.#storage.get(object) ?? new StorageFaults(this.conditions, this.#prng);
+    this.#storage.set(object, storage);
+    return storage;
+  }
+
   /** The env of a gateway near the clients of a continent. */
   gatewayEnv<E extends object>(env: E, continent: Continent): E {
     const { gatewayRequests } = this.conditions;
@@ -89,7 +116,9 @@ export class LocalPlatform {
 
   /** Runs a request to the Worker, with limits of its own. */
   serve<R>(work: () => R): R {
-    return this.#requests ? this.#requests.run(this.invocation(), work) : work();
+    const { plan, openCallsMax } = this.conditions;
+    const invocation = new Invocation(plan, 1, openCallsMax);
+    return this.#requests ? this.#requests.run(invocation, work) : work();
   }
 
   /** @param called the object whose call it is; otherwise no call has caused it */
@@ -107,8 +136,8 @@ export class LocalPlatform {
   }
 
   alarmDelayMs(): number {
-    const { alarmDelayMs } = this.conditions;
-    return alarmDelayMs === 0 ? 0 : Math.round(this.#prng.next() * alarmDelayMs);
+    const { alarmDelayMs: high, alarmDelayMsMin: low } = this.conditions;
+    return high <= low ? low : low + Math.round(this.#prng.next() * (high - low));
   }
 
   /** The platform replaces an object at any time: its memory and its connections are lost. */
@@ -125,10 +154,14 @@ export class LocalPlatform {
     const namespace: MemberNamespace = distantNamespace(MEMBER, {
       created: (object, hint) => this.#created(object, hint),
       durable: () => caller?.gate.durable ?? null,
-      count: () => (caller?.invocation ?? this.#requests?.getStore() ?? this.invocation()).call(),
+      invocation: () => caller?.invocation ?? this.#requests?.getStore() ?? this.invocation(),
       arrives: (object, depth) => this.#depths.set(object, depth),
       opened: (socket) => caller?.meter.socket(socket),
-      roundTripMs: (object) => roundTripMs(place(), this.#locationOf(object), given),
+      roundTripMs: (object) => {
+        const isFar = this.#isFar(object) || (caller !== null && this.#isFar(caller.name));
+        const ms = roundTripMs(place(), this.#locationOf(object), given);
+        return isFar ? Math.max(ms, FAR_MS) : ms;
+      },
       isRefused: () => overloadProbability > 0 && this.#prng.next() < overloadProbability,
       passesSockets: caller === null,
     });
@@ -138,6 +171,13 @@ export class LocalPlatform {
   /** Only the first use of an object decides where it is. */
   #created(name: string, hint: string): void {
     if (isLocation(hint) && !this.#locations.has(name)) this.#locations.set(name, hostOf(hint));
+  }
+
+  #isFar(object: string): boolean {
+    const { farProbability } = this.conditions;
+    if (farProbability === 0) return false;
+    if (!this.#far.has(object)) this.#far.set(object, this.#prng.next() < farProbability);
+    return this.#far.get(object) === true;
   }
 
   #locationOf(object: string): HostLocation {

@@ -5,6 +5,7 @@ import type { LocalPlatform } from './local_platform.ts';
 import { type Meter, SOCKET_MESSAGE } from './meter.ts';
 import { isWrite, OutputGate } from './output_gate.ts';
 import { override, replaced } from './override.ts';
+import type { StorageFaults } from './storage_faults.ts';
 import type { Version } from './versions.ts';
 
 /** The events that the runtime starts itself, and what each counts as, in requests. */
@@ -25,6 +26,7 @@ export class ObjectConditions {
   readonly version: Version;
   readonly #platform: LocalPlatform;
   readonly #ctx: DurableObjectState;
+  readonly #faults: StorageFaults;
 
   /** Replaces the storage and the sockets of the context. */
   constructor(platform: LocalPlatform, ctx: DurableObjectState) {
@@ -34,7 +36,8 @@ export class ObjectConditions {
     this.version = platform.versions.ofObject(this.name);
     this.meter = platform.meterOf(this.name);
     this.invocation = platform.invocation();
-    this.gate = new OutputGate(platform.conditions.syncMs);
+    this.#faults = platform.storageOf(this.name);
+    this.gate = new OutputGate(this.#faults, (reason) => ctx.abort(reason));
     const { sql } = ctx.storage;
     override(ctx, { storage: this.#limited(ctx.storage) });
     this.gate.guard(ctx);
@@ -78,6 +81,19 @@ export class ObjectConditions {
     dailyLimits?.check('activeSeconds');
   }
 
+  /** A reset before the end of the event undoes its writes, as a commit does that fails. */
+  #mayFail(sql: SqlStorage): void {
+    const error = this.#faults.nextError();
+    if (error?.at === 'statement') throw new Error(error.text);
+    const { databaseBytesMax } = this.#platform.conditions;
+    if (error === null && databaseBytesMax === 0) return;
+    const bytesMax = Math.max(databaseBytesMax, sql.databaseSize);
+    queueMicrotask(() => {
+      if (error) this.#ctx.abort(error.text);
+      else if (sql.databaseSize > bytesMax) this.#ctx.abort('Exceeded the maximum database size.');
+    });
+  }
+
   /** Storage that counts its rows, refuses large ones, and rings late. */
   #limited(storage: DurableObjectStorage): DurableObjectStorage {
     const { sql } = storage;
@@ -88,6 +104,7 @@ export class ObjectConditions {
         rowBytes(query, bindings) > platformLimits.rowBytesMax;
       if (isTooBig) throw new Error('string or blob too big: SQLITE_TOOBIG');
       this.#platform.dailyLimits?.check(isWrite(query) ? 'rowsWritten' : 'rowsRead');
+      if (isWrite(query)) this.#mayFail(sql);
       const cursor = sql.exec(query, ...bindings);
       meter.statement(cursor);
       return cursor;

@@ -1,18 +1,30 @@
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { delaySocket, sleep } from './delivery.ts';
 import { override, replaced } from './override.ts';
+import type { StorageFaults } from './storage_faults.ts';
+
+const TIMEOUT =
+  'Durable Object storage operation exceeded timeout which caused object to be reset.';
+/** A promise of one request cannot wake another, so a write polls for the end of a stall. */
+const POLL_MS = 50;
 
 /**
  * The output gate of an object with slow storage: what the object sends waits until its earlier
  * writes are durable. A local runtime has one too, but opens it at once.
  */
 export class OutputGate {
-  readonly #syncMs: number;
+  readonly #storage: Pick<StorageFaults, 'nextMs' | 'isStalled'>;
+  readonly #reset: (reason: string) => void;
   #wroteMs = 0;
   #durable: Promise<void> | null = null;
   readonly #sockets = new WeakSet<WebSocket>();
 
-  constructor(syncMs: number) {
-    this.#syncMs = syncMs;
+  constructor(
+    storage: Pick<StorageFaults, 'nextMs' | 'isStalled'>,
+    reset: (reason: string) => void,
+  ) {
+    this.#storage = storage;
+    this.#reset = reset;
   }
 
   /** Resolves when all earlier writes are durable; null if they are. */
@@ -32,8 +44,8 @@ export class OutputGate {
     const sockets = ctx.getWebSockets.bind(ctx);
     const members = {
       storage: this.#guardedStorage(ctx.storage),
-      acceptWebSocket: (socket: WebSocket, tags?: string[]) => accept(this.#guarded(socket), tags),
-      getWebSockets: (tag?: string) => sockets(tag).map((socket) => this.#guarded(socket)),
+      acceptWebSocket: (socket: WebSocket, tags?: string[]) => accept(this.guarded(socket), tags),
+      getWebSockets: (tag?: string) => sockets(tag).map((socket) => this.guarded(socket)),
     };
     override(ctx, members);
   }
@@ -47,7 +59,7 @@ export class OutputGate {
     const Pair = scope.WebSocketPair;
     const guarded = () => {
       const pair = new Pair();
-      opened(this.#guarded(pair[1]));
+      opened(this.guarded(pair[1]));
       return pair;
     };
     // A function that returns an object can replace a class.
@@ -62,7 +74,7 @@ export class OutputGate {
   }
 
   /** Messages of the object wait for its writes. */
-  #guarded(socket: WebSocket): WebSocket {
+  guarded(socket: WebSocket): WebSocket {
     if (this.#sockets.has(socket)) return socket;
     this.#sockets.add(socket);
     const sent = () => ({ durable: this.#durable, ms: 0 });
@@ -100,10 +112,22 @@ export class OutputGate {
     const nowMs = Date.now();
     if (this.#durable !== null && nowMs === this.#wroteMs) return;
     this.#wroteMs = nowMs;
-    const durable = sleep(this.#syncMs).then(() => {
+    const durable = Promise.all([this.#durable, this.#commit(nowMs)]).then(() => {
       if (this.#durable === durable) this.#durable = null;
     });
     this.#durable = durable;
+  }
+
+  async #commit(startMs: number): Promise<void> {
+    const { stallMsMax } = silenceLimits;
+    await sleep(Math.min(this.#storage.nextMs(), stallMsMax));
+    while (Date.now() < startMs + stallMsMax) {
+      if (!this.#storage.isStalled) return;
+      await sleep(POLL_MS);
+    }
+    this.#reset(TIMEOUT);
+    // Nothing passes this gate any more.
+    return new Promise(() => {});
   }
 }
 

@@ -1,5 +1,5 @@
 import { CONTINENTS } from '../../shared/api/placement/round_trips.ts';
-import { ConditionsError, readDeploy } from './conditions.ts';
+import { ConditionsError, readDeploy, readFault } from './conditions.ts';
 import { CALLS } from './distant_namespace.ts';
 import { atTheEdge, withEndOfWaitUntil } from './edge.ts';
 import { LocalPlatform } from './local_platform.ts';
@@ -21,6 +21,9 @@ export const BILL_PATH = '/edgetcd-conditions/bill';
 
 /** Takes a deploy that changes variables. */
 export const DEPLOY_PATH = '/edgetcd-conditions/deploy';
+
+/** Takes a stall or an error of one member's storage. */
+export const FAULT_PATH = '/edgetcd-conditions/fault';
 
 /**
  * The Worker under the conditions of the platform: the gateway runs near its client, each member at
@@ -76,7 +79,10 @@ function nearClient(fetch: Fetch, platformOf: (env: object) => LocalPlatform): F
   return async (request, env, context) => {
     const platform = platformOf(env);
     if (request.url.endsWith(BILL_PATH)) return Response.json(platform.bills);
-    if (request.url.endsWith(DEPLOY_PATH)) return deploy(request, platform);
+    if (request.url.endsWith(DEPLOY_PATH))
+      return change(request, 'a deploy', (body) => platform.deploy(readDeploy(body)));
+    if (request.url.endsWith(FAULT_PATH))
+      return change(request, 'a fault', (body) => platform.inject(readFault(body)));
     const { client, placement } = platform.conditions;
     const given = request.headers.get(CONTINENT_HEADER) ?? client;
     const continent = CONTINENTS.find((each) => each === given);
@@ -105,12 +111,12 @@ function placeService(
   });
 }
 
-async function deploy(request: Request, platform: LocalPlatform): Promise<Response> {
+async function change(request: Request, what: string, make: (body: string) => void) {
   // Any page in the developer's browser can reach this port.
   if (request.method !== 'POST' || request.headers.has('origin'))
-    return new Response('a deploy is a POST, and not from a web page\n', { status: 403 });
+    return new Response(`${what} is a POST, and not from a web page\n`, { status: 403 });
   try {
-    platform.deploy(readDeploy(await request.text()));
+    make(await request.text());
     return new Response(null, { status: 204 });
   } catch (error) {
     if (!(error instanceof ConditionsError)) throw error;
