@@ -22,6 +22,7 @@ import {
   resets,
   restartAsleep,
 } from './sleep_events.ts';
+import { stall } from './stall.ts';
 
 /** Each event begins under load, and ends its own faults. A new one joins by a line here. */
 export const EVENT_SCRIPTS: Record<
@@ -48,6 +49,7 @@ export const EVENT_SCRIPTS: Record<
   quietReplica,
   deploy,
   rotateSecret,
+  stall,
 };
 
 /** So many concurrent reads share batches. */
@@ -174,6 +176,10 @@ async function platformErrors(scene: Scene): Promise<void> {
   await scene.site.shape.setPlatformErrors?.(0.3);
   await sleep(4_000);
   await scene.site.shape.setPlatformErrors?.(0);
+  for (const at of ['statement', 'commit'] as const) {
+    await scene.site.shape.failWrite?.(await victimOf(scene), at);
+    await scene.allServe();
+  }
 }
 
 /** The platform ends the request that sends a batch of reads. @returns what is wrong, or null */

@@ -26,6 +26,7 @@ export const EVENTS = [
   'quietReplica',
   'deploy',
   'rotateSecret',
+  'stall',
 ] as const;
 export type EventName = (typeof EVENTS)[number];
 
@@ -110,7 +111,9 @@ export function planOf(seed: number, prng: Prng): Plan {
   const events = Array.from({ length: 5 }, () => pickWeighted(prng, possible));
   // The long events are worth one try in a run.
   const drawn = events.filter((e, i) => e === 'kill' || events.indexOf(e) === i);
-  const all = [...placementEventOf(plan), ...platformEventsOf(plan), ...drawn];
+  // The port of a separate member stalls with it, and the clients of a run have one port each.
+  const stall = hasSeparatePeers(plan) && shape !== 'members' ? (['stall'] as const) : [];
+  const all = [...placementEventOf(plan), ...platformEventsOf(plan), ...stall, ...drawn];
   return { ...plan, events: seed % 8 === 1 ? [...all, 'resets'] : all };
 }
 
@@ -162,6 +165,7 @@ function weightOf(event: EventName, plan: Omit<Plan, 'events'>): number {
     quietReplica: false,
     deploy: false,
     rotateSecret: false,
+    stall: false,
     move: false,
     reloadReplica: false,
   };

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import type { Conditions, Deploy } from '../../../src/cli/conditions/conditions.ts';
-import { DEPLOY_PATH } from '../../../src/cli/conditions/with_conditions.ts';
+import type { Conditions, Deploy, Fault } from '../../../src/cli/conditions/conditions.ts';
+import { DEPLOY_PATH, FAULT_PATH } from '../../../src/cli/conditions/with_conditions.ts';
 import { bundleWorker } from '../../../src/node/supervisor/bundle.ts';
 import {
   compatibilityDate,
@@ -28,11 +28,16 @@ const NO_DISTANCE = Object.fromEntries(HOST_LOCATIONS.map((location) => [locatio
 /** The platform's rules. Distances would only leave fewer calls in a run. */
 const CONDITIONS: Partial<Conditions> = {
   roundTripMs: Object.fromEntries(PLACES.map((place) => [place, NO_DISTANCE])),
+  farProbability: 0.2,
   syncMs: 2,
+  syncMsP99: 20,
+  stallsPerMinute: 1,
+  openCallsMax: 6,
   plan: 'free',
   // A run has the load of many days.
   dailyShare: 1_000,
   alarmDelayMs: 2_000,
+  alarmDelayMsMin: 500,
   gatewayRequests: 200,
 };
 
@@ -112,6 +117,18 @@ export class Deployment extends Shape {
 
   override async deploy(deploy: Partial<Deploy>): Promise<void> {
     assert((await this.#post(DEPLOY_PATH, deploy)).ok, 'the conditions take the deploy');
+  }
+
+  override setStall(member: number, isStalled: boolean): Promise<void> {
+    return this.#inject({ member: this.nameOf(member), stallMs: isStalled ? PATIENCE_MS : 0 });
+  }
+
+  override failWrite(member: number, error: Fault['error']): Promise<void> {
+    return this.#inject({ member: this.nameOf(member), error });
+  }
+
+  async #inject(fault: Partial<Fault>): Promise<void> {
+    assert((await this.#post(FAULT_PATH, fault)).ok, 'the conditions take the fault');
   }
 
   async #send(faults: Partial<Faults>): Promise<void> {

@@ -28,6 +28,11 @@ export class LocalCluster extends Shape {
     if (this.#paused !== null) this.#signal(this.#paused, 'SIGSTOP');
   }
 
+  /** A process waits for its disk as a whole. */
+  override setStall(member: number, isStalled: boolean): Promise<void> {
+    return this.setLinks(isStalled ? { member, kind: 'cut' } : null);
+  }
+
   override async wipe(member: number): Promise<void> {
     this.#signal(member, 'SIGSTOP');
     rmSync(join(this.dataDirectory, memberName(member)), { recursive: true, force: true });

@@ -71,6 +71,12 @@ export abstract class Shape {
   /** The share of the gateway's calls that the platform fails. Absent without such a platform. */
   setPlatformErrors?(share: number): Promise<void>;
 
+  /** Begins or ends a stall of the member's storage. Absent where its port would stall too. */
+  setStall?(member: number, isStalled: boolean): Promise<void>;
+
+  /** The platform fails the next write of the member. */
+  failWrite?(member: number, at: 'statement' | 'commit'): Promise<void>;
+
   /** Ends the sender of the next large batch. @returns whether the work has caused one */
   endSenderDuring?(end: SenderEnd, work: () => Promise<void>): Promise<boolean>;
 

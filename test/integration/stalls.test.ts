@@ -1,0 +1,264 @@
+import { describe, expect, it, vi } from 'vitest';
+import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { OPERATOR_TOKEN, releaseOf } from '../support/testing/site.ts';
+import { type SlowOptions, SlowSite } from '../support/testing/slow_site.ts';
+
+const STALL_MS = 24_000;
+/** The longest time without a reply, as Guarantees states it. */
+const GAP_MS_MAX = 3_000;
+const SESSION_GAP_MS_MAX = 5_000;
+const PASSWORD = 'the-password-of-root';
+const CLOSED = {
+  ETCD_ROOT_PASSWORD: PASSWORD,
+  ALLOW_NONE_AUTHENTICATION: '',
+  EDGETCD_CLUSTERS: 'on',
+};
+const ROOT = { auth: { username: 'root', password: PASSWORD } };
+const release = await releaseOf();
+
+const run = (options: SlowOptions, program: (slow: SlowSite) => Promise<void>) =>
+  SlowSite.run(release, options, program);
+
+function post({ site }: SlowSite, path: string, body: object, headers = {}): Promise<Response> {
+  const init = { method: 'POST', body: JSON.stringify(body), headers };
+  return site.binding.fetch(`http://etcd${path}`, init);
+}
+
+function putsAndGets(etcd: Etcd) {
+  return async (i: number): Promise<void> => {
+    if (i % 2 === 0) await etcd.put('key', `${i}`);
+    else expect(await etcd.get('key').string()).toBe(`${i - 1}`);
+  };
+}
+
+/** A client, and the members of its cluster with the leader first. */
+async function founded(slow: SlowSite, options: EtcdOptions = {}) {
+  const etcd = slow.site.client(options);
+  await etcd.put('key', 'first');
+  await slow.sleep(2_000);
+  const prefix = options.cluster ? `clusters/${options.cluster}/` : '';
+  const members = (await slow.roles(etcd)).map((name) => prefix + name);
+  await slow.gapMs(1_000, putsAndGets(etcd));
+  return { etcd, members, leader: must(members[0], 'a leader') };
+}
+
+describe.each(['fetch', 'session'] as const)('by %s', (transport) => {
+  const gapMsMax = transport === 'fetch' ? GAP_MS_MAX : SESSION_GAP_MS_MAX;
+
+  it.each([0, 1, 2])('a lock and its app outlast a stall of member %i', (place) =>
+    run({ variables: CLOSED }, async (slow) => {
+      const { etcd, members } = await founded(slow, { ...ROOT, transport });
+      const lock = await slow.site
+        .client({ ...ROOT, transport })
+        .lock('lock')
+        .ttl(10)
+        .acquire();
+      slow.stall(members[place] ?? '', STALL_MS);
+      expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
+      expect(lock.signal.aborted).toBe(false);
+      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+    }),
+  );
+
+  it.each([0, 2])('so they do in a named cluster, at member %i', (place) =>
+    run({ variables: CLOSED }, async (slow) => {
+      const headers = { authorization: `Bearer ${OPERATOR_TOKEN}` };
+      const init = { method: 'PUT', body: '{"members":3}', headers };
+      expect((await slow.site.binding.fetch('http://etcd/clusters/a', init)).ok).toBe(true);
+      const options = { ...ROOT, transport, cluster: 'a' };
+      const { etcd, members } = await founded(slow, options);
+      const lock = await slow.site.client(options).lock('lock').ttl(10).acquire();
+      slow.stall(members[place] ?? '', STALL_MS);
+      expect(await slow.gapMs(STALL_MS + 12_000, putsAndGets(etcd))).toBeLessThan(gapMsMax);
+      expect(lock.signal.aborted).toBe(false);
+    }),
+  );
+
+  it.each([0, 2])('a lock without other calls outlasts a stall of member %i', (place) =>
+    run({}, async (slow) => {
+      const { etcd, members } = await founded(slow, { transport });
+      const lock = await etcd.lock('lock').ttl(10).acquire();
+      await slow.sleep(15_000);
+      slow.stall(members[place] ?? '', STALL_MS);
+      await slow.site.client().put('key', 'the write that stalls');
+      await slow.sleep(STALL_MS + 12_000);
+      expect(lock.signal.aborted).toBe(false);
+      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+    }),
+  );
+
+  it.each([0, 1])('a waiter gets the lock while member %i stalls, and leaves no key', (place) =>
+    run({}, async (slow) => {
+      const { etcd, members } = await founded(slow, { transport });
+      const held = await etcd.lock('lock').ttl(10).acquire();
+      const waiter = slow.site.client({ transport }).lock('lock').ttl(10).acquire();
+      await slow.sleep(90_000);
+      const startMs = Date.now();
+      slow.stall(members[place] ?? '', STALL_MS);
+      await held.release();
+      const next = await waiter;
+      expect(Date.now() - startMs).toBeLessThan(8_000);
+      await slow.sleep(STALL_MS + 5_000);
+      expect([next.signal.aborted, await etcd.getAll().prefix('lock').count()]).toEqual([false, 1]);
+      await next.release();
+      await slow.sleep(3_000);
+      expect(await etcd.getAll().prefix('lock').count()).toBe(0);
+    }),
+  );
+});
+
+it.each([0, 1, 2])('new isolates are served while member %i stalls', (place) =>
+  run({ variables: CLOSED }, async (slow) => {
+    const { etcd, members } = await founded(slow, ROOT);
+    slow.stall(members[place] ?? '', STALL_MS);
+    await etcd.put('key', 'the write that stalls');
+    const call = (i: number) => {
+      slow.forget();
+      return putsAndGets(etcd)(i);
+    };
+    expect(await slow.gapMs(STALL_MS, call)).toBeLessThan(GAP_MS_MAX);
+  }),
+);
+
+it('five members serve while two stall', () =>
+  run({ members: 5 }, async (slow) => {
+    const { etcd, members } = await founded(slow);
+    for (const member of members.slice(0, 2)) slow.stall(member, STALL_MS);
+    expect(await slow.gapMs(STALL_MS, putsAndGets(etcd))).toBeLessThan(5_000);
+  }));
+
+it('the cluster serves before and after the platform resets the stalled leader', () =>
+  run({}, async (slow) => {
+    vi.spyOn(console, 'warn').mockImplementation(() => {});
+    const { etcd, leader } = await founded(slow);
+    slow.stall(leader, 70_000);
+    expect(await slow.gapMs(80_000, putsAndGets(etcd))).toBeLessThan(GAP_MS_MAX);
+  }));
+
+it('neither a read nor a write that the leader has sent waits for a short stall', () =>
+  run({}, async (slow) => {
+    const { etcd, leader } = await founded(slow);
+    const startMs = Date.now();
+    slow.stall(leader, 900);
+    const { revision } = await etcd.put('key', 'sent');
+    expect(await etcd.get('key').string()).toBe('sent');
+    expect(Date.now() - startMs).toBeLessThan(600);
+    await slow.sleep(2_000);
+    expect((await etcd.put('key', 'next')).revision).toBe(revision + 1);
+  }));
+
+it('a write without a key is sent once, and the next one avoids the silent member', () =>
+  run({}, async (slow) => {
+    const { etcd, leader } = await founded(slow);
+    const put = (key: string) => post(slow, '/v3/kv/put', { key: btoa(key) });
+    slow.calls.length = 0;
+    slow.stall(leader, STALL_MS);
+    const first = put('stalled');
+    await slow.sleep(GAP_MS_MAX);
+    const startMs = Date.now();
+    expect((await put('later')).status).toBe(200);
+    expect(Date.now() - startMs).toBeLessThan(500);
+    await first;
+    const sent = slow.calls.filter(({ values }) =>
+      JSON.stringify(values).includes(btoa('stalled')),
+    );
+    expect(sent).toHaveLength(1);
+    expect((await etcd.get('stalled').kv())?.version).toBe(1);
+  }));
+
+it('a key URL serves a write with an idempotency key once, and its reads', () =>
+  run({}, async (slow) => {
+    const { etcd, leader } = await founded(slow);
+    const url = 'http://etcd/v3/keys/url';
+    const call = async (i: number) => {
+      const put = { method: 'PUT', body: `${i}`, headers: { 'idempotency-key': `key ${i}` } };
+      expect((await slow.site.binding.fetch(url, put)).ok).toBe(true);
+      expect(await (await slow.site.binding.fetch(url)).text()).toBe(`${i}`);
+      last = i;
+    };
+    let last = 0;
+    slow.stall(leader, STALL_MS);
+    expect(await slow.gapMs(STALL_MS + 5_000, call)).toBeLessThan(2 * GAP_MS_MAX);
+    expect((await etcd.get('url').kv())?.version).toBe(last + 1);
+  }));
+
+it('few calls are sent twice when all members are slow', () =>
+  run({}, async (slow) => {
+    const { etcd, members } = await founded(slow);
+    const reads: PromiseLike<unknown>[] = [];
+    slow.calls.length = 0;
+    for (const member of members) slow.stall(member, 4_000);
+    const put = etcd.put('key', 'the write that stalls').then(() => {});
+    for (let i = 0; i < 200; i++) {
+      reads.push(post(slow, '/v3/kv/range', { key: btoa(`read ${i}`) }));
+      await slow.sleep(15);
+    }
+    await Promise.all([put, ...reads]);
+    const sent = JSON.stringify(slow.calls.map(({ values }) => values)).match(/\/v3\/kv\/range/g);
+    expect(sent?.length).toBeLessThan(200 * 1.2);
+  }));
+
+it('a slow first call of a sleeping cluster goes to one member', () =>
+  run({}, async (slow) => {
+    const { etcd, leader } = await founded(slow);
+    await slow.sleep(120_000);
+    slow.calls.length = 0;
+    slow.stall(leader, 1_200);
+    await etcd.put('key', 'cold');
+    const calls = slow.calls.filter(({ method }) => ['call', 'batch', 'late'].includes(method));
+    expect(calls.map(({ method }) => method)).toEqual(['call']);
+  }));
+
+it('a read lease ends on time at a member whose Date.now() falls 3 s behind', () =>
+  run({}, async (slow) => {
+    const { members } = await founded(slow);
+    const member = must(members[2], 'a follower');
+    const headers = { 'x-etcd-endpoint': member, 'x-edgetcd-read': 'leased' };
+    const isFromLease = async (): Promise<boolean> => {
+      const startMs = Date.now();
+      // Another limit keeps the read from the gateway's cache.
+      const reply = await post(slow, '/v3/kv/range', { key: 'YQ==', limit: startMs }, headers);
+      expect(reply.status).toBe(200);
+      return Date.now() - startMs <= 10;
+    };
+    await post(slow, '/v3/readleases', { declare: ['YQ=='], duration_ms: 2_000 });
+    await isFromLease();
+    await slow.sleep(60_000);
+    expect([await isFromLease(), await isFromLease()]).toEqual([false, true]);
+    await slow.sleep(1_500);
+    const sinceMs = Date.now();
+    slow.clockLagMs = (object) =>
+      object.endsWith(member) ? Math.min(Date.now() - sinceMs, 3_000) : 0;
+    await slow.sleep(3_000);
+    expect(await isFromLease()).toBe(false);
+  }));
+
+describe.each([1, 3])('with %i members', (members) => {
+  it.each([15_000, 300_000])('a dead lease ends with alarms %i ms late', (lateMs) =>
+    run({ members, conditions: { alarmDelayMsMin: lateMs } }, async (slow) => {
+      await founded(slow);
+      const { ID } = (await (await post(slow, '/v3/lease/grant', { TTL: 30 })).json()) as never;
+      await post(slow, '/v3/kv/put', { key: btoa('dead'), lease: ID });
+      await slow.sleep(3 * (30_000 + lateMs) + 30_000);
+      slow.calls.length = 0;
+      await slow.sleep(2 * (30_000 + lateMs));
+      expect(slow.calls).toEqual([]);
+      expect(await slow.site.client().get('dead').string()).toBeNull();
+    }),
+  );
+
+  it("the platform's own error reaches the log and /health", () =>
+    run({ members, variables: { ETCD_LOG_LEVEL: 'warn' } }, async (slow) => {
+      const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
+      const cause = 'Exceeded allowed volume of requests in Durable Objects free tier.';
+      slow.refuse = () => new Error(cause);
+      for (let i = 0; i < 20; i++) {
+        expect(await (await post(slow, '/v3/kv/put', { key: 'YQ==' })).text()).not.toContain(cause);
+      }
+      expect(await (await slow.site.binding.fetch('http://etcd/health')).text()).toContain(cause);
+      const lines = warn.mock.calls.filter(([line]) => `${line}`.includes(cause));
+      expect(lines.length).toBeGreaterThan(0);
+      expect(lines.length).toBeLessThanOrEqual(members);
+    }));
+});

@@ -1,0 +1,245 @@
+import { type Conditions, DEFAULTS } from '../../../src/cli/conditions/conditions.ts';
+import { delayBody } from '../../../src/cli/conditions/delivery.ts';
+import { CALLS, distantNamespace } from '../../../src/cli/conditions/distant_namespace.ts';
+import { Invocation } from '../../../src/cli/conditions/invocation.ts';
+import { SOCKET_MESSAGE } from '../../../src/cli/conditions/meter.ts';
+import { OutputGate } from '../../../src/cli/conditions/output_gate.ts';
+import { override } from '../../../src/cli/conditions/override.ts';
+import { StorageFaults } from '../../../src/cli/conditions/storage_faults.ts';
+import type { Etcd } from '../../../src/client/index.ts';
+import type { MemberNamespace } from '../../../src/server/gateway/gateway_config.ts';
+import { must } from '../../../src/shared/lib/assert.ts';
+import { seededPrng } from '../../../src/shared/lib/prng.ts';
+import { WorkerResponse } from '../../../src/testing/platform/http.ts';
+import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
+import { type Release, Site } from './site.ts';
+
+const ROUND_TRIP_MS = 10;
+const DAY_MS = 86_400_000;
+
+type Env = { readonly MEMBER: MemberNamespace };
+type Method = (...values: unknown[]) => Promise<unknown>;
+type MemberClass = new (ctx: DurableObjectState, env: Env) => object;
+
+export interface SlowOptions {
+  readonly members?: number;
+  readonly variables?: Readonly<Record<string, string>>;
+  readonly conditions?: Partial<Conditions>;
+}
+
+/**
+ * A {@link Site} behind the output gate of `--conditions`, whose messages take time. It runs in
+ * virtual time, also the timers of its clients.
+ */
+export class SlowSite {
+  readonly site: Site;
+  /** The requests that the platform would bill. */
+  requests = 0;
+  /** The calls that have reached objects. */
+  readonly calls: { object: string; method: string; values: unknown[] }[] = [];
+  /** The platform fails the calls for which this gives an error. */
+  refuse: (object: string) => Error | null = () => null;
+  /** How far `Date.now()` of an object lags, unlike its timers and SQLite's clock. */
+  clockLagMs: (object: string) => number = () => 0;
+  readonly #conditions: Conditions;
+  readonly #storage = new Map<string, StorageFaults>();
+  #gatewayEnv: Env | null = null;
+  #isolates = 0;
+
+  private constructor(release: Release, { members = 3, variables, conditions }: SlowOptions) {
+    this.#conditions = { ...DEFAULTS, syncMs: 25, ...conditions };
+    const own = { EDGETCD_FEATURE_DELAY: '0', ...variables };
+    this.site = new Site((globals) => this.#slowed(release, globals), members, own);
+    this.site.clock.lateMsMax = 0;
+  }
+
+  static async run<T>(
+    release: Release,
+    options: SlowOptions,
+    program: (slow: SlowSite) => Promise<T>,
+  ): Promise<T> {
+    const slow = new SlowSite(release, options);
+    const { clock } = slow.site;
+    const real = { setTimeout, clearTimeout, setInterval, clearInterval, Response };
+    const clear = (timer?: { cancel?: () => void }) => timer?.cancel?.();
+    const after = (callback: () => void, ms = 0) => ({
+      cancel: clock.after(ms, callback),
+      unref: () => {},
+    });
+    const every = (callback: () => void, ms: number) => {
+      const tick = (): void => {
+        timer.cancel = clock.after(ms, tick);
+        callback();
+      };
+      const timer = after(tick, ms);
+      return timer;
+    };
+    const timers = { setTimeout: after, setInterval: every };
+    const clears = { clearTimeout: clear, clearInterval: clear };
+    Object.assign(globalThis, timers, clears, { Response: WorkerResponse });
+    const zeroMs = clock.nowMs() - performance.now();
+    performance.now = () => clock.nowMs() - zeroMs;
+    try {
+      const begun = slow.sleep(1).then(() => program(slow));
+      return await clock.hurry(begun, DAY_MS);
+    } finally {
+      await slow.site[Symbol.asyncDispose]();
+      Object.assign(globalThis, real);
+      Reflect.deleteProperty(performance, 'now');
+    }
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.site.clock.after(ms, resolve));
+  }
+
+  /** Makes one call at a time. @returns the longest time between two replies */
+  async gapMs(forMs: number, call: (i: number) => PromiseLike<unknown>): Promise<number> {
+    const endMs = Date.now() + forMs;
+    let longestMs = 0;
+    for (let i = 0; Date.now() < endMs; i++) {
+      const startMs = Date.now();
+      await call(i);
+      await this.sleep(125);
+      longestMs = Math.max(longestMs, Date.now() - startMs);
+    }
+    return longestMs;
+  }
+
+  /** @param member such as `m1` or `clusters/a/m1` */
+  stall(member: string, stallMs: number): void {
+    this.#storageOf(`edgetcd/${member}`).inject({ stallMs, error: null });
+  }
+
+  /** The next request finds a gateway that knows nothing, as in a new isolate. */
+  forget(): void {
+    this.#gatewayEnv = null;
+  }
+
+  /** The names of the members, the leader's first. */
+  async roles(etcd: Etcd): Promise<string[]> {
+    const { members } = await etcd.call('/v3/cluster/member/list', {});
+    const { leader } = await etcd.call('/v3/maintenance/status', {});
+    const names = members.map(({ name }) => name).sort();
+    const first = must(members.find(({ ID }) => ID === leader)?.name, 'a leader');
+    return [first, ...names.filter((name) => name !== first)];
+  }
+
+  #storageOf(object: string): StorageFaults {
+    const { seed } = this.#conditions;
+    const storage =
+      this.#storage.get(object) ??
+      new StorageFaults(this.#conditions, seededPrng(100 * seed + this.#storage.size));
+    this.#storage.set(object, storage);
+    return storage;
+  }
+
+  /** One isolate, which has the gateway or one object. */
+  #slowed(release: Release, globals: object): WorkerModule {
+    const slow = this;
+    let gate: OutputGate | null = null;
+    let name = '';
+    const { WebSocketPair: Pair } = globals as { WebSocketPair: typeof WebSocketPair };
+    function GuardedPair() {
+      const pair = new Pair();
+      slow.#billed(pair[0]);
+      gate?.guarded(pair[1]);
+      return pair;
+    }
+    // The seed also decides the elections, of which a few need several rounds.
+    const prng = seededPrng(1_000 * this.#conditions.seed + this.#isolates++);
+    const getRandomValues = ({ buffer, byteOffset, byteLength }: ArrayBufferView) => {
+      const bytes = new Uint8Array(buffer, byteOffset, byteLength);
+      for (let i = 0; i < byteLength; i++) bytes[i] = 256 * prng.next();
+    };
+    const crypto = {
+      ...(globals as { crypto: object }).crypto,
+      getRandomValues: (view: ArrayBufferView) => getRandomValues(view) ?? view,
+    };
+    class LaggingDate extends (globals as { Date: DateConstructor }).Date {
+      static override now = () => slow.site.clock.nowMs() - slow.clockLagMs(name);
+    }
+    const worker = release({ ...globals, crypto, Date: LaggingDate, WebSocketPair: GuardedPair });
+    const Member = worker.EtcdMember as unknown as MemberClass;
+    class EtcdMember extends Member {
+      constructor(ctx: DurableObjectState, env: Env) {
+        name = ctx.id.name ?? '';
+        // An object that was evicted gets the same context again.
+        gate ??= slow.#gateOf(ctx);
+        super(ctx, slow.#distant(env, gate));
+      }
+    }
+    for (const method of [...CALLS, 'fetch', 'alarm']) {
+      const own: Method = Reflect.get(Member.prototype, method);
+      // A member also calls its own methods, at once.
+      let isInside = false;
+      override(EtcdMember.prototype, {
+        async [method](this: object, ...values: unknown[]) {
+          if (isInside) return own.apply(this, values);
+          slow.requests++;
+          slow.calls.push({ object: name, method, values });
+          isInside = true;
+          const work = own.apply(this, values);
+          isInside = false;
+          const reply = await gate?.hold(await work);
+          if (!(reply instanceof Response) || reply.body === null) return reply;
+          const delay = () => ({ durable: gate?.durable ?? null, ms: 0 });
+          return new Response(delayBody(reply.body, delay), reply);
+        },
+      });
+    }
+    const fetch = (request: Request, env: Env, context: object) => {
+      this.#gatewayEnv ??= this.#distant(env, null);
+      return worker.default.fetch(request, this.#gatewayEnv, context);
+    };
+    return { default: { ...worker.default, fetch }, EtcdMember } as unknown as WorkerModule;
+  }
+
+  #gateOf(ctx: DurableObjectState): OutputGate {
+    const gate = new OutputGate(this.#storageOf(ctx.id.name ?? ''), (why) => ctx.abort(why));
+    const { storage } = ctx;
+    const lateMs = this.#conditions.alarmDelayMsMin;
+    const setAlarm = storage.setAlarm.bind(storage);
+    override(storage, { setAlarm: (atMs: number) => setAlarm(atMs + lateMs) });
+    gate.guard(ctx);
+    // The platform itself answers a ping, whatever the gate holds.
+    const accept = ctx.acceptWebSocket.bind(ctx);
+    override(ctx, {
+      acceptWebSocket: (socket: WebSocket, tags?: string[]) => {
+        accept(socket, tags);
+        const [gated, direct] = [socket.send, Object.getPrototypeOf(socket).send];
+        const send = (data: unknown) => (data === 'pong' ? direct : gated).call(socket, data);
+        override(socket, { send });
+      },
+    });
+    return gate;
+  }
+
+  /** The platform bills the messages that an object receives. */
+  #billed(socket: WebSocket): void {
+    const send = socket.send.bind(socket);
+    override(socket, {
+      send: (data: string | ArrayBuffer) => {
+        if (data !== 'ping') this.requests += SOCKET_MESSAGE;
+        send(data);
+      },
+    });
+  }
+
+  #distant(env: Env, gate: OutputGate | null): Env {
+    const MEMBER = distantNamespace(env.MEMBER, {
+      created: () => {},
+      durable: () => gate?.durable ?? null,
+      roundTripMs: () => ROUND_TRIP_MS,
+      invocation: () => new Invocation(null),
+      arrives: (object) => {
+        const error = this.refuse(object);
+        if (error) throw error;
+      },
+      opened: () => {},
+      isRefused: () => false,
+      passesSockets: false,
+    });
+    return { ...env, MEMBER };
+  }
+}
