@@ -1,0 +1,114 @@
+import { seededPrng } from '../../src/shared/lib/prng.ts';
+import { type Release, releaseOf } from '../../test/support/testing/site.ts';
+import { SlowSite } from '../../test/support/testing/slow_site.ts';
+import { fixed, renderRows, whole } from '../table.ts';
+
+const SEEDS = [1, 2, 3];
+/** The worst hours of a field report: see docs/internals/emulation.md. */
+const STALLS_PER_MINUTE = 4;
+const LONG_STALL_MS = 24_000;
+const LOCK_SECONDS = [5, 10, 30];
+
+interface Run {
+  readonly puts: number[];
+  readonly gets: number[];
+  failed: number;
+  locksLost: number;
+  requests: number;
+}
+
+/**
+ * Measures one member and three under stalls of their storage, in virtual time.
+ * @param against another checkout, which is measured too
+ */
+export async function measureStalls(
+  minutes: number,
+  against: string | null,
+  progress: (text: string) => void,
+): Promise<string> {
+  const rows = [
+    ['', 'gets p50', 'p99', 'p99.9', 'puts p50', 'p99', 'p99.9', 'failed', 'locks lost'],
+  ];
+  rows[0]?.push('requests/h', 'without stalls', 'gap in 24 s');
+  for (const checkout of against === null ? [undefined] : [undefined, against]) {
+    const release = await releaseOf(checkout);
+    for (const members of [1, 3]) {
+      const name = `${checkout ? 'the other checkout, ' : ''}${members} of them`;
+      const sum: Run = { puts: [], gets: [], failed: 0, locksLost: 0, requests: 0 };
+      const calm: Run = { ...sum, puts: [], gets: [] };
+      let gapMs = 0;
+      for (const seed of SEEDS) {
+        progress(`${name}, seed ${seed}`);
+        await load(release, members, { seed, stallsPerMinute: STALLS_PER_MINUTE }, minutes, sum);
+        gapMs = Math.max(gapMs, await longStall(release, members, seed));
+      }
+      await load(release, members, { seed: 1, stallsPerMinute: 0 }, minutes / 6, calm);
+      const requests = [sum.requests / SEEDS.length, 6 * calm.requests];
+      rows.push([
+        name.replace('of them', members === 1 ? 'member' : 'members'),
+        ...[...quantiles(sum.gets), ...quantiles(sum.puts), sum.failed, sum.locksLost].map(whole),
+        ...requests.map((count) => whole((count * 60) / minutes)),
+        `${fixed(gapMs / 1_000, 1)} s`,
+      ]);
+    }
+  }
+  return `Milliseconds, in ${SEEDS.length} runs of ${minutes} minutes:\n\n${renderRows(rows)}`;
+}
+
+/** A put and a get in each second, and three locks, each of which is taken again if it is lost. */
+function load(
+  release: Release,
+  members: number,
+  conditions: { seed: number; stallsPerMinute: number },
+  minutes: number,
+  run: Run,
+): Promise<void> {
+  return SlowSite.run(release, { members, conditions }, async (slow) => {
+    const etcd = slow.site.client();
+    const prng = seededPrng(conditions.seed);
+    let isOver = false;
+    const hold = async (seconds: number): Promise<void> => {
+      const { signal } = await slow.site.client().lock(`lock ${seconds}`).ttl(seconds).acquire();
+      signal.addEventListener('abort', () => {
+        if (isOver) return;
+        run.locksLost++;
+        hold(seconds).catch(() => {});
+      });
+    };
+    const timed = async (times: number[], call: () => PromiseLike<unknown>): Promise<void> => {
+      await slow.sleep(prng.next() * 1_000);
+      const startMs = Date.now();
+      await call().then(null, () => run.failed++);
+      times.push(Date.now() - startMs);
+    };
+    await etcd.put('key', 'first');
+    await Promise.all(LOCK_SECONDS.map(hold));
+    const calls: Promise<void>[] = [];
+    const before = slow.requests;
+    for (let second = 0; second < 60 * minutes; second++) {
+      calls.push(timed(run.puts, () => etcd.put('key', `${second}`)));
+      calls.push(timed(run.gets, () => etcd.get('key').string()));
+      await slow.sleep(1_000);
+    }
+    await Promise.all(calls);
+    run.requests += slow.requests - before;
+    isOver = true;
+  });
+}
+
+/** The longest time without a reply for an app that makes one call at a time. */
+function longStall(release: Release, members: number, seed: number): Promise<number> {
+  return SlowSite.run(release, { members, conditions: { seed } }, async (slow) => {
+    const etcd = slow.site.client();
+    const call = (i: number) => (i % 2 === 0 ? etcd.put('key', `${i}`) : etcd.get('key').string());
+    await slow.gapMs(7_000, call);
+    const [leader = ''] = await slow.roles(etcd);
+    slow.stall(leader, LONG_STALL_MS);
+    return slow.gapMs(LONG_STALL_MS + 6_000, call);
+  });
+}
+
+function quantiles(times: number[]): number[] {
+  times.sort((a, b) => a - b);
+  return [0.5, 0.99, 0.999].map((share) => times[Math.floor(share * times.length)] ?? 0);
+}
