@@ -105,6 +105,7 @@ describe('a local deployment under the conditions of the platform', () => {
   });
 
   it('loses no write when objects are replaced and calls refused', async () => {
+    allowErrors(/the platform replaces the object/);
     const port = await start({ crashIntervalMs: 4_000, overloadProbability: 0.05 });
     await isWritable(port);
     const written: string[] = [];
