@@ -62,6 +62,7 @@ it.each([
     '--endpoints must be URLs like http://127.0.0.1:2379, separated by commas, not "ftp://a"',
   ],
   ['--endpoints a:1,', 'separated by commas, not "a:1,"'],
+  ['--endpoints a:1 --cluster=', 'the name of a cluster is empty'],
   ['--endpoints a:1 --cluster a/b', 'the name of a cluster consists of'],
   ['--endpoints a:1 --listen b', '--listen must be host:port, not "b"'],
   ['--endpoints a:1 --listen b:65536', 'not "b:65536"'],

@@ -40,7 +40,7 @@ export function endpointUrls(text: string, scheme = 'http'): string[] {
 
 /** Reads `--cluster`. @returns a function that converts the URL of a deployment to the cluster's */
 export function readCluster(line: CommandLine): (url: string) => string {
-  const name = line.optional(CLUSTER_FLAG.flag, (text) => text);
+  const name = line.isEmpty(CLUSTER_FLAG.flag) ? '' : line.optional(CLUSTER_FLAG.flag, String);
   const problem = name === null ? null : nameProblem(name);
   if (problem !== null) line.refuse(`--${CLUSTER_FLAG.flag}: ${problem}`);
   return (url) => (name === null ? url : clusterUrl(url, name));

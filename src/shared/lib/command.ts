@@ -106,6 +106,11 @@ export class CommandLine {
     return Boolean(this.#given.get(flag)?.text);
   }
 
+  /** Whether the user has given the flag an empty value, as an unset variable of a script does. */
+  isEmpty(flag: string): boolean {
+    return this.#given.get(flag)?.text === '';
+  }
+
   /**
    * The value, parsed by a function that throws {@link Wanted}; the flag's default if it is not
    * set.
