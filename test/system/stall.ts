@@ -22,9 +22,12 @@ export async function stall(scene: Scene): Promise<void> {
     await scene.allServe();
     const [leader] = await site.roles();
     const member = isLeader ? leader : pick(prng, site.members);
-    const clients = site.plan.doors.map((door) => scene.client(member, door, false));
-    // The first call opens the connection, and shows the gateway who leads.
-    await Promise.all(clients.map((client) => attempt(read(scene, client, SERVED_MS_MAX))));
+    const { doors } = site.plan;
+    const clients = doors.map((door) => scene.client(member, door, false));
+    // A first call opens the connection. But a bare session is one socket to one member, and its
+    // user has to open another one.
+    const open = clients.filter((_, i) => doors[i] !== 'session');
+    await Promise.all(open.map((client) => attempt(read(scene, client, SERVED_MS_MAX))));
     scene.log(`stalls ${memberName(member)}`);
     await site.shape.setStall?.(member, true);
     // The load must have written by then.
