@@ -8,6 +8,7 @@ import {
   EtcdLeaseInvalidError,
   EtcdLockFailedError,
   isIntercepted,
+  isOverloaded,
   isResumable,
 } from './error.ts';
 import { endOfPrefix, type KeySpace } from './key_space.ts';
@@ -59,8 +60,13 @@ export async function contend<T>(
       const hasWorked = tries > 1 && calls.clusterId !== 0n;
       const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
       if (nowMs() >= deadlineMs || !mayPass) throw error;
-      const pauseMs = Math.min(Calls.pauseMs(tries, error), deadlineMs - nowMs());
-      await sleep(pauseMs, signal, calls.closed);
+      const leftMs = deadlineMs - nowMs();
+      // A crowd that asks again and again leaves the member no time to pass the lock on. Only one
+      // that arrived at once has leases, and its queue may be short again soon.
+      const isCrowded = isOverloaded(error) && leftMs < Infinity;
+      if (isCrowded && !lease.isGranted) throw error;
+      const pauseMs = isCrowded ? (leftMs * (1 + Math.random())) / 4 : Calls.pauseMs(tries, error);
+      await sleep(Math.min(pauseMs, leftMs), signal, calls.closed);
     } finally {
       hangUp.done();
     }

@@ -45,7 +45,8 @@ export class Election {
   async campaign(value: Value, options: CallOptions = {}): Promise<Campaign> {
     const own = bytesOf(value);
     const enter = async (lease: Lease, limits: Limits): Promise<Campaign> => {
-      const request = { name: this.#name, lease: await lease.grant(limits), value: own };
+      const name = this.#name;
+      const request = { name, lease: await lease.grantFor(name, limits), value: own };
       const waiting = this.#calls.wait('/v3/election/campaign', request, limits);
       const { leader } = await unlessBlocked(this.#calls, request, limits, waiting);
       if (leader === undefined) throw new EtcdNoLeaderError();

@@ -1,7 +1,8 @@
 import { isError } from '../shared/api/errors/classify.ts';
-import { CLIENT_ERRORS } from '../shared/api/errors/client_errors.ts';
+import { CLIENT_ERRORS, Code } from '../shared/api/errors/client_errors.ts';
+import type { Contender } from '../shared/api/gen/messages.ts';
 import { textOf } from '../shared/lib/bytes.ts';
-import { EtcdLeaseInvalidError, EtcdLockFailedError } from './error.ts';
+import { EtcdLeaseInvalidError, EtcdLockFailedError, errorOf } from './error.ts';
 import type { Bytes, KeySpace, Value } from './key_space.ts';
 import { PutBuilder } from './kv/put.ts';
 import { type LeaseId, leaseIdOf, randomLeaseId } from './lease_id.ts';
@@ -52,6 +53,7 @@ export class Lease {
   #renewedMs = -Infinity;
   /** Until when the lease certainly exists. */
   #livesUntilMs = 0;
+  #contender: Contender | undefined;
   /** The key of the lock or the leadership that the lease holds. */
   #held: { readonly key: Uint8Array; readonly createRevision: number } | null = null;
 
@@ -153,6 +155,18 @@ export class Lease {
     this.#end(new EtcdLeaseInvalidError('the lease was revoked'));
   }
 
+  /** @internal */
+  get isGranted(): boolean {
+    return this.#isGranted;
+  }
+
+  /** @internal Like `grant`, but a crowded queue may refuse its contender before any write. */
+  grantFor(name: Uint8Array, limits: Limits): Promise<bigint> {
+    const timeoutMs = Math.ceil(limits.deadlineMs - nowMs());
+    if (timeoutMs > 0 && timeoutMs < 2 ** 32) this.#contender = { name, timeoutMs };
+    return this.grant(limits);
+  }
+
   /** @internal From now on, the lease is given up when a renewal finds this key deleted. */
   holds(key: Uint8Array, createRevision: number): void {
     this.#held = { key, createRevision };
@@ -185,9 +199,14 @@ export class Lease {
       const requestedMs = clock.nowMs();
       try {
         // The client chooses the id, so that it can repeat a grant whose outcome is unknown.
-        const request = { ID: this.id, TTL: Math.ceil(this.#ttlSeconds) };
+        const request = {
+          ID: this.id,
+          TTL: Math.ceil(this.#ttlSeconds),
+          contender: this.#contender,
+        };
         const options = { ...limits, idempotent: true };
-        const { TTL } = await this.#calls.unary('/v3/lease/grant', request, options);
+        const { TTL, error } = await this.#calls.unary('/v3/lease/grant', request, options);
+        if (error) throw errorOf(Code.resourceExhausted, error);
         this.#extend(requestedMs, TTL);
       } catch (error) {
         const isOurs = isError(error, CLIENT_ERRORS.leaseExists);

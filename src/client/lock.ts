@@ -96,8 +96,9 @@ export class LockBuilder {
   }
 
   async #acquireWith(lease: Lease, limits: Limits): Promise<Lock> {
-    const id = await lease.grant(limits);
-    const request = { name: this.#space.full(this.#name), lease: id };
+    const name = this.#space.full(this.#name);
+    const id = await lease.grantFor(name, limits);
+    const request = { name, lease: id };
     const waiting = this.#calls.wait('/v3/lock/lock', request, limits);
     const { key } = await unlessBlocked(this.#calls, request, limits, waiting);
     const { kvs } = await this.#calls.unary('/v3/kv/range', { key }, limits);

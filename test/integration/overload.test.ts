@@ -106,6 +106,34 @@ it.each(['lock', 'election'])(
   },
 );
 
+it.each(['lock', 'election'])('a crowded %s refuses a contender by one call', async (kind) => {
+  await using site = await open({ crowdWaitersMin: 2 });
+  const enter = (etcd: Etcd, timeoutMs = 0) =>
+    kind === 'lock'
+      ? etcd.lock('a').ttl(3_600).acquire({ timeoutMs })
+      : etcd.election('a', 3_600).campaign('', { timeoutMs });
+  const etcd = site.client(ROOT);
+  const winners: AsyncDisposable[] = [];
+  for (let i = 0; i < 6; i++)
+    enter(etcd).then(
+      (won) => winners.push(won),
+      () => {},
+    );
+  for (const at of [0, 1]) {
+    await site.clock.advance(10_000);
+    await winners[at]?.[Symbol.asyncDispose]();
+  }
+  await site.clock.advance(100);
+  expect(winners).toHaveLength(3);
+  const paths: string[] = [];
+  await expect(enter(recording(site, paths)(), 10_000)).rejects.toMatchObject({
+    message: expect.stringContaining('outlasts the timeout'),
+    outcome: 'none',
+  });
+  expect(paths.filter((path) => !path.includes('/auth/'))).toEqual(['/v3/lease/grant']);
+  expect((await etcd.call('/v3/lease/leases', {})).leases).toHaveLength(4);
+});
+
 // Until then a call takes one of the six connections of its request, and may block the release.
 it.each(['lock/lock', 'election/campaign'])(
   'a waiter of %s gets its head at once',

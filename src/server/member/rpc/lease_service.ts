@@ -17,13 +17,19 @@ import { validateLeaseGrant } from '../../state/validate.ts';
 import { deadlineClockMs } from '../raft_node/key_expirer.ts';
 import { type Route, type StreamRoute, stream, unary } from '../requests/service.ts';
 import type { RunningMember } from '../running_member.ts';
+import type { Crowds } from './concurrency/lock_crowds.ts';
 
 /**
  * The unary methods of etcd's Lease service. Only the leader knows the remaining TTL of a lease.
  */
-export function leaseService(member: RunningMember): Route[] {
+export function leaseService(member: RunningMember, crowds: Crowds): Route[] {
   return [
-    unary(Lease.method.leaseGrant, ({ ID, TTL }, context) => grantLease(member, ID, TTL, context)),
+    unary(Lease.method.leaseGrant, async ({ ID, TTL, contender }, context) => {
+      const refusal = contender && crowds.refusal(contender.name, contender.timeoutMs);
+      // Not as the call's error, which a client would repeat as often as any other refusal.
+      if (refusal) return { header: member.header(), error: refusal.message };
+      return grantLease(member, ID, TTL, context);
+    }),
     unary(Lease.method.leaseRevoke, (value, context) =>
       member.commit({ case: 'leaseRevoke', value }, context),
     ),

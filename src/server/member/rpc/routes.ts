@@ -19,7 +19,7 @@ export function routesOf(member: RunningMember): ReadonlyMap<string, Route> {
   const queue = new LockQueue(member);
   return byName([
     ...kvService(member),
-    ...leaseService(member),
+    ...leaseService(member, queue.crowds),
     ...lockService(member, queue),
     ...electionService(member, queue),
     ...maintenanceService(member),

@@ -181,6 +181,12 @@ export interface Event {
 export interface LeaseGrantRequest {
   readonly TTL: number;
   readonly ID: bigint;
+  readonly contender?: Contender;
+}
+/** etcdserverpb.Contender */
+export interface Contender {
+  readonly name: Uint8Array;
+  readonly timeoutMs: number;
 }
 /** etcdserverpb.LeaseGrantResponse */
 export interface LeaseGrantResponse {
@@ -849,7 +855,8 @@ WatchCancelRequest watch_id=1n
 WatchProgressRequest
 WatchResponse header=1?@ResponseHeader watch_id=2n created=3t canceled=4t compact_revision=5n cancel_reason=6s fragment=7t events=11*@Event
 Event type=1#EventEventType kv=2?@KeyValue prev_kv=3?@KeyValue
-LeaseGrantRequest TTL=1n ID=2i
+LeaseGrantRequest TTL=1n ID=2i contender=1000?@Contender
+Contender name=1b timeout_ms=2n
 LeaseGrantResponse header=1?@ResponseHeader ID=2i TTL=3n error=4s
 LeaseRevokeRequest ID=1i
 LeaseRevokeResponse header=1?@ResponseHeader

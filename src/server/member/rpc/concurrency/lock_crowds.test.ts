@@ -11,6 +11,7 @@ it.each([
   ['a crowd that has just come', 1_000, 10, 500, 10_000, 'admitted'],
   ['a fast crowd', 1_000, 500, 2_000, 10_000, 'admitted'],
   ['a crowd behind one holder', 1_000, 0, 2_000, 10_000, 'admitted'],
+  ['a crowd that came with its holder', 1_000, 1, 2_000, 10_000, 'admitted'],
   ['a short queue', 100, 1, 2_000, 10_000, 'admitted'],
 ])('a contender meets %s', async (_, length, wins, afterMs, timeoutMs, expected) => {
   const environment = new FakeEnvironment();

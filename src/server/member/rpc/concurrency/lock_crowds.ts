@@ -23,17 +23,25 @@ export class Crowds {
     this.#clock = clock;
   }
 
+  refusal(name: Uint8Array, timeoutMs: number | null): EtcdError | null {
+    const crowd = this.#crowds.get(mapKey(name));
+    if (!crowd || crowd.calls < limits.crowdWaitersMin || timeoutMs === null) return null;
+    return isTooSlow(crowd, timeoutMs, this.#clock.nowMs()) ? EtcdError.of('slowQueue') : null;
+  }
+
   /** @throws EtcdError */
   async admit<T>(name: Uint8Array, timeoutMs: number | null, win: () => Promise<T>): Promise<T> {
+    const refusal = this.refusal(name, timeoutMs);
+    if (refusal) throw refusal;
     const [key, nowMs] = [mapKey(name), this.#clock.nowMs()];
     const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0 };
     if (crowd.calls < limits.crowdWaitersMin) Object.assign(crowd, { sinceMs: nowMs, wins: 0 });
-    if (timeoutMs !== null && isTooSlow(crowd, timeoutMs, nowMs)) throw EtcdError.of('slowQueue');
     this.#crowds.set(key, crowd);
-    crowd.calls++;
+    // The first one may win at once, and is told so only when a burst has followed it.
+    const isHandover = crowd.calls++ > 0;
     try {
       const victory = await win();
-      crowd.wins++;
+      if (isHandover) crowd.wins++;
       return victory;
     } finally {
       if (--crowd.calls === 0) this.#crowds.delete(key);

@@ -60,12 +60,12 @@ export class LockQueue {
   readonly #member: RunningMember;
   readonly #waiters: Waiters;
   readonly #claims = new Claims();
-  readonly #crowds: Crowds;
+  readonly crowds: Crowds;
 
   constructor(member: RunningMember) {
     this.#member = member;
     this.#waiters = new Waiters(member);
-    this.#crowds = new Crowds(member.environment);
+    this.crowds = new Crowds(member.environment);
   }
 
   /** The number of waiting calls. */
@@ -84,7 +84,7 @@ export class LockQueue {
     signal = new AbortController().signal,
   ): Promise<Victory | null> {
     const win = () => this.#win(candidacy, context, signal);
-    return this.#crowds.admit(candidacy.name, context.timeoutMs, win);
+    return this.crowds.admit(candidacy.name, context.timeoutMs, win);
   }
 
   async #win(
