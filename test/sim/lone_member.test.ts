@@ -58,6 +58,15 @@ it('a lone member writes its term, vote, epoch and sleep only to its log', async
   });
 });
 
+it('an epoch that has led no term is not lost in the count', async () => {
+  const lone = await Lone.evicted();
+  const { durable } = lone.member;
+  const epoch = durable.epoch + 1;
+  durable.apply({ type: 'epoch', epoch });
+  await lone.coldWake(() => lone.put('b'));
+  expect(durable.load().epoch).toBe(epoch + 1);
+});
+
 it('a lease ends that no instance has applied before a crash', async () => {
   const lone = await Lone.evicted();
   const { durable } = lone.member;
