@@ -158,7 +158,7 @@ measures sessions, and compares them with the best result of etcd's gateway.
                           deployed: Worker, Hono and object, at the members' own ports
                           client: the same with a token, through edgetcd/client
                           object: one member under Miniflare, beside a hand-written Durable Object
-                          gateway: the CPU time of its start and first requests
+                          gateway: the CPU time of a start and first requests, and garbage
                           front: the client ports of npm start, with sessions and gRPC
   --target URL[,URL...]   measure a running cluster (default: start one and remove it afterwards)
   --vs-etcd | --no-etcd   require the comparison with etcd, or skip it (default: if it is on the PATH)
@@ -200,7 +200,7 @@ npm run bench -- --idle [--minutes N]  leaves a cluster with a lease and 100 wat
 npm run bench -- --cold [options]  prints the bills of sleeping deployments of one and three members
                                    and of a Durable Object written by hand
   --parts PART[,PART...]  views (page views; three minutes), lone (single requests; five minutes)
-  --against DIR           sends the single requests to another checkout too
+  --against DIR           measures another checkout too
 
 npm run bench -- --regions [flags]    measures clients in six continents and members in one or
                                       three, at the distances of src/cli/conditions, and prints

@@ -33,6 +33,7 @@ export const CORE_HUNTS: Hunts = {
     'quorum-read-by-old-reply',
     'quorum-read-at-old-instance',
     'proposal-before-epoch',
+    'vote-row-without-epoch',
     'former-leader-skips-election',
   ],
 };

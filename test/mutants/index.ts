@@ -4,6 +4,7 @@ import { DEADLINE_MUTANTS } from './deadlines.ts';
 import type { Edit, Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
 import { READ_LEASE_MUTANTS } from './read_lease.ts';
+import { RECORD_MUTANTS } from './records.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
@@ -25,6 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DEADLINE_MUTANTS,
   ...SIZE_MUTANTS,
   ...SLEEP_MUTANTS,
+  ...RECORD_MUTANTS,
   ...SILENT_LEADER_MUTANTS,
 ];
 

@@ -9,6 +9,31 @@ export interface NamedTest {
 
 /** For the mutants of code that the simulator does not run, or of cases that it rarely reaches. */
 export const NAMED_TESTS: readonly NamedTest[] = [
+  {
+    mutant: 'implied-term-forgotten',
+    file: 'test/sim/lone_member.test.ts',
+    title: 'a lone member writes its term, vote, epoch and sleep only to its log',
+  },
+  {
+    mutant: 'implied-epoch-unchecked',
+    file: 'test/sim/lone_member.test.ts',
+    title: 'an epoch that has led no term is not lost in the count',
+  },
+  {
+    mutant: 'sleep-hides-a-task',
+    file: 'test/sim/lone_member.test.ts',
+    title: 'a lease ends that no instance has applied before a crash',
+  },
+  {
+    mutant: 'sleep-outlasts-a-join',
+    file: 'test/sim/lone_member.test.ts',
+    title: 'the entries behind a second member are not committed by the sleep of the first',
+  },
+  {
+    mutant: 'downgrade-leaves-rows-out',
+    file: 'test/sim/lone_member.test.ts',
+    title: 'a downgrade writes the rows that earlier releases read',
+  },
   ...SILENT_LEADER_MUTANTS.map(({ name, title }) => ({
     mutant: name,
     file: 'src/server/raft/silent_leader.test.ts',
