@@ -71,7 +71,9 @@ async function install() {
   if (!installed || !matchesInstalled(modules)) {
     console.error('edgetcd: installing dependencies (npm ci) …');
     const npm = npmCommand();
-    const args = [...npm.args, 'ci', '--include=dev', '--no-audit', '--no-fund'];
+    // npm warns of each tool that needs a later Node, but toolchain.mjs gives those one.
+    const quiet = ['--no-audit', '--no-fund', '--loglevel=error'];
+    const args = [...npm.args, 'ci', '--include=dev', ...quiet];
     const code = await runProgram(npm.command, args, { ...npm.options, cwd: root });
     if (code !== 0) fail(`npm ci failed with exit code ${code}`, code);
   }
