@@ -30,6 +30,7 @@ import { renderFindings } from './scale/finding.ts';
 import { measureScale } from './scale/scale.ts';
 import { measureSessions } from './session/session_series.ts';
 import { measureFull, measureSizes } from './size/size.ts';
+import { measureStalls } from './stalls/stalls.ts';
 import { measureSustained } from './sustained.ts';
 import { runningSystem, type System } from './system.ts';
 import { prepareTls } from './tls.ts';
@@ -72,6 +73,9 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
       console.log(`\n${await tables}`);
     }
     return;
+  }
+  if (options.stalls) {
+    return console.log(await measureStalls(options.minutes ?? 60, options.against, progress));
   }
   if (options.once) {
     const table = await measureOnce(options.seconds, signal, progress);

@@ -27,13 +27,17 @@ export async function measureStalls(
   progress: (text: string) => void,
 ): Promise<string> {
   const rows = [
-    ['', 'gets p50', 'p99', 'p99.9', 'puts p50', 'p99', 'p99.9', 'failed', 'locks lost'],
+    ['', 'gets p50', 'p99', 'p99.9', 'puts p50', 'p99', 'p99.9', 'failed', 'locks lost'].concat([
+      'requests/h',
+      'without stalls',
+      'gap in 24 s',
+    ]),
   ];
-  rows[0]?.push('requests/h', 'without stalls', 'gap in 24 s');
   for (const checkout of against === null ? [undefined] : [undefined, against]) {
     const release = await releaseOf(checkout);
     for (const members of [1, 3]) {
-      const name = `${checkout ? 'the other checkout, ' : ''}${members} of them`;
+      const size = members === 1 ? 'one member' : 'three members';
+      const name = checkout ? `${size} of the other checkout` : size;
       const sum: Run = { puts: [], gets: [], failed: 0, locksLost: 0, requests: 0 };
       const calm: Run = { ...sum, puts: [], gets: [] };
       let gapMs = 0;
@@ -45,7 +49,7 @@ export async function measureStalls(
       await load(release, members, { seed: 1, stallsPerMinute: 0 }, minutes / 6, calm);
       const requests = [sum.requests / SEEDS.length, 6 * calm.requests];
       rows.push([
-        name.replace('of them', members === 1 ? 'member' : 'members'),
+        name,
         ...[...quantiles(sum.gets), ...quantiles(sum.puts), sum.failed, sum.locksLost].map(whole),
         ...requests.map((count) => whole((count * 60) / minutes)),
         `${fixed(gapMs / 1_000, 1)} s`,
