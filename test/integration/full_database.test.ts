@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
 import type { PutBuilder } from '../../src/client/index.ts';
+import { limits } from '../../src/shared/config.ts';
 import { intBetween, seededPrng } from '../../src/shared/lib/prng.ts';
 import { cases } from '../support/cases.ts';
 import { releaseOf } from '../support/testing/site.ts';
@@ -11,6 +12,10 @@ const HOUR_SECONDS = 3_600;
 /** For each way. */
 const SEEDS = Number(process.env['FULL_SEEDS'] ?? cases(10));
 const FIRST_SEED = Number(process.env['FULL_FIRST_SEED'] ?? 0);
+
+const HIGH_QUOTA = { ETCD_QUOTA_BACKEND_BYTES: '2000000000' };
+/** As in a database of 1 GB, flushes and the log take only a part of it. */
+const SHORT_LOG = { ETCD_SNAPSHOT_COUNT: '10', ETCD_SNAPSHOT_CATCHUP_ENTRIES: '10' };
 
 interface Way {
   readonly shape?: (put: PutBuilder, lease: bigint) => PutBuilder;
@@ -56,8 +61,10 @@ describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, w
   const first = FIRST_SEED + 101 * Object.keys(WAYS).indexOf(name);
   it.each(Array.from({ length: SEEDS }, (_, i) => first + i))('seed %i', async (seed) => {
     const prng = seededPrng(seed);
-    const variables = seed % 3 === 1 ? { ETCD_QUOTA_BACKEND_BYTES: '2000000000' } : {};
-    const plan = new SmallPlan(release, prng, seed % 2 === 0 ? 1 : 3, variables, drawRefusal(prng));
+    const members = seed % 2 === 0 ? 1 : 3;
+    const variables = seed % 3 === 1 ? HIGH_QUOTA : {};
+    const refusal = drawRefusal(prng);
+    const plan = new SmallPlan(release, prng, members, variables, refusal);
     const { etcd, site } = plan;
     const lease = await plan.persist(() => etcd.lease(HOUR_SECONDS, { keepalive: false }).grant());
     const valueBytes = intBetween(prng, 0, 2) === 0 ? 1_000 : 0;
@@ -66,12 +73,20 @@ describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, w
     expect(await plan.count('k:')).toBe(plan.keys.length);
     site.deploy(release);
     await plan.count('k:');
-    const { failures } = plan;
+    // A member that has recorded its limit never fails again. Any other may still meet it, and
+    // probes twice if it has no reserve, as these members have none while they keep their log.
+    const allowed = plan.databases.map((database) => {
+      const isKnown = database.table('meta').get('refusedBytes') !== undefined;
+      const restarts = 1 + (refusal.isAtCommit ? 2 * limits.probeAttempts : 0);
+      return database.failures + (isKnown ? 0 : restarts);
+    });
 
     await way.empty(plan, lease);
     expect(await plan.count('k:')).toBe(0);
     await plan.persist(() => etcd.put('again', ''));
-    expect([(await plan.rescued()).keyCount, plan.failures]).toEqual([2, failures]);
+    expect((await plan.rescued()).keyCount).toBe(2);
+    const excess = plan.databases.map(({ failures }, i) => failures - (allowed[i] ?? 0));
+    expect(Math.max(...excess)).toBeLessThanOrEqual(0);
   });
 });
 
@@ -123,10 +138,8 @@ describe('a database at its limit', () => {
 describe('followers whose databases are larger than that of their leader', () => {
   async function uneven(variables = {}) {
     const plan = new SmallPlan(release, seededPrng(3), 3, {
-      ETCD_QUOTA_BACKEND_BYTES: '2000000000',
-      // A flush and the log are as small beside the database as in one of 1 GB.
-      ETCD_SNAPSHOT_COUNT: '10',
-      ETCD_SNAPSHOT_CATCHUP_ENTRIES: '10',
+      ...HIGH_QUOTA,
+      ...SHORT_LOG,
       ...variables,
     });
     const { etcd } = plan;

@@ -50,6 +50,8 @@ const TEXTS = [
   'internal error; reference = 4f1k',
 ];
 
+const META_ROW_BYTES = 40;
+
 /** How a database refuses rows. */
 export interface Refusal {
   readonly text: string;
@@ -84,6 +86,10 @@ export function refuseAs(database: Database, { text, isAtCommit }: Refusal): voi
   };
   database.transaction = (body) => committed(() => transaction(body));
   database.exec = (...statement) => {
+    // SQLite gives a table whole pages, and that of meta has room for this row.
+    if (statement[1] === 'probeFailures' && statement[0].startsWith('INSERT')) {
+      database.bytesMax = Math.max(database.bytesMax, database.databaseSize + META_ROW_BYTES);
+    }
     try {
       return committed(() => exec(...statement));
     } catch (error) {

@@ -6,12 +6,16 @@ import { deleteRange, ops, put, Single, txn } from '../../../../test/support/sta
 import { EtcdError } from '../../../shared/api/errors/error.ts';
 import type { Command } from '../../../shared/api/gen/command_pb.ts';
 import {
+  AlarmRequest_AlarmAction as Action,
+  AlarmRequestSchema,
   AlarmType,
   CompactionRequestSchema,
   LeaseGrantRequestSchema,
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { limits } from '../../../shared/config.ts';
+import { utf8 } from '../../../shared/lib/bytes.ts';
 import { quotaPlan } from '../../settings/quota_plan.ts';
+import type { FrameReply } from '../../transport/frame.ts';
 import { KeyExpirer } from '../raft_node/key_expirer.ts';
 import { CompactionTask } from './compaction_task.ts';
 import { costBytes, Quota } from './quota.ts';
@@ -150,5 +154,36 @@ describe('the backend quota', () => {
     expect(quota.admits(request.put)).toBe(true);
     node.single.put('key', '');
     expect(quota.admits(request.put)).toBe(false);
+  });
+});
+
+describe('the alarm of another member', () => {
+  /** @returns how often the leader has asked within a minute, and whether it has disarmed */
+  async function asked(call: FrameReply['call']): Promise<[number, boolean]> {
+    const environment = new FakeEnvironment();
+    const node = new FakeNode(environment);
+    const alarm = { action: Action.ACTIVATE, memberID: 2n, alarm: AlarmType.NOSPACE };
+    node.commit({ case: 'alarm', value: create(AlarmRequestSchema, alarm) });
+    let questions = 0;
+    environment.respond = async () => {
+      questions++;
+      return { call } as FrameReply;
+    };
+    const expirer = new KeyExpirer(environment, node.node);
+    const rows = new CompactionTask(environment, node.node);
+    new Quota(environment, node.node, rows, expirer).promoted();
+    await environment.pass(60_000);
+    return [questions, node.machine.alarms().length === 0];
+  }
+
+  it.each<[string, FrameReply['call'], number, boolean]>([
+    ['has room', { response: utf8('room') }, 1, true],
+    ['does not run', null, 1, true],
+    ['has an earlier release', EtcdError.of('internal'), 1, true],
+    ['stays behind', { response: utf8('behind') }, 29, true],
+    ['compacts', { response: utf8('compacting') }, 241, false],
+    ['is full', EtcdError.of('noSpace'), 1, false],
+  ])('that %s', async (_, call, questions, isDisarmed) => {
+    expect(await asked(call)).toEqual([questions, isDisarmed]);
   });
 });

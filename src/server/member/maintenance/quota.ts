@@ -222,31 +222,33 @@ export class Quota {
 
   /**
    * @param request the revision of the peer, whose deletions this member may not have applied yet
-   * @returns nothing if the database has room, and a byte if the peer should ask again
-   * @throws EtcdError if it stays full
+   * @returns `room`, `behind` or `compacting` @throws EtcdError if the database stays full
    */
   answerPeer(request: Uint8Array): Uint8Array {
-    if (!this.#space.isFull) return new Uint8Array(0);
     const { revision, sizes } = this.#node.machine;
-    if (this.#compacts && !sizes.isCompacted) this.#lookForRoom();
-    else if (revision >= Number(textOf(request))) throw this.#full;
-    return new Uint8Array(1);
+    if (!this.#space.isFull) return utf8('room');
+    if (revision < Number(textOf(request))) return utf8('behind');
+    if (!this.#compacts || sizes.isCompacted) throw this.#full;
+    this.#lookForRoom();
+    return utf8('compacting');
   }
 
-  /** A member that does not answer is in the minority, and must not stop the others. */
+  /** A member that is silent or stays behind is in the minority, and must not stop the others. */
   async #askRaiser({ memberID }: AlarmMember): Promise<void> {
-    const { links, identity } = this.#environment;
+    const environment = this.#environment;
     const request = utf8(String(this.#node.machine.revision));
     const caller = { username: '', authRevision: 0 };
     const body = { kind: 'call', path: ROOM_PATH, request, caller } as const;
-    for (const raiser = idFromUint64(memberID); raiser !== identity.memberId; ) {
-      const answer = (await links.request(raiser, body).catch(() => null))?.call;
+    const endMs = environment.nowMs() + requestTimeoutMs(environment.config.electionTimeoutMs);
+    for (const raiser = idFromUint64(memberID); raiser !== environment.identity.memberId; ) {
+      const answer = (await environment.links.request(raiser, body).catch(() => null))?.call;
       if (answer && 'code' in answer && answer.code === Code.resourceExhausted) {
         throw EtcdError.reported(answer.code, answer.message);
       }
-      if (!answer || 'code' in answer || answer.response.length === 0) return;
+      const state = answer && 'response' in answer && textOf(answer.response);
+      if (state !== 'compacting' && (state !== 'behind' || environment.nowMs() >= endMs)) return;
       await new Promise<void>((resolve) =>
-        this.#environment.nextSlice(resolve, limits.reclaimWaitMs / 4),
+        environment.nextSlice(resolve, limits.reclaimWaitMs / 4),
       );
     }
   }
