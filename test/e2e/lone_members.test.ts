@@ -70,8 +70,8 @@ describe('named clusters of an embedding Worker', () => {
 
     const files = readdirSync(join(persistPath, DATABASES));
     const databases = files.filter((name) => /^(?!metadata).*\.sqlite$/.test(name));
-    // And the directory.
-    expect(databases).toHaveLength(names.length + 1);
+    // And the directory, and the record of the deployment.
+    expect(databases).toHaveLength(names.length + 2);
     for (const name of databases) {
       expect(statSync(join(persistPath, DATABASES, name)).size).toBeLessThanOrEqual(8 * PAGE_BYTES);
     }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { freePort } from '../../src/node/supervisor/ports.ts';
 import { memberUrl } from '../../src/node/supervisor/worker_bindings.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import { call, encode, get, put, scan } from './client.ts';
 import { eventually, freeFirstPort, StartedCommand, Workshop } from './cluster.ts';
 import { isHealthy } from './real_etcd.ts';
@@ -79,6 +80,8 @@ async function run(command: string, ...flags: string[]): Promise<void> {
 it.each(Object.entries(shapes))(
   'under `%s`, the commands of the manual bring 10,000 deleted keys of mixed sizes back',
   async (_, start) => {
+    // Wrangler reports the restart that ends a restore.
+    allowErrors(/Uncaught Error: the member is being restored/);
     const endpoints = await start();
     const [url = ''] = endpoints;
     await fill(url);
