@@ -13,8 +13,8 @@ export const NIGHTLY_FILES = [
   'test/e2e/{restore_commands,meter}.test.ts',
   // They wait for minutes. The conformance cases of the area `wire` stay.
   'test/e2e/{gateway_clients,departures}.test.ts',
-  // It needs a large download. grpc_proxy.test.ts stays.
-  'test/e2e/vault.test.ts',
+  // They need large downloads. grpc_proxy.test.ts and kubernetes.test.ts stay.
+  'test/e2e/{vault,kube_apiserver}.test.ts',
 ];
 
 /** Parts of titles. A later test of the same file must not depend on one of these. */

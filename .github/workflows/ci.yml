@@ -28,7 +28,7 @@ jobs:
       - id: list
         shell: bash
         run: |
-          steps=$(.ci/run ${FLAGS:+"$FLAGS"} --list | jq -Rnc '[inputs] - ["the workflows", "Vault behind the bridge"]')
+          steps=$(.ci/run ${FLAGS:+"$FLAGS"} --list | jq -Rnc '[inputs] - ["the workflows", "Vault behind the bridge", "kube-apiserver"]')
           echo "steps=$steps" >>"$GITHUB_OUTPUT"
 
   step:
@@ -88,7 +88,7 @@ jobs:
           npm run edgetcd -- lock job --endpoints http://127.0.0.1:8787 -- npm -v
         shell: bash
 
-  # The container has no conda, from whose channel conda-forge actionlint and Vault come. The runner has.
+  # The container has no conda, from whose channel conda-forge actionlint, Vault and Kubernetes come. The runner has.
   workflows:
     name: the workflows
     runs-on: ubuntu-latest
@@ -101,8 +101,8 @@ jobs:
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge actionlint
           PATH="$PATH:$RUNNER_TEMP/tools/bin" .ci/run '^the workflows$'
 
-  vault:
-    name: Vault behind the bridge
+  programs:
+    name: Vault and kube-apiserver
     if: inputs.flags == '--nightly'
     runs-on: ubuntu-latest
     steps:
@@ -111,5 +111,5 @@ jobs:
         with:
           node-version: 24
       - run: |
-          "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge vault
-          PATH="$PATH:$RUNNER_TEMP/tools/bin" .ci/run --nightly '^Vault behind the bridge$'
+          "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge vault kubernetes-server
+          PATH="$PATH:$RUNNER_TEMP/tools/bin" .ci/run --nightly '^(Vault behind the bridge|kube-apiserver)$'
