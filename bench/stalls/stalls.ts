@@ -93,6 +93,7 @@ function load(
       calls.push(timed(run.puts, () => etcd.put('key', `${second}`)));
       calls.push(timed(run.gets, () => etcd.get('key').string()));
       await slow.sleep(1_000);
+      slow.calls.length = 0;
     }
     await Promise.all(calls);
     run.requests += slow.requests - before;
