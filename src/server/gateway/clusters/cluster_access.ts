@@ -94,8 +94,9 @@ async function sponsorOf(
 ): Promise<Sponsor | null> {
   if (!settings.named.admitsUsers) return null;
   const checkedMs = Date.now();
+  const to = { ...ANYWHERE, isReadOnly: true };
   const user = await permittedUser(
-    (...call) => callWithFailover(cluster, ANYWHERE, (member) => member.call(...call)),
+    (...call) => callWithFailover(cluster, to, (member) => member.call(...call)),
     { token },
     clusters,
   );
