@@ -183,15 +183,20 @@ export class Calls {
     const { freshness } = options;
     const once: Try<Reply<P>> = ({ channel }, context) =>
       channel.unary(path, encoded, freshness ? { ...context, freshness } : context);
-    const isKeyed = !options.idempotent && KEYED_PATHS.includes(path);
-    const key = isKeyed ? (options.idempotencyKey ?? this.#newKey()) : null;
-    const write = key !== null && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
+    const key = KEYED_PATHS.includes(path) ? (options.idempotencyKey ?? this.#newKey()) : null;
+    const isKeyed = key !== null && !options.idempotent;
+    const write = isKeyed && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
+    // The client repeats such a write at any server. The key lets a gateway repeat it too, and
+    // keeps a late attempt from taking effect after the others.
+    const optional = key !== null && { idempotency: { key, since: 0 }, isKeyOptional: true };
+    const idempotent: Try<Reply<P>> = (endpoint, context) =>
+      once(endpoint, { ...context, ...optional });
     const response = await (write
       ? this.#repeat(limits, 'keyed', write.attempt)
           .catch((error) => write.failed(error))
           .finally(() => write.end())
       : options.idempotent
-        ? this.#repeatWrite(limits, once)
+        ? this.#repeatWrite(limits, idempotent)
         : this.#repeat(limits, READ_PATHS.includes(path) ? 'read' : 'once', once));
     this.#note(response.header);
     return response;
