@@ -121,6 +121,64 @@ it.each([0, 1, 2])('new isolates are served while member %i stalls', (place) =>
   }),
 );
 
+/** Stalls m1 as a follower. A new isolate asks it first. */
+async function stallFirstMember(slow: SlowSite, etcd: Etcd): Promise<void> {
+  const { members } = await etcd.call('/v3/cluster/member/list', {});
+  const targetID = `${members.find(({ name }) => name === 'm2')?.ID}`;
+  const [leader] = await slow.roles(etcd);
+  await post(
+    slow,
+    '/v3/maintenance/transfer-leadership',
+    { targetID },
+    { 'x-etcd-endpoint': leader },
+  );
+  await slow.sleep(1_000);
+  slow.stall('m1', STALL_MS);
+  await post(slow, '/v3/kv/put', { key: 'YQ==' }, { 'x-etcd-endpoint': 'm2' });
+  slow.forget();
+}
+
+it('a lock that was released does not come back when the stall ends', () =>
+  run({}, async (slow) => {
+    const { etcd } = await founded(slow);
+    const { ID } = (await (await post(slow, '/v3/lease/grant', { TTL: 600 })).json()) as never;
+    await stallFirstMember(slow, etcd);
+    const locked = await post(slow, '/v3/lock/lock', { name: btoa('lock'), lease: ID });
+    const { key } = (await locked.json()) as never;
+    expect((await post(slow, '/v3/lock/unlock', { key })).status).toBe(200);
+    await slow.sleep(2 * STALL_MS);
+    expect(await etcd.getAll().prefix('lock').count()).toBe(0);
+  }));
+
+it('a new isolate grants a lease once while the first member stalls', () =>
+  run({}, async (slow) => {
+    const { etcd } = await founded(slow);
+    await stallFirstMember(slow, etcd);
+    const startMs = Date.now();
+    const lock = await etcd.lock('lock').ttl(600).acquire();
+    expect(Date.now() - startMs).toBeLessThan(GAP_MS_MAX);
+    await lock.release();
+    await slow.sleep(2 * STALL_MS);
+    expect((await etcd.call('/v3/lease/leases', {})).leases).toEqual([]);
+  }));
+
+it.each(['fetch', 'session'] as const)(
+  'a tenant outlasts a stall of the default cluster: %s',
+  (transport) =>
+    run({ variables: CLOSED }, async (slow) => {
+      const { leader } = await founded(slow, ROOT);
+      const tenant = slow.site.client({ ...ROOT, transport, cluster: 'a' });
+      const lock = await tenant.lock('lock').ttl(10).acquire();
+      // The stall covers the moment at which the permission must be checked again.
+      await slow.gapMs(20_000, putsAndGets(tenant));
+      slow.stall(leader, STALL_MS);
+      await slow.site.client(ROOT).put('key', 'the write that stalls');
+      slow.forget();
+      expect(await slow.gapMs(STALL_MS, putsAndGets(tenant))).toBeLessThan(SESSION_GAP_MS_MAX);
+      expect(lock.signal.aborted).toBe(false);
+    }),
+);
+
 it('five members serve while two stall', () =>
   run({ members: 5 }, async (slow) => {
     const { etcd, members } = await founded(slow);

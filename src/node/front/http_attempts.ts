@@ -2,7 +2,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { decodeError } from '../../shared/api/errors/error_body.ts';
 import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
-import { IDEMPOTENCY_SINCE, isDefinite, revisionBefore } from '../../shared/api/idempotency.ts';
+import {
+  IDEMPOTENCY_KEY,
+  IDEMPOTENCY_SINCE,
+  isDefinite,
+  revisionBefore,
+} from '../../shared/api/idempotency.ts';
 import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { type Endpoint, responsiveFirst } from './endpoints.ts';
 import { Attempt, type Message, type Outcome, type Route } from './http_attempt.ts';
@@ -32,6 +37,8 @@ export class HttpAttempts {
   readonly #hasChoice: boolean;
   readonly #startMs = performance.now();
   readonly #open = new Map<Attempt, Outcome | null>();
+  /** The attempts of a waiter share an idempotency key, as they do at a gateway. */
+  readonly #waiterHeaders: readonly string[];
   #isOver = false;
 
   /** @param isKept whether the request can be sent again */
@@ -42,6 +49,8 @@ export class HttpAttempts {
     this.#hasChoice = hasChoice(response.req, route);
     this.#repetition = this.#hasChoice && isKept ? repetitionOf(response.req, body) : null;
     this.waiter = this.#repetition === 'waiter' ? new WaitRelay(response) : null;
+    const needsKey = this.waiter !== null && !(IDEMPOTENCY_KEY in response.req.headers);
+    this.#waiterHeaders = needsKey ? [IDEMPOTENCY_KEY, crypto.randomUUID()] : [];
   }
 
   /** The members to try, in order. */
@@ -54,7 +63,7 @@ export class HttpAttempts {
 
   /** Sends the request to this member, and to a second one if that is silent. */
   async send(endpoint: Endpoint): Promise<Outcome> {
-    const message = { body: this.#body };
+    const message = { body: this.#body, headers: this.#waiterHeaders };
     if (!this.#hasChoice) return this.#start(endpoint, message).outcome;
     if (this.#repetition === null) return this.#watched(endpoint, message, () => true);
     this.#isOver = false;
@@ -122,7 +131,7 @@ export class HttpAttempts {
   async #repeatFor(endpoint: Endpoint): Promise<Message> {
     const request = this.#request;
     const body = this.#body;
-    if (this.#repetition !== 'keyed') return { body };
+    if (this.#repetition !== 'keyed') return { body, headers: this.#waiterHeaders };
     // A server that would ignore the key rejects a PUT.
     const method = calledBy(request)?.path === apiPathOf(request) ? 'PUT' : request.method;
     if (request.headers[IDEMPOTENCY_SINCE] !== undefined) return { body, method };

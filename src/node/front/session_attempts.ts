@@ -60,7 +60,9 @@ export class SessionAttempts {
   /** @param others null if there is no other member */
   constructor(head: OperationHead, to: Operation, others: Others | null) {
     const { kind, urgent } = head.method;
-    this.#head = head;
+    // The attempts of a waiter share an idempotency key, as they do at a gateway.
+    const needsKey = head.method.waits && others !== null && !head.idempotency;
+    this.#head = needsKey ? { ...head, idempotency: { key: crypto.randomUUID(), since: 0 } } : head;
     this.#to = to;
     // The only stream with a response to each request is that of keepalives.
     this.#others = kind === 'unary' || urgent ? others : null;
@@ -137,8 +139,8 @@ export class SessionAttempts {
   }
 
   async #repeat(attempt: Attempt): Promise<void> {
-    let key = this.#head.method.keyedAs ? this.#head.idempotency : undefined;
-    if (key?.since === 0) {
+    let key = this.#head.idempotency;
+    if (key?.since === 0 && this.#head.method.keyedAs) {
       const ask = async (agoMs: number) =>
         Number((await attempt.session.status(agoMs))?.earlierRevision ?? 0);
       const since = await revisionBefore(() => performance.now() - this.#startMs, ask);

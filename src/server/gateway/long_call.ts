@@ -74,14 +74,18 @@ export async function respondWhenDone(
 export function callWaiting(
   cluster: Cluster,
   to: RoutingHints,
-  call: WaitingCall,
+  given: WaitingCall,
   signal: AbortSignal,
 ): Promise<CallReply> {
+  const isForAny = to.endpoint === null && cluster.hasPeers && namesLease(given.body);
+  // See `#writeOnce` in member/rpc/concurrency/lock_queue.ts.
+  const idempotency = given.context.idempotency ?? { key: crypto.randomUUID(), since: 0 };
+  const call = isForAny ? { ...given, context: { ...given.context, idempotency } } : given;
   const send = (own: RoutingHints, left: AbortSignal) =>
     callWithFailover(cluster, { ...own, waits: true }, (member, heard) =>
       askWaiting(member, call, left, heard),
     );
-  if (to.endpoint !== null || !cluster.hasPeers || !namesLease(call.body)) return send(to, signal);
+  if (!isForAny) return send(to, signal);
   const over = new AbortController();
   const hangUp = () => over.abort();
   if (signal.aborted) hangUp();

@@ -136,7 +136,7 @@ export class LockQueue {
     if (this.#waiters.count >= limits.contestWaitersMax) throw EtcdError.of('tooManyWaiters');
     if (waitLimits.signal.aborted) throw EtcdError.of('canceled');
     const { revision } = this.#member.machine;
-    const writing = writeTxn(this.#member, enqueueTxn(name, lease, value), waitLimits.context);
+    const writing = this.#writeOnce(enqueueTxn(name, lease, value), waitLimits);
     const enqueuing = writing.then((response) => {
       const entry = { ...enqueuedOf(name, lease, response), header: response.header };
       if (entry.before === null) this.#claims.add(entry.waiter);
@@ -155,6 +155,30 @@ export class LockQueue {
       );
       throw error;
     }
+  }
+
+  /**
+   * Two attempts of a call share an idempotency key. So the write of a stalled member has no effect
+   * if it arrives after the other attempt, whose client may have unlocked by then. An attempt that
+   * still waits writes again, because it needs the queue as it is now.
+   */
+  async #writeOnce(value: TxnRequest, { context, signal }: WaitLimits) {
+    const member = this.#member;
+    if (context.idempotency) {
+      const keyed = { ...context, idempotency: { key: context.idempotency.key, since: 0 } };
+      const result = await member.consensus
+        .write({ case: 'txn', value }, value, keyed)
+        .catch((error: unknown) => {
+          // The key may be that of another request. Any other such error comes again below.
+          if (error instanceof EtcdError && error.code === Code.invalidArgument) return null;
+          throw error;
+        });
+      if (result?.firstRevision === null) {
+        return { ...(result.response as TxnResponse), header: member.header(result.revision) };
+      }
+      if (signal.aborted) throw EtcdError.of('canceled');
+    }
+    return writeTxn(member, value, context);
   }
 
   /**
