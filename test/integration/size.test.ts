@@ -68,6 +68,8 @@ async function filled(variables = {}, fields = {}, slicePauseMs?: number) {
   /** The version in the first byte of the row meta. */
   const isTorn = () =>
     site.objects.some(({ database }) => {
+      // The record of the deployment is no member.
+      if (!database.has('state_meta_0')) return false;
       const row = database.table('state_meta_0').get('meta') as ArrayBuffer;
       return new Uint8Array(row)[0] === 4;
     });
