@@ -61,6 +61,12 @@ describe('the manual', () => {
     expect(listed).toEqual(expect.arrayContaining(pages));
   });
 
+  it('names releases by their versions', () => {
+    // That page says how to make a release, whichever it is.
+    const others = manual.filter((page) => page !== 'docs/internals/development.md');
+    expect(others.filter((page) => /previous\s+release/i.test(read(page)))).toEqual([]);
+  });
+
   it('has no broken link or anchor', () => {
     const links = linksIn([...manual, ...pagesIn('examples'), ...pagesIn('test')]);
     expect(links.filter(([page, link]) => isBroken(page, link))).toEqual([]);
