@@ -18,6 +18,8 @@ const ELECTION_MS_MAX = 30_000;
 /** The pause between two attempts, by the clock of the cluster. */
 const PAUSE_MS = 50;
 
+const NO_LEADER = 'no member of the cluster leads';
+
 const AS_ROOT: CallContext = {
   token: null,
   timeoutMs: null,
@@ -113,11 +115,17 @@ class InProcessCluster implements Cluster {
 
   async leader(): Promise<string> {
     await this.serving();
+    const leader = await this.#findLeader();
+    if (leader === null) throw new Error(NO_LEADER);
+    return leader;
+  }
+
+  async #findLeader(): Promise<string | null> {
     for (const name of this.#running) {
       const { leader } = await this.#stub(name).call('/v3/maintenance/status', '{}', AS_ROOT);
       if (leader === name) return name;
     }
-    throw new Error('no member of the cluster leads');
+    return null;
   }
 
   async stop(member: string): Promise<void> {
@@ -158,7 +166,10 @@ class InProcessCluster implements Cluster {
       const init = { method: 'POST', body: '{"key":"AA=="}' };
       const response = await this.#own.fetch('http://etcd/v3/kv/range', init);
       // Any other status is a member's response too, such as one that asks for a token.
-      if (response.status < 500) return null;
+      if (response.status < 500) {
+        // Followers serve reads before they have elected a leader.
+        return this.members.length === 1 || (await this.#findLeader()) ? null : NO_LEADER;
+      }
       const { error } = (await response.json()) as { readonly error: string };
       return `the cluster does not serve: ${error}`;
     };
