@@ -42,7 +42,8 @@ it('a read that the limit on requests has refused does not come again', async ()
 it('the bill has a Worker request for each request that has shared a batch', async () => {
   const usage = async (): Promise<{ worker: number; requests: number }> => {
     const member = site.objectsOf('billed')[0]?.stub(gateway.isolate);
-    await site.clock.advance(61_000);
+    // A scrape saves the exact counts, which an eviction would leave to an estimate.
+    await member?.inspect('/metrics', '');
     return JSON.parse((await member?.inspect('/usage', ''))?.body ?? '').month;
   };
   await all('billed', 'put', [{ key_utf8: 'a' }]);
