@@ -69,7 +69,8 @@ describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, w
     const lease = await plan.persist(() => etcd.lease(HOUR_SECONDS, { keepalive: false }).grant());
     const valueBytes = intBetween(prng, 0, 2) === 0 ? 1_000 : 0;
     const advice = await plan.fill('k:', (put) => way.shape?.(put, lease) ?? put, valueBytes);
-    expect(advice).toContain('edgetcd del');
+    // A write that another member's alarm overtakes gets etcd's text alone.
+    expect(advice).toContain(members === 1 ? 'edgetcd del' : 'database space exceeded');
     expect(await plan.count('k:')).toBe(plan.keys.length);
     site.deploy(release);
     await plan.count('k:');
@@ -86,9 +87,7 @@ describe.each(Object.entries(WAYS))('a full database is emptied by %s', (name, w
     await plan.persist(() => etcd.put('again', ''));
     expect((await plan.rescued()).keyCount).toBe(2);
     const excess = plan.databases.map(({ failures }, i) => failures - (allowed[i] ?? 0));
-    // One of several members sometimes meets its limit once more, depending on the timing.
-    const again = members === 1 ? 0 : 1 + 2 * limits.probeAttempts;
-    expect(Math.max(...excess)).toBeLessThanOrEqual(again);
+    expect(Math.max(...excess)).toBeLessThanOrEqual(0);
   });
 });
 

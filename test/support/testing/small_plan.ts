@@ -185,15 +185,19 @@ export class SmallPlan {
   }
 
   openSnapshot(): Promise<Response> {
+    return this.persist(() => this.#snapshot());
+  }
+
+  async #snapshot(): Promise<Response> {
     const headers = { authorization: `Bearer ${OPERATOR_TOKEN}`, 'x-etcd-endpoint': 'm1' };
-    return this.site.hurry(this.site.binding.fetch('http://etcd/snapshot', { headers }));
+    const response = await this.site.binding.fetch('http://etcd/snapshot', { headers });
+    if (!response.ok) throw new Error(await response.text());
+    return response;
   }
 
   /** The state in the operator's snapshot. */
   async rescued() {
-    const response = await this.openSnapshot();
-    if (!response.ok) throw new Error(`after ${this.failures} failures: ${await response.text()}`);
-    const bytes = await this.site.hurry(response.arrayBuffer());
+    const bytes = await this.persist(async () => (await this.#snapshot()).arrayBuffer());
     const file = new SnapshotStream();
     return installed([...file.push(new Uint8Array(bytes)), ...file.finish()]);
   }
