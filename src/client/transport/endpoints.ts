@@ -1,6 +1,6 @@
 import { Hedges, Responsiveness } from '../../shared/api/silence.ts';
 import { must } from '../../shared/lib/assert.ts';
-import { after } from '../../shared/lib/timers.ts';
+import { wallClock } from '../../shared/lib/timers.ts';
 import { Code, connectionLost, EtcdError, isResumableOrLate } from '../error.ts';
 import { type HangUp, nowMs } from '../limits.ts';
 import type { CallContext, Channel } from './channel.ts';
@@ -27,7 +27,7 @@ export class Endpoint {
   readonly lasting = new Set<HangUp>();
   /** Until then the client assumes that the server still knows no idempotency keys. */
   keylessUntilMs = 0;
-  responsiveness = new Responsiveness(nowMs, after);
+  responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
   #open = 0;
   /** Start of the current silence: the last response, or the start of the first pending call. */
   #silentSinceMs = 0;
@@ -123,7 +123,7 @@ export class Endpoints {
       silent: () => {
         const isFirst = this.count === 1 && endpoint.responsiveness === responsiveness;
         if (isFirst && channel.reconnect?.() !== false) {
-          endpoint.responsiveness = new Responsiveness(nowMs, after);
+          endpoint.responsiveness = new Responsiveness(nowMs, wallClock.setTimer);
         }
         return silent();
       },

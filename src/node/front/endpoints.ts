@@ -7,7 +7,7 @@ import { AT_ROOT_HEADER } from '../../shared/api/clusters/url.ts';
 import type { Method } from '../../shared/api/methods.ts';
 import { Hedges, Responsiveness } from '../../shared/api/silence.ts';
 import { httpLimits } from '../../shared/config/http.ts';
-import { after } from '../../shared/lib/timers.ts';
+import { wallClock } from '../../shared/lib/timers.ts';
 import type { TlsContext } from '../tls/tls_context.ts';
 
 type SocketOptions = Pick<SocketConstructorOpts, 'onread' | 'allowHalfOpen'>;
@@ -33,7 +33,7 @@ export class Endpoint {
   /** Without a trailing slash. */
   readonly url: string;
   /** By its responses to requests. Each session has its own. */
-  readonly responsiveness = new Responsiveness(() => performance.now(), after);
+  readonly responsiveness = new Responsiveness(() => performance.now(), wallClock.setTimer);
   readonly #silent = new Set<Responsiveness>();
   readonly #parsed: URL;
   readonly #dial: Dial;

@@ -18,7 +18,7 @@ import { Responsiveness } from '../../shared/api/silence.ts';
 import { httpLimits } from '../../shared/config/http.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
 import { must } from '../../shared/lib/assert.ts';
-import { after } from '../../shared/lib/timers.ts';
+import { wallClock } from '../../shared/lib/timers.ts';
 import type { Endpoint } from './endpoints.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
@@ -29,7 +29,7 @@ export type { Operation } from '../../client/transport/session_connection.ts';
 export class SessionClient extends SessionConnection {
   readonly endpoint: Endpoint;
   /** Of this session alone: each session with a deployment may be at another member. */
-  readonly responsiveness = new Responsiveness(() => performance.now(), after);
+  readonly responsiveness = new Responsiveness(() => performance.now(), wallClock.setTimer);
   readonly #fate: Fate;
 
   /** @param ended called when the session takes no more operations, before the pending ones fail */

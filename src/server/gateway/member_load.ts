@@ -2,7 +2,7 @@ import { Responsiveness } from '../../shared/api/silence.ts';
 import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
-import { after } from '../../shared/lib/timers.ts';
+import { wallClock } from '../../shared/lib/timers.ts';
 import { OpenWork } from './open_work.ts';
 
 /**
@@ -20,7 +20,11 @@ export class MemberLoad {
 
   responsivenessOf(member: string): Responsiveness {
     let known = this.#responsiveness.get(member);
-    known ??= new Responsiveness(() => Date.now(), after, silenceLimits.gatewayProbeMs);
+    known ??= new Responsiveness(
+      () => Date.now(),
+      wallClock.setTimer,
+      silenceLimits.gatewayProbeMs,
+    );
     this.#responsiveness.set(member, known);
     return known;
   }

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { silenceLimits } from '../config/calls/silence.ts';
-import { after } from '../lib/timers.ts';
+import { wallClock } from '../lib/timers.ts';
 import { Hedges, Responsiveness } from './silence.ts';
 
 const PROBE_MS = 100;
@@ -10,7 +10,7 @@ beforeEach(() => void vi.useFakeTimers());
 
 /** A member whose calls usually take no time. */
 function warm(): Responsiveness {
-  const member = new Responsiveness(Date.now, after, PROBE_MS);
+  const member = new Responsiveness(Date.now, wallClock.setTimer, PROBE_MS);
   for (let i = 0; i < 20; i++)
     member.watch({ isRead: true, probe: never, silent: () => true })(true);
   return member;

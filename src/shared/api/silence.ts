@@ -4,7 +4,7 @@
  * by the rule in this file (docs/internals/requests.md).
  */
 import { silenceLimits } from '../config/calls/silence.ts';
-import type { after } from '../lib/timers.ts';
+import type { wallClock } from '../lib/timers.ts';
 
 /** A call that waits for its member. */
 export interface WatchedCall {
@@ -27,7 +27,7 @@ export interface WatchedCall {
  */
 export class Responsiveness {
   readonly #nowMs: () => number;
-  readonly #after: typeof after;
+  readonly #setTimer: typeof wallClock.setTimer;
   readonly #probeMsMin: number;
   /** A clock that stands still cannot tell whether a reply came before or after a probe. */
   #replies = 0;
@@ -40,10 +40,10 @@ export class Responsiveness {
 
   constructor(
     nowMs: () => number,
-    timer: typeof after,
+    setTimer: typeof wallClock.setTimer,
     probeMsMin: number = silenceLimits.remoteProbeMs,
   ) {
-    this.#after = timer;
+    this.#setTimer = setTimer;
     this.#nowMs = nowMs;
     this.#probeMsMin = probeMsMin;
     this.#usualMs = [2 * probeMsMin, 2 * probeMsMin];
@@ -104,9 +104,9 @@ export class Responsiveness {
     };
     const wait = (next: () => void, ms: number): void => {
       replies = this.#replies;
-      cancel = this.#after(Math.max(0, Math.ceil(ms)), next);
+      cancel = this.#setTimer(next, Math.max(0, Math.ceil(ms)));
     };
-    let cancel = this.#after(firstMs, listen);
+    let cancel = this.#setTimer(listen, firstMs);
     return (isServed) => {
       cancel();
       if (!isServed) return;

@@ -23,9 +23,3 @@ export async function within<T>(ms: number, work: Promise<T>): Promise<T | 'late
     clearTimeout(timer);
   }
 }
-
-/** @returns the function that cancels the timer */
-export function after(ms: number, callback: () => void): () => void {
-  const timer = setTimeout(callback, ms);
-  return () => clearTimeout(timer);
-}

@@ -13,6 +13,7 @@ import {
   objectsIn,
 } from '../../../shared/api/placement/jurisdiction.ts';
 import { defaults } from '../../../shared/config.ts';
+import { wallClock } from '../../../shared/lib/timers.ts';
 import { objectName } from '../cluster_members.ts';
 import type { Deployment } from '../deployment.ts';
 import type { GatewayEnv, Settings } from '../gateway_config.ts';
@@ -44,11 +45,6 @@ export async function reportObjects(
   return Response.json({ objects }, { headers: CORS_HEADERS });
 }
 
-function setTimer(callback: () => void, ms: number): () => void {
-  const timer = setTimeout(callback, ms);
-  return () => clearTimeout(timer);
-}
-
 async function search(
   settings: Settings,
   { MEMBER }: GatewayEnv,
@@ -61,7 +57,7 @@ async function search(
     askRecord(
       objects(),
       isOwn ? { kind: 'sweep', isNewBucket: false } : { kind: 'read' },
-      setTimer,
+      wallClock.setTimer,
     );
   // An account or a local runtime may lack a jurisdiction.
   const recorded: readonly RecordedCluster[] = (await ask().catch(() => null)) ?? [];
@@ -81,7 +77,7 @@ async function search(
     const founders = await foundersAt(
       objects().getByName(name, locationHint ? { locationHint } : {}),
       member,
-      setTimer,
+      wallClock.setTimer,
     );
     // The removed members of the cluster that is served lead to it.
     if (founders === null || (founders.length === 0 && isOwn && cluster === settings.cluster))
