@@ -22,7 +22,7 @@ export type Access = Profile & {
 };
 
 /**
- * What the flags and their variables say, apart from the endpoints.
+ * Reads the flags and their variables, apart from the endpoints.
  * @param prefix of the flags: `dest-` for `--dest-user`
  */
 export function accessOf(line: CommandLine, prefix = ''): Omit<Profile, 'endpoints'> {

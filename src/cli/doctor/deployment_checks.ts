@@ -15,7 +15,7 @@ import { folderOf, groupBy } from '../snapshot/find_backup.ts';
 import type { Task } from '../task.ts';
 import type { Report } from './report.ts';
 
-/** What only a deployment has: variables that select objects, and named clusters with backups. */
+/** Checks the variables that select objects, and the backups of named clusters. */
 
 /** Null at a release before 0.5.0, and for a user who may not read the metrics. */
 async function objectsOf({ target, timeoutMs }: Task): Promise<ObjectsReport | null> {

@@ -28,7 +28,7 @@ export interface Answered {
 
 export type Outcome = Answered | { readonly isSent: boolean; readonly reason: string };
 
-/** What an attempt sends. By default it has the method and the URL of the client's request. */
+/** The request of an attempt. By default it has the client's method and URL. */
 export interface Message {
   /** Null if the body is streamed. */
   readonly body: Buffer | null;
@@ -112,7 +112,7 @@ function headersOf(request: IncomingMessage, host: string, body: Buffer | null):
   return [...sent, 'Content-Length', String(body?.length ?? headers['content-length'] ?? 0)];
 }
 
-/** What follows the request for a WebSocket is no body, and waits until the member has agreed. */
+/** The bytes after a request for a WebSocket are no body, and wait until the member has agreed. */
 export function hasBody(request: IncomingMessage): boolean {
   if (isUpgrade(request)) return false;
   const { headers } = request;

@@ -17,7 +17,7 @@ import { mayMove, type Repetition, repetitionOf } from './repetition.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
 
-/** What an outcome says while another attempt may still succeed. */
+/** The meaning of an outcome while another attempt may still succeed. */
 type Verdict = 'final' | 'nothing done' | 'unknown';
 
 /** Whether more than one member may serve the request. */

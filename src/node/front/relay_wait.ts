@@ -12,7 +12,7 @@ import { endToEndHeaders } from './http_headers.ts';
  */
 export class WaitRelay {
   readonly #response: ServerResponse;
-  /** What remains of the length that the head has declared. */
+  /** The rest of the length that the head has declared. */
   #leftBytes = 0;
 
   constructor(response: ServerResponse) {

@@ -16,7 +16,7 @@ import type { Operation, SessionClient } from './session_client.ts';
 
 const WRITES = ['requestPut', 'requestDeleteRange', 'requestIncrement'] as const;
 
-/** What an operation of a session has besides its requests. */
+/** The fields of an operation in a session, apart from its requests. */
 export interface OperationHead {
   readonly method: Method;
   readonly timeoutMs: number;

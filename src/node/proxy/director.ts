@@ -45,7 +45,7 @@ export class Director implements Endpoints {
     return this.#endpoints.filter(({ isAvailable }) => isAvailable);
   }
 
-  /** The member was unreachable or silent, or its connection broke during a request. */
+  /** The member was unreachable, or its connection broke during a request. */
   failed(endpoint: ProbedEndpoint, reason: string): void {
     const { console } = this.#options;
     if (endpoint.fail(this.#now())) {
