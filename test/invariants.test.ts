@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 
-/** docs/internals/development.md defines the codes that comments, assertions and checkers cite. */
+/** docs/internals/invariants.md defines the codes that comments, assertions and checkers cite. */
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const rows = readFileSync(join(root, 'docs/internals/development.md'), 'utf8').matchAll(
+const rows = readFileSync(join(root, 'docs/internals/invariants.md'), 'utf8').matchAll(
   /^\| ([A-Z]\d+) \|/gm,
 );
 const defined = [...rows].map(([, code = '']) => code);
@@ -20,7 +20,7 @@ function cited(folder: string): string[] {
     .map(([, checked, asserted, noted]) => checked ?? asserted ?? noted ?? '');
 }
 
-describe('docs/internals/development.md', () => {
+describe('docs/internals/invariants.md', () => {
   it('defines each code once', () => {
     expect(defined.length).toBe(new Set(defined).size);
   });

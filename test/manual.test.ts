@@ -62,9 +62,24 @@ describe('the manual', () => {
   });
 
   it('names releases by their versions', () => {
-    // That page says how to make a release, whichever it is.
-    const others = manual.filter((page) => page !== 'docs/internals/development.md');
-    expect(others.filter((page) => /previous\s+release/i.test(read(page)))).toEqual([]);
+    expect(manual.filter((page) => /previous[\s-]+release/i.test(read(page)))).toEqual([]);
+  });
+
+  it('leaves the paths of tests out of the guarantees', () => {
+    expect(read('docs/reference/guarantees.md')).not.toMatch(/\.test\.ts|\.txt`|checkers\//);
+  });
+
+  it('names only tests that exist beside the guarantees', () => {
+    const [, table = ''] = read('docs/internals/invariants.md').split('| section | invariants |');
+    const named = [...table.matchAll(/`(.+?)`/g)].map(([, path = '']) => path);
+    const paths = named
+      .filter((path) => !path.includes('*'))
+      .map((path) => {
+        if (path.endsWith('.txt')) return `test/scenarios/core/${path}`;
+        return path.startsWith('src/') ? path : `test/${path}`;
+      });
+    expect(paths).not.toEqual([]);
+    expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 
   it('has no broken link or anchor', () => {

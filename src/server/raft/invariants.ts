@@ -13,7 +13,7 @@ export function watermark(state: RaftState): Watermark {
   return { term: state.term, commit: state.log.commit, applying: state.log.applying };
 }
 
-/** @throws InvariantError with the code of the invariant (docs/internals/development.md) */
+/** @throws InvariantError with the code of the invariant (docs/internals/invariants.md) */
 export function checkInvariants(state: RaftState, before: Watermark): void {
   const { log, term, options } = state;
   assert(log.compactedIndex <= log.applied, 'L7: compacted beyond applied');

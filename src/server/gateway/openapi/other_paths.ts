@@ -9,7 +9,7 @@ const PAGES: Readonly<Record<string, string>> = {
   API: 'reference/api',
   BACKUP: 'operation/backup',
   CLUSTERS: 'reference/clusters',
-  DISCOVERY: 'operation/self-hosting',
+  DISCOVERY: 'operation/discovery',
   MAINTENANCE: 'operation/metrics',
   MEMBERS: 'operation/maintenance',
   METRICS: 'operation/metrics',

@@ -5,7 +5,7 @@ import type { Ready } from '../../raft/ready.ts';
 /**
  * Checks the order of a turn before its first message leaves: no message that bypasses the gate may
  * claim a row that is not durable yet, and the member applies its entries without a gap.
- * @throws InvariantError with the code of the invariant (docs/internals/development.md)
+ * @throws InvariantError with the code of the invariant (docs/internals/invariants.md)
  */
 export function checkTurn(
   { messages, persist, committedEntries }: Ready,
