@@ -8,7 +8,7 @@ const MiB = 1024 * KiB;
 /**
  * The most that a whole request may read, over all its slices. `rows` is a multiple of the keys or
  * changes that it must look at, and `bytes` one of what it needs of them. Each pair is that
- * multiple and a constant. docs/internals/storage.md has the same table.
+ * multiple and a constant.
  */
 export const BOUNDS = {
   get: { rows: [3, 8], bytes: [1, 16 * KiB] },
