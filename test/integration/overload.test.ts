@@ -134,6 +134,34 @@ it.each(['lock', 'election'])('a crowded %s refuses a contender by one call', as
   expect((await etcd.call('/v3/lease/leases', {})).leases).toHaveLength(4);
 });
 
+// The lock passes twice a second. Twenty waiters would fit the timeout, and eight two fifths of it.
+it('an overloaded lock keeps its queue short, and serves each contender that it admits', async () => {
+  const crowdWaitersMin = 12;
+  await using site = await open({ crowdWaitersMin });
+  const paths: string[] = [];
+  const client = recording(site, paths);
+  const etcd = site.client(ROOT);
+  const holders: AsyncDisposable[] = [];
+  const lengths: number[] = [];
+  let served = 0;
+  for (let tick = 0; tick < 80; tick++) {
+    if (tick === 50) [paths.length, lengths.length, served] = [0, 0, 0];
+    for (let i = 0; i < 3; i++) {
+      const lock = client().lock('a').ttl(3_600).acquire({ timeoutMs: 10_000 });
+      lock.then((won) => holders.push(won)).catch(() => {});
+      await site.clock.advance(166);
+    }
+    lengths.push(await site.hurry(etcd.getAll().prefix('a/').count()));
+    for (const holder of holders.splice(0)) {
+      await site.hurry(holder[Symbol.asyncDispose]());
+      served++;
+    }
+  }
+  expect(served).toBe(30);
+  expect(Math.max(...lengths)).toBeLessThanOrEqual(crowdWaitersMin + 1);
+  expect(paths.filter((path) => path === '/v3/lock/lock').length).toBeLessThanOrEqual(served + 1);
+});
+
 // Until then a call takes one of the six connections of its request, and may block the release.
 it.each(['lock/lock', 'election/campaign'])(
   'a waiter of %s gets its head at once',

@@ -25,7 +25,7 @@ import type { Crowds } from './concurrency/lock_crowds.ts';
 export function leaseService(member: RunningMember, crowds: Crowds): Route[] {
   return [
     unary(Lease.method.leaseGrant, async ({ ID, TTL, contender }, context) => {
-      const refusal = contender && crowds.refusal(contender.name, contender.timeoutMs);
+      const refusal = contender && crowds.refusalOfLease(contender.name, contender.timeoutMs);
       // Not as the call's error, which a client would repeat as often as any other refusal.
       if (refusal) return { header: member.header(), error: refusal.message };
       return grantLease(member, ID, TTL, context);

@@ -1,4 +1,5 @@
 import { EtcdError } from '../../../../shared/api/errors/error.ts';
+import { SHARE_AFTER_REFUSAL } from '../../../../shared/api/waiting/line.ts';
 import { limits } from '../../../../shared/config.ts';
 import { mapKey } from '../../../../shared/lib/bytes.ts';
 import type { MemberEnvironment } from '../../environment.ts';
@@ -6,14 +7,19 @@ import type { MemberEnvironment } from '../../environment.ts';
 /** The calls for one name at this member. */
 interface Crowd {
   calls: number;
-  /** When the queue was last short, and how many calls have won since. */
+  /** When the queue was last short before any refusal, and how many calls have won since. */
   sinceMs: number;
   wins: number;
+  hasRefused: boolean;
 }
 
 /**
  * Refuses a contender whose deadline would pass in a long queue, because it would cost two writes
- * for nothing. A lock must keep its order, so unlike a backlog it can refuse only on arrival.
+ * for nothing. A lock must keep its order, so unlike a line it can refuse only on arrival.
+ *
+ * As for a line, an overload lasts from the first refusal until the queue is empty. A queue that
+ * refusals have shortened keeps its pace: without one it would admit everybody, and their writes
+ * would leave no time for handovers.
  */
 export class Crowds {
   readonly #clock: Pick<MemberEnvironment, 'nowMs'>;
@@ -23,19 +29,21 @@ export class Crowds {
     this.#clock = clock;
   }
 
-  refusal(name: Uint8Array, timeoutMs: number | null): EtcdError | null {
+  /** Stricter than `admit`, so that a contender that gets its lease also gets its place. */
+  refusalOfLease(name: Uint8Array, timeoutMs: number): EtcdError | null {
     const crowd = this.#crowds.get(mapKey(name));
-    if (!crowd || crowd.calls < limits.crowdWaitersMin || timeoutMs === null) return null;
-    return isTooSlow(crowd, timeoutMs, this.#clock.nowMs()) ? EtcdError.of('slowQueue') : null;
+    const share = crowd?.hasRefused ? SHARE_AFTER_REFUSAL : 1;
+    return crowd ? this.#refusal(crowd, share * timeoutMs) : null;
   }
 
   /** @throws EtcdError */
   async admit<T>(name: Uint8Array, timeoutMs: number | null, win: () => Promise<T>): Promise<T> {
-    const refusal = this.refusal(name, timeoutMs);
-    if (refusal) throw refusal;
     const [key, nowMs] = [mapKey(name), this.#clock.nowMs()];
-    const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0 };
-    if (crowd.calls < limits.crowdWaitersMin) Object.assign(crowd, { sinceMs: nowMs, wins: 0 });
+    const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0, hasRefused: false };
+    const refusal = timeoutMs !== null && this.#refusal(crowd, timeoutMs);
+    if (refusal) throw refusal;
+    const isCalm = crowd.calls < limits.crowdWaitersMin && !crowd.hasRefused;
+    if (isCalm) Object.assign(crowd, { sinceMs: nowMs, wins: 0 });
     this.#crowds.set(key, crowd);
     // The first one may win at once, and is told so only when a burst has followed it.
     const isHandover = crowd.calls++ > 0;
@@ -46,6 +54,13 @@ export class Crowds {
     } finally {
       if (--crowd.calls === 0) this.#crowds.delete(key);
     }
+  }
+
+  #refusal(crowd: Crowd, waitMsMax: number): EtcdError | null {
+    if (crowd.calls < limits.crowdWaitersMin) return null;
+    if (!isTooSlow(crowd, waitMsMax, this.#clock.nowMs())) return null;
+    crowd.hasRefused = true;
+    return EtcdError.of('slowQueue');
   }
 }
 
