@@ -1,3 +1,5 @@
+import { raceTimer } from './race.ts';
+
 /** The runtime's clock and timers, for code that takes them as an argument. */
 export const wallClock = {
   nowMs: (): number => Date.now(),
@@ -12,14 +14,6 @@ export function pause(ms: number): Promise<void> {
 }
 
 /** The result of the work, or 'late' after that time. The work then continues. */
-export async function within<T>(ms: number, work: Promise<T>): Promise<T | 'late'> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<'late'>((resolve) => {
-    timer = setTimeout(() => resolve('late'), ms);
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+export function within<T>(ms: number, work: Promise<T>): Promise<T | 'late'> {
+  return raceTimer(wallClock, ms, work, () => 'late' as const);
 }

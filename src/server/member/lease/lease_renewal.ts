@@ -4,6 +4,7 @@ import { EtcdError } from '../../../shared/api/errors/error.ts';
 import { Leader, RenewLeasesRequestSchema } from '../../../shared/api/gen/command_pb.ts';
 import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { inBackground } from '../../../shared/lib/background.ts';
+import { raceTimer } from '../../../shared/lib/race.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { EarlyReads } from '../raft_node/early_reads.ts';
 import type { Node } from '../raft_node/node.ts';
@@ -184,11 +185,7 @@ export class LeaseRenewer {
   }
 
   #withTimeout(work: Promise<unknown>): Promise<unknown> {
-    let cancel = () => {};
-    const late = new Promise((_, reject) => {
-      const ms = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
-      cancel = this.#environment.setTimer(() => reject(EtcdError.of('timeout')), ms);
-    });
-    return Promise.race([work, late]).finally(cancel);
+    const ms = requestTimeoutMs(this.#environment.config.electionTimeoutMs);
+    return raceTimer(this.#environment, ms, work, () => Promise.reject(EtcdError.of('timeout')));
   }
 }

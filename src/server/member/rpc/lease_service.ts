@@ -12,6 +12,7 @@ import {
 } from '../../../shared/api/gen/rpc_pb.ts';
 import { REPEAT_MS_MAX } from '../../../shared/api/idempotency.ts';
 import { limits } from '../../../shared/config.ts';
+import { raceTimer } from '../../../shared/lib/race.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import { validateLeaseGrant } from '../../state/validate.ts';
 import { deadlineClockMs } from '../raft_node/key_expirer.ts';
@@ -136,14 +137,10 @@ function inTime<T>(
   work: Promise<T>,
   { timeoutMs }: CallContext,
 ): Promise<T> {
-  const { environment } = member;
   // The gateway has the same bound: a renewal ends by itself long before.
   if (timeoutMs === null || timeoutMs > REPEAT_MS_MAX) return work;
-  let cancel = () => {};
-  const late = new Promise<never>((_, reject) => {
-    cancel = environment.setTimer(() => reject(EtcdError.of('deadlineExceeded')), timeoutMs);
-  });
-  return Promise.race([work, late]).finally(cancel);
+  const late = () => Promise.reject(EtcdError.of('deadlineExceeded'));
+  return raceTimer(member.environment, timeoutMs, work, late);
 }
 
 /** @throws EtcdError at once if the user lacks the permission */

@@ -1,4 +1,5 @@
 import { limits } from '../../config.ts';
+import { raceTimer } from '../../lib/race.ts';
 import { Line, type LineRules, type Patience, type Waiter } from './line.ts';
 
 interface Clock {
@@ -47,12 +48,7 @@ export class ByteBudget {
       this.#line.add({ caller, arrivedMs: this.#clock.nowMs(), bytes, admit, reject: end });
     });
     for (this.#admit(); outcome === 'waits'; this.#admit()) {
-      let cancel = () => {};
-      const due = new Promise<void>((resolve) => {
-        cancel = this.#clock.setTimer(resolve, limits.lineReviewMs);
-      });
-      await Promise.race([ended, due]);
-      cancel();
+      await raceTimer(this.#clock, limits.lineReviewMs, ended, () => {});
     }
     if (outcome !== 'admitted') throw outcome;
   }
