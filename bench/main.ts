@@ -6,6 +6,7 @@ import { measureBulk } from './bulk/bulk.ts';
 import { renderChart } from './chart.ts';
 import { startCluster, startOther } from './cluster.ts';
 import { measureClusters } from './clusters/clusters.ts';
+import { measureTenants } from './clusters/tenants.ts';
 import { measureCold } from './cold/cold.ts';
 import { measureViews } from './cold/views.ts';
 import { measureDeployed, summariesOf } from './deployed/deployed.ts';
@@ -113,6 +114,10 @@ async function main(argv: readonly string[], signal: AbortSignal): Promise<void>
     const tables = measureClusters(options.clusters, generator, signal, progress);
     for await (const table of tables) console.log(table);
     return;
+  }
+  if (options.tenants !== null) {
+    const table = await measureTenants(options.tenants, signal, progress);
+    return console.log(`\n${renderFacts({ ...facts, generator: 'edgetcd/client' })}\n\n${table}`);
   }
   if (options.minutes !== null) {
     const table = await measureSustained(options, options.minutes, generator, signal, progress);

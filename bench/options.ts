@@ -69,6 +69,8 @@ export interface Options {
   readonly bulk: number | null;
   /** The options of `--clusters`, which replaces the usual comparison; null: no `--clusters`. */
   readonly clusters: ClustersOptions | null;
+  /** The options of `--tenants`, which replaces the usual comparison; null: no `--tenants`. */
+  readonly tenants: TenantsOptions | null;
   /** The options of `--overload`, which replaces the usual comparison; null: no `--overload`. */
   readonly overload: OverloadOptions | null;
 }
@@ -97,6 +99,12 @@ export interface ClustersOptions {
   /** The length of a measurement beside a busy cluster. */
   readonly seconds: number;
   readonly rounds: number;
+}
+
+export interface TenantsOptions {
+  readonly tenants: number;
+  /** Of each tenant. */
+  readonly keys: number;
 }
 
 export interface SizeOptions {
@@ -285,6 +293,12 @@ npm run bench -- --clusters [N]       creates N named clusters in one deployment
   --minutes N             how long clusters are used to calculate the bill (default: 10)
   --seconds, --rounds, --builtin   as above, for the quiet cluster
 
+npm run bench -- --tenants N          fills N named clusters that are awake in one isolate, reads
+                                      them in every order, and fails if they keep more memory than
+                                      their budgets
+
+  --keys N                of each (default: 10000)
+
 The servers and the load generator share the machine, so quote the ratios, not the rates.`;
 
 /** The size of the key space with which the large one is compared. */
@@ -333,6 +347,7 @@ const flags = {
   deadlines: { type: 'string' },
   bulk: { type: 'string' },
   clusters: { type: 'string' },
+  tenants: { type: 'string' },
   'snapshot-mb': { type: 'string', default: '500' },
   overload: { type: 'boolean', default: false },
   servers: { type: 'string' },
@@ -409,6 +424,7 @@ export function readOptions(argv: readonly string[]): Options | null {
         : intIn(values.deadlines, 1_000, 10_000_000, '--deadlines'),
     bulk: values.bulk === undefined ? null : intIn(values.bulk, 1_000, 1_000_000, '--bulk'),
     clusters: values.clusters === undefined ? null : clustersOptions(values, values.clusters),
+    tenants: values.tenants === undefined ? null : tenantsOptions(values.tenants, values.keys),
     overload: values.overload ? overloadOptions(values) : null,
   };
 }
@@ -431,6 +447,13 @@ function clustersOptions(values: ReturnType<typeof parse>, clusters: string): Cl
     minutes: intIn(values.minutes ?? '10', 1, 60, '--minutes'),
     seconds: intIn(values.seconds, 1, 3_600, '--seconds'),
     rounds: intIn(values.rounds, 1, 1_000, '--rounds'),
+  };
+}
+
+function tenantsOptions(tenants: string, keys: string): TenantsOptions {
+  return {
+    tenants: intIn(tenants, 1, 1_000, '--tenants'),
+    keys: intIn(keys, 1_000, 1_000_000, '--keys'),
   };
 }
 

@@ -13,8 +13,6 @@ import { Inspector } from './inspector.ts';
 export const memberNames = ['m1', 'm2', 'm3'] as const;
 export type MemberName = (typeof memberNames)[number];
 
-/** V8 fails with an error that ends the process when the heap alone needs more. */
-const heapMiB = 128;
 const readyWithinMs = 60_000;
 
 /** Three members and their gateway in one isolate, as on Cloudflare and under `wrangler dev`. */
@@ -27,12 +25,16 @@ export interface SharedIsolate {
   stop(): Promise<void>;
 }
 
-/** @param entry a module that serves instead of the Worker, and imports it as './worker.js' */
+/**
+ * @param entry a module that serves instead of the Worker, and imports it as './worker.js'
+ * @param heapMiB V8 fails with an error that ends the process when the heap alone needs more
+ */
 export async function startIsolate(
   signal: AbortSignal,
   variables: Readonly<Record<string, string>> = {},
   entry?: string,
   worker = workerEntry,
+  heapMiB = 128,
 ): Promise<SharedIsolate> {
   const persistPath = mkdtempSync(join(tmpdir(), 'edgetcd-bench-isolate-'));
   const remove = () => rmSync(persistPath, { recursive: true, force: true });
