@@ -93,9 +93,15 @@ export function watches(of: Watched, rest: Rest = async () => {}): void {
     const { revision: next } = await etcd.put('compacted').value('2');
     await whole.maintenance.compact(next, { physical: true });
     await rest();
-    const error = await take(etcd.watch().key('compacted').startRevision(revision), 1).catch(
-      (thrown: unknown) => thrown,
-    );
+    const watch = () =>
+      take(etcd.watch().key('compacted').startRevision(revision), 1).catch((e: unknown) => e);
+    // As in etcd, a member serves the history until it has applied the compaction itself.
+    const error = await vi.waitUntil(async () => {
+      const outcome = await watch();
+      if (!Array.isArray(outcome)) return outcome;
+      expect(outcome).toEqual(['compacted=1']);
+      return null;
+    }, 20_000);
     expect(error).toBeInstanceOf(EtcdWatchCompactedError);
     expect((error as EtcdWatchCompactedError).compactRevision).toBeGreaterThanOrEqual(next);
     expect(await codeOf(etcd.get('compacted').revision(revision))).toBe(Code.outOfRange);
