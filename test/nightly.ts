@@ -25,8 +25,6 @@ export const NIGHTLY_TITLES = [
   /etcdctl check perf/,
   /rejects writes, and accepts them again after compact/,
   /brings a member that missed 1,000 puts up to date/,
-  // Three members. Now and then these find an open fault: a member restarts at its limit too often.
-  /a full database is emptied by .*seed \d*[13579]$/,
   // Long waits.
   /keeps a draft when the login ends/,
   /keeps the totals of its usage, and is active/,

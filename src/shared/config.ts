@@ -165,6 +165,8 @@ export const limits = {
   scanPageBytes: 1_048_576,
   /** The pause after each chunk, in which a member serves its clients. */
   snapshotPauseMs: 2,
+  /** The pause after a member has had no room for a snapshot. Each attempt reads a chunk. */
+  snapshotRefusedMs: 60_000,
   /** One chunk of a snapshot, below the platform's row limit and small enough for one fetch. */
   snapshotChunkBytes: 1_048_576,
   /** Responses to reads of this size count towards `repliesBytesMax`. */

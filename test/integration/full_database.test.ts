@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { KeyvEdgetcd } from '../../src/client/adapters/keyv.ts';
 import type { PutBuilder } from '../../src/client/index.ts';
 import { limits } from '../../src/shared/config.ts';
@@ -133,6 +133,64 @@ describe('a database at its limit', () => {
     await plan.fill('k:');
     await plan.persist(() => plan.etcd.delete().prefix('k:'));
     expect([await plan.count('k:'), plan.failures]).toEqual([0, 1]);
+  });
+});
+
+describe('a follower that is behind', () => {
+  /** Its peers have more room. @param keyCount by default as many as fit */
+  async function behind(variables = {}, keyCount?: number) {
+    const plan = new SmallPlan(release, seededPrng(4), 3, { ...HIGH_QUOTA, ...variables });
+    const { etcd, site } = plan;
+    await plan.persist(() => etcd.put('other', 'stays'));
+    const { members } = await plan.persist(() => etcd.call('/v3/cluster/member/list', {}));
+    const { leader } = await plan.persist(() => etcd.maintenance.status());
+    const name = members.findLast(({ ID }) => ID !== leader)?.name ?? '';
+    const follower = site.object(name);
+    for (const database of plan.databases) {
+      if (database !== follower.database) database.bytesMax *= 8;
+    }
+    const client = plan.clientAt(name);
+    const count = () => plan.persist(() => client.getAll().prefix('k:').serializable(true).count());
+    // The client logs in while the follower still gets the entry of its token.
+    await count();
+    await plan.fill('k:', undefined, 0, keyCount);
+    await site.clock.advance(5_000);
+    follower.stop();
+    return { plan, follower, count, failures: plan.failures };
+  }
+
+  it('learns that a snapshot does not fit, stops trying, and takes a smaller one', async () => {
+    const { plan, follower, count } = await behind(SHORT_LOG, 704);
+    const { etcd, site, keys } = plan;
+    for (const key of keys.slice(0, 100)) {
+      await plan.persist(() => etcd.delete().key(key));
+      // The leader keeps its log for a follower that it has heard from lately.
+      await site.clock.advance(100);
+    }
+    follower.start();
+    // The leader's state may still shrink a little.
+    await site.clock.advance(3 * limits.snapshotRefusedMs);
+    const exec = vi.spyOn(follower.database, 'exec');
+    await site.clock.advance(2 * limits.snapshotRefusedMs);
+    const rows = exec.mock.calls.filter(([query]) => query.includes('INTO state_'));
+    expect([await count(), rows.length, plan.failures]).toEqual([keys.length, 0, 1]);
+
+    await plan.persist(() => etcd.delete().prefix('k:'));
+    const { revision } = await plan.persist(() => etcd.put('k:', ''));
+    await plan.persist(() => etcd.maintenance.compact(revision, { physical: true }));
+    await site.clock.advance(2 * limits.snapshotRefusedMs);
+    expect([await count(), plan.failures]).toEqual([1, 1]);
+  });
+
+  it('takes no more entries than fit while it applies a long one', async () => {
+    const { plan, follower, count, failures } = await behind();
+    const { etcd, site } = plan;
+    const { revision } = await plan.persist(() => etcd.delete().prefix('k:'));
+    await plan.persist(() => etcd.maintenance.compact(revision, { physical: true }));
+    for (let i = 0; i < 100; i++) await plan.persist(() => etcd.put('k:', 'v'.repeat(3_000)));
+    follower.start();
+    await site.clock.advance(60_000);
+    expect([await count(), plan.failures]).toEqual([1, failures]);
   });
 });
 

@@ -30,7 +30,9 @@ export class Scratch {
   }
 
   store(): SqlTableStore {
-    return new SqlTableStore(this.sql, this.meta, TABLES);
+    const store = new SqlTableStore(this.sql, this.meta, TABLES);
+    store.dropUnfinished();
+    return store;
   }
 
   disk(quotaBytes: number = defaults.quotaBackendBytes): SqlDisk {

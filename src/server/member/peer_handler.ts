@@ -5,6 +5,10 @@ import type { EtcdServer } from './etcd_server.ts';
 import type { PeerSet } from './peers/peer_set.ts';
 
 const UNKNOWN: PeerIdentity = { clusterId: '', memberId: '', databaseId: '' };
+/** A first chunk is never out of order. */
+const NO_ROOM =
+  'its database has no room for the snapshot beside its own state; delete keys, or replace the member';
+const NOT_STAGED = 'the chunk does not continue what is staged, or does not fit';
 
 /** The member that receives the frames of its peers. */
 export interface FrameReceiver {
@@ -75,10 +79,9 @@ export async function handlePeerFrame(
     return { ...respond('ok', ''), call: await server.answerCall({ sender, body }) };
   }
   if (body.kind === 'chunk') {
-    const { transferId, sequence, chunk } = body;
-    const isAccepted = server.node.receiveChunk(transferId, sequence, chunk);
-    if (!isAccepted) return respond('refused', 'the chunk does not continue what is staged');
-    return respond('ok', '');
+    const { transferId, sequence, chunk, stateBytes } = body;
+    if (server.node.receiveChunk(transferId, sequence, chunk, stateBytes)) return respond('ok', '');
+    return respond('refused', sequence === 0 ? NO_ROOM : NOT_STAGED);
   }
   const isOwn = ({ from, to }: Message) => from === sender.memberId && to === self?.memberId;
   if (!body.messages.every(isOwn)) {

@@ -302,7 +302,8 @@ export class ReplicaNode implements ReaderNode {
         assert(reply.kind === 'chunk', 'the parent has sent no chunk');
         transferId = reply.transferId;
         if (reply.chunk === null) return await this.log.install(transferId);
-        assert(this.log.stage(transferId, sequence, reply.chunk), 'a chunk is damaged');
+        const isStaged = this.log.stage(transferId, sequence, reply.chunk);
+        assert(isStaged, 'a chunk is damaged, or the database has no room for it');
       }
     } finally {
       this.#isLoading = false;

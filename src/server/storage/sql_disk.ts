@@ -63,6 +63,7 @@ export class SqlDisk implements MemberDisk {
       () => this.#log.bytes + this.#reserve.bytes,
       bytesMax,
     );
+    this.state.dropUnfinished();
     const { segmentBytes } = logBudget(quotaBytes);
     this.#log = new LogTable(sql, this.meta, this.#snapshot.index, () =>
       this.isFull ? Math.min(segmentBytes, limits.fullSegmentBytes) : segmentBytes,

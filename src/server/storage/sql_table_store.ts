@@ -31,6 +31,7 @@ export class SqlTableStore implements TableStore {
   readonly #otherBytes: () => number;
   readonly #prefix: string;
   readonly #bytesMax: number;
+  readonly #hasEarlierScratch: boolean;
   /** As last measured; 0 when rows have been written since. */
   #roomBytes = 0;
   #generation: number;
@@ -64,9 +65,16 @@ export class SqlTableStore implements TableStore {
     const names = new Set(tableNames(sql, PREFIX));
     this.#live = this.#existing(names, this.#generation);
     this.#staged = this.#existing(names, this.#generation + 1);
-    // A transfer to an earlier instance cannot continue.
+    this.#hasEarlierScratch = [...names].some((name) => name.startsWith(SCRATCH_PREFIX));
+  }
+
+  /**
+   * Drops the unfinished copies of an earlier instance, which cannot continue. They may have ended
+   * it at the limit of the database, so the member first looks for that limit.
+   */
+  dropUnfinished(): void {
     if (this.#staged.size > 0 && this.stageLabel === null) this.#dropStaged();
-    if ([...names].some((name) => name.startsWith(SCRATCH_PREFIX))) this.dropScratch();
+    if (this.#hasEarlierScratch) this.dropScratch();
   }
 
   /** Empty tables beside the live ones, until {@link dropScratch} or the next instance. */

@@ -29,6 +29,7 @@ const body: fc.Arbitrary<FrameBody> = fc.oneof(
     transferId: fc.string(),
     sequence: fc.nat(),
     chunk: bytes,
+    stateBytes: fc.nat(),
   }),
   fc.record({
     kind: fc.constant('call' as const),

@@ -24,6 +24,8 @@ export type FrameBody =
       readonly transferId: string;
       readonly sequence: number;
       readonly chunk: Uint8Array;
+      /** The size of the sender's state. Releases before 0.5.0 neither send nor read it. */
+      readonly stateBytes?: number;
     }
   /** A call that only the leader can serve: the method's path and the request in protobuf. */
   | {
@@ -76,7 +78,7 @@ export function encodeFrame({ sender, body }: Frame): Uint8Array {
   const head = [PROTOCOL_VERSION, sender.clusterId, sender.memberId, sender.databaseId, body.kind];
   if (body.kind === 'messages') return encodeCbor([...head, encodeMessages(body.messages)]);
   if (body.kind === 'chunk') {
-    return encodeCbor([...head, body.transferId, body.sequence, body.chunk]);
+    return encodeCbor([...head, body.transferId, body.sequence, body.chunk, body.stateBytes]);
   }
   if (body.kind === 'call') {
     const { username, authRevision, subject } = body.caller;
@@ -112,7 +114,8 @@ export function decodeFrame(bytes: Uint8Array): Frame {
     typeof b === 'number' &&
     c instanceof Uint8Array
   ) {
-    return { sender, body: { kind, transferId: a, sequence: b, chunk: c } };
+    const size = typeof d === 'number' && { stateBytes: d };
+    return { sender, body: { kind, transferId: a, sequence: b, chunk: c, ...size } };
   }
   throw new FrameError('unknown kind of frame');
 }

@@ -11,6 +11,8 @@ export interface PeerSender {
 export interface SnapshotSource {
   readonly meta: SnapshotMeta;
   readonly transferId: string;
+  /** The size of the state. A peer that had no room for one does not try a larger one. */
+  readonly stateBytes: number;
   /**
    * The next chunk, or null after the last one: at most `limits.snapshotChunkBytes` and one row.
    * @throws when this member has installed a snapshot itself, which ends the transfer

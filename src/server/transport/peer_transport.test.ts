@@ -173,6 +173,7 @@ describe('errors', () => {
 
 /** A snapshot of three chunks. A class, because its methods need their object. */
 class Source implements SnapshotSource {
+  readonly stateBytes = 3;
   readonly meta = { index: 9, term: 2, confState: { ...NO_VOTERS, autoLeave: false } };
   readonly transferId = 't1';
   closed = 0;

@@ -121,11 +121,11 @@ export class PeerTransport implements PeerSender {
 
   sendSnapshot(to: MemberId, source: SnapshotSource): void {
     inBackground(
-      this.#stream(to, source).then((ok) => {
+      this.#stream(to, source).then((retryMs) => {
         source.close();
-        const tell = () => this.#events.snapshotStatus(to, source, ok);
-        if (ok) tell();
-        else this.#events.after(tell, limits.snapshotRetryMs);
+        const tell = () => this.#events.snapshotStatus(to, source, retryMs === null);
+        if (retryMs === null) tell();
+        else this.#events.after(tell, retryMs);
       }),
     );
   }
@@ -173,14 +173,21 @@ export class PeerTransport implements PeerSender {
     }
   }
 
-  /** Sends one chunk after another. A lost one ends the transfer, and the core requests another. */
-  async #stream(to: MemberId, source: SnapshotSource): Promise<boolean> {
-    const { transferId } = source;
+  /**
+   * Sends one chunk after another. A lost one ends the transfer, and the core requests another.
+   * @returns the pause before that; null if the peer has all chunks
+   */
+  async #stream(to: MemberId, source: SnapshotSource): Promise<number | null> {
+    const { transferId, stateBytes } = source;
+    let retryMs: number = limits.snapshotRetryMs;
     try {
       for (let sequence = 0; ; sequence++) {
         const chunk = source.next();
-        if (chunk === null) return true;
-        const reply = await this.request(to, { kind: 'chunk', transferId, sequence, chunk });
+        if (chunk === null) return null;
+        const body = { kind: 'chunk', transferId, sequence, chunk, stateBytes } as const;
+        const reply = await this.request(to, body);
+        // The peer has no room for this state, or rejects this member. Neither changes soon.
+        if (reply.status === 'refused' && sequence === 0) retryMs = limits.snapshotRefusedMs;
         if (reply.status !== 'ok') throw new Error(reply.reason);
         // Between members of one process, a chunk passes no socket. Without this pause the event
         // loop would never be idle, and workerd reads the sockets of clients only then.
@@ -190,7 +197,7 @@ export class PeerTransport implements PeerSender {
       }
     } catch (error) {
       this.#events.failed(to, `snapshot: ${messageOf(error)}`, false);
-      return false;
+      return retryMs;
     }
   }
 }

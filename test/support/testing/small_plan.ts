@@ -37,7 +37,11 @@ export const SMALL_PLAN = {
 const SMALL_HEADROOM = {
   headroomBytes: 100_000,
   headroomShareMax: 1 / 4,
+  appendBytesMax: 4_000,
+  inflightBytesMax: 16_000,
   probeBytes: 200_000,
+  // As on the Free plan, the smallest database is still above it when it has left its headroom.
+  probeFromBytes: 650_000,
   deletionHeadroomBytes: 40_000,
   fullSegmentBytes: 8_000,
   fullKeptBytes: 4_000,
@@ -51,6 +55,7 @@ const TEXTS = [
 ];
 
 const META_ROW_BYTES = 40;
+const ROOT = { username: 'root', password: 'secret' };
 
 /** How a database refuses rows. */
 export interface Refusal {
@@ -120,7 +125,7 @@ export class SmallPlan {
       EDGETCD_FEATURE_DELAY: '0',
       ...variables,
     });
-    this.etcd = this.site.client({ auth: { username: 'root', password: 'secret' } });
+    this.etcd = this.site.client({ auth: ROOT });
     this.databases = Array.from(
       { length: members },
       (_, i) => this.site.object(`m${i + 1}`).database,
@@ -137,17 +142,32 @@ export class SmallPlan {
     });
   }
 
+  /** A client whose calls all go to this member. */
+  clientAt(name: string): Etcd {
+    const fetch: typeof this.site.binding.fetch = (input, init) => {
+      const request = new Request(input, init);
+      request.headers.set('x-etcd-endpoint', name);
+      return this.site.binding.fetch(request);
+    };
+    return this.site.client({ auth: ROOT, binding: { fetch }, transport: 'fetch' });
+  }
+
   /** How many instances the limit has ended. */
   get failures(): number {
     return this.databases.reduce((sum, { failures }) => sum + failures, 0);
   }
 
-  /** Writes random keys until the cluster has no space. @returns its advice */
-  async fill(prefix: string, shape = (put: PutBuilder) => put, valueBytes = 0): Promise<string> {
+  /** Writes so many random keys, or until the cluster has no space. @returns its advice */
+  async fill(
+    prefix: string,
+    shape = (put: PutBuilder) => put,
+    valueBytes = 0,
+    keyCount = Number.POSITIVE_INFINITY,
+  ): Promise<string> {
     const { etcd } = this;
     const keyBytes = intBetween(this.#prng, 200, 400);
     await this.persist(() => etcd.put('other', 'stays'));
-    for (;;) {
+    while (this.keys.length < keyCount) {
       const keys = Array.from({ length: 8 }, () =>
         `${prefix}${this.#prng.next()}`.padEnd(keyBytes, 'x'),
       );
@@ -165,6 +185,7 @@ export class SmallPlan {
       }
       this.keys.push(...keys);
     }
+    return '';
   }
 
   /** Repeats a call while members restart or make room. V11: that ends. */

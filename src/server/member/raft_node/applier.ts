@@ -148,18 +148,29 @@ export class Applier {
     inputs.push({ type: 'attended', hasWatchers });
   }
 
-  /** Stages one chunk of a snapshot. Returns false if it does not continue the staged ones. */
-  receiveChunk(transferId: string, sequence: number, chunk: Uint8Array): boolean {
-    return this.#staging.write(transferId, sequence, chunk);
+  /** Stages one chunk of a snapshot: see {@link StagedSnapshot.write}. */
+  receiveChunk(...chunk: Parameters<StagedSnapshot['write']>): boolean {
+    return this.#staging.write(...chunk);
   }
 
   /**
    * Whether the input can be passed to the core. A request to install a snapshot can only if that
    * snapshot is still the staged one in the turn that installs it.
    */
-  isInstallable(input: Input): boolean {
-    if (input.type !== 'message' || input.message.type !== 'snapshot') return true;
-    return this.#staging.isComplete(input.message);
+  accepts(input: Input): boolean {
+    if (input.type !== 'message') return true;
+    const { message } = input;
+    if (message.type === 'snapshot') return this.#staging.isComplete(message);
+    return message.type !== 'append' || message.entries.length === 0 || !this.#isMakingRoom;
+  }
+
+  /**
+   * A follower that is behind may still be emptying its database when the leader has room again.
+   * It takes no entries until that work ends, which needs none. The leader sends them again.
+   */
+  get #isMakingRoom(): boolean {
+    if (this.isBusy) return this.#machine.space().isFull;
+    return this.#machine.compactionPending && !this.#machine.space().mayFree;
   }
 
   /** The snapshot of this transfer; null unless it is staged completely. */

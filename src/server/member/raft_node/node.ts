@@ -289,9 +289,9 @@ export class Node {
     this.#isApplyHeld = isHeld;
   }
 
-  /** Stages one chunk of a snapshot. Returns false if it does not continue the staged ones. */
-  receiveChunk(transferId: string, sequence: number, chunk: Uint8Array): boolean {
-    return !this.#stopped && this.#applier.receiveChunk(transferId, sequence, chunk);
+  /** Stages one chunk of a snapshot. Returns false if the member refuses it. */
+  receiveChunk(...chunk: Parameters<Applier['receiveChunk']>): boolean {
+    return !this.#stopped && this.#applier.receiveChunk(...chunk);
   }
 
   /** An error stops the member: no instance may continue from a partial change. */
@@ -458,7 +458,7 @@ export class Node {
   }
 
   #takeInputs(nowMs: number): Input[] {
-    const inputs = this.#inputs.filter((input) => this.#applier.isInstallable(input));
+    const inputs = this.#inputs.filter((input) => this.#applier.accepts(input));
     this.#inputs = [];
     this.#applier.reportProgress(inputs);
     const mayPropose = this.#isBatchComplete;
@@ -522,7 +522,8 @@ export class Node {
         continue;
       }
       const snapshot = this.#checkpoints.openSnapshot(this.machine);
-      this.#snapshots.begin(to, snapshot, this.#raft.confStateAt(snapshot.index));
+      const confState = this.#raft.confStateAt(snapshot.index);
+      this.#snapshots.begin(to, snapshot, confState, this.machine.sizeBytes);
     }
     if (compacted !== null) {
       this.#checkpoints.compact(compacted, this.#raft.confStateAt(compacted));

@@ -1,3 +1,4 @@
+import { spaceOf } from '../../../shared/config/space/space_of.ts';
 import type { InstallSnapshot, SnapshotMeta } from '../../raft/message.ts';
 import { membersInRows } from '../../state/member_table.ts';
 import { SnapshotError, SnapshotReceiver } from '../../state/snapshot.ts';
@@ -13,6 +14,8 @@ export class StagedSnapshot {
   #isDropped = false;
   #receiver: SnapshotReceiver;
   #memberRows: Row[] = [];
+  /** The smallest state whose snapshot has not fit, by the size that its sender has stated. */
+  #tooLargeBytes = Number.POSITIVE_INFINITY;
 
   constructor(store: TableStore) {
     this.#store = store;
@@ -21,11 +24,20 @@ export class StagedSnapshot {
 
   /**
    * Stages the next chunk. The first chunk of a transfer discards an earlier one. Returns false if
-   * the chunk is out of order or malformed.
+   * the chunk is out of order or malformed, or if the database has no room for the snapshot.
+   * @param stateBytes the size of the sender's state, if it states one
    */
-  write(transferId: string, sequence: number, chunk: Uint8Array): boolean {
+  write(transferId: string, sequence: number, chunk: Uint8Array, stateBytes?: number): boolean {
+    // The platform bills the rows of each attempt.
+    if ((stateBytes ?? 0) >= this.#tooLargeBytes) return false;
     if (sequence === 0) this.#begin(transferId);
     if (this.#transferId !== transferId || this.#nextSequence !== sequence) return false;
+    if (!spaceOf({ roomBytes: this.#store.roomBytes() }).mayFree) {
+      this.#tooLargeBytes = stateBytes ?? this.#tooLargeBytes;
+      this.#transferId = null;
+      this.#store.stageClear();
+      return false;
+    }
     this.#nextSequence++;
     try {
       this.#receiver.write(chunk);

@@ -20,7 +20,8 @@ export class SnapshotSender {
   }
 
   /** @param confState the core's configuration at the index of the snapshot */
-  begin(to: MemberId, { index, term, next, close }: OpenSnapshot, confState: ConfState): void {
+  begin(to: MemberId, snapshot: OpenSnapshot, confState: ConfState, stateBytes: number): void {
+    const { index, term, next, close } = snapshot;
     const transferId = `${this.#prefix}.${++this.#count}`;
     this.#environment.log('info', `sending a snapshot of index ${index} to ${to}`);
     this.#last.set(to, transferId);
@@ -29,6 +30,7 @@ export class SnapshotSender {
       next,
       close,
       transferId,
+      stateBytes,
     });
   }
 

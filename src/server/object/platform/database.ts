@@ -50,7 +50,8 @@ export class DatabaseMigration {
   readonly #durability: Durability;
   readonly #meta: MetaTable;
   readonly #storage: Versioned<Sql>;
-  readonly #openState: () => Versioned<TableStore>;
+  readonly #openStore: () => SqlTableStore;
+  readonly #parts: VersionedParts;
   #state: Versioned<TableStore> | null = null;
 
   constructor(sql: Sql, durability: Durability, parts: VersionedParts = PARTS) {
@@ -58,7 +59,8 @@ export class DatabaseMigration {
     this.#durability = durability;
     this.#meta = meta;
     this.#storage = parts.storage(sql, meta);
-    this.#openState = () => parts.state(new SqlTableStore(sql, meta, TABLES));
+    this.#openStore = () => new SqlTableStore(sql, meta, TABLES);
+    this.#parts = parts;
   }
 
   /** @throws Error when the rows cannot be migrated to the current versions */
@@ -77,6 +79,7 @@ export class DatabaseMigration {
 
   /** Returns when all steps are durable. */
   async run(): Promise<void> {
+    this.#openStore().dropUnfinished();
     while (this.#step()) await this.#durability.sync();
     this.#meta.set('release', RELEASE);
     await this.#durability.sync();
@@ -89,7 +92,7 @@ export class DatabaseMigration {
   }
 
   get #stateRows(): Versioned<TableStore> {
-    this.#state ??= this.#openState();
+    this.#state ??= this.#parts.state(this.#openStore());
     return this.#state;
   }
 
