@@ -120,6 +120,11 @@ END
   return "$status"
 }
 
+pack() {
+  mkdir "$scratch/package"
+  npm pack --silent --pack-destination "$scratch/package"
+}
+
 # test/build.test.ts limits the sizes of the modules. Here wrangler must keep them apart.
 build_deployment() {
   npx wrangler deploy --dry-run --outdir "$scratch/deploy"

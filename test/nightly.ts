@@ -25,6 +25,10 @@ export const NIGHTLY_TITLES = [
   /etcdctl check perf/,
   /rejects writes, and accepts them again after compact/,
   /brings a member that missed 1,000 puts up to date/,
+  // Further seeds, and further places of one fault.
+  /an app reads what the model says.*seed [2-5]$/,
+  /by fetch a lock (and its app outlast|without other calls outlasts) a stall of member [12]/,
+  /by (fetch|session) so they do in a named cluster, at member 2/,
   // Long waits.
   /keeps a draft when the login ends/,
   /keeps the totals of its usage, and is active/,

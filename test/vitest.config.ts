@@ -13,9 +13,18 @@ const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
 
 const IN_NODE =
   /^(src\/.*|test\/((integration|self_hosting|scenarios|sim|system)\/.*|doors\/complete|[^/]*))\.test\.ts$/;
-/** These files run whole test clusters, or the compiler or a build in another process. */
-const INTEGRATION =
-  /^(src\/(testing\/cluster|.*\/(life_cycle|browse\/history|doctor_command)|(client|testing)\/package)|test\/(integration\/.*|watch_places|(console_)?build))\.test\.ts$/;
+/** The files in Node that are too slow for `npm test`. */
+const INTEGRATION = [
+  // Whole test clusters.
+  /^(src\/(testing\/cluster|browse\/history|.*\/doctor_command)|test\/(integration\/.*|watch_places))\.test/,
+  // The compiler, a build or a benchmark in another process.
+  /^(src\/(client|testing)\/package|test\/((console_)?build|bench|worker_start))\.test/,
+  // Real sockets and processes, which wait for real timeouts.
+  /^src\/node\/(grpc|proxy|supervisor|tls|toolchain)/,
+  // Random searches: these, and each file that has a sample of its cases.
+  /^test\/(sim|scenarios\/membership)\//,
+];
+const HAS_SAMPLE = /\bcases\(/;
 /** Self-hosting and the benchmarks, which need Linux or macOS, and tests with shell scripts. */
 const NEEDS_POSIX =
   /^(src\/node\/(supervisor|tls|toolchain|common\/(bind|service))|src\/cli\/(local|run|find_command|http_fetch)|test\/(bench|self_hosting|system|doors))/;
@@ -24,8 +33,8 @@ const NEEDS_OWN_PROCESS = /vi\.(mock|doMock)\(|setFlagsFromString/;
 /** These files take longest, or mostly wait, during which other files can use the CPU. */
 const FIRST = [
   /\/(proxy_server|grpc_proxy|admission|member_process|client_suite|tidy|doors|sim_\w+)\.test\.ts$/,
-  /\/integration\/(app_model|full_database|size|overload)\.test\.ts$/,
-  /\/(workerd\/(client|usage)|e2e\/(doctor|move|self_hosting|hibernation))\.test\.ts$/,
+  /\/integration\/(app_model|cost|full_database|overload|size|stalls|undo)\.test\.ts$/,
+  /\/(workerd\/(client|usage)|e2e\/(doctor|move|self_hosting|hibernation|stalls))\.test\.ts$/,
 ];
 
 const inNode = ['src', 'test']
@@ -38,11 +47,15 @@ const inNode = ['src', 'test']
   .filter((path) => process.platform !== 'win32' || !NEEDS_POSIX.test(path));
 const setupFiles = ['test/support/property_seed.ts', 'test/support/restore_globals.ts'];
 
+const sourceOf = (path: string) => readFileSync(root + path, 'utf8');
+
+function isIntegration(path: string): boolean {
+  return INTEGRATION.some((name) => name.test(path)) || HAS_SAMPLE.test(sourceOf(path));
+}
+
 /** Most files share their imports, which take longer to load than their tests take to run. */
 function nodeProjects(files: string[]): Project[] {
-  const isolated = files.filter((path) =>
-    NEEDS_OWN_PROCESS.test(readFileSync(root + path, 'utf8')),
-  );
+  const isolated = files.filter((path) => NEEDS_OWN_PROCESS.test(sourceOf(path)));
   // Some files mostly wait for leases and elections.
   const maxWorkers = availableParallelism() + 1;
   const test = { setupFiles, testTimeout: 60_000, hookTimeout: 60_000, maxWorkers };
@@ -92,8 +105,8 @@ function processes(include: string[], maxWorkers: number, testS: number, hookS: 
 const SUITES: Record<string, () => Project[] | Promise<Project[]>> = {
   // `npm test -- FILE` also finds the files of the next suite.
   unit: () =>
-    nodeProjects(inNode.filter((path) => ALL_CASES || filter.length || !INTEGRATION.test(path))),
-  integration: () => nodeProjects(inNode.filter((path) => INTEGRATION.test(path))),
+    nodeProjects(inNode.filter((path) => ALL_CASES || filter.length || !isIntegration(path))),
+  integration: () => nodeProjects(inNode.filter(isIntegration)),
   sim: simulatorProjects,
   workerd: async () => (await import('./workerd/projects.ts')).workerdProjects(),
   // They mostly wait, so there may be more of them than cores.

@@ -76,7 +76,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm test
-      - run: npm test -- src/testing command_line
+      - run: npm test -- src/testing src/node command_line
         shell: bash
       - run: npm run deploy -- --dry-run
         shell: bash

@@ -214,10 +214,12 @@ export class Workshop {
 
 /**
  * The test workers run concurrently, and the port of a killed member is free for a moment, so each
- * worker has its own range. There are three workers (test/vitest.config.ts).
+ * worker has its own range. A suite has up to three workers (test/vitest.config.ts), and `.ci/run`
+ * gives the fourth range to a second suite.
  */
-export const workerNumber = Number(process.env['VITEST_POOL_ID'] ?? 1) - 1;
-const portsOfWorker = 540;
+export const workerNumber =
+  Number(process.env['FIRST_WORKER'] ?? 0) + Number(process.env['VITEST_POOL_ID'] ?? 1) - 1;
+const portsOfWorker = 320;
 /** `fetch` blocks these ports. */
 const portsRefused = [1_719, 1_720, 1_723, 2_049];
 

@@ -52,10 +52,10 @@ export async function isHealthy(url: string): Promise<boolean> {
   }
 }
 
-/** Free ports below those of third members. Each file begins between 27,100 and 28,300. */
+/** Free ports above those of second members. Each file names a first from 27,100 to 28,300. */
 export async function freePorts(count: number, first = 27_100): Promise<number[]> {
   const free: number[] = [];
-  const base = first + workerNumber * 1_300;
+  const base = first - workerNumber * 1_300;
   for (let port = base; port < base + 100 && free.length < count; port++) {
     if (await portIsFree(port)) free.push(port);
   }

@@ -65,7 +65,10 @@ beforeAll(() => {
   // Where the quick start expects it.
   const checkout = join(workshop, 'edgetcd');
   mkdirSync(checkout);
-  run(root, 'npm', 'pack', '--silent', '--pack-destination', checkout);
+  // `.ci/run` packs it once, because other suites read dist meanwhile.
+  const packed = process.env['PACKAGE_TARBALL'];
+  if (packed === undefined) run(root, 'npm', 'pack', '--silent', '--pack-destination', checkout);
+  else cpSync(packed, join(checkout, basename(packed)));
   tarball = join(checkout, ...readdirSync(checkout));
 });
 

@@ -35,7 +35,7 @@ const further = releasesIn(join(root, '..', 'shared', 'compat')).filter(({ name 
 
 beforeAll(async () => {
   // `.ci/run` has just built it.
-  if (process.env['PACKAGE_IS_BUILT'] === undefined) await buildPackage();
+  if (process.env['PACKAGE_TARBALL'] === undefined) await buildPackage();
 });
 
 describe.each([...own, ...further])('the release $name', ({ scripts, directory }) => {
