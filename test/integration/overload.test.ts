@@ -162,6 +162,35 @@ it('an overloaded lock keeps its queue short, and serves each contender that it 
   expect(paths.filter((path) => path === '/v3/lock/lock').length).toBeLessThanOrEqual(served + 1);
 });
 
+it('a lock forgets the pace of an earlier overload, although its queue was never empty', async () => {
+  await using site = await open({ crowdWaitersMin: 12 });
+  site.clock.lateMsMax = 0;
+  let holdMs = 1_000;
+  const visit = async (timeoutMs: number) => {
+    const lock = await site.client(ROOT).lock('a').ttl(3_600).acquire({ timeoutMs });
+    await new Promise<void>((resolve) => site.clock.after(holdMs, resolve));
+    await lock.release();
+  };
+  let isOver = false;
+  const workers = Array.from({ length: 3 }, async () => {
+    while (!isOver) await visit(0);
+  });
+  const crowd = Array.from({ length: 24 }, () => visit(0));
+  await site.clock.advance(5_500);
+  await expect(site.hurry(visit(5_000))).rejects.toThrow('outlasts');
+  await site.hurry(Promise.all(crowd));
+  holdMs = 20;
+  await site.clock.advance(1_100);
+  const burst = [];
+  for (let i = 0; i < 40; i++) {
+    burst.push(visit(10_000).then(() => 'served', String));
+    await site.clock.advance(2);
+  }
+  expect(new Set(await site.hurry(Promise.all(burst)))).toEqual(new Set(['served']));
+  isOver = true;
+  await site.hurry(Promise.all(workers));
+});
+
 // Until then a call takes one of the six connections of its request, and may block the release.
 it.each(['lock/lock', 'election/campaign'])(
   'a waiter of %s gets its head at once',

@@ -7,19 +7,19 @@ import type { MemberEnvironment } from '../../environment.ts';
 /** The calls for one name at this member. */
 interface Crowd {
   calls: number;
-  /** When the queue was last short before any refusal, and how many calls have won since. */
+  /** When the queue was last short outside an overload, and how many calls have won since. */
   sinceMs: number;
   wins: number;
-  hasRefused: boolean;
+  overloadEndsMs: number;
 }
 
 /**
  * Refuses a contender whose deadline would pass in a long queue, because it would cost two writes
  * for nothing. A lock must keep its order, so unlike a line it can refuse only on arrival.
  *
- * As for a line, an overload lasts from the first refusal until the queue is empty. A queue that
- * refusals have shortened keeps its pace: without one it would admit everybody, and their writes
- * would leave no time for handovers.
+ * An overload begins with a refusal. It ends when the queue is empty, or when the timeout of the last
+ * refused contender has passed. Meanwhile a queue that refusals have shortened keeps its pace:
+ * without one it would admit everybody, and their writes would leave no time for handovers.
  */
 export class Crowds {
   readonly #clock: Pick<MemberEnvironment, 'nowMs'>;
@@ -32,17 +32,18 @@ export class Crowds {
   /** Stricter than `admit`, so that a contender that gets its lease also gets its place. */
   refusalOfLease(name: Uint8Array, timeoutMs: number): EtcdError | null {
     const crowd = this.#crowds.get(mapKey(name));
-    const share = crowd?.hasRefused ? SHARE_AFTER_REFUSAL : 1;
-    return crowd ? this.#refusal(crowd, share * timeoutMs) : null;
+    if (!crowd) return null;
+    const isOverloaded = this.#clock.nowMs() < crowd.overloadEndsMs;
+    return this.#refusal(crowd, timeoutMs, isOverloaded ? SHARE_AFTER_REFUSAL : 1);
   }
 
   /** @throws EtcdError */
   async admit<T>(name: Uint8Array, timeoutMs: number | null, win: () => Promise<T>): Promise<T> {
     const [key, nowMs] = [mapKey(name), this.#clock.nowMs()];
-    const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0, hasRefused: false };
+    const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0, overloadEndsMs: 0 };
     const refusal = timeoutMs !== null && this.#refusal(crowd, timeoutMs);
     if (refusal) throw refusal;
-    const isCalm = crowd.calls < limits.crowdWaitersMin && !crowd.hasRefused;
+    const isCalm = crowd.calls < limits.crowdWaitersMin && nowMs >= crowd.overloadEndsMs;
     if (isCalm) Object.assign(crowd, { sinceMs: nowMs, wins: 0 });
     this.#crowds.set(key, crowd);
     // The first one may win at once, and is told so only when a burst has followed it.
@@ -56,10 +57,11 @@ export class Crowds {
     }
   }
 
-  #refusal(crowd: Crowd, waitMsMax: number): EtcdError | null {
+  #refusal(crowd: Crowd, timeoutMs: number, share = 1): EtcdError | null {
     if (crowd.calls < limits.crowdWaitersMin) return null;
-    if (!isTooSlow(crowd, waitMsMax, this.#clock.nowMs())) return null;
-    crowd.hasRefused = true;
+    const nowMs = this.#clock.nowMs();
+    if (!isTooSlow(crowd, share * timeoutMs, nowMs)) return null;
+    crowd.overloadEndsMs = nowMs + timeoutMs;
     return EtcdError.of('slowQueue');
   }
 }
