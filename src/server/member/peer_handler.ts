@@ -7,7 +7,7 @@ import type { PeerSet } from './peers/peer_set.ts';
 const UNKNOWN: PeerIdentity = { clusterId: '', memberId: '', databaseId: '' };
 /** A first chunk is never out of order. */
 const NO_ROOM =
-  'its database has no room for the snapshot beside its own state; delete keys, or replace the member';
+  'its database has no room for the snapshot beside its own state; delete keys and compact, or replace the member';
 const NOT_STAGED = 'the chunk does not continue what is staged, or does not fit';
 
 /** The member that receives the frames of its peers. */

@@ -136,9 +136,9 @@ export class ReplicaLog {
     return new Promise((done) => this.#waiting.push({ index, done }));
   }
 
-  /** Stages a chunk of a snapshot. @returns false if it does not continue the staged ones */
-  stage(transferId: string, sequence: number, chunk: Uint8Array): boolean {
-    return this.#guard(() => this.#applier.receiveChunk(transferId, sequence, chunk)) === true;
+  /** Stages a chunk of a snapshot. @returns false if the replica refuses it */
+  stage(...chunk: Parameters<Applier['receiveChunk']>): boolean {
+    return this.#guard(() => this.#applier.receiveChunk(...chunk)) === true;
   }
 
   /** Replaces state and log by the staged snapshot, if that is complete and newer. */

@@ -302,7 +302,7 @@ export class ReplicaNode implements ReaderNode {
         assert(reply.kind === 'chunk', 'the parent has sent no chunk');
         transferId = reply.transferId;
         if (reply.chunk === null) return await this.log.install(transferId);
-        const isStaged = this.log.stage(transferId, sequence, reply.chunk);
+        const isStaged = this.log.stage(transferId, sequence, reply.chunk, reply.stateBytes);
         assert(isStaged, 'a chunk is damaged, or the database has no room for it');
       }
     } finally {

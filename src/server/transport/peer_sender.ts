@@ -11,7 +11,7 @@ export interface PeerSender {
 export interface SnapshotSource {
   readonly meta: SnapshotMeta;
   readonly transferId: string;
-  /** The size of the state. A peer that had no room for one does not try a larger one. */
+  /** The size of the state. A peer that had no room for it waits for a smaller one. */
   readonly stateBytes: number;
   /**
    * The next chunk, or null after the last one: at most `limits.snapshotChunkBytes` and one row.

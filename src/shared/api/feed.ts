@@ -89,7 +89,13 @@ export type FeedOutcome =
   /** The parent has a subscription with this number or a higher one, which it keeps. */
   | { readonly kind: 'superseded'; readonly number: number }
   /** The chunk is null after the last one. */
-  | { readonly kind: 'chunk'; readonly transferId: string; readonly chunk: Uint8Array | null }
+  | {
+      readonly kind: 'chunk';
+      readonly transferId: string;
+      readonly chunk: Uint8Array | null;
+      /** The size of the parent's state. Releases before 0.5.0 leave it out. */
+      readonly stateBytes?: number;
+    }
   | { readonly kind: 'renewed' }
   /** The cluster does not exist or can have no replicas. The replica deletes its data. */
   | { readonly kind: 'refused'; readonly reason: string }

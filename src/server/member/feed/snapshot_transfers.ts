@@ -46,7 +46,7 @@ export class SnapshotTransfers {
     transfer.readMs = this.#environment.nowMs();
     const chunk = this.#node.guard(() => transfer.snapshot.next());
     if (chunk === null) this.#close(transferId);
-    return { kind: 'chunk', transferId, chunk };
+    return { kind: 'chunk', transferId, chunk, stateBytes: transfer.machine.sizeBytes };
   }
 
   /** Ends the transfers before the versions that they keep can fill the quota. */

@@ -1,5 +1,6 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeCommand } from '../../../shared/api/command.ts';
+import { limits } from '../../../shared/config.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
 import { votersOnly } from '../../raft/configuration.ts';
 import type { InstallSnapshot } from '../../raft/message.ts';
@@ -70,6 +71,20 @@ describe('an incoming snapshot', () => {
   beforeEach(() => {
     store = new MemoryTableStore();
     staging = new StagedSnapshot(store);
+  });
+
+  it('that did not fit is tried again only with a smaller state or more room', () => {
+    const [first = utf8(''), second = utf8('')] = chunks();
+    const room = vi.spyOn(store, 'roomBytes');
+    const begins = (roomBytes: number, stateBytes: number) => {
+      room.mockReturnValue(roomBytes);
+      return staging.write('t', 0, first, stateBytes);
+    };
+    expect(begins(1_000, 5_000)).toBe(true);
+    room.mockReturnValueOnce(-limits.deletionHeadroomBytes);
+    expect(staging.write('t', 1, second, 5_000)).toBe(false);
+    expect([begins(1_000, 5_000), begins(1_000, 6_000)]).toEqual([false, false]);
+    expect([begins(1_000, 4_000), begins(2_000, 5_000)]).toEqual([true, true]);
   });
 
   it('is complete once all chunks arrived, for its own id and index only', () => {

@@ -14,8 +14,8 @@ export class StagedSnapshot {
   #isDropped = false;
   #receiver: SnapshotReceiver;
   #memberRows: Row[] = [];
-  /** The smallest state whose snapshot has not fit, by the size that its sender has stated. */
-  #tooLargeBytes = Number.POSITIVE_INFINITY;
+  /** By how much the sender's state exceeded the room here, when its snapshot last did not fit. */
+  #refusedExcessBytes = Number.POSITIVE_INFINITY;
 
   constructor(store: TableStore) {
     this.#store = store;
@@ -25,18 +25,19 @@ export class StagedSnapshot {
   /**
    * Stages the next chunk. The first chunk of a transfer discards an earlier one. Returns false if
    * the chunk is out of order or malformed, or if the database has no room for the snapshot.
-   * @param stateBytes the size of the sender's state, if it states one
+   * @param stateBytes the size of the sender's state; releases before 0.5.0 state none
    */
-  write(transferId: string, sequence: number, chunk: Uint8Array, stateBytes?: number): boolean {
-    // The platform bills the rows of each attempt.
-    if ((stateBytes ?? 0) >= this.#tooLargeBytes) return false;
-    if (sequence === 0) this.#begin(transferId);
+  write(transferId: string, sequence: number, chunk: Uint8Array, stateBytes = 0): boolean {
+    if (sequence === 0) {
+      this.#begin(transferId);
+      // The platform bills the rows of each attempt, so the next needs a smaller state or more room.
+      if (this.#excessBytes(stateBytes) >= this.#refusedExcessBytes) return this.#refuse();
+    }
     if (this.#transferId !== transferId || this.#nextSequence !== sequence) return false;
     if (!spaceOf({ roomBytes: this.#store.roomBytes() }).mayFree) {
-      this.#tooLargeBytes = stateBytes ?? this.#tooLargeBytes;
-      this.#transferId = null;
       this.#store.stageClear();
-      return false;
+      this.#refusedExcessBytes = this.#excessBytes(stateBytes);
+      return this.#refuse();
     }
     this.#nextSequence++;
     try {
@@ -44,8 +45,7 @@ export class StagedSnapshot {
       return true;
     } catch (error) {
       if (!(error instanceof SnapshotError)) throw error;
-      this.#transferId = null;
-      return false;
+      return this.#refuse();
     }
   }
 
@@ -82,6 +82,15 @@ export class StagedSnapshot {
       if (error instanceof SnapshotError) return null;
       throw error;
     }
+  }
+
+  #excessBytes(stateBytes: number): number {
+    return stateBytes - this.#store.roomBytes();
+  }
+
+  #refuse(): false {
+    this.#transferId = null;
+    return false;
   }
 
   #begin(transferId: string): void {
