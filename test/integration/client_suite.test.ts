@@ -1,9 +1,10 @@
 import { SignJWT } from 'jose';
-import { beforeAll, describe } from 'vitest';
+import { beforeAll, describe, vi } from 'vitest';
 import { createGateway as linked } from '../../src/build/node_entry.ts';
 import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
 import { createGateway } from '../../src/server/gateway/app.ts';
 import { utf8 } from '../../src/shared/lib/bytes.ts';
+import type { ClusterClock } from '../../src/testing/clock.ts';
 import type { Cluster } from '../../src/testing/index.ts';
 import { ALL_CASES } from '../support/cases.ts';
 import { clientSuite } from '../support/client/suite.ts';
@@ -56,6 +57,7 @@ const CREDENTIALS: Readonly<Record<string, Credential>> = {
   'named cluster, a role': { variables: CLOSED, target: { cluster: 'suite', role: 'root' } },
 };
 
+type Work = (...input: unknown[]) => Promise<unknown>;
 type Way = (cluster: Cluster, credential: Credential) => Etcd;
 
 /** A service binding to the Worker, or to an app that passes its requests on with a role. */
@@ -92,7 +94,16 @@ for (const [way, open] of Object.entries(WAYS)) {
       beforeAll(async () => {
         const members = credential.variables ? 1 : 3;
         cluster = await createCluster({ members, variables: credential.variables ?? {} });
-        return () => cluster.close();
+        // The client signs and the gateway verifies outside of the cluster, whose time must wait.
+        const spies = (['importKey', 'sign', 'verify', 'digest'] as const).map((method) => {
+          const real = crypto.subtle[method].bind(crypto.subtle) as Work;
+          const work: Work = (...input) => (cluster.clock as ClusterClock).during(real(...input));
+          return vi.spyOn(crypto.subtle, method).mockImplementation(work as never);
+        });
+        return () => {
+          for (const spy of spies) spy.mockRestore();
+          return cluster.close();
+        };
       });
       const pass = (ms: number) => cluster.clock.advance(ms);
       clientSuite(way, () => open(cluster, credential), pass);

@@ -30,7 +30,7 @@ export class StagedSnapshot {
   write(transferId: string, sequence: number, chunk: Uint8Array, stateBytes = 0): boolean {
     if (sequence === 0) {
       this.#begin(transferId);
-      // The platform bills the rows of each attempt, so the next needs a smaller state or more room.
+      // The platform bills the rows of each attempt, so another needs a smaller state or more room.
       if (this.#excessBytes(stateBytes) >= this.#refusedExcessBytes) return this.#refuse();
     }
     if (this.#transferId !== transferId || this.#nextSequence !== sequence) return false;

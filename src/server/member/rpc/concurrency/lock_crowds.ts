@@ -17,8 +17,8 @@ interface Crowd {
  * Refuses a contender whose deadline would pass in a long queue, because it would cost two writes
  * for nothing. A lock must keep its order, so unlike a line it can refuse only on arrival.
  *
- * An overload begins with a refusal. It ends when the queue is empty, or when the timeout of the last
- * refused contender has passed. Meanwhile a queue that refusals have shortened keeps its pace:
+ * An overload begins with a refusal. It ends when the queue is empty, or when the timeout of the
+ * last refused contender has passed. Meanwhile a queue that refusals have shortened keeps its pace:
  * without one it would admit everybody, and their writes would leave no time for handovers.
  */
 export class Crowds {
