@@ -158,7 +158,9 @@ test.concurrent('so do the proxy, the bridge and a client with several endpoints
   const { endpoints } = bare;
   const proxy = await workshop.proxy(await freePort(), ['--endpoints', endpoints.join()]);
   const bridge = `127.0.0.1:${await freePort()}`;
-  const flags = ['--endpoints', endpoints.join(), '--listen', bridge];
+  // The second attempt of a call meets a member that is down.
+  const listed = endpoints.toSpliced(1, 0, `http://127.0.0.1:${await freePort()}`);
+  const flags = ['--endpoints', listed.join(), '--listen', bridge];
   await workshop
     .program(process.execPath, [program, 'grpc-proxy', ...flags])
     .waitFor(/127/, 20_000);

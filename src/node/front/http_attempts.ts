@@ -78,7 +78,8 @@ export class HttpAttempts {
   }
 
   async #hedged(endpoint: Endpoint, message: Message): Promise<Outcome> {
-    const other = () => this.order.find((each) => each !== endpoint && !each.isSilent);
+    const tried = new Set([endpoint]);
+    const other = () => this.order.find((each) => !tried.has(each) && !each.isSilent);
     let repeated: Verdict | null = null;
     const { outcome, verdict } = await this.#route.endpoints.hedges.run({
       first: async (silent) => {
@@ -87,12 +88,19 @@ export class HttpAttempts {
       },
       hasOther: () => other() !== undefined,
       second: async () => {
-        const to = other();
-        if (to === undefined) return null;
-        repeated = 'unknown';
-        const outcome = await this.#hedged(to, await this.#repeatFor(to));
-        repeated = await this.#verdictOf(outcome);
-        return repeated === 'final' ? { outcome, verdict: repeated } : null;
+        for (let to = other(); to !== undefined; to = other()) {
+          tried.add(to);
+          const mayBeDone = repeated === 'unknown';
+          repeated = 'unknown';
+          const outcome = await this.#hedged(to, await this.#repeatFor(to));
+          const verdict = await this.#verdictOf(outcome);
+          if (verdict === 'final' || !mayBeDone) repeated = verdict;
+          if (verdict === 'final') return { outcome, verdict };
+          if ('answer' in outcome || this.#isOver) break;
+          // That member is down, but a further one may serve.
+          this.#route.endpoints.failed(to, outcome.reason);
+        }
+        return null;
       },
       isFinal: (reply) => reply.verdict === 'final',
     });

@@ -108,7 +108,7 @@ export class SessionAttempts {
       answered: (answer) => this.#answered(attempt, answer),
       lost: (sent, why) => {
         this.#mayBeDone ||= sent;
-        if (this.#ends(attempt, false)) this.#to.lost(this.#mayBeDone, why);
+        this.#lost(attempt, this.#mayBeDone, why);
       },
     };
     // Only methods of the gateway are registered, and all of them have a number in sessions.
@@ -148,10 +148,7 @@ export class SessionAttempts {
     }
     const [first, ...rest] = this.#unanswered;
     if (first === undefined || !this.#attempts.includes(attempt)) return;
-    if (attempt.session.over) {
-      if (this.#ends(attempt, false)) this.#to.lost(true, 'the session has ended');
-      return;
-    }
+    if (attempt.session.over) return this.#lost(attempt, true, 'the session has ended');
     this.#start(attempt, first, key);
     for (const request of rest) attempt.session.more(attempt.id, request);
     if (this.#isFinished) attempt.session.more(attempt.id, EMPTY_BYTES, Action.finish);
@@ -176,6 +173,16 @@ export class SessionAttempts {
     const isUnclear = failure !== null && !counts && this.#mayBeDone;
     const unclear = isUnclear && EtcdError.reported(failure.code, failure.message).afterEffect();
     this.#to.answered(unclear ? { ...answer, failure: unclear } : answer);
+  }
+
+  /** If the member of an earlier attempt is still silent, a further one may serve. */
+  #lost(attempt: Attempt, mayBeDone: boolean, why: string): void {
+    if (this.#ends(attempt, false)) return this.#to.lost(mayBeDone, why);
+    const earlier = this.#attempts.at(-1) as Attempt;
+    if (earlier.id === 0) return;
+    earlier.ended?.(false);
+    earlier.ended = null;
+    this.#watch(earlier);
   }
 
   /** An attempt has failed. @returns whether it was the last */

@@ -102,6 +102,18 @@ describe('a request', () => {
     ]);
   });
 
+  test('reaches the third member if the first is silent and the second is down', async () => {
+    const first = await member();
+    const others = [await member(false), await member(false)];
+    const proxy = await proxyFor([first, ...others]);
+    const order = await (await fetch(`${proxy}/v2/config/local/proxy`)).json();
+    const [, second] = (order as { endpoints: string[] }).endpoints;
+    await others.find(({ url }) => url === second)?.stop();
+    first.isMute = true;
+    const read = { method: 'POST', body: '{"key":"YQ=="}', signal: AbortSignal.timeout(20_000) };
+    expect(await (await fetch(`${proxy}/v3/kv/range`, read)).text()).toBe('fine');
+  });
+
   test('goes to the next member if one is unreachable, also if it is a write', async () => {
     const { first, second, proxy } = await pair();
     await first.stop();
