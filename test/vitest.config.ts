@@ -132,7 +132,8 @@ async function projectsOf(suite: string, groupOrder: number): Promise<Project[]>
       root,
       name: test?.name === undefined ? suite : `${suite}:${test.name}`,
       setupFiles: ['test/support/fail_on_errors.ts', ...[test?.setupFiles ?? []].flat()],
-      exclude: [...(test?.exclude ?? []), ...(QUICK ? NIGHTLY_FILES : [])],
+      // Vitest does not pass `--exclude` on to projects that have a list of their own.
+      exclude: [test?.exclude ?? [], options.exclude ?? [], QUICK ? NIGHTLY_FILES : []].flat(),
       sequence: { groupOrder },
     },
   }));

@@ -175,7 +175,7 @@ describe('three members that start independently', () => {
       EDGETCD_DISCOVERY_SECRET: 'hush',
     };
     await ready([start(home, env)]);
-    expect((await fetch(`${home.clientUrl}/v2/keys/discovery`)).status).toBe(500);
+    expect((await fetch(`${home.clientUrl}/v2/keys/discovery`)).status).toBe(401);
     expect((await fetch(`${home.clientUrl}/new?size=3`)).status).toBe(401);
     const headers = { authorization: 'Bearer hush' };
     const url = await (await fetch(`${home.clientUrl}/new?size=3`, { headers })).text();

@@ -138,7 +138,9 @@ describe('in a deployment with open clusters', () => {
     await run('restore', ...target, 'restored', '--snapshot', file, '--token', TOKEN);
     expect(await open({ cluster: 'restored' }).get('k').string()).toBe('kept');
     expect(await manage('list', '--prefix', 'restored')).toMatch(/^.*size.*\n.* restored\n$/);
-    expect(await manage('delete', 'restored', '--yes')).toBe('restored is deleted\n');
+    expect(await manage('delete', 'restored', '--yes')).toBe(
+      `target: the cluster restored at ${endpoint}\nrestored is deleted\n`,
+    );
     expect(await manage('list', '--prefix', 'restored')).toBe('there are no clusters\n');
   });
 });

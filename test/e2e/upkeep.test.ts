@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../src/shared/lib/assert.ts';
+import { allowErrors } from '../support/error_logs.ts';
 import {
   CallFailed,
   call,
@@ -160,6 +161,7 @@ describe('data of an earlier release', () => {
 
     // A database that SQLite cannot read: the supervisor stops the member once and reports the
     // reason.
+    allowErrors(/SQLITE_NOTADB/);
     overwritePages(dataDir, 'm3');
     const damaged = await workshop.launch({ dataDir, port });
     await damaged.waitFor(/m3 does not serve: the database in .* is damaged .*: remove/, 30_000);
