@@ -167,23 +167,8 @@ it.each([
   },
 );
 
-it.each([
-  ['one member', 'm1=do://m1'],
-  ['three members', 'm1=do://m1,m2=do://m2,m3=do://m3'],
-])('the meter of %s agrees with a bill that is counted from outside', async (_, members) => {
-  const url = await start(
-    { syncMs: 0 },
-    { ETCD_INITIAL_CLUSTER: members, EDGETCD_QUIESCE_AFTER: '1000' },
-  );
-  using etcd = new Etcd({ endpoints: [url] });
-  using session = new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
-  // Bursts with sleep in between, and leases that end by an alarm.
-  for (let burst = 0; burst < 2; burst++) {
-    for (let i = 0; i < 20; i++) await etcd.put(`k${i}`, (await session.get(`k${i}`)) ?? 'v');
-    await etcd.call('/v3/lease/grant', { TTL: 2 });
-    await sleep(4_000);
-  }
-  await sleep(members.includes(',') ? 6_000 : 0);
+/** The bill of the first member by its own meter, and from outside. */
+async function billsOf(url: string): Promise<[Bill, Bill]> {
   const headers = { 'x-etcd-endpoint': 'm1' };
   const metrics = await (await fetch(`${url}/metrics`, { headers })).text();
   const bills = (await (await fetch(url + BILL_PATH)).json()) as Record<string, Bill>;
@@ -199,7 +184,33 @@ it.each([
     rowsWritten: total('storage_rows_written_total'),
     activeSeconds: total('active_seconds_total'),
   };
-  for (const [kind, counted] of Object.entries(bills['edgetcd/m1'] ?? {})) {
+  return [own, bills['edgetcd/m1'] as Bill];
+}
+
+it.each([
+  ['one member', 'm1=do://m1'],
+  ['three members', 'm1=do://m1,m2=do://m2,m3=do://m3'],
+])('the meter of %s agrees with a bill that is counted from outside', async (_, members) => {
+  const url = await start(
+    { syncMs: 0 },
+    { ETCD_INITIAL_CLUSTER: members, EDGETCD_QUIESCE_AFTER: '1000' },
+  );
+  using etcd = new Etcd({ endpoints: [url] });
+  using session = new Etcd({ endpoints: [url], transport: 'session', webSocket: openWebSocket });
+  // A member cannot count the time in which its module loads, which is long on a busy machine.
+  await etcd.put('first');
+  const [ownAtStart, outsideAtStart] = await billsOf(url);
+  // Bursts with sleep in between, and leases that end by an alarm.
+  for (let burst = 0; burst < 2; burst++) {
+    for (let i = 0; i < 20; i++) await etcd.put(`k${i}`, (await session.get(`k${i}`)) ?? 'v');
+    await etcd.call('/v3/lease/grant', { TTL: 2 });
+    await sleep(4_000);
+  }
+  await sleep(members.includes(',') ? 6_000 : 0);
+  const [own, outside] = await billsOf(url);
+  own.activeSeconds -= ownAtStart.activeSeconds;
+  outside.activeSeconds -= outsideAtStart.activeSeconds;
+  for (const [kind, counted] of Object.entries(outside)) {
     expect.soft(Math.abs(own[kind as keyof Bill] / counted - 1), kind).toBeLessThan(0.1);
   }
   expect.assertions(4);
