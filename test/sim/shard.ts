@@ -10,7 +10,7 @@ import {
 import { reportOf } from './report.ts';
 import { runSeeds, type SeedRange } from './run.ts';
 
-/** `npm run test:sim` runs enough seeds for every kind of fault; `npm test` runs the first few. */
+/** `npm run test:sim` runs enough seeds for every kind of fault; other suites run a few. */
 const ARE_ALL = process.env['ALL_SEEDS'] !== undefined;
 const SEEDS = ARE_ALL ? 600 : 4;
 const EDGE_SEEDS = ARE_ALL ? 80 : 2;
@@ -56,12 +56,16 @@ export function testShard(shard: number): void {
   );
 }
 
-async function check(range: SeedRange, kinds: readonly CoverageKind[]): Promise<void> {
+/** @param rounds some events happen in one run of thirty, so they may need further seeds */
+async function check(range: SeedRange, kinds: readonly CoverageKind[], rounds = 5): Promise<void> {
   const { seeds, events, simulatedMs, coverage, failure, unstable } = await runSeeds(range);
   expect(failure === null ? null : reportOf(failure, null)).toBeNull();
   expect(unstable, 'seeds whose second run differs').toEqual([]);
   if (!ARE_ALL) return;
-  expect(coverage.missing(kinds), 'faults and events that never happened').toEqual([]);
+  const missing = coverage.missing(kinds);
+  const later = { ...range, first: range.first + range.count * range.step };
+  if (missing.length > 0 && rounds > 1) return check(later, missing, rounds - 1);
+  expect(missing, 'faults and events that never happened').toEqual([]);
   console.log(
     `${seeds} seeds, ${events} events, ${(simulatedMs / 60_000).toFixed(0)} simulated minutes\n${coverage.table()}`,
   );
