@@ -131,10 +131,13 @@ describe('edgetcd make-mirror', () => {
             ? mirror(...flags, to)
             : workshop.program('etcdctl', ['--endpoints', from, ...args]);
           await put(from, 'c/x', name + isOurs);
+          let text = '';
+          // etcdctl copies the three keys one by one, and each takes two lines.
           await eventually('a copy', 20_000, async () => {
-            return (await said(to, 'get  --prefix')).includes(name + isOurs);
+            text = await said(to, 'get  --prefix');
+            return text.includes(name + isOurs) && text.split('\n').length > 6;
           });
-          texts.push((await said(to, 'get  --prefix')).replace(name + isOurs, ''));
+          texts.push(text.replace(name + isOurs, ''));
           await program.stop('SIGINT');
         }
         expect(texts[0]).toBe(texts[1]);
