@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { FakeEnvironment } from '../../../../test/support/member/fake_environment.ts';
 import { FakeNode } from '../../../../test/support/member/fake_node.ts';
 import { deleteRange, ops, put, Single, txn } from '../../../../test/support/state/single.ts';
@@ -62,7 +62,7 @@ describe('the backend quota', () => {
       new KeyExpirer(environment, node.node),
     );
     const refusal = () => new Promise((done) => quota.awaitRoom(request.put, () => {}, done));
-    return { quota, node, refusal };
+    return { environment, quota, node, refusal };
   };
   const cost = costBytes(request.put);
 
@@ -75,6 +75,15 @@ describe('the backend quota', () => {
     expect(await refusal()).toEqual(NO_SPACE);
     expect(node.proposed).toHaveLength(1);
     expect(node.machine.alarms()).toMatchObject([{ memberID: 1n, alarm: AlarmType.NOSPACE }]);
+  });
+
+  it('fails a write that waits for room when the instance has ended', async () => {
+    const { environment, node, refusal } = setUp(2 * cost, 'all');
+    const refused = refusal();
+    vi.spyOn(node.node, 'guard').mockReturnValue(null);
+    vi.spyOn(node.node.machine, 'space').mockImplementation(() => expect.fail('it reads its size'));
+    await environment.advance(limits.reclaimWaitMs);
+    expect(await refused).toEqual(EtcdError.of('stopped'));
   });
 
   it('lets a release pass the writes that wait for room', () => {

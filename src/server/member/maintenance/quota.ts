@@ -279,6 +279,9 @@ export class Quota {
     const cost = costBytes(request);
     const decide = (error: EtcdError | null): void => {
       const ended = this.#ended;
+      // The storage of an instance that has ended meanwhile throws, even for its size.
+      const space = this.#node.guard(() => this.#space);
+      if (space === null) return done(error ?? EtcdError.of('stopped'));
       if (error || this.admits(request)) return done(error);
       // An attempt that began before the command may have missed a deletion, or a new permission.
       const needsRoom = cost > 0 || this.#awaitsCompaction(request);
@@ -288,7 +291,7 @@ export class Quota {
       if (isCurrent && ended.result instanceof EtcdError) return done(ended.result);
       // An attempt for a larger write may have kept the history that makes room for this one.
       const isFinal = isCurrent && ended.result === 'full' && cost >= ended.reclaim.cost;
-      const { freeBytes, raisesAlarm } = this.#space;
+      const { freeBytes, raisesAlarm } = space;
       if (!isFinal || cost === 0 || cost < freeBytes) this.#wait(request, check, deadlineMs, done);
       else if (raisesAlarm) this.#refuse(request, this.#full, done);
       else done(this.#full);
