@@ -70,6 +70,21 @@ describe('a read', () => {
     expect(lost.requests.length).toBeGreaterThan(2);
   });
 
+  it('keeps that error if its last attempt had almost no time', async () => {
+    const now = performance.now.bind(performance);
+    const clock = vi.spyOn(performance, 'now');
+    const down = new FakeChannel(() => {
+      const isFirst = down.requests.length === 1;
+      clock.mockImplementation(() => now() + (isFirst ? 92_000 : 100_000));
+      if (isFirst) throw errorOf(Code.unavailable, 'ECONNREFUSED');
+      throw new EtcdError(Code.deadlineExceeded, 'context deadline exceeded', 'unknown');
+    });
+    const options = { timeoutMs: 100_000, requireLeader: false, clock: platformClock };
+    const read = new Calls([down], new Tokens(null), options).unary('/v3/kv/range', {});
+    await expect(read.finally(() => clock.mockRestore())).rejects.toThrow('ECONNREFUSED');
+    expect(down.requests).toHaveLength(2);
+  });
+
   it('is not retried after a long wait in the backlog of a member', async () => {
     const busy = new FakeChannel(async () => {
       await new Promise((resolve) => setTimeout(resolve, 160));

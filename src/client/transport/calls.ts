@@ -433,6 +433,7 @@ export class Calls {
     const idempotent = kind !== 'once';
     let logins = 0;
     let cause: EtcdError | null = null;
+    const startMs = nowMs();
     for (let tries = 1; ; tries++) {
       const { current } = this.#tokens;
       const token = isLogin ? null : current === undefined ? await this.#token(limits) : current;
@@ -457,9 +458,11 @@ export class Calls {
           this.#endpoints.leave(endpoint);
           if (!mayRepeat(error.outcome, idempotent)) throw error;
         }
-        // That the time ended before a further attempt was sent says less than the attempt before.
-        const isUnsent = error.code === Code.deadlineExceeded && error.outcome === 'none';
-        cause = isUnsent && cause !== null ? cause : error;
+        // The timeout of an attempt that had no time, or hardly any, says less than the one before.
+        const hadTime = limits.deadlineMs - sentMs > (sentMs - startMs) / 10;
+        const isCut =
+          error.code === Code.deadlineExceeded && (error.outcome === 'none' || !hadTime);
+        cause = isCut && cause !== null ? cause : error;
         const leftMs = limits.deadlineMs - nowMs();
         // After so long in a member's backlog, a further attempt would only add to the load.
         const isHopeless = isOverloaded(error) && nowMs() - sentMs > leftMs / 2;
