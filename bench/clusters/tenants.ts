@@ -10,7 +10,7 @@ import { patient } from '../size/limited_deployment.ts';
 import { type Row, renderRows, whole } from '../table.ts';
 import { nameOf, SECURED } from './named_cluster.ts';
 
-/** What config/memory.ts gives a tenant for its caches, keys and unflushed changes. */
+/** A tenant may keep so much in caches, keys and unflushed changes: see config/memory.ts. */
 const budgetBytes = 1.5 * 1024 * 1024;
 /** The budgets do not divide an isolate, so the heap must not end the run before they do. */
 const heapMiB = 2_048;
