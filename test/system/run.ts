@@ -41,8 +41,9 @@ const RUN_MS_MAX = 600_000;
 const ANNOUNCED_ERRORS: readonly RegExp[] = [
   // workerd reports the streams that the reset of an object has cut.
   /Uncaught exception: workerd\/.* remote\.jsg\.Error: (Durable Object reset|the system test resets|internal error)/,
-  // A write that the test fails, at its statement or at its commit.
-  /(stopping: Error|remote\.jsg\.Error): (out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,
+  // A write that the test fails, at its statement or at its commit. The fault hits whichever write
+  // comes next, and the layer that made it may put its own name before the platform's text.
+  /(stopping|remote\.jsg\.Error): .*(out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,
   // The sender of a batch gets its reply after other requests in that batch have ended.
   /Warning: A promise was resolved or rejected from a different request context/,
 ];
