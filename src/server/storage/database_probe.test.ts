@@ -126,9 +126,13 @@ interface NodeSqlite {
   };
 }
 
-it.runIf(sqlite)('leaves the transaction of the event intact when SQLite refuses', async () => {
+/** The last durable step leaves less room than another one takes: from no page to all but one. */
+const PAGES_OF_A_STEP = limits.reserveRowBytes / 4096;
+const PAGE_LIMITS = Array.from({ length: 8 }, (_, i) => 1_000 + (i * PAGES_OF_A_STEP) / 8);
+
+it.runIf(sqlite).each(PAGE_LIMITS)('finds a limit of %i pages, and can commit', async (pages) => {
   const database = new (sqlite as NodeSqlite).DatabaseSync(':memory:');
-  database.exec('PRAGMA max_page_count = 1000; BEGIN');
+  database.exec(`PRAGMA max_page_count = ${pages}; BEGIN`);
   const sql = new Sql({
     databaseSize: 990_000_000,
     exec(query, ...bindings) {

@@ -51,7 +51,7 @@ export async function probe(
     const reserve = new Reserve(sql, meta);
     // A database at its limit has room for the count only without the reserve.
     if (failed === 0) reserve.release();
-    else reserve.rewrite(failed);
+    else reserve.rewrite();
     meta.set(ATTEMPTS_ROW, failed + 1);
     await storage.sync();
     try {

@@ -37,13 +37,16 @@ export class Reserve {
     const sql = this.#sql;
     const before = sql.databaseBytes;
     sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
-    this.#write(this.#bytes, 0);
+    this.#write(this.#bytes);
     this.#save(this.#bytes + Math.max(limits.reserveRowBytes, sql.databaseBytes - before));
   }
 
-  /** Writes as much as {@link add} without growing. @param fill SQLite skips equal pages */
-  rewrite(fill: number): void {
-    if (this.#bytes > 0) this.#write(0, fill);
+  /** Writes as much as {@link add} without growing. */
+  rewrite(): void {
+    if (this.#bytes === 0) return;
+    // To replace a row, SQLite takes new pages before it frees the old ones.
+    this.#sql.run(`DELETE FROM ${TABLE} WHERE at <= ?`, 1);
+    this.#write(0);
   }
 
   /** Returns to the usual size after a probe. */
@@ -65,8 +68,8 @@ export class Reserve {
   }
 
   /** With two rows, SQLite keeps a statement journal, and a refusal need not end the instance. */
-  #write(at: number, fill: number): void {
-    const body = new Uint8Array(limits.reserveRowBytes / 2).fill(fill);
+  #write(at: number): void {
+    const body = new Uint8Array(limits.reserveRowBytes / 2);
     this.#sql.run(`INSERT OR REPLACE INTO ${TABLE} VALUES (?, ?), (?, ?)`, at, body, at + 1, body);
   }
 
