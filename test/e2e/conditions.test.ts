@@ -73,7 +73,11 @@ describe('a local deployment under the conditions of the platform', () => {
         body: JSON.stringify(fault),
       });
     expect(await (await inject({ member: 'm9' })).text()).toContain('m1, m2, m3');
-    for (const fault of [{ error: 'statement' }, { error: 'commit' }, { stallMs: 600_000 }]) {
+    for (const [fault, logged] of [
+      [{ error: 'statement' }, /SQLITE_NOMEM|Network connection lost/],
+      [{ error: 'commit' }, /Internal error in Durable Object storage/],
+      [{ stallMs: 600_000 }, null],
+    ] as const) {
       expect((await inject({ member: 'm1', ...fault })).status).toBe(204);
       const headers = { 'idempotency-key': JSON.stringify(Object.values(fault)[0]) };
       const url = `http://127.0.0.1:${port}/v3/keys/${Object.values(fault)[0]}`;
@@ -81,8 +85,9 @@ describe('a local deployment under the conditions of the platform', () => {
       const written = async () =>
         (await fetch(url, { method: 'PUT', body: 'v', headers, signal })).ok;
       await eventually('a write', 25_000, written);
+      // The others can commit before m1 writes, and the next fault would replace this one.
+      if (logged) await command?.waitFor(logged, 25_000);
     }
-    expect(command?.output).toContain('Internal error in Durable Object storage');
   });
 
   it('delivers the messages of a WebSocket in order', async () => {
