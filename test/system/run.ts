@@ -44,6 +44,8 @@ const ANNOUNCED_ERRORS: readonly RegExp[] = [
   // A write that the test fails, at its statement or at its commit. The fault hits whichever write
   // comes next, and the layer that made it may put its own name before the platform's text.
   /(stopping|remote\.jsg\.Error): .*(out of memory: SQLITE_NOMEM|Network connection lost|Internal error in Durable)/,
+  // With TLS, the host of the named clusters has a Unix socket, which is missing while it restarts.
+  /Could not connect to the server: No such file or directory/,
   // The sender of a batch gets its reply after other requests in that batch have ended.
   /Warning: A promise was resolved or rejected from a different request context/,
 ];
