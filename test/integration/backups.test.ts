@@ -49,6 +49,19 @@ it('saves a backup that is due although the sleeping leader is lost', async () =
 describe.each([1, 3])('a named cluster of %i', (members) => {
   const EDGETCD_CLUSTER_TEMPLATE = JSON.stringify({ members });
 
+  it('keeps an interval that is shorter than the time between shared wakes', async () => {
+    const { clock, send, saved } = open({
+      EDGETCD_CLUSTER_TEMPLATE,
+      EDGETCD_BACKUP_INTERVAL: '1m',
+    });
+    await send('/clusters/a', {}, 'PUT');
+    for (let revision = 2; revision <= 5; revision++) {
+      await send('/clusters/a/v3/kv/put', { key_utf8: 'k' });
+      await clock.advance(MINUTE_MS + 5_000);
+      expect(saved('a').at(-1)).toBe(revision);
+    }
+  });
+
   it('saves a backup that was due during a deploy with a wrong setting', async () => {
     allowErrors(/^--election-timeout/);
     const { site, clock, send, saved } = open({ EDGETCD_CLUSTER_TEMPLATE });

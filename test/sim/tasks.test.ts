@@ -114,7 +114,7 @@ const WORK = {
 /** The tasks that need clients, replicas or more of the platform: a file, and its check. */
 const ELSEWHERE = {
   backup: ['app_model/upkeep.ts', 'has no backup'],
-  backupOfRestore: ['integration/lost_worker.test.ts', 'a backup follows'],
+  urgentBackup: ['integration/lost_worker.test.ts', 'a backup follows'],
   featureDelay: ['integration/feature_delay.test.ts', 'idle clusters raise their level'],
   heldLeases: ['integration/presence.test.ts', 'goes within its TTL after a silent loss'],
   longEntry: ['integration/size.test.ts', 'ends after a reset without a request'],

@@ -24,7 +24,7 @@ export function taskRules() {
     keySweep: { on: 'leader', isReplicated: true, slackMs: sweepMs },
     push: { on: 'leader', slackMs: 0 },
     backup: { on: 'leader', slackMs: sharedWakeMs },
-    backupOfRestore: { on: 'leader', slackMs: 0 },
+    urgentBackup: { on: 'leader', slackMs: 0 },
     compaction: { on: 'leader', slackMs: sharedWakeMs },
     keyComparison: { on: 'leader', slackMs: sharedWakeMs },
     tokenExpiry: { on: 'leader', slackMs: sharedWakeMs },

@@ -44,10 +44,7 @@ export class BackupTask implements Part {
   readonly tasks = {
     backupHealth: { nextMs: () => 0, run: () => this.#review() },
     backup: { nextMs: () => this.dueAtMs(), run: () => this.run() },
-    // Until then the bucket has only the replaced history, so this one waits for no shared wake.
-    backupOfRestore: {
-      nextMs: () => (this.#afterRestoreMs(this.#record.last) === null ? null : this.dueAtMs()),
-    },
+    urgentBackup: { nextMs: () => (this.#isUrgent ? this.dueAtMs() : null) },
   };
   readonly #environment: MemberEnvironment;
   readonly #node: Node;
@@ -227,6 +224,15 @@ export class BackupTask implements Part {
     const { last } = this.#record;
     if (last !== null) return this.#nextAfter(last);
     return this.#afterRestoreMs(null) ?? (this.#isEmpty ? null : this.#firstAtMs);
+  }
+
+  /**
+   * Whether the next backup cannot wait for a shared wake: the interval is shorter than that wait,
+   * or the bucket has only the history that a restore has replaced.
+   */
+  get #isUrgent(): boolean {
+    const isFrequent = this.#environment.config.backupIntervalMs < limits.sharedWakeMs;
+    return isFrequent || this.#afterRestoreMs(this.#record.last) !== null;
   }
 
   /** When the successor of a backup is due; null while nothing has changed. */
