@@ -1,5 +1,5 @@
-// Builds the Worker as modules: `worker.js`, and `edgetcd-*.js`, most of which load at their first
-// use. As a program it builds the deployment of this checkout.
+// Builds the Worker as three modules: `worker.js`, the gateway, and the member, which loads at its
+// first use. As a program it builds the deployment of this checkout.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +9,9 @@ import { workerBundle } from '../node/worker_bundle.mjs';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 const ENTRY = 'src/index.ts';
+
+/** What stays in `worker.js`: the exports, and the code that `--define EDGETCD_V2` chooses from. */
+const IN_ENTRY = /^src\/(index|worker)\.ts$|\/(gateway\/app|durable_object)\.ts$|\/v2\/gateway\//;
 
 /** The member's module: its imports, its code, and its one export. */
 const MEMBER = /^((?:import[^;]*;)+)(.*)export\{([\w$]+) as roleOf\};\n$/s;
@@ -31,7 +34,7 @@ export async function buildWorker(outdir) {
   const { outputFiles, metafile } = await build({
     ...options,
     outdir,
-    plugins: [oneSharedModule(outputs)],
+    plugins: [gatewayApart(outputs)],
     logOverride: { 'ignored-bare-import': 'silent' },
   });
   mkdirSync(outdir, { recursive: true });
@@ -57,21 +60,25 @@ function inFunction(_, imports, code, name) {
 }
 
 /**
- * esbuild makes a module for each set of entries that share code, and every isolate would load two
- * dozen small ones. They become one if each later entry imports all that the first one shares.
+ * Wrangler bundles `worker.js` with the app, and by default adds a call to each function that restores
+ * its name. It leaves the other modules as they are. esbuild moves the gateway into one of those if
+ * the member's module imports it too.
  */
-function oneSharedModule(outputs) {
+function gatewayApart(outputs) {
   const entries = Object.values(outputs).filter(({ entryPoint }) => entryPoint !== undefined);
-  const shared = entries
-    .find(({ entryPoint }) => entryPoint === ENTRY)
-    .imports.filter(({ kind, external }) => kind === 'import-statement' && !external)
-    .flatMap(({ path }) => Object.keys(outputs[path].inputs));
-  const imports = shared.map((path) => `import ${JSON.stringify(join(root, path))};`).join('');
-  const later = new Set(entries.map(({ entryPoint }) => join(root, entryPoint)));
-  later.delete(join(root, ENTRY));
+  const first = entries.find(({ entryPoint }) => entryPoint === ENTRY);
+  const shared = first.imports
+    .filter(({ kind, external }) => kind === 'import-statement' && !external)
+    .map(({ path }) => outputs[path]);
+  const imports = [first, ...shared]
+    .flatMap(({ inputs }) => Object.keys(inputs))
+    .filter((path) => !IN_ENTRY.test(path))
+    .map((path) => `import ${JSON.stringify(join(root, path))};`)
+    .join('');
+  const member = join(root, entries.find((entry) => entry !== first).entryPoint);
   const load = ({ path }) =>
-    later.has(path) ? { contents: readFileSync(path, 'utf8') + imports, loader: 'ts' } : null;
-  return { name: 'one shared module', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, load) };
+    path === member ? { contents: readFileSync(path, 'utf8') + imports, loader: 'ts' } : null;
+  return { name: 'gateway apart', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, load) };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

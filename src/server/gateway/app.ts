@@ -12,8 +12,8 @@ import { methodNamed, methodOf, waits } from '../../shared/api/methods.ts';
 import { OWNER_PATH } from '../../shared/api/owner_route.ts';
 import { limits } from '../../shared/config.ts';
 import { SettingsError } from '../../shared/lib/env_reader.ts';
-import { LazyModule } from '../../shared/lib/lazy_module.ts';
 import { unhealthyReply } from '../../shared/metrics/health.ts';
+import { answerDiscovery, answerV2, discoveryTarget } from '../v2/gateway/routes.ts';
 import { fetchEmbedded } from './binding.ts';
 import { admitted, callContext, pageContext, withQuery } from './call_context.ts';
 import { serveCall } from './client_call.ts';
@@ -42,14 +42,22 @@ import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
 import { rejectAtPort } from './http/restricted_port.ts';
 import { type Invocation, setInvocation, workerContext } from './invocation.ts';
+import { answerKeys } from './keys/key_route.ts';
 import { renewByCall } from './lone_renewal.ts';
 import { respondWhenDone } from './long_call.ts';
 import { openEvents } from './lost_events.ts';
 import { callWithFailover, destinationOf } from './member_call.ts';
 import { openSocket, openStream } from './open_stream.ts';
+import { showOpenApi } from './openapi/document.ts';
 import { readPieces } from './pieces.ts';
 import { rehearse } from './rehearsal.ts';
+import { showBackups } from './routes/backup_routes.ts';
+import { billOf } from './routes/bill.ts';
+import { answerWebRpc, preflight } from './routes/connect.ts';
+import { showMembers } from './routes/members_page.ts';
 import { hasSecret, requireMetricsAccess } from './routes/metrics_auth.ts';
+import { reportObjects } from './routes/objects_report.ts';
+import { restoreMember, saveMember } from './routes/operator_routes.ts';
 import { admitOwner } from './routes/owner_route.ts';
 import { forwardToMember } from './routes/peer_route.ts';
 import { PLAIN_PATHS, plainAnswer, probeLimits } from './routes/status_routes.ts';
@@ -61,11 +69,8 @@ import { knownBody, withText } from './text_fields.ts';
 declare const EDGETCD_V2: boolean | undefined;
 const v2 =
   typeof EDGETCD_V2 === 'undefined' || EDGETCD_V2
-    ? new LazyModule(() => import('../v2/gateway/routes.ts'))
+    ? { answerDiscovery, answerV2, discoveryTarget }
     : null;
-const keys = new LazyModule(() => import('./keys/key_route.ts'));
-const openApi = new LazyModule(() => import('./openapi/document.ts'));
-const rare = new LazyModule(() => import('./rare_routes.ts'));
 
 type Bindings = { Bindings: GatewayEnv };
 
@@ -180,36 +185,23 @@ export function createRouter(deployments: Deployments, options: GatewayOptions) 
   // Hono's default router would compile its routes during the first request of an isolate.
   const app = new HonoBase<Bindings>({ getPath: requestPath });
   app.router = new TrieRouter();
-  app.all(KEYS_PATH, async (c) =>
-    (await keys.load()).answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies),
-  );
+  app.all(KEYS_PATH, (c) => answerKeys(c.req.raw, siteOf(c.env), methodBody, largeBodies));
   app.on(['POST', 'PUT'], '/v3/*', (c) => method(c, siteOf(c.env), methodBody, largeBodies));
   app.get('/v3/*', (c) => sized(c.req.raw, browserStream(c, siteOf(c.env))));
   app.on(['GET', 'POST'], '/raft', (c) => forwardToMember(c.req.raw, siteOf(c.env), peerBody));
-  app.all('/members', async (c) =>
-    sized(c.req.raw, (await rare.load()).showMembers(c.req.raw, siteOf(c.env))),
-  );
-  app.all('/backups', async (c) =>
-    (await rare.load()).showBackups(c.req.raw, siteOf(c.env), c.env),
-  );
-  app.all('/snapshot', async (c) =>
-    (await rare.load()).saveMember(c.req.raw, siteOf(c.env), c.env),
-  );
-  app.all('/restore', async (c) =>
-    (await rare.load()).restoreMember(c.req.raw, siteOf(c.env), peerBody),
-  );
-  app.get('/openapi.json', async (c) =>
-    sized(c.req.raw, (await openApi.load()).showOpenApi(v2 !== null)),
-  );
-  app.options('*', async (c) => (await rare.load()).preflight(c.req.raw, c.req.path));
+  app.all('/members', (c) => sized(c.req.raw, showMembers(c.req.raw, siteOf(c.env))));
+  app.all('/backups', (c) => showBackups(c.req.raw, siteOf(c.env), c.env));
+  app.all('/snapshot', (c) => saveMember(c.req.raw, siteOf(c.env), c.env));
+  app.all('/restore', (c) => restoreMember(c.req.raw, siteOf(c.env), peerBody));
+  app.get('/openapi.json', (c) => sized(c.req.raw, showOpenApi(v2 !== null)));
+  app.options('*', (c) => preflight(c.req.raw, c.req.path));
   const clusters = new ClusterRouter(deployments, (...args) => app.fetch(...args), methodBody);
   app.all('/clusters', (c) => sized(c.req.raw, clusters.fetch(c.req.raw, c.env)));
   app.all('/clusters/*', (c) => clusters.fetch(c.req.raw, c.env));
   if (v2) {
-    app.all('/v2/*', async (c) => {
-      const { answerV2 } = await v2.load();
-      return sized(c.req.raw, answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody));
-    });
+    app.all('/v2/*', (c) =>
+      sized(c.req.raw, v2.answerV2(c.req.raw, c.req.path, siteOf(c.env), methodBody)),
+    );
   }
   for (const path of PLAIN_PATHS) app.get(path, (c) => sized(c.req.raw, status(c, siteOf(c.env))));
   app.post('/metrics', (c) => status(c, siteOf(c.env)));
@@ -318,18 +310,17 @@ async function fallback(
   const path = c.req.path;
   const called = request.method === 'POST' ? methodNamed(path.slice(1)) : undefined;
   if (called !== undefined) {
-    const answer = await (await rare.load()).answerWebRpc(request, called, siteOf(c.env), bounds);
+    const answer = await answerWebRpc(request, called, siteOf(c.env), bounds);
     if (answer !== null) return answer;
   }
   if (path === '/' && c.env.CONSOLE !== undefined && isNavigation(request)) {
     const headers = { location: consoleUrl(siteOf(c.env)), vary: 'accept' };
     return new Response(null, { status: 302, headers });
   }
-  const routes = await v2?.load();
-  const target = routes?.discoveryTarget(path) ?? null;
+  const target = v2?.discoveryTarget(path) ?? null;
   const site = target === null ? null : siteOf(c.env);
-  if (!routes || target === null || !site?.settings.discovery) return unrouted(request, path);
-  return routes.answerDiscovery(request, target, site, bounds);
+  if (!v2 || target === null || !site?.settings.discovery) return unrouted(request, path);
+  return v2.answerDiscovery(request, target, site, bounds);
 }
 
 /** All clusters of a deployment share one console. */
@@ -382,8 +373,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
   if (path === '/metrics') await requireMetricsAccess(request, site);
   const query = requestQuery(request);
   if (path === '/version' && query === LIMITS_QUERY) return probeLimits(request, site, c.env);
-  if (path === '/version' && query === OBJECTS_QUERY)
-    return (await rare.load()).reportObjects(request, site, c.env);
+  if (path === '/version' && query === OBJECTS_QUERY) return reportObjects(request, site, c.env);
   const ask = async (member: MemberRpc) => {
     const reply = await member.inspect(path, query, site.admission && admitted(ANONYMOUS, site));
     return { ...reply, leader: null, retry: reply.members !== undefined };
@@ -394,7 +384,7 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     const own = await callWithFailover(site.cluster, destination, ask);
     const reply = await withTlsFiles(path, own, c.env.TLS_FILES);
     if (path !== '/metrics' || reply.status !== 200) return plainAnswer(path, reply);
-    const bill = await (await rare.load()).billOf(site.cluster, destination.endpoint);
+    const bill = await billOf(site.cluster, destination.endpoint);
     return plainAnswer(path, { ...reply, body: reply.body + bill });
   } catch (error) {
     if (!(error instanceof EtcdError) || error.code !== Code.unavailable) throw error;

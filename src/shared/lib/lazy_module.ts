@@ -2,6 +2,9 @@
  * Code that most isolates never run, and so need not compile. It keeps the module, because each
  * `import()` in the Workers runtime waits for the event loop. It keeps no pending promise, which
  * would never settle if the platform ended the request that has made it.
+ *
+ * Only an object may load one. The CPU limit can end a Worker's request in the middle of an import,
+ * and the module then stays broken for the whole isolate.
  */
 export class LazyModule<Module> {
   readonly #import: () => Promise<Module>;

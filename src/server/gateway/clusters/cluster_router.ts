@@ -6,7 +6,6 @@ import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import { FRONT_HEADER } from '../../../shared/api/member_port.ts';
 import { bucketIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { limits } from '../../../shared/config.ts';
-import { LazyModule } from '../../../shared/lib/lazy_module.ts';
 import type { Cluster } from '../cluster_members.ts';
 import { type Deployment, type Deployments, withAdmission } from '../deployment.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
@@ -20,6 +19,7 @@ import { REVISION_HEADER } from '../keys/key_responses.ts';
 import { operatorRefusal } from '../routes/metrics_auth.ts';
 import { admitService } from '../service_props.ts';
 import { ClusterAccess, checkName, hasOperatorToken } from './cluster_access.ts';
+import { ClusterAdministration } from './cluster_administration.ts';
 import { NamedClusters } from './named_clusters.ts';
 
 /** Which cluster a request of the embedding Worker is for, and with which rights. */
@@ -37,8 +37,6 @@ export type ClusterTarget =
 
 /** Serves a request to the deployment that the env describes. */
 type Serve = (request: Request, env: GatewayEnv) => Response | Promise<Response>;
-
-const administrationModule = new LazyModule(() => import('./cluster_administration.ts'));
 
 const PREFIX = '/clusters/';
 const LIST_PARAMETERS: ReadonlySet<string> = new Set(['prefix', 'after', 'limit']);
@@ -190,7 +188,7 @@ export class ClusterRouter {
     // A list must not create the directory of a deployment that may never need one.
     const isOff = this.#deployments.of(env).settings.named.access === 'off';
     if (isOff && !(await clusters.exist())) return json(200, { clusters: [] });
-    const administration = await administrationOf(clusters);
+    const administration = new ClusterAdministration(clusters);
     const page = await administration.list(prefix, after, Number(limit));
     if (hasOperatorToken(request, this.#deployments.of(env))) return json(200, page);
     const others = page.clusters.filter(({ name }) => !isScratchName(name));
@@ -204,7 +202,7 @@ export class ClusterRouter {
     bound?: Admission,
   ): Promise<Response> {
     await this.#checkOperator(request, env, name, bound);
-    const administration = await administrationOf(this.#clustersOf(env));
+    const administration = new ClusterAdministration(this.#clustersOf(env));
     const body = () => readText(request, this.#bounds);
     switch (request.method) {
       case 'GET':
@@ -232,7 +230,7 @@ export class ClusterRouter {
     const { to, revision } = readCopy(await readText(request, this.#bounds));
     checkName(to, hasOperatorToken(request, this.#deployments.of(env)));
     await this.#checkOperator(request, env, to, bound);
-    const administration = await administrationOf(this.#clustersOf(env));
+    const administration = new ClusterAdministration(this.#clustersOf(env));
     return json(201, await administration.copy(name, to, revision));
   }
 
@@ -254,7 +252,7 @@ export class ClusterRouter {
     const clusters = this.#clustersOf(env);
     const options = await readText(request, this.#bounds);
     if (deletedMs === null) {
-      const cluster = await (await administrationOf(clusters)).prepare(name, options, replacedMs);
+      const cluster = await new ClusterAdministration(clusters).prepare(name, options, replacedMs);
       return json(200, { cluster });
     }
     await clusters.askDirectory(keepDeletedRequest(name, deletedMs));
@@ -286,11 +284,6 @@ export class ClusterRouter {
     }
     return clusters;
   }
-}
-
-async function administrationOf(clusters: NamedClusters) {
-  const { ClusterAdministration } = await administrationModule.load();
-  return new ClusterAdministration(clusters);
 }
 
 /**

@@ -1,12 +1,9 @@
 import { sha256 } from '@noble/hashes/sha2.js';
-import type { JWTPayload } from 'jose';
+import { errors, importSPKI, type JWTPayload, jwtVerify } from 'jose';
 import { toHex, utf8 } from '../../lib/bytes.ts';
 import { equalSecrets } from '../../lib/constant_time.ts';
-import { LazyModule } from '../../lib/lazy_module.ts';
 import { admitAs } from '../auth/admission.ts';
 import type { Admission, Sponsor } from '../call.ts';
-
-const jose = new LazyModule(() => import('./jose.ts'));
 
 /** Algorithms of public keys. A secret has HS256, which must never verify with a public key. */
 const PUBLIC_KEY_ALGORITHMS = /^(RS|PS|ES)(256|384|512)$|^EdDSA$/;
@@ -70,7 +67,6 @@ async function verify(
   name: string,
 ): Promise<Admission | string | null> {
   const options = { requiredClaims: ['exp', 'cluster', 'role'] };
-  const { errors, jwtVerify } = await jose.load();
   let claims: JWTPayload;
   try {
     const isPublic = key.includes('BEGIN PUBLIC KEY');
@@ -91,8 +87,7 @@ async function verify(
   return { ...admitAs(role, sub), expiresMs: Number(exp) * 1000, issuedMs, secret: digestOf(key) };
 }
 
-async function publicKey(pem: string, algorithm: string) {
+function publicKey(pem: string, algorithm: string) {
   if (!PUBLIC_KEY_ALGORITHMS.test(algorithm)) throw new Error('not the algorithm of a public key');
-  const { importSPKI } = await jose.load();
   return importSPKI(pem.replaceAll('\\n', '\n'), algorithm);
 }
