@@ -3,7 +3,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { memberConfig, SettingsError } from '../src/server/settings/member_config.ts';
-import { FIXED_VALUES, NO_EFFECT, OBEYED } from '../src/server/settings/unsupported_vars.ts';
+import {
+  FIXED_VALUES,
+  NO_EFFECT,
+  OBEYED,
+  OWN_VARIABLES,
+} from '../src/server/settings/unsupported_vars.ts';
 
 /** docs/reference/configuration.md describes every variable correctly. */
 
@@ -88,6 +93,10 @@ describe('docs/reference/configuration.md', () => {
     expect([...OBEYED].sort()).toEqual(ofEtcdsKind);
   });
 
+  it('matches the variables that the log does not call unknown', () => {
+    expect(OWN_VARIABLES).toEqual(declared().filter((name) => name.startsWith('EDGETCD_')));
+  });
+
   it('lists the variables with one possible value', () => {
     const rows = Object.entries(FIXED_VALUES).map(([name, [value, reason]]) => [
       name,
@@ -146,5 +155,21 @@ describe('a variable without effect', () => {
     expect(load({ ETCD_HEART_BEAT: '5', HOME: '/', ETCDCTL_API: '3' }).notes).toEqual([
       'unrecognized environment variable ETCD_HEART_BEAT',
     ]);
+  });
+
+  it.each([
+    ['EDGETCD_BACKUP_RETENTON', 'EDGETCD_BACKUP_RETENTION'],
+    ['EDGETCD_ROOT_PASSWORD', 'ETCD_ROOT_PASSWORD'],
+    ['ETCD_OPERATOR_TOKEN', 'EDGETCD_OPERATOR_TOKEN'],
+  ])('is reported as %s, with the hint %s', (name, meant) => {
+    expect(load({ [name]: 'secret' }).notes).toEqual([
+      `unrecognized environment variable ${name}; did you mean ${meant}?`,
+    ]);
+  });
+
+  it('is not reported if a command reads it, or if it has the key of tokens', () => {
+    const ETCD_AUTH_TOKEN = 'jwt,sign-method=HS256,priv-key=$EDGETCD_MY_KEY';
+    const variables = { ETCD_AUTH_TOKEN, EDGETCD_MY_KEY: 'k'.repeat(64), EDGETCD_PROFILE: 'a' };
+    expect(load(variables).notes).toEqual([]);
   });
 });

@@ -154,6 +154,25 @@ export const OBEYED: ReadonlySet<string> = new Set([
   ...VARIABLES_ONLY,
 ]);
 
+/** The variables of edgetcd that members or the gateway read. */
+export const OWN_VARIABLES: readonly string[] =
+  `ACCESS_LOG BACKUP_INTERVAL BACKUP_RETENTION BINDING_ROLES
+  CERTIFICATE_KEY CLUSTER CLUSTERS CLUSTERS_URL CLUSTER_KEY CLUSTER_TEMPLATE DEVELOPMENT
+  DISCOVERY_SECRET DISCOVERY_SERVICE DISCOVERY_TTL DISCOVERY_URL DNS_OVER_HTTPS FEATURE_DELAY
+  GUEST_LEASE_PERCENT IDENTITY_CLUSTER JURISDICTION LOOPBACK_ONLY METRICS_TOKEN MIN_FEATURE_LEVEL
+  OPERATOR_TOKEN QUIESCE_AFTER RECLAIM_SPACE REPLICAS REPLICAS_MAX RESTORE SELF_HOSTED SHARED_BATCHES
+  STREAM_HEARTBEATS STREAM_PROBES VERSION_INDEX_BYTES WORKER_LOCATION`
+    .split(/\s+/)
+    .map((name) => `EDGETCD_${name}`);
+
+/** The variables of the commands, which a local member inherits from their environment. */
+const OF_COMMANDS: readonly string[] =
+  'CACHE_DIR CONDITIONS DNS_SERVERS FENCING_TOKEN FILE NAMED_CLUSTER PROFILE TOKEN V8_FLAGS'
+    .split(' ')
+    .map((name) => `EDGETCD_${name}`);
+
+const PREFIX = /^(ETCD|EDGETCD)_/;
+
 /** The boolean variables without effect, which need no value as flags. */
 const IDLE_SWITCHES = [
   'ETCD_DEBUG',
@@ -201,12 +220,16 @@ export interface VariableFindings {
   readonly problems: readonly string[];
 }
 
-/** Checks all variables with etcd's prefix, so that none is silently ignored. */
+/** Checks all variables with the prefix of etcd or edgetcd, so that none is silently ignored. */
 export function checkVariables(variables: Readonly<Record<string, unknown>>): VariableFindings {
   const notes: string[] = [];
   const problems: string[] = [];
+  // The options of tokens name the variables that have their keys.
+  const keys = String(variables['ETCD_AUTH_TOKEN']).match(/(?<==\$)\w+/g) ?? [];
+  const known = [...OWN_VARIABLES, ...OF_COMMANDS, ...keys];
   for (const [name, value] of Object.entries(variables)) {
-    if (!name.startsWith('ETCD_') || typeof value !== 'string' || value === '') continue;
+    if (!PREFIX.test(name) || typeof value !== 'string' || value === '') continue;
+    if (known.includes(name)) continue;
     if (OBEYED.has(name)) {
       // Some variables accept any text, and would silently include the quotes.
       if (isQuoted(value))
@@ -221,10 +244,13 @@ export function checkVariables(variables: Readonly<Record<string, unknown>>): Va
   return { notes, problems };
 }
 
+/** The hint also finds a name that has the other prefix. */
 function unrecognized(name: string): string {
-  const bare = (variable: string): string => variable.slice('ETCD_'.length);
-  const near = nearest(bare(name), [...OBEYED, ...NOT_OBEYED.keys()].map(bare));
-  const hint = near === null ? '' : `; did you mean ETCD_${near}?`;
+  const bare = (variable: string): string => variable.replace(PREFIX, '');
+  const names = [...OBEYED, ...OWN_VARIABLES, ...NOT_OBEYED.keys(), ...OF_COMMANDS];
+  const near = nearest(bare(name), names.map(bare));
+  const meant = names.find((each) => bare(each) === near);
+  const hint = meant === undefined ? '' : `; did you mean ${meant}?`;
   return `unrecognized environment variable ${name}${hint}`;
 }
 
