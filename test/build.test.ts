@@ -33,7 +33,7 @@ it('the build omits the v2 API if EDGETCD_V2 is false', async () => {
   expect(without.bytes).toBeLessThan(whole.bytes - 30_000);
 });
 
-it('an isolate compiles only so many bytes at its start, and for a request', async () => {
+it('an isolate compiles only so many bytes at its start, and none for a request', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-modules-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   await buildWorker(directory);
@@ -48,12 +48,11 @@ it('an isolate compiles only so many bytes at its start, and for a request', asy
   };
   const start = withImports('worker.js');
   expect(start.size).toBe(2);
-  expect(readdirSync(directory).map(text).join('')).toContain('roleOf=loadRoles()');
-  expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(220_000);
-  const [member, ...routes] = readdirSync(directory)
-    .map((name) => bytesOf([...withImports(name)].filter((each) => !start.has(each))))
-    .sort((a, b) => b - a);
-  expect(member, 'what an object loads').toBeLessThanOrEqual(950_000);
-  // On the Free plan it must load within the 10 ms of a request.
-  expect(Math.max(...routes), 'what a route loads').toBeLessThanOrEqual(45_000);
+  expect(bytesOf(start), 'what every isolate loads').toBeLessThanOrEqual(330_000);
+  expect(text('worker.js').length, 'what the app bundles').toBeLessThanOrEqual(20_000);
+  expect(text('worker.js')).toContain('EDGETCD_V2');
+  // A module that a route loaded would stay broken if the CPU limit ended that request.
+  const later = readdirSync(directory).filter((name) => !start.has(name));
+  expect(later.map((name) => text(name).includes('roleOf=loadRoles()'))).toEqual([true]);
+  expect(bytesOf(later), 'what an object loads').toBeLessThanOrEqual(950_000);
 });

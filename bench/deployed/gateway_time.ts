@@ -64,7 +64,7 @@ const FOUNDING: readonly Probe[] = [['/page'], ['/member']];
 export async function measureGatewayTime(against: string | null, rounds: number): Promise<string> {
   if (!existsSync('/proc/self/schedstat')) return "Only Linux reports the gateway's CPU time.";
   for (const checkout of [root, ...(against ? [resolve(against)] : [])]) buildPackage(checkout);
-  const settings = /^(keep_names|find_additional_modules|base_dir|rules) .*\n/gm;
+  const settings = /^(find_additional_modules|base_dir|rules) .*\n/gm;
   const subjects: Readonly<Record<string, Bundle>> = {
     'empty Worker': { script: EMPTY_WORKER, modules: {} },
     modules: bundleStarter(root),

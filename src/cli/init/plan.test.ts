@@ -45,7 +45,6 @@ const read = (path: string): string => readFileSync(join(directory, path), 'utf8
 
 /** start_settings.test.ts has the other layouts. */
 const start = {
-  keep_names: false,
   find_additional_modules: true,
   base_dir: 'node_modules/edgetcd/dist',
   rules: [{ type: 'ESModule', globs: ['**/edgetcd-*.js'], fallthrough: true }],
@@ -328,13 +327,13 @@ describe("the owner's route of an existing project", () => {
     apply();
     expect(read('src/w.ts')).toContain(routed);
     expect(read('src/w.ts').match(/= createGateway\(/g)).toHaveLength(1);
-    expect(wholePlan()).toEqual({ changes: [], manual: [] });
+    expect(wholePlan()).toMatchObject({ changes: [], manual: [] });
   });
 
   it('is shown for a Worker of another form, until one of its files has it', () => {
     write({ 'wrangler.toml': toml, 'src/w.ts': "export { default } from './app.ts';\n" });
     apply();
-    expect(wholePlan()).toEqual({ changes: [], manual: [ROUTE_BY_HAND] });
+    expect(wholePlan()).toMatchObject({ changes: [], manual: [ROUTE_BY_HAND] });
     write({ 'src/app.ts': 'export default { fetch: gateway.operate };\n' });
     expect(wholePlan().manual).toEqual([]);
   });

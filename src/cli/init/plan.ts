@@ -50,6 +50,8 @@ export interface Plan {
   readonly changes: readonly Change[];
   /** What only the user can do. */
   readonly manual: readonly string[];
+  /** What the user should know about the settings that the project has. */
+  readonly notes: readonly string[];
 }
 
 /**
@@ -61,6 +63,7 @@ export interface Plan {
 export function planProject(directory: string, template: string, spec: string): Plan {
   const changes: Change[] = [];
   const manual: string[] = [];
+  const notes: string[] = [];
   const attempt = (plan: () => readonly (Change | null)[]): void => {
     try {
       changes.push(...plan().flatMap((change) => (change ? [inOwnForm(change)] : [])));
@@ -91,15 +94,16 @@ export function planProject(directory: string, template: string, spec: string): 
       if (read(path) === null) changes.push({ path, content, adds: null });
     }
     if (own !== null) attempt(() => [planMain(MAIN, exportMember(MAIN, read), project)]);
-    return { changes, manual };
+    return { changes, manual, notes };
   }
   attempt(() => {
     const text = read(configuration) ?? '';
     const { change, main, ...rest } =
       configuration === TYPED_CONFIGURATION
-        ? readTypedConfiguration(text)
+        ? { ...readTypedConfiguration(text), notes: [] }
         : withStartSettings(directory, [configuration, text], configureWorker(configuration, text));
     manual.push(...rest.manual);
+    notes.push(...rest.notes);
     if (change !== null) changes.push(inOwnForm(change));
     const exported = exportMember(main, read);
     const own = configuration === TYPED_CONFIGURATION ? '' : `{ config: '${configuration}' }`;
@@ -107,7 +111,7 @@ export function planProject(directory: string, template: string, spec: string): 
     const routed = planMain(main, exported, project);
     return [routed, ...(exported === null ? [] : planFirstTest(read, test))];
   });
-  return { changes, manual };
+  return { changes, manual, notes };
 }
 
 const MARK = new RegExp(`^${BYTE_ORDER_MARK}`);

@@ -15,9 +15,9 @@ afterEach(() => rmSync(workspace, { recursive: true }));
 
 const RULE = { type: 'ESModule', globs: ['**/edgetcd-*.js'], fallthrough: true };
 const TEXT = { type: 'Text', globs: ['**/*.sql'] };
-const ONE_FILE = { keep_names: false };
+const ONE_FILE = {};
 const modules = (base_dir = 'node_modules/edgetcd/dist', ...rules: object[]) => ({
-  ...{ keep_names: false, find_additional_modules: true, base_dir, rules: [RULE, ...rules] },
+  ...{ find_additional_modules: true, base_dir, rules: [RULE, ...rules] },
 });
 
 function write(path: string, text = '{}'): void {
@@ -35,7 +35,7 @@ function settingsIn(path: string): object {
   write(`app/${path}`, content);
   expect(changeOf()).toBeUndefined();
   const all = Object.entries(parseConfiguration(path, content));
-  return Object.fromEntries(all.filter(([name]) => name in modules()));
+  return Object.fromEntries(all.filter(([name]) => name in modules() || name === 'keep_names'));
 }
 
 const LAYOUTS: readonly [string, () => void, object][] = [
@@ -75,8 +75,9 @@ it.each([
   ['rules = [{ type = "Text", globs = ["**/*.sql"] }]\n', modules(undefined, TEXT)],
   ['main = "a.js"\n[[rules]]\ntype = "Text"\nglobs = ["**/*.sql"]\n', modules(undefined, TEXT)],
   ['keep_names = true\n', { ...modules(), keep_names: true }],
-  ['base_dir = "src"\n', { ...ONE_FILE, base_dir: 'src' }],
-  ['find_additional_modules = false\n', { ...ONE_FILE, find_additional_modules: false }],
+  ['keep_names = false\n', { ...modules(), keep_names: false }],
+  ['base_dir = "src"\n', { base_dir: 'src' }],
+  ['find_additional_modules = false\n', { find_additional_modules: false }],
   ['no_bundle = true\n', {}],
 ])('the settings of %j stay', (text, expected) => {
   write('app/wrangler.toml', text);
@@ -89,4 +90,27 @@ it('the rules of a wrangler.jsonc stay, and a project of Vite gets no settings',
   write('app/wrangler.jsonc');
   write('app/package.json', '{ "devDependencies": { "@cloudflare/vite-plugin": "1" } }');
   expect(settingsIn('wrangler.jsonc')).toEqual({});
+});
+
+const notes = () => planProject(join(workspace, 'app'), templateDirectory, '^1').notes;
+
+it.each([
+  ['keep_names = false\n', 1],
+  ['[env.staging]\nkeep_names = false\n', 1],
+  ['keep_names = true\n', 0],
+  ['', 0],
+])('init says what %j does to the names of classes', (text, count) => {
+  write('app/wrangler.toml', text);
+  expect(notes().filter((note) => /rename the classes/.test(note))).toHaveLength(count);
+});
+
+it.each([
+  ['wrangler.toml', 'node_modules', '../node_modules', (base: string) => `base_dir = '${base}'\n`],
+  ['wrangler.json', '../node_modules', 'node_modules', (base: string) => `{"base_dir":"${base}"}`],
+])('base_dir in %s follows the package from %s to %s', (name, from, to, textOf) => {
+  write(`app/${name}`, textOf(`${from}/edgetcd/dist`));
+  expect(notes()).toEqual([expect.stringContaining('does not exist: install the packages')]);
+  write(`app/${to}/edgetcd/dist/worker.js`);
+  expect(notes()).toEqual([]);
+  expect(settingsIn(name)).toEqual({ base_dir: `${to}/edgetcd/dist` });
 });

@@ -1,6 +1,6 @@
 /** The settings of wrangler by which an isolate starts faster: see docs/guide/embedding.md. */
 import { existsSync, lstatSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { applyEdits, modify } from 'jsonc-parser';
 import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
@@ -13,51 +13,88 @@ interface Configuration {
   readonly find_additional_modules?: boolean;
   readonly base_dir?: string;
   readonly rules?: readonly { readonly type?: string }[];
+  readonly env?: Readonly<Record<string, Configuration>>;
 }
 
 const RULE = { type: 'ESModule', globs: ['**/edgetcd-*.js'], fallthrough: true };
 const PACKAGE = join('node_modules', 'edgetcd');
-const OF_THE_TEMPLATE = /^(find_additional_modules|base_dir|rules) = .*\n/gm;
+const OF_THE_TEMPLATE = /^(# Isolates start|(find_additional_modules|base_dir|rules) =) .*\n/gm;
+const IN_THE_PACKAGE = /(^|\/)node_modules\/edgetcd\/dist\/?$/;
+
+const WITHOUT_NAMES =
+  'keep_names = false lets the bundler rename the classes and functions of your Worker, and edgetcd ' +
+  'does not need it. Removing it changes their names again, so first check that no stored data depends on them';
 
 /** Fits the wrangler.toml of a new project to the place of its package. */
 export function fitTemplate(directory: string, toml: string): string {
   const base = modulesDirectory(directory);
-  if (base === null) return toml.replace(OF_THE_TEMPLATE, '').replace(/, and compile .*/, '.');
+  if (base === null) return toml.replace(OF_THE_TEMPLATE, '');
   return toml.replace(/^base_dir = .*/m, `base_dir = ${JSON.stringify(base)}`);
 }
 
 /**
- * Adds the settings that an existing configuration lacks, and never changes one that it has.
+ * Adds the settings that an existing configuration lacks. Of those that it has, it changes only a
+ * `base_dir` from which the package has moved away.
  * @param plan what else the file gets
  */
 export function withStartSettings<Plan extends { readonly change: Change | null }>(
   directory: string,
   [path, text]: readonly [path: string, text: string],
   plan: Plan,
-): Plan {
+): Plan & { readonly notes: readonly string[] } {
   const { change } = plan;
   const start = change?.content ?? text;
   const before = parseConfiguration<Configuration>(path, start);
-  // Vite ignores them, and keeps the modules apart by itself.
-  if (usesVite(directory) || before.no_bundle) return plan;
+  const sections = [before, ...Object.values(before.env ?? {})];
+  const notes = sections.some(({ keep_names }) => keep_names === false) ? [WITHOUT_NAMES] : [];
+  const missing = sections
+    .map(({ base_dir = '' }) => base_dir)
+    .filter((base) => IN_THE_PACKAGE.test(base) && !existsSync(resolve(directory, base)));
+  const edit = missing.length > 0 ? followPackage(directory, start, missing) : null;
+  if (missing.length > 0 && edit === null) {
+    notes.push(
+      `base_dir names ${missing[0]}, which does not exist: install the packages, or else remove ` +
+        'base_dir, find_additional_modules and the rule for edgetcd-*.js',
+    );
+  }
+  const { content, adds } = edit ?? addModules(directory, [path, start], before) ?? {};
+  if (content === undefined) return { ...plan, notes };
+  const all = [change?.adds, adds].filter(Boolean).join(', ');
+  return { ...plan, change: { ...change, path, content, adds: all }, notes };
+}
+
+type Edit = { readonly content: string; readonly adds: string } | null;
+
+/** Wrangler fails if `base_dir` does not exist, as after npm has hoisted the package. */
+function followPackage(directory: string, text: string, missing: readonly string[]): Edit {
+  const owner = placesOf(directory).find(has(PACKAGE));
+  if (owner === undefined) return null;
+  const base = distOf(directory, owner);
+  const content = text.replace(/(base_dir["']?\s*[=:]\s*["'])([^"']*)/g, (found, start, old) =>
+    missing.includes(old) ? start + base : found,
+  );
+  return content === text ? null : { content, adds: `the package's new place ${base} as base_dir` };
+}
+
+function addModules(
+  directory: string,
+  [path, text]: readonly [path: string, text: string],
+  before: Configuration,
+): Edit {
+  // Vite ignores the settings, and keeps the modules apart by itself.
+  if (usesVite(directory) || before.no_bundle) return null;
   // A rule of the app for scripts would upload the rest of the package too.
   const hasOwnModules =
     (before.find_additional_modules ?? before.base_dir) !== undefined ||
     before.rules?.some(({ type }) => type === 'ESModule' || type === 'CommonJS');
   const base = hasOwnModules ? null : modulesDirectory(directory);
-  const added = {
-    ...(before.keep_names === undefined && { keep_names: false }),
-    ...(base !== null && { find_additional_modules: true, base_dir: base }),
-  };
-  const rules = base === null ? {} : { rules: [RULE, ...(before.rules ?? [])] };
-  const names = Object.keys({ ...added, ...rules });
-  if (names.length === 0) return plan;
+  if (base === null) return null;
+  const added = { find_additional_modules: true, base_dir: base };
   const extend = path.endsWith('.toml') ? extendToml : extendJson;
-  const content = extend(start, added, base === null ? null : (before.rules ?? 'none'));
-  if (!reads(path, content, { ...before, ...added, ...rules })) return plan;
-  const adds = `${names.join(', ')} for a faster start`;
-  const all = change?.adds ? `${change.adds}, ${adds}` : adds;
-  return { ...plan, change: { ...change, path, content, adds: all } };
+  const content = extend(text, added, before.rules ?? 'none');
+  const expected = { ...before, ...added, rules: [RULE, ...(before.rules ?? [])] };
+  const adds = 'find_additional_modules, base_dir, rules for a faster start';
+  return reads(path, content, expected) ? { content, adds } : null;
 }
 
 /**
@@ -65,19 +102,29 @@ export function withStartSettings<Plan extends { readonly change: Change | null 
  * the package is a link, as with pnpm, or if a package manager may yet put it elsewhere.
  */
 function modulesDirectory(directory: string): string | null {
-  const places = [directory];
-  for (let at = directory; dirname(at) !== at; at = dirname(at)) places.push(dirname(at));
-  const has = (name: string) => (place: string) => existsSync(join(place, name));
+  const places = placesOf(directory);
   const found = places.find(has(PACKAGE));
   const mayLink = ['pnpm-lock.yaml', 'yarn.lock'].some((name) => has(name)(directory));
   const isUnknown = mayLink || places.slice(1).some(has('package.json'));
   if (found === undefined ? isUnknown : lstatSync(join(found, PACKAGE)).isSymbolicLink())
     return null;
-  return relative(directory, join(found ?? directory, PACKAGE, 'dist')).replaceAll('\\', '/');
+  return distOf(directory, found ?? directory);
 }
 
-/** The rules that the file has, in front of which ours goes; null: it gets none. */
-type Rules = readonly object[] | 'none' | null;
+/** The directory and those above it, in which Node looks for packages. */
+function placesOf(directory: string): string[] {
+  const above = dirname(directory);
+  return above === directory ? [directory] : [directory, ...placesOf(above)];
+}
+
+const has = (name: string) => (place: string) => existsSync(join(place, name));
+
+function distOf(directory: string, owner: string): string {
+  return relative(directory, join(owner, PACKAGE, 'dist')).replaceAll('\\', '/');
+}
+
+/** The rules that the file has, in front of which ours goes. */
+type Rules = readonly object[] | 'none';
 
 function extendToml(text: string, added: object, rules: Rules): string {
   const pairs = (of: object) => Object.entries(of).map(([k, v]) => `${k} = ${JSON.stringify(v)}`);
@@ -88,7 +135,7 @@ function extendToml(text: string, added: object, rules: Rules): string {
   const main = /^main\s*=.*\n/m.exec(head);
   const at = main === null ? 0 : main.index + main[0].length;
   const extended = `${text.slice(0, at)}${lines}\n${text.slice(at)}`;
-  if (rules === null || rules === 'none') return extended;
+  if (rules === 'none') return extended;
   return extended.replace(/^(?:\[\[rules\]\]|(rules\s*=\s*\[))/m, (found, list) =>
     list ? `${list}${inline}, ` : `[[rules]]\n${pairs(RULE).join('\n')}\n\n${found}`,
   );
@@ -99,7 +146,6 @@ function extendJson(text: string, added: object, rules: Rules): string {
   const set = (json: string, path: (string | number)[], value: unknown) =>
     applyEdits(json, modify(json, path, value, { formattingOptions, isArrayInsertion: true }));
   const extended = Object.entries(added).reduce((json, [k, v]) => set(json, [k], v), text);
-  if (rules === null) return extended;
   return rules === 'none' ? set(extended, ['rules'], [RULE]) : set(extended, ['rules', 0], RULE);
 }
 

@@ -46,12 +46,13 @@ async function run(argv: readonly string[]): Promise<void> {
   console.line(`\nNext: ${[...(place === '' ? [] : [`cd ${place}`]), ...steps].join(', ')}`);
 }
 
-function show({ changes, manual }: Plan): void {
+function show({ changes, manual, notes }: Plan): void {
   if (changes.length + manual.length === 0) console.line('The project has everything it needs.');
   for (const { path, adds } of changes) {
     console.line(adds === null ? `create  ${path}` : `change  ${path}: add ${adds}`);
   }
   for (const tip of changes.flatMap(({ tips = [] }) => tips)) console.line(`tip     ${tip}`);
+  for (const note of notes) console.line(`note    ${note}`);
   for (const step of manual) console.warning(`by hand ${step}`);
 }
 
