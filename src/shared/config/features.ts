@@ -75,7 +75,7 @@ export type Feature = keyof typeof FEATURES;
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURES));
 
 /** The levels of earlier releases. Builds between two releases may have others. */
-const RELEASED_LEVELS = [0, 1, 4, 5, 6];
+const RELEASED_LEVELS = [0, 1, 4, 5, 6, 7];
 
 /** A cluster stays at this level or a later one until the delay ends. Older ones rise to it. */
 export const HELD_LEVEL_MIN = 4;
