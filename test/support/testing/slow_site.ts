@@ -9,9 +9,10 @@ import { StorageFaults } from '../../../src/cli/conditions/storage_faults.ts';
 import type { Etcd } from '../../../src/client/index.ts';
 import type { MemberNamespace } from '../../../src/server/gateway/gateway_config.ts';
 import { must } from '../../../src/shared/lib/assert.ts';
-import { seededPrng } from '../../../src/shared/lib/prng.ts';
+import { type Prng, seededPrng } from '../../../src/shared/lib/prng.ts';
 import { WorkerResponse } from '../../../src/testing/platform/http.ts';
 import type { WorkerModule } from '../../../src/testing/platform/worker_module.ts';
+import { AwakeTime } from './awake_time.ts';
 import { type Release, Site } from './site.ts';
 
 const ROUND_TRIP_MS = 10;
@@ -25,6 +26,8 @@ export interface SlowOptions {
   readonly members?: number;
   readonly variables?: Readonly<Record<string, string>>;
   readonly conditions?: Partial<Conditions>;
+  /** The round trip between two objects. */
+  readonly peerMs?: number;
 }
 
 /**
@@ -35,6 +38,12 @@ export class SlowSite {
   readonly site: Site;
   /** The requests that the platform would bill. */
   requests = 0;
+  rowsRead = 0;
+  rowsWritten = 0;
+  /** The round trip from a gateway to the objects, for gateways that begin from now on. */
+  gatewayMs = ROUND_TRIP_MS;
+  /** The time until an object that has left memory gets its calls. */
+  startMs = 0;
   /** The calls that have reached objects. */
   readonly calls: { object: string; method: string; values: unknown[] }[] = [];
   /** The platform fails the calls for which this gives an error. */
@@ -43,10 +52,17 @@ export class SlowSite {
   clockLagMs: (object: string) => number = () => 0;
   readonly #conditions: Conditions;
   readonly #storage = new Map<string, StorageFaults>();
-  #gatewayEnv: Env | null = null;
+  readonly #peerMs: number;
+  /** The modules of the isolates that have an object. */
+  readonly #members = new WeakSet<WorkerModule>();
+  readonly #awake = new AwakeTime(({ worker }) => this.#members.has(worker));
+  /** A gateway knows only what it has learnt with its environment. The keys are its options. */
+  #gateways = new WeakMap<object, Env>();
   #isolates = 0;
 
-  private constructor(release: Release, { members = 3, variables, conditions }: SlowOptions) {
+  private constructor(release: Release, options: SlowOptions) {
+    const { members = 3, variables, conditions, peerMs = ROUND_TRIP_MS } = options;
+    this.#peerMs = peerMs;
     this.#conditions = { ...DEFAULTS, syncMs: 25, ...conditions };
     const own = { EDGETCD_FEATURE_DELAY: '0', ...variables };
     this.site = new Site((globals) => this.#slowed(release, globals), members, own);
@@ -79,14 +95,27 @@ export class SlowSite {
     Object.assign(globalThis, timers, clears, { Response: WorkerResponse });
     const zeroMs = clock.nowMs() - performance.now();
     performance.now = () => clock.nowMs() - zeroMs;
+    // Clients draw their pauses and ids.
+    const { random } = Math;
+    const prng = seededPrng(-slow.#conditions.seed);
+    Math.random = prng.next;
+    override(crypto, { getRandomValues: randomValuesOf(prng) });
     try {
       const begun = slow.sleep(1).then(() => program(slow));
       return await clock.hurry(begun, DAY_MS);
     } finally {
       await slow.site[Symbol.asyncDispose]();
+      slow.#awake[Symbol.dispose]();
       Object.assign(globalThis, real);
+      Math.random = random;
+      Reflect.deleteProperty(crypto, 'getRandomValues');
       Reflect.deleteProperty(performance, 'now');
     }
+  }
+
+  /** The time for which the platform would bill the objects. */
+  get awakeMs(): number {
+    return this.#awake.ms;
   }
 
   sleep(ms: number): Promise<void> {
@@ -113,7 +142,18 @@ export class SlowSite {
 
   /** The next request finds a gateway that knows nothing, as in a new isolate. */
   forget(): void {
-    this.#gatewayEnv = null;
+    this.#gateways = new WeakMap();
+  }
+
+  /** The binding of a further gateway, which is in an isolate of its own. */
+  gateway(options: object = {}): Site['binding'] {
+    return this.site.door('fetch', { ...options, context: { waitUntil: () => {} } });
+  }
+
+  /** Deploys the same release again, which ends all objects and gateways at once. */
+  deploy(): void {
+    this.site.deploy(Reflect.get(globalThis, 'loadWorker'));
+    this.forget();
   }
 
   /** The names of the members, the leader's first. */
@@ -139,6 +179,7 @@ export class SlowSite {
     const slow = this;
     let gate: OutputGate | null = null;
     let name = '';
+    let started: Promise<void> | null = null;
     const { WebSocketPair: Pair } = globals as { WebSocketPair: typeof WebSocketPair };
     function GuardedPair() {
       const pair = new Pair();
@@ -148,14 +189,8 @@ export class SlowSite {
     }
     // The seed also decides the elections, of which a few need several rounds.
     const prng = seededPrng(1_000 * this.#conditions.seed + this.#isolates++);
-    const getRandomValues = ({ buffer, byteOffset, byteLength }: ArrayBufferView) => {
-      const bytes = new Uint8Array(buffer, byteOffset, byteLength);
-      for (let i = 0; i < byteLength; i++) bytes[i] = 256 * prng.next();
-    };
-    const crypto = {
-      ...(globals as { crypto: object }).crypto,
-      getRandomValues: (view: ArrayBufferView) => getRandomValues(view) ?? view,
-    };
+    const getRandomValues = randomValuesOf(prng);
+    const crypto = { ...(globals as { crypto: object }).crypto, getRandomValues };
     class LaggingDate extends (globals as { Date: DateConstructor }).Date {
       static override now = () => slow.site.clock.nowMs() - slow.clockLagMs(name);
     }
@@ -166,6 +201,8 @@ export class SlowSite {
         name = ctx.id.name ?? '';
         // An object that was evicted gets the same context again.
         gate ??= slow.#gateOf(ctx);
+        slow.#members.add(module);
+        started = slow.startMs > 0 ? slow.sleep(slow.startMs) : null;
         super(ctx, slow.#distant(env, gate));
       }
     }
@@ -178,6 +215,7 @@ export class SlowSite {
           if (isInside) return own.apply(this, values);
           slow.requests++;
           slow.calls.push({ object: name, method, values });
+          if (started) await started;
           isInside = true;
           const work = own.apply(this, values);
           isInside = false;
@@ -189,10 +227,13 @@ export class SlowSite {
       });
     }
     const fetch = (request: Request, env: Env, context: object) => {
-      this.#gatewayEnv ??= this.#distant(env, null);
-      return worker.default.fetch(request, this.#gatewayEnv, context);
+      const gateway = 'context' in context ? context : this;
+      const own = this.#gateways.get(gateway) ?? this.#distant(env, null);
+      this.#gateways.set(gateway, own);
+      return worker.default.fetch(request, own, context);
     };
-    return { default: { ...worker.default, fetch }, EtcdMember } as unknown as WorkerModule;
+    const module = { default: { ...worker.default, fetch }, EtcdMember } as unknown as WorkerModule;
+    return module;
   }
 
   #gateOf(ctx: DurableObjectState): OutputGate {
@@ -200,7 +241,21 @@ export class SlowSite {
     const { storage } = ctx;
     const lateMs = this.#conditions.alarmDelayMsMin;
     const setAlarm = storage.setAlarm.bind(storage);
-    override(storage, { setAlarm: (atMs: number) => setAlarm(atMs + lateMs) });
+    override(storage, {
+      setAlarm: (atMs: number) => {
+        this.rowsWritten++;
+        return setAlarm(atMs + lateMs);
+      },
+    });
+    const exec = storage.sql.exec.bind(storage.sql);
+    override(storage.sql, {
+      exec: (...values: Parameters<typeof exec>) => {
+        const cursor = exec(...values);
+        this.rowsRead += cursor.rowsRead;
+        this.rowsWritten += cursor.rowsWritten;
+        return cursor;
+      },
+    });
     gate.guard(ctx);
     // The platform itself answers a ping, whatever the gate holds.
     const accept = ctx.acceptWebSocket.bind(ctx);
@@ -227,10 +282,11 @@ export class SlowSite {
   }
 
   #distant(env: Env, gate: OutputGate | null): Env {
+    const roundTripMs = gate ? this.#peerMs : this.gatewayMs;
     const MEMBER = distantNamespace(env.MEMBER, {
       created: () => {},
       durable: () => gate?.durable ?? null,
-      roundTripMs: () => ROUND_TRIP_MS,
+      roundTripMs: () => roundTripMs,
       invocation: () => new Invocation(null),
       arrives: (object) => {
         const error = this.refuse(object);
@@ -242,4 +298,12 @@ export class SlowSite {
     });
     return { ...env, MEMBER };
   }
+}
+
+function randomValuesOf(prng: Prng): (view: ArrayBufferView) => ArrayBufferView {
+  return (view) => {
+    const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+    for (let i = 0; i < bytes.length; i++) bytes[i] = 256 * prng.next();
+    return view;
+  };
 }
