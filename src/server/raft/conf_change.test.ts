@@ -126,7 +126,7 @@ describe('a removed leader', () => {
     net.lose = ({ from }) => from === memberId(1);
     net.advance(2 * ELECTION_MS);
     expect(leader.raft.status.commit).toBe(commit);
-    expect(leader.raft.status.role).toBe('follower');
+    expect(leader.raft.status.role).toBe('preCandidate');
   });
 
   test('transfers leadership to a member that knows of the removal', () => {

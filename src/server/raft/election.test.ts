@@ -317,7 +317,15 @@ describe('a leader', () => {
     solo.wait(ELECTION_MS - 1);
     expect(solo.status.role).toBe('leader');
     solo.wait(1);
-    expect([solo.status.role, solo.status.leader]).toEqual(['follower', null]);
+    expect([solo.status.role, solo.status.leader]).toEqual(['preCandidate', null]);
+  });
+
+  test('leads again at once if its late heartbeats have restarted the timers of its followers', () => {
+    const net = TestNetwork.ofVoters(3);
+    const leader = net.elect(1);
+    net.lose = ({ type }) => type === 'appendReply';
+    net.advance(ELECTION_MS);
+    expect(leader.raft.status).toMatchObject({ role: 'leader', term: 2 });
   });
 
   test('stays leader while a minority is silent', () => {

@@ -23,6 +23,9 @@ export function tickHeartbeat(state: RaftState): void {
   if (state.quiescent) return;
   if (state.nowMs >= checkQuorumDeadlineMs(state)) {
     becomeFollower(state, state.term, null);
+    // Its own storage may have stalled. The heartbeats that the gate has held then restart the
+    // followers' timers, so that nobody else would start an election for another timeout.
+    state.electionDeadlineMs = state.nowMs;
     return;
   }
   if (state.progress.size === 0 || state.nowMs < state.heartbeatDueMs) return;
