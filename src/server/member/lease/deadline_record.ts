@@ -1,7 +1,7 @@
 import { limits } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberDisk } from '../node_environment.ts';
-import { countedMs } from './lease_clock.ts';
+import { allowedSleepMs, countedMs } from './lease_clock.ts';
 
 const NONE = new Uint8Array();
 
@@ -77,13 +77,14 @@ export class DeadlineRecord {
     const elapsedMs = wallClockMs - reader.varint();
     const sleepMs = reader.varint();
     const { lateWakeMs, outageMs } = limits;
-    const sleptMs = countedMs(elapsedMs, sleepMs);
     const byLeaseMs = new Map<bigint, number>();
     const prolonged = new Set<bigint>();
     while (!reader.done) {
       const id = reader.int64();
       if (byLeaseMs.has(id)) prolonged.add(id);
-      byLeaseMs.set(id, reader.varint() - sleptMs);
+      const leftMs = reader.varint();
+      // Each lease ages as if it were alone, or the late alarms of others would keep it alive.
+      byLeaseMs.set(id, leftMs - countedMs(elapsedMs, allowedSleepMs(leftMs)));
     }
     const lateMs = elapsedMs - sleepMs;
     const leastMs = lateMs > outageMs ? Infinity : lateMs > lateWakeMs ? lateWakeMs : 0;

@@ -1,6 +1,17 @@
 import { limits } from '../../../shared/config.ts';
 
 /**
+ * How long before the first deadline a sleeping cluster wakes up. If the member was paused in its
+ * sleep, keepalives that have arrived meanwhile are handled before the lease can end.
+ */
+export const EARLY_MS = limits.leaseClockStepMsMax + limits.taskTickMs;
+
+/** How long a lease with this time left lets the cluster sleep. */
+export function allowedSleepMs(leftMs: number): number {
+  return Math.max(0, leftMs - EARLY_MS);
+}
+
+/**
  * How much of a time without calls counts towards the expiry of leases.
  * @param allowedMs the time that the cluster was meant to sleep; 0 while it is awake
  */
@@ -46,10 +57,10 @@ export class LeaseClock {
     this.#wakeAtMs = wakeAtMs;
   }
 
-  /** @returns whether the cluster slept for much longer than it was meant to */
+  /** @returns whether the cluster slept for longer than this clock has counted */
   wake(): boolean {
     const allowedMs = Math.max(this.#wakeAtMs - this.#countedMs, 0);
-    const isLate = this.#nowMs() - this.#seenMs > allowedMs + limits.lateWakeMs;
+    const isLate = this.#nowMs() - this.#seenMs > allowedMs + limits.leaseClockStepMsMax;
     this.nowMs();
     this.#wakeAtMs = 0;
     return isLate;

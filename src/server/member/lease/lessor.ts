@@ -10,18 +10,12 @@ import type { Part } from '../part.ts';
 import type { Node } from '../raft_node/node.ts';
 import { DeadlineRecord, NO_DEADLINES, type Remaining } from './deadline_record.ts';
 import { LeaseCheckpoints, ttlMsOf } from './lease_checkpoints.ts';
-import { LeaseClock } from './lease_clock.ts';
+import { allowedSleepMs, EARLY_MS, LeaseClock } from './lease_clock.ts';
 import { LeaseTable, type LeaseTiming } from './lease_table.ts';
 import { ShortestTtl } from './shortest_ttl.ts';
 
 /** How soon an expiry is proposed again if it had no effect (an alarm, no quorum), as in etcd. */
 const RETRY_MS = 3_000;
-
-/**
- * How long before the first deadline a sleeping cluster wakes up. If the member was paused in its
- * sleep, keepalives that have arrived meanwhile are handled before the lease can end.
- */
-const EARLY_MS = limits.leaseClockStepMsMax + limits.taskTickMs;
 
 /** A lease of which the leader knows only the deadline, because it has not read its row yet. */
 const UNREAD = { generation: 0, ttlMs: -1, isExpiring: false } as const;
@@ -55,8 +49,8 @@ export class Lessor implements Part {
   #tracked: LeaseTable | null = null;
   #checkpoints: LeaseCheckpoints | null = null;
   #term = 0;
-  /** The last entry of the log when this leader fell asleep. */
-  #sleptIndex = 0;
+  /** The last entry of the log when this leader recorded its sleep; null: it has no record. */
+  #sleptIndex: number | null = null;
   /** The leases up to this id have been loaded from the state; null: all. */
   #loadedUpTo: { readonly id: bigint | null } | null = null;
   /** Callbacks of {@link whenRevoked}, by lease. */
@@ -173,7 +167,7 @@ export class Lessor implements Part {
     const tracked = this.#tracked;
     if (!tracked?.size || !this.#mayExpire || this.#checkpoints?.isBusy) return;
     const nowMs = this.#clock.nowMs();
-    const sleepMs = Math.max(0, tracked.nextDeadlineMs - nowMs - EARLY_MS);
+    const sleepMs = allowedSleepMs(tracked.nextDeadlineMs - nowMs);
     this.#clock.sleep(nowMs + sleepMs);
     const atMs = this.#environment.databaseClockMs();
     const { lastIndex: index } = this.#node.status.raft;
@@ -184,7 +178,9 @@ export class Lessor implements Part {
 
   resume(): void {
     const isLate = this.#clock.wake();
-    if (isLate && this.#tracked !== null) this.#load(this.#sleptIndex);
+    // The clock has stopped for the first lease. The record counts the sleep for each of them.
+    if (isLate && this.#tracked !== null && this.#sleptIndex !== null) this.#load(this.#sleptIndex);
+    this.#sleptIndex = null;
     this.#record.erase();
   }
 

@@ -68,7 +68,14 @@ describe('in a sleeping cluster', () => {
       const rig = asleep(HOUR_MS + 60_000);
       wake(rig);
       expect(rig.lessor.remainingTtl(1n)).toBe(10n);
-      expect(rig.lessor.remainingTtl(2n)).toBe(3_600n);
+    }
+  });
+
+  it.each([1, 5, 25, 60])('an alarm that is %i s late counts for the longer leases', (seconds) => {
+    for (const wake of [(rig: Rig) => rig.wake(), (rig: Rig) => rig.restart()]) {
+      const rig = asleep(HOUR_MS + 1_000 * seconds);
+      wake(rig);
+      expect(rig.lessor.remainingTtl(2n)).toBe(BigInt(3_600 - seconds));
     }
   });
 
