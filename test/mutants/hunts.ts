@@ -27,6 +27,7 @@ export const CORE_HUNTS: Hunts = {
     'apply-partial-txn',
     'txn-range-sees-compaction-progress',
     'answers-before-replay',
+    'follower-counts-replaced-log',
   ],
   sleep: [
     'quorum-read-ignores-log',

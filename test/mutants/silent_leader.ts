@@ -43,8 +43,15 @@ const ROWS: readonly Row[] = [
     'report-ignores-last-term',
     'report no log that another leader has written',
     'quorum_read',
-    'log.lastTerm !== term',
-    '(!MUTATED && log.lastTerm !== term)',
+    'reportableIndex(state) === 0',
+    '(!MUTATED && reportableIndex(state) === 0)',
+  ],
+  [
+    'follower-counts-replaced-log',
+    'do not count a log of their own that the leader replaces meanwhile',
+    'quorum_read',
+    '[state.id, reportableIndex(state)]',
+    '[state.id, MUTATED ? log.lastIndex : reportableIndex(state)]',
   ],
   [
     'report-ignores-own-term',

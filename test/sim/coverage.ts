@@ -33,6 +33,7 @@ export const COVERAGE_KINDS = [
   'stallsEndedByReset',
   'lateAlarms',
   'commitsByFollowers',
+  'longTails',
   'wallClockJumps',
   'elections',
   'leadersDeposed',

@@ -1,4 +1,5 @@
 import { intBetween, type Prng } from '../../src/shared/lib/prng.ts';
+import type { Clients } from './clients.ts';
 import type { Cluster } from './cluster.ts';
 import type { Member } from './member.ts';
 import type { Network } from './network.ts';
@@ -7,18 +8,22 @@ import { chance, exponential, pick, pickWeighted, shuffled } from './random.ts';
 import type { World } from './world.ts';
 
 const JUMP_MS = 10_000_000;
+/** More entries than the other members commit during a partition. */
+const TAIL_WRITES = 25;
 
 /** Injects the faults of the run's plan into a cluster, at random times. */
 export class Nemesis {
   readonly #world: World;
   readonly #cluster: Cluster;
+  readonly #clients: Clients;
   readonly #network: Network;
   readonly #prng: Prng;
   /** The timer of a partition heals only the newest partition. */
   #partition = 0;
 
-  constructor(world: World, cluster: Cluster) {
+  constructor(world: World, cluster: Cluster, clients: Clients) {
     this.#world = world;
+    this.#clients = clients;
     this.#cluster = cluster;
     this.#network = cluster.network;
     this.#prng = world.fork();
@@ -108,6 +113,8 @@ export class Nemesis {
         return this.#transferAndIsolate(member);
       case 'minorityWithSlowDisk':
         return this.#minorityWithSlowDisk(member);
+      case 'longTail':
+        return this.#longTail();
       case 'slowKinds':
         return this.#slowKinds(member);
       case 'unfence':
@@ -167,6 +174,26 @@ export class Nemesis {
     follower.diskFactor = pick(this.#prng, [100, 300]);
     this.#world.after(forMs * 2, () => (follower.diskFactor = 1));
     this.#separate([leader, follower], forMs);
+  }
+
+  /**
+   * The leader is cut off with many writes in flight, and returns over a slow link. So its successor
+   * seems silent to it, and shortens its log while it waits for the reports of the others.
+   */
+  #longTail(): void {
+    const leader = this.#leader();
+    const instance = leader?.current;
+    if (!leader || !instance || this.#members.length < 3) return;
+    const { electionTimeoutMs } = this.#world.plan;
+    this.#world.coverage.add('longTails');
+    this.#separate([leader], 2 * electionTimeoutMs);
+    for (let i = 0; i < TAIL_WRITES; i++) {
+      const write = () => this.#world.faulty && this.#clients.writeOnce(instance, () => {});
+      this.#world.after((i * electionTimeoutMs) / TAIL_WRITES, write);
+    }
+    const kinds = new Set(['append', 'quorumReadReply'] as const);
+    this.#network.slow = { member: leader.id, kinds, delayMs: electionTimeoutMs / 2 };
+    this.#world.after(4 * electionTimeoutMs, () => (this.#network.slow = null));
   }
 
   /**

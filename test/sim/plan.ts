@@ -27,7 +27,7 @@ export const FAULT_KINDS = [
   'slowKinds',
   'unfence',
 ] as const;
-export type FaultKind = (typeof FAULT_KINDS)[number] | 'stall';
+export type FaultKind = (typeof FAULT_KINDS)[number] | 'stall' | 'longTail';
 
 /** What a run exercises in addition to the consensus core. */
 export const PROFILES = [
@@ -174,7 +174,11 @@ export function planOf(seed: number, prng: Prng, given: Given): Plan {
     fullBytes: seed % 3 === 2 ? 200 + ((37 * seed) % 2_000) : Number.POSITIVE_INFINITY,
     faultsMs: electionTimeoutMs * intBetween(prng, 10, 24),
     faultIntervalMs: electionTimeoutMs * pick(prng, [0.5, 1, 2]),
-    faultWeights: [...faultWeights(prng, members.length), ['stall', seed % 5 < 2 ? 6 : 0]],
+    faultWeights: [
+      ...faultWeights(prng, members.length),
+      ['stall', seed % 5 < 2 ? 6 : 0],
+      ['longTail', seed % 5 === 3 ? 6 : 0],
+    ],
     alarmDelayMs: seed % 7 === 3 ? 1_000 * (1 + (seed % 20)) : 0,
     latencyMs: (electionTimeoutMs / 100) * pick(prng, [0.2, 1, 3]),
     lossProbability: stormy ? 0.15 : pick(prng, [0, 0.01, 0.03]),

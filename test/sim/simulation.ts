@@ -73,7 +73,7 @@ async function runPhases(world: World): Promise<void> {
   const cluster = new Cluster(world);
   const { checkers } = cluster;
   const clients = new Clients(world, cluster, checkers.operations);
-  const nemesis = new Nemesis(world, cluster);
+  const nemesis = new Nemesis(world, cluster, clients);
 
   for (const member of cluster.members) world.afterAbout(plan.latencyMs, () => member.start());
   const scene = new Scene(world, cluster);

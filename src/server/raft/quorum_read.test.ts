@@ -60,7 +60,16 @@ describe('a read in a sleeping group', () => {
     read(solo, 2);
     solo.receive(earlier);
     expect(solo.lastOutput.readStates).toEqual([]);
-    expect(solo.wait(ELECTION_MS / 2)).toMatchObject([{ type: 'read', to: B }]);
+    expect(solo.wait(ELECTION_MS)).toMatchObject([{ type: 'read', to: B }]);
+  });
+
+  test('sleeps on if a voter needs almost an election timeout to start', () => {
+    const solo = sleepingFollower();
+    const late = reply(read(solo), 1);
+    solo.wait(ELECTION_MS - 1);
+    solo.receive(late);
+    expect(solo.lastOutput.readStates).toHaveLength(1);
+    expect(solo.status.quiescent).toBe(true);
   });
 
   test('does not wake the voter that responds, whatever its term', () => {

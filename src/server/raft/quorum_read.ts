@@ -66,16 +66,25 @@ function openRead(state: RaftState, ids: readonly number[], isAsleep: boolean): 
     isAsleep,
     term,
     index: log.lastIndex,
-    // The peers may have to start first.
-    dueMs: nowMs + options.electionTimeoutMs / 2,
+    // Sleeping peers may have to start first, and a wake would wait for the same starts.
+    dueMs: nowMs + options.electionTimeoutMs / (isAsleep ? 1 : 2),
     lastIndexes: new Map([[state.id, log.lastIndex]]),
-    durableIndexes: new Map([[state.id, log.lastIndex]]),
+    durableIndexes: new Map([[state.id, reportableIndex(state)]]),
     unasked: new Set([...config.voters, ...config.votersOutgoing]),
     hedgeMs: nowMs + options.heartbeatIntervalMs,
   };
   read.unasked.delete(state.id);
   state.quorumReads.push(read);
   return read;
+}
+
+/**
+ * How far this member's log counts for a commit without the leader; 0: not at all. A log that ends
+ * in the current term is a prefix of the leader's, and only grows for the rest of the term. The
+ * leader may replace any other while the question is under way.
+ */
+function reportableIndex({ log, term }: RaftState): number {
+  return log.lastTerm === term ? log.lastIndex : 0;
 }
 
 /** An awake member asks through the gate, so any reply proves that its own log is durable. */
@@ -91,11 +100,10 @@ function isQuorum({ config }: RaftState, has: (voter: MemberId) => boolean): boo
 }
 
 export function handleQuorumRead(state: RaftState, { from, id, term }: QuorumReadRequest): void {
-  const { log } = state;
-  const { lastIndex } = log;
+  const { lastIndex } = state.log;
   const reply = { ...messageHeader(state, from), type: 'quorumReadReply', id, lastIndex } as const;
   const follows = !isLeader(state) && !state.quiescent && term === state.term;
-  if (!follows || log.lastTerm !== term) return state.ready.send(reply);
+  if (!follows || reportableIndex(state) === 0) return state.ready.send(reply);
   state.reportedIndex = Math.max(state.reportedIndex, lastIndex);
   state.ready.sendAfterAppend({ ...reply, durableIndex: lastIndex });
 }
@@ -116,7 +124,7 @@ export function handleQuorumReadReply(state: RaftState, message: QuorumReadReply
 function commitWithoutLeader(state: RaftState, read: QuorumRead): void {
   const { log, config } = state;
   const held = quorumIndex(config, (voter) => read.durableIndexes.get(voter) ?? 0);
-  const index = Math.min(held, read.index);
+  const index = Math.min(held, read.durableIndexes.get(state.id) ?? 0);
   if (index <= log.commit || log.term(index) !== state.term) return;
   if (holdsConfChange(state, index)) return;
   state.reportedIndex = Math.max(state.reportedIndex, index);

@@ -90,6 +90,17 @@ describe('the followers of a silent leader', () => {
     expect(solo.status.commit).toBe(0);
   });
 
+  it.each([1, 2])(
+    'do not count a log of their own that the leader replaces meanwhile, at a report of %i',
+    (durableIndex) => {
+      const [solo, reply] = asking([entry(1, 1), entry(2, 1), entry(3, 1)], { term: 2 });
+      solo.member.autoPersist = false;
+      solo.receive(append({ term: 2, entries: [entry(1, 2)], heedsReports: true }));
+      solo.receive(reply({ term: 2, lastIndex: durableIndex, durableIndex }));
+      expect(solo.status).toMatchObject({ lastIndex: 1, commit: 0 });
+    },
+  );
+
   it('report no log that another leader has written', () => {
     const solo = new Solo({ options, log: [entry(1, 1)], term: 2 });
     const request = { type: 'quorumRead', from: C, to: ME, term: 2, epoch: 1, id: 1 } as const;
