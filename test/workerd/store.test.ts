@@ -1,8 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { historyKey } from '../../src/server/state/mvcc/version_codec.ts';
-import { SnapshotReceiver } from '../../src/server/state/snapshot.ts';
-import { StateMachine } from '../../src/server/state/state_machine.ts';
 import { MemoryTableStore } from '../../src/server/state/store/memory_store.ts';
 import {
   ALL_ROWS,
@@ -12,7 +10,6 @@ import {
   type TableStore,
 } from '../../src/server/state/store/table_store.ts';
 import { compareBytes, EMPTY_BYTES, utf8 } from '../../src/shared/lib/bytes.ts';
-import { Single } from '../support/state/single.ts';
 import { inScratch, type Scratch } from './scratch.ts';
 
 const ALL: KeyRange = { start: EMPTY_BYTES, end: null };
@@ -333,32 +330,4 @@ describe('staged tables', () => {
       next.stageInstall();
       expect(next.scan('kv', ALL, 9)).toEqual([{ key: utf8('new'), value: utf8('2') }]);
     }));
-});
-
-it.each([1_100, 2_100])('values of %i bytes take no more space after a snapshot', async (bytes) => {
-  const sender = new Single();
-  const putAll = (prefix: string, count: number, to = sender): void => {
-    for (let i = 0; i < count; i++) to.put(`${prefix}/${i}`, 'x'.repeat(bytes));
-    to.machine.flush();
-  };
-  const { chunks, sizeBytes } = await inScratch(`store-sender-${bytes}`, (scratch) => {
-    sender.machine = new StateMachine(scratch.store());
-    sender.enableFeatures();
-    putAll('old', 1_000);
-    const chunks = sender.snapshotChunks();
-    putAll('new', 10);
-    return { chunks, sizeBytes: sender.machine.sizeBytes };
-  });
-  await inScratch(`store-receiver-${bytes}`, (scratch) => {
-    const store = scratch.store();
-    const receiver = new SnapshotReceiver(store);
-    for (const chunk of chunks) receiver.write(chunk);
-    store.stageInstall();
-    const machine = new StateMachine(store);
-    sender.machine = machine;
-    putAll('new', 10);
-    do machine.moveLargeValues(true);
-    while (machine.largeValues.areMoving);
-    expect(machine.sizeBytes / sizeBytes).toBeLessThan(1.05);
-  });
 });

@@ -14,6 +14,7 @@ import { type Lease, leaseOfRow, secondsUntil } from '../../server/state/lease.t
 import { decodeMeta, type Meta } from '../../server/state/meta.ts';
 import { recordsOf } from '../../server/state/mvcc/history.ts';
 import { toKeyValue } from '../../server/state/mvcc/key_version.ts';
+import { AS_SENT } from '../../server/state/mvcc/stored_form.ts';
 import { decodeRecord } from '../../server/state/mvcc/version_codec.ts';
 import { SnapshotReceiver } from '../../server/state/snapshot.ts';
 import type { Row, TableName } from '../../server/state/store/table_store.ts';
@@ -43,7 +44,7 @@ export class BackendExport {
   constructor(file: FileSink) {
     this.#writer = new BboltWriter(file);
     this.#keys = this.#writer.bucket(Bucket.key);
-    this.#receiver = new SnapshotReceiver({ stagePut: (...rows) => this.#take(...rows) });
+    this.#receiver = new SnapshotReceiver({ stagePut: (...rows) => this.#take(...rows) }, AS_SENT);
   }
 
   /** Adds the next chunk. @throws SnapshotError if it does not continue the snapshot */

@@ -82,7 +82,11 @@ export class ClusterVersion {
 /** The level in these rows, which may be those of a later release. */
 export function storedLevel(store: TableStore): number {
   const row = store.get('version', KEY);
-  return row ? VERSION_CODEC.decode(KEY, row).featureLevel : 0;
+  return row ? levelInRow(row) : 0;
+}
+
+export function levelInRow(row: Uint8Array): number {
+  return VERSION_CODEC.decode(KEY, row).featureLevel;
 }
 
 /** The level to which a downgrade lowers the cluster. */

@@ -37,8 +37,7 @@ describe('large values', () => {
     expect(readMeta(member.store).hasLargeValues).toBe(true);
     restore(member, member);
     expect(member.found('k')).toEqual([`k=${LARGE}`]);
-    expect(member.machine.largeValues).toMatchObject({ areSeparate: true, areMoving: true });
-    member.machine.moveLargeValues(true);
+    expect(member.machine.largeValues).toMatchObject({ areSeparate: true, areMoving: false });
     expect(readMeta(member.store).hasLargeValues).toBe(true);
     expect(member.found('k')).toEqual([`k=${LARGE}`]);
   });

@@ -3,6 +3,7 @@ import { storedLevel } from './cluster_version.ts';
 import { readMeta } from './meta.ts';
 import { STATE_MIGRATIONS, versionedState } from './migrations.ts';
 import { beginSeparating } from './mvcc/large_values_move.ts';
+import { StoredForm } from './mvcc/stored_form.ts';
 import { resetClusterIdentity } from './reset_cluster_identity.ts';
 import { STATE_SCHEMA_VERSION } from './schema.ts';
 import { SnapshotReceiver } from './snapshot.ts';
@@ -15,7 +16,8 @@ import type { TableStore } from './store/table_store.ts';
 export function receiveBackup(store: TableStore): SnapshotReceiver {
   store.stageClear();
   const readable = { current: STATE_SCHEMA_VERSION, migrations: STATE_MIGRATIONS };
-  return new SnapshotReceiver(store, (version) => isReachable(version, readable));
+  const isReadable = (version: number) => isReachable(version, readable);
+  return new SnapshotReceiver(store, new StoredForm(true), isReadable);
 }
 
 /**

@@ -96,7 +96,7 @@ describe('snapshots', () => {
     expect(() => receiver.finish()).toThrow(SnapshotError);
     // A receiver accepts older rows if they are migrated afterwards, like those of a backup.
     const isOlder = (version: number) => version === STATE_SCHEMA_VERSION - 1;
-    const migrating = new SnapshotReceiver(new MemoryTableStore(), isOlder);
+    const migrating = new SnapshotReceiver(new MemoryTableStore(), undefined, isOlder);
     expect(() => migrating.write(older)).toThrow('checksum differs');
   });
 

@@ -3,6 +3,7 @@ import { assert } from '../../shared/lib/assert.ts';
 import { BinaryReader, BinaryWriter } from '../../shared/lib/binary.ts';
 import { crc32c } from '../../shared/lib/crc32c.ts';
 import { schemaMismatch } from '../../shared/lib/schema.ts';
+import { type RowConverter, StoredForm, type TableRows } from './mvcc/stored_form.ts';
 import { STATE_SCHEMA_VERSION, UNINDEXED_VERSION } from './schema.ts';
 import { type Row, TABLES, type TableName, type TableStore } from './store/table_store.ts';
 
@@ -81,14 +82,17 @@ export class SnapshotReceiver {
   #rowCount = 0;
   #checksum = 0;
   #complete = false;
+  readonly #converter: RowConverter;
   readonly #isReadable: (version: number) => boolean;
 
   /** @param isReadable which versions of rows are taken, to be migrated once they are installed */
   constructor(
     store: Pick<TableStore, 'stagePut'>,
+    converter: RowConverter = new StoredForm(),
     isReadable: (version: number) => boolean = (version) => version === STATE_SCHEMA_VERSION,
   ) {
     this.#store = store;
+    this.#converter = converter;
     this.#isReadable = isReadable;
   }
 
@@ -101,13 +105,17 @@ export class SnapshotReceiver {
   write(chunk: Uint8Array): void {
     refuseIf(this.#complete, 'bytes after the end');
     const rows = new Map<TableName, Row[]>();
+    let converted: TableRows[];
     try {
       this.#read(new BinaryReader(chunk), chunk, rows);
+      converted = [...rows].flatMap(([table, list]) => this.#converter.convert(table, list));
+      if (this.#complete) converted.push(...this.#converter.finish());
     } catch (error) {
+      this.#complete = false;
       if (error instanceof SnapshotError) throw error;
       throw new SnapshotError(`malformed chunk: ${String(error)}`);
     }
-    for (const [table, list] of rows) this.#store.stagePut(table, list);
+    for (const [table, list] of converted) if (list.length > 0) this.#store.stagePut(table, list);
   }
 
   /** The last entry in the snapshot. @throws SnapshotError when the snapshot is incomplete */

@@ -55,7 +55,7 @@ export function restore(site: Site, backup: Backup, cluster?: string): Promise<v
   );
 }
 
-function operatorOf({ binding }: Site, cluster?: string): DeploymentClient {
+export function operatorOf({ binding }: Site, cluster?: string): DeploymentClient {
   const url = `http://etcd${cluster ? `/clusters/${cluster}` : ''}`;
   return new DeploymentClient([url], OPERATOR_TOKEN, (to, init) =>
     binding.fetch(to, init as RequestInit),

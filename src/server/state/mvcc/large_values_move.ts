@@ -4,7 +4,7 @@ import { EMPTY_BYTES, utf8 } from '../../../shared/lib/bytes.ts';
 import type { Row, TableStore } from '../store/table_store.ts';
 import { packRows, recordsOf } from './history.ts';
 import { ALL_KEYS, keyAfter } from './key_range.ts';
-import type { HistoryRecord } from './key_version.ts';
+import type { HistoryRecord, KeyVersion } from './key_version.ts';
 import { isLarge, type LargeValues } from './large_values.ts';
 import type { Mvcc } from './mvcc.ts';
 import { decodeRecord, historyKey, isKeyRecord, keyBody } from './version_codec.ts';
@@ -22,10 +22,32 @@ interface Progress {
 /** Earlier releases have all versions in the tables kv and history. */
 const INITIAL: Progress = { areSeparate: false, cursor: null };
 
-/** Records that the large versions of a snapshot, which has none in that table, are to be moved. */
+/** The row that says that all large versions are in the table value. */
+export function separatedRow(): Row {
+  return { key: PROGRESS_KEY, value: encodeProgress({ areSeparate: true, cursor: null }) };
+}
+
+/** Starts the move for a backup that an earlier release has staged, with none in that table. */
 export function beginSeparating(store: TableStore): void {
+  if (store.get('meta', PROGRESS_KEY) !== null) return;
   const value = encodeProgress({ areSeparate: true, cursor: EMPTY_BYTES });
   store.put('meta', [{ key: PROGRESS_KEY, value }]);
+}
+
+/** Whether a complete version belongs in the table value. */
+export function belongsApart({ deleted, isApart, payloadBytes, modRevision, sub }: KeyVersion) {
+  return !deleted && !isApart && isLarge(payloadBytes, modRevision, sub);
+}
+
+/** The row of a large record in the table value, and what history keeps. Null for any other. */
+export function splitRecord(record: HistoryRecord): { row: Row; record: HistoryRecord } | null {
+  if (record.body.length < limits.largeVersionBytes) return null;
+  const version = decodeRecord(record);
+  if (!belongsApart(version)) return null;
+  return {
+    row: { key: historyKey(record), value: restOf(record) },
+    record: { revision: record.revision, sub: record.sub, body: keyBody(version.key) },
+  };
 }
 
 /**
@@ -95,12 +117,11 @@ export class LargeValuesMove {
 
   /** Moves a version to the table value. Null if it stays. */
   #separated(record: HistoryRecord): HistoryRecord | null {
-    const { revision, sub } = record;
-    const { key, deleted, payloadBytes, isApart } = decodeRecord(record);
-    if (deleted || isApart || !isLarge(payloadBytes, revision, sub)) return null;
-    this.#values.put([{ key: historyKey(record), value: restOf(record) }]);
-    this.#replaceLive(key, record, EMPTY_BYTES);
-    return { revision, sub, body: keyBody(key) };
+    const split = splitRecord(record);
+    if (split === null) return null;
+    this.#values.put([split.row]);
+    this.#replaceLive(decodeRecord(record).key, record, EMPTY_BYTES);
+    return split.record;
   }
 
   /** Moves a version back from the table value. Null if it was not there. */

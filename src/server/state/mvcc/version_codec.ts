@@ -38,6 +38,13 @@ export function encodeVersion(version: KeyVersion): Uint8Array {
   return writer.finish();
 }
 
+/** The row of the table kv for a version whose rest the table value has. */
+export function encodePlace(version: KeyVersion): Uint8Array {
+  const writer = new BinaryWriter(PLACE_BYTES_MAX);
+  writePlace(writer, version);
+  return writer.finish();
+}
+
 /** Writes the row of a version to a buffer: only its place if the table value has the rest. */
 export function writeVersion(writer: BinaryWriter, version: KeyVersion): void {
   writePlace(writer, version);

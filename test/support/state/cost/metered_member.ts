@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import type { ApplyResult } from '../../../../src/server/state/apply_result.ts';
+import { AS_SENT } from '../../../../src/server/state/mvcc/stored_form.ts';
 import type { StateMachineOptions } from '../../../../src/server/state/options.ts';
 import { SnapshotReceiver } from '../../../../src/server/state/snapshot.ts';
 import { StateMachine } from '../../../../src/server/state/state_machine.ts';
@@ -89,8 +90,9 @@ export class MeteredMember extends Single {
     this.machine = new StateMachine(this.#tables, this.#options);
   }
 
+  /** With a backup as an earlier release stages it, whose large values are still to be moved. */
   restore(): void {
-    const receiver = new SnapshotReceiver(this.#tables);
+    const receiver = new SnapshotReceiver(this.#tables, AS_SENT);
     for (const chunk of this.snapshotChunks()) receiver.write(chunk);
     receiver.finish();
     this.#tables.stageInstall();
