@@ -21,6 +21,7 @@ const commands = {
   sim: { typescript: 'test/sim/main.ts' },
   model: { typescript: 'test/app_model/main.ts' },
   year: { typescript: 'test/year/main.ts' },
+  compare: { typescript: 'test/compare/main.ts' },
   hunt: { typescript: 'test/hunt.ts' },
   'test:system': { typescript: 'test/system/main.ts' },
   'record-release': { typescript: 'test/releases/record.ts' },

@@ -14,6 +14,9 @@ export const PREVIOUS_FEATURE_LEVEL = Number(level);
 /** The version of etcd that its members report. */
 export const PREVIOUS_ETCD_VERSION = '3.7.1';
 
+/** The commit with which `npm run compare` compares the checkout. */
+export const LAST_RELEASE = '063c0e8';
+
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 const WORKER = "export * from './src/worker.ts'; export { default } from './src/worker.ts';";
@@ -36,17 +39,20 @@ export async function withPrevious<T>(
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'edgetcd-release-'));
   try {
-    const maxBuffer = 64 * 1024 * 1024;
-    const source = execFileSync('git', ['archive', commit, 'src', 'package.json'], {
-      cwd: root,
-      maxBuffer,
-    });
-    execFileSync('tar', ['-x', '-C', directory], { input: source });
+    extractSource(commit, directory);
     symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
     return await work(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Writes what a build of the commit needs into the directory. */
+export function extractSource(commit: string, directory: string): void {
+  const paths = ['src', 'package.json', 'wrangler.toml'];
+  const options = { cwd: root, maxBuffer: 64 * 1024 * 1024 };
+  const input = execFileSync('git', ['archive', commit, ...paths], options);
+  execFileSync('tar', ['-x', '-C', directory], { input });
 }
 
 /** Loads a module of the previous release into this process. @param entry imports from `./src` */

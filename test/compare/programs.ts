@@ -1,0 +1,99 @@
+import { renderRows } from '../../bench/table.ts';
+import { FIGURES, type Figure, judge, median, type Pair, samplesOf } from './judge.ts';
+import type { Finding, Part, Sides } from './part.ts';
+import { runScenario } from './run.ts';
+import {
+  describeScenario,
+  drawScenario,
+  PLAIN,
+  type Scenario,
+  simplifications,
+} from './scenario.ts';
+import type { WorkloadName } from './workloads.ts';
+
+/** Programs that use the client. @param workload the only one to draw */
+export function programs(workload?: WorkloadName): Part {
+  return {
+    name: 'programs',
+    share: 1,
+    compare: (seed, sides) => compareScenario(drawScenario(seed, workload), sides),
+  };
+}
+
+export async function compareScenario(scenario: Scenario, sides: Sides): Promise<Finding[]> {
+  const { worse, pairs } = await judge(runner(scenario, sides));
+  return worse.map((figure) => findingOf(scenario, sides, figure, pairs));
+}
+
+export function runner(scenario: Scenario, { earlier, later }: Sides) {
+  return async (seed: number): Promise<Pair> => ({
+    earlier: await runScenario(earlier, scenario, seed),
+    later: await runScenario(later, scenario, seed),
+  });
+}
+
+function findingOf(
+  scenario: Scenario,
+  sides: Sides,
+  figure: Figure,
+  pairs: readonly Pair[],
+): Finding {
+  const { earlier, later } = samplesOf(pairs, figure);
+  const finding: Finding = {
+    subject: scenario.workload,
+    figure,
+    size: scenario.calls + scenario.stored / 100,
+    text: report(scenario, sides, pairs),
+    facts: { ...scenario, earlier: median(earlier), later: median(later) },
+    async shrink(isOpen) {
+      const shows = async (smaller: Scenario, seeds?: number) => {
+        const { worse, pairs } = await judge(runner(smaller, sides), [figure], seeds);
+        const found = findingOf(smaller, sides, figure, pairs);
+        return worse.length > 0 && isOpen(found) ? found : null;
+      };
+      // Two seeds guide the search, and all of them confirm its result.
+      const steps = await shrinkSteps(scenario, async (each) => (await shows(each, 2)) !== null);
+      for (const smaller of steps.reverse()) {
+        const confirmed = await shows(smaller);
+        if (confirmed) return confirmed;
+      }
+      return finding;
+    },
+  };
+  return finding;
+}
+
+/** Simplifies one condition after the other. @returns ever simpler scenarios that fail */
+export async function shrinkSteps(
+  scenario: Scenario,
+  fails: (scenario: Scenario) => Promise<boolean>,
+): Promise<Scenario[]> {
+  const steps: Scenario[] = [];
+  for (const name of Object.keys(PLAIN) as (keyof typeof PLAIN)[]) {
+    let open = simplifications(steps.at(-1) ?? scenario, name);
+    for (let next = open.shift(); next; next = open.shift()) {
+      if (!(await fails(next))) continue;
+      steps.push(next);
+      open = simplifications(next, name).slice(-1);
+    }
+  }
+  return steps;
+}
+
+/** The scenario, each figure with its range over the seeds, and the errors of the first seed. */
+export function report(scenario: Scenario, sides: Sides, pairs: readonly Pair[]): string {
+  const range = (values: readonly number[]) => {
+    const [low, high] = [Math.min(...values), Math.max(...values)].map(Math.round);
+    return low === high ? `${low}` : `${low} to ${high}`;
+  };
+  const rows = FIGURES.map((figure) => {
+    const { earlier, later } = samplesOf(pairs, figure);
+    return [figure, range(earlier), range(later)];
+  });
+  const errors = (['earlier', 'later'] as const).flatMap((side) => {
+    const all = pairs[0]?.[side].outcomes.flatMap((each) => ('error' in each ? each.error : []));
+    return [...new Set(all)].slice(0, 3).map((error) => `${sides[side].name}: ${error}`);
+  });
+  const table = renderRows([['', sides.earlier.name, sides.later.name], ...rows]);
+  return [`--scenario '${describeScenario(scenario)}'`, table.trimEnd(), ...errors].join('\n');
+}

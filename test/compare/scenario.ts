@@ -1,0 +1,136 @@
+import { type Prng, seededPrng } from '../../src/shared/lib/prng.ts';
+import { WORKLOADS, type WorkloadName } from './workloads.ts';
+
+/** What a program does, and under which conditions. It is the same for both releases. */
+export interface Scenario {
+  /** Decides when the calls begin, and which keys they use. */
+  readonly seed: number;
+  readonly workload: WorkloadName;
+  readonly calls: number;
+  /** The mean rate of the calls. null: they all begin at once. */
+  readonly perSecond: number | null;
+  /** The number of keys, locks or elections over which the calls spread. */
+  readonly keys: number;
+  /** The number of keys that the store has before the first call. */
+  readonly stored: number;
+  readonly valueBytes: number;
+  /** The timeout of a wait for a lock or an election; 0: none. */
+  readonly patienceMs: number;
+  /** What each call has of its own: nothing, a client, or a client in a new isolate. */
+  readonly own: 'nothing' | 'client' | 'isolate';
+  readonly members: 1 | 3;
+  readonly cluster: 'default' | 'named';
+  /** The objects have left memory before the first call. */
+  readonly isCold: boolean;
+  /** The round trips from a gateway to the objects, and between two objects. */
+  readonly gatewayMs: number;
+  readonly peerMs: number;
+  /** The time until a write is durable. */
+  readonly writeMs: number;
+  /** The time that an object takes to start. */
+  readonly startMs: number;
+  readonly fault: 'none' | 'crashed holder' | 'lost response' | 'stall' | 'deploy';
+  /** The share of the calls that begin before the fault. */
+  readonly faultAt: number;
+  /** How long a stall lasts, or the outage of the network that begins with a lost response. */
+  readonly faultMs: number;
+}
+
+/** The simplest value of each condition. */
+export const PLAIN: Omit<Scenario, 'seed' | 'workload'> = {
+  fault: 'none',
+  calls: 1,
+  stored: 0,
+  perSecond: 1,
+  keys: 1,
+  valueBytes: 10,
+  patienceMs: 0,
+  own: 'nothing',
+  members: 1,
+  cluster: 'default',
+  isCold: false,
+  gatewayMs: 10,
+  peerMs: 10,
+  writeMs: 10,
+  startMs: 0,
+  faultAt: 0,
+  faultMs: 0,
+};
+
+/** These bound the CPU time of a scenario. Three members send heartbeats all the time. */
+const SECONDS_MAX = 45;
+const BYTES_MAX = 2_000_000;
+
+/** @param only the workload, instead of one that the seed chooses */
+export function drawScenario(seed: number, only?: WorkloadName): Scenario {
+  const prng = seededPrng(seed);
+  const oneOf = <const T>(...choices: T[]) =>
+    choices[Math.floor(prng.next() * choices.length)] as T;
+  const between = (low: number, high: number) => Math.round(low * (high / low) ** prng.next());
+  const drawn = drawWorkload(prng);
+  const workload = only ?? drawn;
+  const { ranges, holds } = WORKLOADS[workload];
+  const { calls, perSecond } = oneOf<Pick<Scenario, 'calls' | 'perSecond'>>(
+    { calls: oneOf(1, 1, 4), perSecond: 0.03 },
+    { calls: between(5, 30), perSecond: between(1, 5) },
+    { calls: between(20, 120), perSecond: between(5, 100) },
+    { calls: between(100, 500), perSecond: between(8, 40) },
+    { calls: prng.next() < 0.1 ? between(500, 1_000) : between(2, 150), perSecond: null },
+  );
+  const stored = ranges ? between(100, 1_000) * oneOf(1, 10) : oneOf(0, 30, 300);
+  const valueBytes = oneOf(10, 100, between(100, 10_000), between(1_000, 300_000));
+  const keys = oneOf(1, 1, between(2, 300));
+  const fault = oneOf<Scenario['fault']>(
+    ...(['none', 'none', 'none', 'lost response', 'stall', 'deploy'] as const),
+    ...(holds ? (['crashed holder', 'crashed holder', 'crashed holder'] as const) : []),
+  );
+  const isFar = prng.next() < 0.3;
+  return {
+    seed,
+    workload,
+    calls: perSecond && perSecond >= 1 ? Math.min(calls, SECONDS_MAX * perSecond) : calls,
+    perSecond,
+    keys,
+    stored,
+    valueBytes: Math.min(valueBytes, Math.floor(BYTES_MAX / (calls + stored + keys))),
+    patienceMs: holds ? oneOf(0, 10_000, 60_000, 60_000) : 0,
+    own: oneOf('nothing', 'nothing', 'client', 'isolate'),
+    members: oneOf(1, 3),
+    cluster: oneOf('default', 'default', 'named'),
+    isCold: oneOf(false, true),
+    gatewayMs: isFar ? between(60, 300) : between(2, 30),
+    peerMs: isFar ? between(10, 150) : between(2, 20),
+    writeMs: between(5, 60),
+    startMs: oneOf(0, between(20, 900)),
+    fault,
+    faultAt: fault === 'none' ? 0 : oneOf(0, Math.floor(10 * prng.next()) / 10),
+    faultMs:
+      { stall: between(500, 20_000), 'lost response': oneOf(0, between(500, 8_000)) }[
+        fault as string
+      ] ?? 0,
+  };
+}
+
+function drawWorkload(prng: Prng): WorkloadName {
+  const names = Object.entries(WORKLOADS).flatMap(([name, { weight = 1 }]) =>
+    Array<WorkloadName>(weight).fill(name as WorkloadName),
+  );
+  return names[Math.floor(prng.next() * names.length)] as WorkloadName;
+}
+
+/** The conditions that are not plain, as `--scenario` takes them. */
+export function describeScenario(scenario: Scenario): string {
+  const own = Object.entries(scenario).filter(
+    ([name, value]) => value !== Reflect.get(PLAIN, name),
+  );
+  return JSON.stringify(Object.fromEntries(own));
+}
+
+/** The ways to make one condition simpler, the boldest first. */
+export function simplifications(scenario: Scenario, name: keyof typeof PLAIN): Scenario[] {
+  const [value, plain] = [scenario[name], PLAIN[name]];
+  if (value === plain) return [];
+  const isSize = (name === 'calls' || name === 'stored') && scenario[name] > 3;
+  const values = isSize ? [plain, Math.ceil(scenario[name] / 2)] : [plain];
+  return values.map((each) => ({ ...scenario, [name]: each }));
+}
