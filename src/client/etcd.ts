@@ -11,6 +11,7 @@ import { EtcdError, OptionError } from './error.ts';
 import { Floor } from './floor.ts';
 import { KeySpace } from './key_space.ts';
 import { freshnessFor } from './kv/read.ts';
+import type { Lines } from './kv/turn.ts';
 import { Maintenance } from './maintenance.ts';
 import { Namespace } from './namespace.ts';
 import type { CallOptions, EtcdOptions, WriteOptions } from './options.ts';
@@ -33,10 +34,13 @@ const TIMEOUT_MS = 10_000;
 const TOKENS = Symbol('tokens');
 /** The option by which clients of one named cluster share their floor. */
 const FLOOR = Symbol('floor');
+/** The option by which a client and those of its named clusters take turns at updates. */
+const LINES = Symbol('lines');
 
 interface SharedOptions extends EtcdOptions {
   readonly [TOKENS]?: Tokens;
   readonly [FLOOR]?: Floor;
+  readonly [LINES]?: Lines;
 }
 
 /**
@@ -62,12 +66,13 @@ export class Etcd extends Namespace {
     const { clock = platformClock, cluster } = options;
     const { [TOKENS]: tokens = tokensOf(options), [FLOOR]: floor = new Floor() } =
       options as SharedOptions;
+    const { [LINES]: lines = new Map() } = options as SharedOptions;
     // Rejects a wrong default here, not at the first read.
     freshnessFor({}, options);
     floor.carry(options.minRevision);
     const settings = { timeoutMs, requireLeader, clock, idempotency: options.idempotency ?? true };
     const isInWorker = options.binding !== undefined || 'WebSocketPair' in globalThis;
-    const own = { ...settings, floor, defaults: options, isInWorker };
+    const own = { ...settings, floor, lines, defaults: options, isInWorker };
     // Most clients never need it.
     let known: Calls | null = null;
     const deployment = (): Calls => {
@@ -89,7 +94,11 @@ export class Etcd extends Namespace {
     this.auth = new Auth(calls);
     const named = (name: string): Etcd => {
       clusterPath(name);
-      const shared = { [TOKENS]: tokens, [FLOOR]: floor.of(name, options.minRevision) };
+      const shared = {
+        [TOKENS]: tokens,
+        [FLOOR]: floor.of(name, options.minRevision),
+        [LINES]: lines,
+      };
       const client = new Etcd({ ...options, ...shared, cluster: name, minRevision: null });
       calls.closeWith(client.#calls);
       return client;

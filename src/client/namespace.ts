@@ -83,8 +83,8 @@ export class Namespace {
 
   /**
    * Changes a key atomically: `await etcd.update('a', (kv) => `${kv?.string() ?? ''}!`)`. If
-   * another client changes the key meanwhile, the function runs again after a pause. A key that
-   * exists keeps its lease or deadline.
+   * another call changes the key meanwhile, the function runs again. The updates of one client take
+   * turns to write. A key that exists keeps its lease or deadline.
    * @returns the key afterwards @throws EtcdError, or what the function throws
    */
   update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {

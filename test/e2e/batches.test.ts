@@ -43,8 +43,14 @@ it('concurrent requests get their own results, also beside clients that hang up'
   await Promise.all(Array.from({ length: 32 }, (_, i) => count(`n${i}`)));
 });
 
+it('requests that share a client take turns at an update', async () => {
+  const add = async () => Number(await (await fetch(`${url}/add`)).text());
+  const sums = await Promise.all(Array.from({ length: 40 }, add));
+  expect(sums.sort((a, b) => a - b)).toEqual(sums.map((_, i) => i + 1));
+});
+
 // Another request's promise does not wake such an object, so a wait for one would end in a reset.
-it.each(['updates', 'shared-batches', 'large-values'])(
+it.each(['updates', 'shared-client', 'shared-batches', 'large-values'])(
   'objects of an app start together, with %s in blockConcurrencyWhile',
   async (way) => {
     expect(await (await fetch(`${url}/start-rooms/${way}`)).json()).toEqual({ started: 8 });

@@ -18,7 +18,15 @@ export class EtcdMember extends Member {
 
 const gateway = createGateway();
 
+let shared: Etcd | undefined;
+
 type AppEnv = Env & { SELF: Fetcher; ROOM: DurableObjectNamespace<Room> };
+
+/** All requests and objects of the isolate use one client. */
+function addByShared(env: Env, key: string) {
+  shared ??= new Etcd({ binding: gateway.binding(env), timeoutMs: 25_000 });
+  return shared.update(key, (kv) => Number(kv?.string() ?? 0) + 1);
+}
 
 /** An object of the app that registers itself as it starts, in the way that its name says. */
 export class Room extends DurableObject<Env> {
@@ -31,6 +39,7 @@ export class Room extends DurableObject<Env> {
     void ctx.blockConcurrencyWhile(async () => {
       if (way === 'large-values') await etcd.put('large', new Uint8Array(1_400_000));
       if (way === 'updates') await etcd.update(way, (kv) => Number(kv?.string() ?? 0) + 1);
+      else if (way === 'shared-client') await addByShared(env, way);
       else await etcd.increment(way);
     });
   }
@@ -48,6 +57,7 @@ export default {
   async fetch(request: Request, env: AppEnv, context: ExecutionContext) {
     const [, route, way] = new URL(request.url).pathname.split('/');
     if (route === 'start-rooms') return startRooms(env, way);
+    if (route === 'add') return new Response((await addByShared(env, 'sum'))?.string());
     if (route !== 'ten-gets') return gateway.fetch(request, env, context);
     const embedded = gateway.binding(env, way === 'context' ? { context } : {});
     const etcd = new Etcd({ binding: way === 'service' ? env.SELF : embedded });

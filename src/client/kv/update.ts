@@ -9,6 +9,7 @@ import { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
 import { KeyValue } from './key_value.ts';
 import { PutBuilder } from './put.ts';
+import type { Seen } from './turn.ts';
 import { comparison } from './txn.ts';
 
 /**
@@ -45,12 +46,15 @@ export async function update(
   const { requestPut: created } = expiring.op();
   const key = space.full(name);
   const limits = calls.limits(options);
-  for (let tries = 1; ; tries++) {
-    const [kv] = (await calls.before(calls.unary('/v3/kv/range', { key }, limits))).kvs;
-    const current = kv ? new KeyValue(kv, space) : null;
-    const next = await updater(current);
-    if (next === undefined) return current;
-    const value = next === null ? null : bytesOf(next);
+  const read = async (): Promise<Seen> => {
+    const { header, kvs } = await calls.before(calls.unary('/v3/kv/range', { key }, limits));
+    return { revision: header?.revision ?? 0, kv: kvs[0] };
+  };
+  // The other calls in the line use the same version, and the caller may change the bytes.
+  const copyOf = ({ kv }: Seen) =>
+    kv ? new KeyValue({ ...kv, key: bytesOf(key), value: bytesOf(kv.value) }, space) : null;
+  /** @returns null after a conflict */
+  const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);
     const put = keepsLease ? { key, ignoreLease: true } : created;
     const success: Init<RequestOp>[] = [
@@ -60,15 +64,37 @@ export async function update(
     if (!keepsLease && (ttl || expiresAt)) success.push({ requestRange: { key, keysOnly: true } });
     const compare = [comparison(key, 'Mod', '==', kv?.modRevision ?? 0)];
     const txn = await callWithDeadlines(calls, '/v3/kv/txn', { compare, success }, limits);
-    if (txn.succeeded) {
-      const modRevision = txn.header?.revision ?? 0;
-      const { createRevision = modRevision, version = 0 } = kv ?? {};
-      const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
-      const written = { key, createRevision, modRevision, version: version + 1, lease };
-      return value && new KeyValue({ ...written, value }, space);
+    if (!txn.succeeded) return null;
+    const revision = txn.header?.revision ?? 0;
+    const { createRevision = revision, version = 0 } = kv ?? {};
+    const { lease = 0n } = txn.responses[1]?.responseRange?.kvs[0] ?? kv ?? {};
+    const written = { key, createRevision, modRevision: revision, version: version + 1, lease };
+    return { revision, kv: value ? { ...written, value } : undefined };
+  };
+  const turn = calls.turn(key, limits);
+  try {
+    let seen = await turn.read(read());
+    for (let conflicts = 0; ; ) {
+      const current = copyOf(seen);
+      const next = await updater(current);
+      if (next === undefined) return current;
+      const value = next === null ? null : bytesOf(next);
+      const newer = await turn.take();
+      if (newer) {
+        seen = newer;
+        continue;
+      }
+      const written = await write(seen, value);
+      if (written) {
+        turn.wrote(written);
+        return copyOf(written);
+      }
+      const pauseMs = Calls.pauseMs(++conflicts);
+      if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
+      await sleep(pauseMs, limits.signal, calls.closed);
+      seen = await turn.read(read());
     }
-    const pauseMs = Calls.pauseMs(tries);
-    if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
-    await sleep(pauseMs, limits.signal, calls.closed);
+  } finally {
+    turn.end();
   }
 }

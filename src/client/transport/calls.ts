@@ -26,6 +26,7 @@ import {
   withOutcome,
 } from '../error.ts';
 import { Floor } from '../floor.ts';
+import { type Lines, Turn } from '../kv/turn.ts';
 import { randomLeaseId } from '../lease_id.ts';
 import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
 import type { CallOptions, FreshnessOptions, WriteOptions } from '../options.ts';
@@ -87,6 +88,7 @@ export interface Settings {
   /** The clock of the leases. */
   readonly clock: Clock;
   readonly floor?: Floor;
+  readonly lines?: Lines;
   readonly defaults?: FreshnessOptions;
   readonly isInWorker?: boolean;
   /** Of a named cluster: its path, and the calls to its deployment by HTTP. */
@@ -112,6 +114,7 @@ export class Calls {
   readonly #timeoutMs: number;
   readonly #requireLeader: boolean;
   readonly #named: Settings['named'];
+  readonly #lines: Lines;
   readonly #dependents = new Dependents();
   readonly #closed = new AbortController();
   /** The last error. */
@@ -133,6 +136,7 @@ export class Calls {
     this.#timeoutMs = settings.timeoutMs;
     this.#requireLeader = settings.requireLeader;
     this.#named = settings.named;
+    this.#lines = settings.lines ?? new Map();
     this.#keyPrefix = settings.idempotency === false ? null : '';
   }
 
@@ -314,6 +318,11 @@ export class Calls {
       hangUp.done();
     }
     yield* this.stream(path, request, { ...options, ...limits }, true);
+  }
+
+  /** The place of an update among this client's others of the key. The caller must end it. */
+  turn(key: Uint8Array, limits: Limits): Turn {
+    return new Turn(this.#lines, `${this.#named?.path ?? ''} ${key}`, limits, this.closed);
   }
 
   /** Exponential backoff with jitter, so that clients do not retry in step. */

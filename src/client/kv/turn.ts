@@ -1,0 +1,178 @@
+import type { KeyValue } from '../../shared/api/gen/messages.ts';
+import { deadlineExceeded } from '../error.ts';
+import { HangUp, type Limits, nowMs, sleep } from '../limits.ts';
+
+/** The time of a turn besides its function. The platform may have ended the holder's request. */
+const TURN_MS = 1_000;
+/** Each waiter also checks by a timer. The pause grows with the line, so the checks stay few. */
+const CHECK_MS = 25;
+const CHECK_MS_PER_WAITER = 5;
+/** A request that the platform has ended never leaves its line. */
+const LINE_MS_MAX = 60_000;
+
+/** A key as it was at a revision. */
+export interface Seen {
+  readonly revision: number;
+  readonly kv: KeyValue | undefined;
+}
+
+/** The open updates of one key. */
+interface Line {
+  calls: number;
+  joinedMs: number;
+  /** The newest that one of them has read or written. */
+  newest: Seen | null;
+  holder: { readonly turn: Turn; readonly sinceMs: number; readonly forMs: number } | null;
+  readonly waiting: Set<Turn>;
+}
+
+/** By cluster and key. The line that was joined last is last. */
+export type Lines = Map<string, Line>;
+
+/**
+ * The updates of one key by one client write one at a time, because they would only defeat each
+ * other. Each learns what the one before has written, so it needs no second read. An update that
+ * changes nothing takes no turn. Turns only save conflicts: each write still has its comparison.
+ *
+ * Several requests may share a client. So a waiter relies on no other call: that one may never
+ * end, and its promise does not wake a Durable Object in `blockConcurrencyWhile`.
+ */
+export class Turn {
+  readonly #lines: Lines;
+  readonly #name: string;
+  readonly #line: Line;
+  readonly #limits: Limits;
+  readonly #closed: AbortSignal;
+  /** What the function of the update has got, and when. */
+  #seen: Seen = { revision: 0, kv: undefined };
+  #seenMs = 0;
+  #hasWritten = false;
+  /** The holder had nothing to write, so this call may have nothing either. */
+  #isDismissed = false;
+  #wake = (): void => {};
+
+  constructor(lines: Lines, name: string, limits: Limits, closed: AbortSignal) {
+    const line = lines.get(name) ?? newLine();
+    line.calls++;
+    line.joinedMs = nowMs();
+    lines.delete(name);
+    for (const [other, { joinedMs }] of lines) {
+      if (nowMs() < joinedMs + LINE_MS_MAX) break;
+      lines.delete(other);
+    }
+    lines.set(name, line);
+    this.#lines = lines;
+    this.#name = name;
+    this.#line = line;
+    this.#limits = limits;
+    this.#closed = closed;
+  }
+
+  /** Awaits a read that the caller has just sent. */
+  async read(reading: Promise<Seen>): Promise<Seen> {
+    const before = this.#line.newest;
+    const seen = await reading;
+    // It is newer than what was known before it began, even if a restore has lowered the revision.
+    if (this.#line.newest === before) this.#line.newest = seen;
+    else this.#share(seen);
+    return this.#use(seen);
+  }
+
+  /**
+   * Waits until this call may write.
+   * @returns null, or a newer version, of which the function must compute the value first
+   * @throws when the limits end
+   */
+  async take(): Promise<Seen | null> {
+    const line = this.#line;
+    const forMs = TURN_MS + 2 * (nowMs() - this.#seenMs);
+    const patienceMs = (this.#limits.deadlineMs - nowMs()) / 3;
+    this.#isDismissed = false;
+    while (line.holder?.turn !== this && !this.#isDismissed) {
+      const { holder } = line;
+      if (nowMs() >= this.#limits.deadlineMs) throw deadlineExceeded('none');
+      if (holder && nowMs() < holder.sinceMs + Math.min(holder.forMs, patienceMs)) {
+        await this.#wait();
+      } else {
+        line.holder = { turn: this, sinceMs: nowMs(), forMs };
+      }
+    }
+    line.waiting.delete(this);
+    const newer = this.#newer;
+    if (newer) return this.#use(newer);
+    return this.#isDismissed ? this.take() : null;
+  }
+
+  wrote(seen: Seen): void {
+    this.#hasWritten = true;
+    this.#share(seen);
+  }
+
+  end(): void {
+    const line = this.#line;
+    line.waiting.delete(this);
+    if (--line.calls === 0 && this.#lines.get(this.#name) === line) this.#lines.delete(this.#name);
+    if (line.holder && line.holder.turn !== this) return;
+    // A call that has less time left than this would only begin a write of unknown outcome.
+    const neededMs = line.holder ? Math.min(TURN_MS, 2 * (nowMs() - line.holder.sinceMs)) : 0;
+    line.holder = null;
+    for (const turn of this.#hasWritten ? [] : line.waiting) {
+      if (!turn.#newer) continue;
+      turn.#isDismissed = true;
+      line.waiting.delete(turn);
+      turn.#wake();
+    }
+    for (const turn of line.waiting) {
+      line.waiting.delete(turn);
+      if (turn.#limits.deadlineMs > nowMs() + neededMs) return turn.#wake();
+    }
+  }
+
+  /** The key had this version at some moment after the call's own read, so the call may use it. */
+  get #newer(): Seen | null {
+    const { newest } = this.#line;
+    const { revision, kv } = this.#seen;
+    const differs = newest?.kv?.modRevision !== kv?.modRevision;
+    return newest && newest.revision > revision && differs ? newest : null;
+  }
+
+  #share(seen: Seen): void {
+    if (seen.revision > (this.#line.newest?.revision ?? 0)) this.#line.newest = seen;
+  }
+
+  #use(seen: Seen): Seen {
+    this.#seen = seen;
+    this.#seenMs = nowMs();
+    return seen;
+  }
+
+  async #wait(): Promise<void> {
+    const { signal, deadlineMs } = this.#limits;
+    const { size } = this.#line.waiting.add(this);
+    const pauseMs = (CHECK_MS + CHECK_MS_PER_WAITER * size) * (0.5 + Math.random() / 2);
+    const over = new HangUp(Infinity, signal, this.#closed);
+    // Two promises: once another object has resolved one, the timer could not resolve it any more.
+    const woken = new Promise<void>((resolve) => {
+      if (mayWakeOthers()) this.#wake = resolve;
+    });
+    try {
+      await Promise.race([woken, sleep(Math.min(pauseMs, deadlineMs - nowMs()), over.signal)]);
+    } finally {
+      over.abort(0);
+    }
+  }
+}
+
+function newLine(): Line {
+  return { calls: 0, joinedMs: 0, newest: null, holder: null, waiting: new Set() };
+}
+
+/** Without this flag, a Worker would continue the woken call in the wrong request. */
+function mayWakeOthers(): boolean {
+  const { Cloudflare } = globalThis as {
+    Cloudflare?: { compatibilityFlags?: Record<string, boolean> };
+  };
+  return (
+    !Cloudflare || !!Cloudflare.compatibilityFlags?.['handle_cross_request_promise_resolution']
+  );
+}
