@@ -59,14 +59,14 @@ export async function contend<T>(
       await awaitRevocation(lease.revoke({ timeoutMs: REVOKE_MS }), limits);
       const hasWorked = tries > 1 && calls.clusterId !== 0n;
       const mayPass = mayWinLater(error) || (hasWorked && isIntercepted(error));
-      if (nowMs() >= deadlineMs || !mayPass) throw error;
+      if (nowMs() >= deadlineMs || !mayPass || lease.isTurnedAway) throw error;
       const leftMs = deadlineMs - nowMs();
-      // A crowd that asks again and again leaves the member no time to pass the lock on. Only one
-      // that arrived at once has leases, and its queue may be short again soon.
+      // A crowd that asks again and again leaves the member no time to pass the lock on.
       const isCrowded = isOverloaded(error) && leftMs < Infinity;
-      if (isCrowded && !lease.isGranted) throw error;
-      const pauseMs = isCrowded ? (leftMs * (1 + Math.random())) / 4 : Calls.pauseMs(tries, error);
+      const crowdedMs = isCrowded ? (leftMs * (1 + Math.random())) / 8 : 0;
+      const pauseMs = Math.max(crowdedMs, Calls.pauseMs(tries, error));
       await sleep(Math.min(pauseMs, leftMs), signal, calls.closed);
+      if (isCrowded && pauseMs >= leftMs) throw error;
     } finally {
       hangUp.done();
     }

@@ -20,6 +20,9 @@ const RENEWALS_PER_TTL = 3;
  */
 const MARGIN_MS_MAX = 500;
 
+/** If so many new leases expire before the client hears of them, the time to live is too short. */
+const GRANTS_MAX = 3;
+
 /** How a client uses a lease. */
 export interface LeaseOptions {
   /** Whether the client renews the lease from its first use on, until it is released or revoked. */
@@ -54,6 +57,7 @@ export class Lease {
   /** Until when the lease certainly exists. */
   #livesUntilMs = 0;
   #contender: Contender | undefined;
+  #isTurnedAway = false;
   /** The key of the lock or the leadership that the lease holds. */
   #held: { readonly key: Uint8Array; readonly createRevision: number } | null = null;
 
@@ -155,9 +159,9 @@ export class Lease {
     this.#end(new EtcdLeaseInvalidError('the lease was revoked'));
   }
 
-  /** @internal */
-  get isGranted(): boolean {
-    return this.#isGranted;
+  /** @internal Whether a queue in a lasting overload has refused the contender. */
+  get isTurnedAway(): boolean {
+    return this.#isTurnedAway;
   }
 
   /** @internal Like `grant`, but a crowded queue may refuse its contender before any write. */
@@ -195,36 +199,46 @@ export class Lease {
   async #grant(signal: AbortSignal): Promise<void> {
     const { clock } = this.#calls;
     const limits = { signal, deadlineMs: Infinity };
-    if (!this.#isGranted) {
-      const requestedMs = clock.nowMs();
-      try {
-        // The client chooses the id, so that it can repeat a grant whose outcome is unknown.
-        const request = {
-          ID: this.id,
-          TTL: Math.ceil(this.#ttlSeconds),
-          contender: this.#contender,
-        };
-        const options = { ...limits, idempotent: true };
-        const { TTL, error } = await this.#calls.unary('/v3/lease/grant', request, options);
-        if (error) throw errorOf(Code.resourceExhausted, error);
-        this.#extend(requestedMs, TTL);
-      } catch (error) {
-        const isOurs = isError(error, CLIENT_ERRORS.leaseExists);
-        if (!isOurs) throw error;
-      }
+    for (let grants = 1; ; grants++) {
+      if (!this.#isGranted) await this.#create(limits);
+      // The time to live of a lease that existed before, or that took long, is partly over.
+      if (clock.nowMs() < this.#renewalMs || (await this.#tryRenew(limits)) > 0) break;
+      // A repeated grant gets the first one's success, even if that lease has expired. The caller
+      // has never had it, so it gets a new one with the same id.
+      if (this.#isGranted || grants === GRANTS_MAX) throw this.#end(new EtcdLeaseInvalidError());
     }
-    // The time to live of a lease that existed before, or that took long, is partly over.
-    if (clock.nowMs() >= this.#renewalMs) await this.#renew(limits);
     this.#isGranted = true;
     if (this.#mustStart) void this.#keepAlive();
     this.#mustStart = false;
   }
 
+  async #create(limits: Limits): Promise<void> {
+    const requestedMs = this.#calls.clock.nowMs();
+    try {
+      // The client chooses the id, so that it can repeat a grant whose outcome is unknown.
+      const request = { ID: this.id, TTL: Math.ceil(this.#ttlSeconds), contender: this.#contender };
+      const options = { ...limits, idempotent: true };
+      const { TTL, error, mayRetry } = await this.#calls.unary('/v3/lease/grant', request, options);
+      this.#isTurnedAway = Boolean(error) && !mayRetry;
+      if (error) throw errorOf(Code.resourceExhausted, error);
+      this.#extend(requestedMs, TTL);
+    } catch (error) {
+      const isOurs = isError(error, CLIENT_ERRORS.leaseExists);
+      if (!isOurs) throw error;
+    }
+  }
+
   async #renew(limits: Limits): Promise<number> {
+    const ttlSeconds = await this.#tryRenew(limits);
+    if (ttlSeconds <= 0) throw this.#end(new EtcdLeaseInvalidError());
+    return ttlSeconds;
+  }
+
+  /** @returns the time to live, which is not positive if the lease has ended */
+  async #tryRenew(limits: Limits): Promise<number> {
     const requestedMs = this.#calls.clock.nowMs();
     const { TTL } = await this.#calls.first('/v3/lease/keepalive', { ID: this.id }, limits);
-    if (TTL <= 0) throw this.#end(new EtcdLeaseInvalidError());
-    this.#extend(requestedMs, TTL);
+    if (TTL > 0) this.#extend(requestedMs, TTL);
     return TTL;
   }
 

@@ -106,25 +106,57 @@ it.each(['lock', 'election'])(
   },
 );
 
-it.each(['lock', 'election'])('a crowded %s refuses a contender by one call', async (kind) => {
-  await using site = await open({ crowdWaitersMin: 2 });
+/** Whether the queue of `a` tells a contender to ask again. */
+async function isPutOff(site: Site, timeoutMs: number): Promise<boolean | undefined> {
+  const request = { TTL: 60, contender: { name: Uint8Array.of(97), timeoutMs } };
+  return (await site.hurry(site.client(ROOT).call('/v3/lease/grant', request))).mayRetry;
+}
+
+/** Three contenders wait behind a holder, and a handover takes 10 s. */
+async function crowded(kind: string) {
+  const site = await open({ crowdWaitersMin: 2 });
   const enter = (etcd: Etcd, timeoutMs = 0) =>
     kind === 'lock'
       ? etcd.lock('a').ttl(3_600).acquire({ timeoutMs })
       : etcd.election('a', 3_600).campaign('', { timeoutMs });
   const etcd = site.client(ROOT);
   const winners: AsyncDisposable[] = [];
-  for (let i = 0; i < 6; i++)
+  for (let i = 0; i < 7; i++)
     enter(etcd).then(
       (won) => winners.push(won),
       () => {},
     );
-  for (const at of [0, 1]) {
+  for (const at of [0, 1, 2]) {
     await site.clock.advance(10_000);
     await winners[at]?.[Symbol.asyncDispose]();
   }
   await site.clock.advance(100);
-  expect(winners).toHaveLength(3);
+  expect(winners).toHaveLength(4);
+  return { site, etcd, enter, winners, [Symbol.asyncDispose]: () => site[Symbol.asyncDispose]() };
+}
+
+it.each(['lock', 'election'])('a contender that a %s has put off asks again', async (kind) => {
+  await using rig = await crowded(kind);
+  const { site, enter, winners } = rig;
+  const paths: string[] = [];
+  const fetch: Site['binding']['fetch'] = async (input, init) => {
+    const response = await site.binding.fetch(input, init);
+    if (paths.push(new URL(String(input)).pathname) !== 2) return response;
+    for (let at = 3; at < 7; at++) {
+      await vi.waitUntil(() => winners[at], { interval: 1, timeout: 10_000 });
+      await winners[at]?.[Symbol.asyncDispose]();
+    }
+    return response;
+  };
+  await using _ = await enter(site.client({ ...ROOT, binding: { fetch } }), 10_000);
+  expect(paths.slice(1, 3)).toEqual(['/v3/lease/grant', '/v3/lease/grant']);
+});
+
+it.each(['lock', 'election'])('an overloaded %s refuses a contender by one call', async (kind) => {
+  await using rig = await crowded(kind);
+  const { site, etcd, enter } = rig;
+  expect(await isPutOff(site, 10_000)).toBe(true);
+  await site.clock.advance(5_000);
   const paths: string[] = [];
   await expect(enter(recording(site, paths)(), 10_000)).rejects.toMatchObject({
     message: expect.stringContaining('outlasts the timeout'),
@@ -177,7 +209,7 @@ it('a lock forgets the pace of an earlier overload, although its queue was never
   });
   const crowd = Array.from({ length: 24 }, () => visit(0));
   await site.clock.advance(5_500);
-  await expect(site.hurry(visit(5_000))).rejects.toThrow('outlasts');
+  expect(await isPutOff(site, 5_000)).toBe(true);
   await site.hurry(Promise.all(crowd));
   holdMs = 20;
   await site.clock.advance(1_100);

@@ -28,7 +28,7 @@ export function leaseService(member: RunningMember, crowds: Crowds): Route[] {
     unary(Lease.method.leaseGrant, async ({ ID, TTL, contender }, context) => {
       const refusal = contender && crowds.refusalOfLease(contender.name, contender.timeoutMs);
       // Not as the call's error, which a client would repeat as often as any other refusal.
-      if (refusal) return { header: member.header(), error: refusal.message };
+      if (refusal) return { header: member.header(), ...refusal };
       return grantLease(member, ID, TTL, context);
     }),
     unary(Lease.method.leaseRevoke, (value, context) =>

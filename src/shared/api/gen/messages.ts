@@ -194,6 +194,7 @@ export interface LeaseGrantResponse {
   readonly ID: bigint;
   readonly TTL: number;
   readonly error: string;
+  readonly mayRetry?: boolean;
 }
 /** etcdserverpb.LeaseRevokeRequest */
 export interface LeaseRevokeRequest {
@@ -857,7 +858,7 @@ WatchResponse header=1?@ResponseHeader watch_id=2n created=3t canceled=4t compac
 Event type=1#EventEventType kv=2?@KeyValue prev_kv=3?@KeyValue
 LeaseGrantRequest TTL=1n ID=2i contender=1000?@Contender
 Contender name=1b timeout_ms=2n
-LeaseGrantResponse header=1?@ResponseHeader ID=2i TTL=3n error=4s
+LeaseGrantResponse header=1?@ResponseHeader ID=2i TTL=3n error=4s may_retry=1000?t
 LeaseRevokeRequest ID=1i
 LeaseRevokeResponse header=1?@ResponseHeader
 LeaseKeepAliveRequest ID=1i

@@ -31,7 +31,7 @@ export const MESSAGE_OUTLINES: Readonly<Record<string, string>> = {
   'etcdserverpb.WatchResponse': '1:header:etcdserverpb.ResponseHeader 2:watch_id:int64 3:created:bool 4:canceled:bool 5:compact_revision:int64 6:cancel_reason:string 7:fragment:bool 11:events:mvccpb.Event:repeated',
   'etcdserverpb.LeaseGrantRequest': '1:TTL:int64 2:ID:int64 1000:contender:etcdserverpb.Contender',
   'etcdserverpb.Contender': '1:name:bytes 2:timeout_ms:uint32',
-  'etcdserverpb.LeaseGrantResponse': '1:header:etcdserverpb.ResponseHeader 2:ID:int64 3:TTL:int64 4:error:string',
+  'etcdserverpb.LeaseGrantResponse': '1:header:etcdserverpb.ResponseHeader 2:ID:int64 3:TTL:int64 4:error:string 1000:may_retry:bool',
   'etcdserverpb.LeaseRevokeRequest': '1:ID:int64',
   'etcdserverpb.LeaseRevokeResponse': '1:header:etcdserverpb.ResponseHeader',
   'etcdserverpb.LeaseKeepAliveRequest': '1:ID:int64',

@@ -1,27 +1,73 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FakeEnvironment, settled } from '../../../../../test/support/member/fake_environment.ts';
-import { ERRORS } from '../../../../shared/api/errors/error.ts';
 import { utf8 } from '../../../../shared/lib/bytes.ts';
-import { messageOf } from '../../../../shared/lib/error.ts';
 import { Crowds } from './lock_crowds.ts';
 
-it.each([
-  ['a slow crowd', 1_000, 10, 2_000, 10_000, ERRORS.slowQueue[1]],
-  ['a slow crowd, without a deadline', 1_000, 10, 2_000, null, 'admitted'],
-  ['a crowd that has just come', 1_000, 10, 500, 10_000, 'admitted'],
-  ['a fast crowd', 1_000, 500, 2_000, 10_000, 'admitted'],
-  ['a crowd behind one holder', 1_000, 0, 2_000, 10_000, 'admitted'],
-  ['a crowd that came with its holder', 1_000, 1, 2_000, 10_000, 'admitted'],
-  ['a short queue', 100, 1, 2_000, 10_000, 'admitted'],
-])('a contender meets %s', async (_, length, wins, afterMs, timeoutMs, expected) => {
+const NAME = utf8('a');
+const each = (count: number, ms: number): number[] => Array(count).fill(ms);
+
+/** A queue of this length, after handovers that took these times. */
+async function queueAfter(length: number, handoversMs: readonly number[]) {
   const environment = new FakeEnvironment();
   const crowds = new Crowds(environment);
-  for (let i = 0; i < length; i++) {
-    void crowds.admit(utf8('a'), null, () => new Promise<void>((win) => i < wins && win()));
+  const wins: (() => void)[] = [];
+  for (let i = 0; i <= length + handoversMs.length; i++) {
+    void crowds.admit(NAME, null, () => new Promise<void>((win) => wins.push(win)));
   }
-  await settled();
-  environment.advance(afterMs);
-  const ask = (name: string) =>
-    crowds.admit(utf8(name), timeoutMs, async () => 'admitted').catch(messageOf);
-  expect([await ask('a'), await ask('b')]).toEqual([expected, 'admitted']);
+  for (const [at, ms] of [0, ...handoversMs].entries()) {
+    environment.advance(ms);
+    wins[at]?.();
+    await settled();
+  }
+  const ask = (timeoutMs: number) => {
+    const refusal = crowds.refusalOfLease(NAME, timeoutMs);
+    return refusal ? (refusal.mayRetry ? 'later' : 'refused') : 'admitted';
+  };
+  return { environment, crowds, ask };
+}
+
+it.each([
+  ['a slow crowd', 1_000, each(10, 200), 10_000, false],
+  ['a slow crowd, without a deadline', 1_000, each(10, 200), null, true],
+  ['a crowd that has just come', 1_000, each(10, 50), 10_000, true],
+  ['a fast crowd', 1_000, each(300, 5), 10_000, true],
+  ['a crowd behind one holder', 1_000, [30_000], 10_000, true],
+  ['a crowd after a crashed holder', 400, [30_000, 25], 60_000, true],
+  ['a crowd after several', 400, [25, 30_000, 30_000, 25, 25, 10_000, 25], 60_000, true],
+  ['a slow crowd after a crashed holder', 400, [30_000, 500, 500], 60_000, false],
+  ['a crowd that was slow', 400, [...each(20, 1_000), ...each(40, 20)], 10_000, true],
+  ['a short queue', 100, each(10, 1_000), 10_000, true],
+])('a contender meets %s', async (_, length, handoversMs, timeoutMs, isAdmitted) => {
+  const { crowds } = await queueAfter(length, handoversMs);
+  const ask = (name: string) => crowds.admit(utf8(name), timeoutMs, async () => true).catch(String);
+  expect(await ask('a')).toEqual(isAdmitted || expect.stringContaining('outlasts the timeout'));
+  expect(await ask('b')).toBe(true);
+});
+
+describe('a queue of 8 s that has refused a contender', () => {
+  async function refusing(timeoutMs: number) {
+    const queue = await queueAfter(400, each(100, 20));
+    expect(queue.ask(timeoutMs)).toBe('later');
+    return queue;
+  }
+
+  it('at first admits whoever has the time, and lets the others ask again', async () => {
+    const { environment, ask } = await refusing(7_000);
+    environment.advance(3_000);
+    expect([ask(10_000), ask(4_000)]).toEqual(['admitted', 'later']);
+  });
+
+  it('is kept short once the overload lasts, until it is over', async () => {
+    const { environment, ask } = await refusing(7_000);
+    environment.advance(3_500);
+    expect(ask(10_000)).toBe('refused');
+    environment.advance(10_000);
+    expect(ask(10_000)).toBe('admitted');
+  });
+
+  it('does not judge a patient contender by impatient ones', async () => {
+    const { environment, ask } = await refusing(1_000);
+    environment.advance(600);
+    expect([ask(1_000), ask(10_000), ask(7_000)]).toEqual(['refused', 'admitted', 'later']);
+  });
 });

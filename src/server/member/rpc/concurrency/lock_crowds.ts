@@ -4,22 +4,39 @@ import { limits } from '../../../../shared/config.ts';
 import { mapKey } from '../../../../shared/lib/bytes.ts';
 import type { MemberEnvironment } from '../../environment.ts';
 
+/** The pace of a queue is that of so many handovers. */
+const HANDOVERS = 128;
+
+/** A handover that takes so many times as long as the median is a pause, such as after a crash. */
+const PAUSE_FACTOR = 16;
+
+/** It begins with a refusal, and ends when the timeouts of all refused contenders have passed. */
+interface Overload {
+  /** Of the contender that was refused first. */
+  readonly timeoutMs: number;
+  /** Until then it may be a burst. */
+  readonly lastsFromMs: number;
+  endsMs: number;
+}
+
 /** The calls for one name at this member. */
 interface Crowd {
   calls: number;
-  /** When the queue was last short outside an overload, and how many calls have won since. */
+  /** When the queue was last short outside an overload. */
   sinceMs: number;
-  wins: number;
-  overloadEndsMs: number;
+  /** When it last moved, and how long the latest handovers took. */
+  movedMs: number;
+  readonly handoversMs: number[];
+  overload: Overload | null;
 }
 
 /**
  * Refuses a contender whose deadline would pass in a long queue, because it would cost two writes
  * for nothing. A lock must keep its order, so unlike a line it can refuse only on arrival.
  *
- * An overload begins with a refusal. It ends when the queue is empty, or when the timeout of the
- * last refused contender has passed. Meanwhile a queue that refusals have shortened keeps its pace:
- * without one it would admit everybody, and their writes would leave no time for handovers.
+ * A burst looks like the beginning of an overload, and its own writes slow the handovers. So at
+ * first a refused contender may ask again. In an overload that lasts, it may not, and the queue is
+ * kept short, so that it ends soon after the load.
  */
 export class Crowds {
   readonly #clock: Pick<MemberEnvironment, 'nowMs'>;
@@ -30,44 +47,65 @@ export class Crowds {
   }
 
   /** Stricter than `admit`, so that a contender that gets its lease also gets its place. */
-  refusalOfLease(name: Uint8Array, timeoutMs: number): EtcdError | null {
-    const crowd = this.#crowds.get(mapKey(name));
+  refusalOfLease(name: Uint8Array, timeoutMs: number): { error: string; mayRetry: boolean } | null {
+    const [crowd, nowMs] = [this.#crowds.get(mapKey(name)), this.#clock.nowMs()];
     if (!crowd) return null;
-    const isOverloaded = this.#clock.nowMs() < crowd.overloadEndsMs;
-    return this.#refusal(crowd, timeoutMs, isOverloaded ? SHARE_AFTER_REFUSAL : 1);
+    const overload = overloadOf(crowd, timeoutMs, nowMs);
+    const isLasting = overload !== null && nowMs >= overload.lastsFromMs;
+    if (!refuses(crowd, timeoutMs, isLasting ? SHARE_AFTER_REFUSAL : 1, nowMs)) return null;
+    return { error: EtcdError.of('slowQueue').message, mayRetry: !isLasting };
   }
 
   /** @throws EtcdError */
   async admit<T>(name: Uint8Array, timeoutMs: number | null, win: () => Promise<T>): Promise<T> {
     const [key, nowMs] = [mapKey(name), this.#clock.nowMs()];
-    const crowd = this.#crowds.get(key) ?? { calls: 0, sinceMs: nowMs, wins: 0, overloadEndsMs: 0 };
-    const refusal = timeoutMs !== null && this.#refusal(crowd, timeoutMs);
-    if (refusal) throw refusal;
-    const isCalm = crowd.calls < limits.crowdWaitersMin && nowMs >= crowd.overloadEndsMs;
-    if (isCalm) Object.assign(crowd, { sinceMs: nowMs, wins: 0 });
+    const crowd = this.#crowds.get(key) ?? newCrowd(nowMs);
+    if (timeoutMs !== null && refuses(crowd, timeoutMs, 1, nowMs)) throw EtcdError.of('slowQueue');
+    const isCalm = crowd.calls < limits.crowdWaitersMin && !overloadOf(crowd, 0, nowMs);
+    if (isCalm) crowd.sinceMs = nowMs;
     this.#crowds.set(key, crowd);
     // The first one may win at once, and is told so only when a burst has followed it.
     const isHandover = crowd.calls++ > 0;
     try {
       const victory = await win();
-      if (isHandover) crowd.wins++;
+      const wonMs = this.#clock.nowMs();
+      if (isHandover) crowd.handoversMs.push(wonMs - crowd.movedMs);
+      if (crowd.handoversMs.length > HANDOVERS) crowd.handoversMs.shift();
+      crowd.movedMs = wonMs;
       return victory;
     } finally {
       if (--crowd.calls === 0) this.#crowds.delete(key);
     }
   }
-
-  #refusal(crowd: Crowd, timeoutMs: number, share = 1): EtcdError | null {
-    if (crowd.calls < limits.crowdWaitersMin) return null;
-    const nowMs = this.#clock.nowMs();
-    if (!isTooSlow(crowd, share * timeoutMs, nowMs)) return null;
-    crowd.overloadEndsMs = nowMs + timeoutMs;
-    return EtcdError.of('slowQueue');
-  }
 }
 
-/** A burst is slow only at first, and a queue behind one holder may move at any moment. */
-function isTooSlow({ calls, sinceMs, wins }: Crowd, timeoutMs: number, nowMs: number): boolean {
-  const observedMs = nowMs - sinceMs;
-  return wins > 0 && observedMs > timeoutMs / 8 && (calls * observedMs) / wins > timeoutMs;
+function newCrowd(nowMs: number): Crowd {
+  return { calls: 0, sinceMs: nowMs, movedMs: nowMs, handoversMs: [], overload: null };
+}
+
+/** The refusal of impatient contenders says nothing about one that has much more time. */
+function overloadOf({ overload }: Crowd, timeoutMs: number, nowMs: number): Overload | null {
+  const applies = overload && nowMs < overload.endsMs && timeoutMs <= 2 * overload.timeoutMs;
+  return applies ? overload : null;
+}
+
+/** Records a refusal. @param share of its timeout that the contender may wait */
+function refuses(crowd: Crowd, timeoutMs: number, share: number, nowMs: number): boolean {
+  const waitMs = share * timeoutMs;
+  // A burst is slow only at first.
+  if (crowd.calls < limits.crowdWaitersMin || nowMs - crowd.sinceMs <= waitMs / 8) return false;
+  if (crowd.calls * paceMs(crowd.handoversMs) <= waitMs) return false;
+  const begun = { timeoutMs, lastsFromMs: nowMs + timeoutMs / 2, endsMs: 0 };
+  crowd.overload = overloadOf(crowd, timeoutMs, nowMs) ?? begun;
+  crowd.overload.endsMs = Math.max(crowd.overload.endsMs, nowMs + timeoutMs);
+  return true;
+}
+
+/** The mean time of a handover without pauses. A single one may be a pause, and tells nothing. */
+function paceMs(handoversMs: readonly number[]): number {
+  if (handoversMs.length < 2) return 0;
+  const medianMs = Float64Array.from(handoversMs).sort()[(handoversMs.length - 1) >> 1] as number;
+  // The clock counts whole milliseconds.
+  const usual = handoversMs.filter((ms) => ms <= PAUSE_FACTOR * (medianMs + 1));
+  return usual.reduce((sum, ms) => sum + ms) / usual.length;
 }
