@@ -72,16 +72,17 @@ export function median(values: readonly number[]): number {
 
 /**
  * Runs further seeds for as long as one of the figures is worse, so most scenarios take one.
- * @returns the figures that are worse after all seeds
+ * @param isEnough ends the runs before the last seed
+ * @returns the figures that are worse by all seeds that have run
  */
 export async function judge(
   run: (seed: number) => Promise<Pair>,
   figures: readonly Figure[] = FIGURES,
-  seeds = SEEDS,
+  isEnough = (_worse: readonly Figure[], _pairs: readonly Pair[]) => false,
 ): Promise<{ worse: readonly Figure[]; pairs: readonly Pair[] }> {
   const pairs: Pair[] = [];
   let worse = figures;
-  while (worse.length > 0 && pairs.length < seeds) {
+  while (worse.length > 0 && pairs.length < SEEDS && !isEnough(worse, pairs)) {
     pairs.push(await run(pairs.length + 1));
     worse = worse.filter((figure) => isWorse(figure, samplesOf(pairs, figure)));
   }

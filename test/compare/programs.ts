@@ -1,5 +1,6 @@
 import { renderRows } from '../../bench/table.ts';
-import { FIGURES, type Figure, judge, median, type Pair, samplesOf } from './judge.ts';
+import { acceptance } from './accepted.ts';
+import { FIGURES, type Figure, judge, median, type Pair, SEEDS, samplesOf } from './judge.ts';
 import type { Finding, Part, Sides } from './part.ts';
 import { runScenario } from './run.ts';
 import {
@@ -21,7 +22,14 @@ export function programs(workload?: WorkloadName): Part {
 }
 
 export async function compareScenario(scenario: Scenario, sides: Sides): Promise<Finding[]> {
-  const { worse, pairs } = await judge(runner(scenario, sides));
+  // An accepted difference needs no more than two seeds, which saves most of the time.
+  const isAccepted = (figure: Figure, pairs: readonly Pair[]) =>
+    acceptance('programs', sides.earlier.name, findingOf(scenario, sides, figure, pairs));
+  const { worse, pairs } = await judge(
+    runner(scenario, sides),
+    FIGURES,
+    (worse, pairs) => pairs.length >= 2 && worse.every((figure) => isAccepted(figure, pairs)),
+  );
   return worse.map((figure) => findingOf(scenario, sides, figure, pairs));
 }
 
@@ -46,8 +54,12 @@ function findingOf(
     text: report(scenario, sides, pairs),
     facts: { ...scenario, earlier: median(earlier), later: median(later) },
     async shrink(isOpen) {
-      const shows = async (smaller: Scenario, seeds?: number) => {
-        const { worse, pairs } = await judge(runner(smaller, sides), [figure], seeds);
+      const shows = async (smaller: Scenario, seeds = SEEDS) => {
+        const { worse, pairs } = await judge(
+          runner(smaller, sides),
+          [figure],
+          (_, { length }) => length >= seeds,
+        );
         const found = findingOf(smaller, sides, figure, pairs);
         return worse.length > 0 && isOpen(found) ? found : null;
       };

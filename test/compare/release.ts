@@ -14,6 +14,7 @@ import type { EtcdKV } from '../../src/client/adapters/kv.ts';
 import type * as client from '../../src/client/index.ts';
 import { THIS_CHECKOUT, type Release as Worker } from '../support/testing/site.ts';
 import { extractSource } from '../upgrade/release.ts';
+import { IsolatePool } from './isolate_pool.ts';
 
 export type Client = typeof client & { readonly EtcdKV: typeof EtcdKV };
 
@@ -24,6 +25,8 @@ export interface Release {
   /** It has `src`, `package.json` and `wrangler.toml`, and finds the packages of this checkout. */
   readonly directory: string;
   readonly worker: Worker;
+  /** The same Worker, which runs faster, for one deployment at a time. */
+  readonly pool: IsolatePool;
   readonly client: Client;
 }
 
@@ -79,5 +82,6 @@ async function buildRelease(directory: string): Promise<Built> {
 
 function loaded(name: string, directory: string, built: Built): Release {
   const worker = new Function(`${built.worker};return loadWorker`)();
-  return { name, directory, worker, client: new Function(`${built.client};return client`)() };
+  const client = new Function(`${built.client};return client`)();
+  return { name, directory, worker, pool: new IsolatePool(built.worker), client };
 }

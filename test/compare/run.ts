@@ -32,7 +32,9 @@ export function runScenario(release: Release, scenario: Scenario, seed: number):
   const { members, peerMs, writeMs } = scenario;
   const conditions = { seed, syncMs: writeMs, syncMsP99: 1.5 * writeMs };
   const options = { members, peerMs, conditions, variables: VARIABLES };
-  return SlowSite.run(release.worker, options, (slow) => new App(slow, release, scenario).run());
+  return SlowSite.run(release.pool.next(), options, (slow) =>
+    new App(slow, release, scenario).run(),
+  );
 }
 
 class App {

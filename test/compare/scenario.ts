@@ -57,9 +57,11 @@ export const PLAIN: Omit<Scenario, 'seed' | 'workload'> = {
   faultMs: 0,
 };
 
-/** These bound the CPU time of a scenario. Three members send heartbeats all the time. */
-const SECONDS_MAX = 45;
-const BYTES_MAX = 2_000_000;
+/** These bound the CPU time of most scenarios. Three members send heartbeats all the time. */
+const SECONDS_MAX = 30;
+const BYTES_MAX = 400_000;
+/** Calls that compete have more ways to go wrong, so their workloads are drawn more often. */
+const COMPETING_WEIGHT = 4;
 
 /** @param only the workload, instead of one that the seed chooses */
 export function drawScenario(seed: number, only?: WorkloadName): Scenario {
@@ -69,21 +71,23 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
   const between = (low: number, high: number) => Math.round(low * (high / low) ** prng.next());
   const drawn = drawWorkload(prng);
   const workload = only ?? drawn;
-  const { ranges, holds } = WORKLOADS[workload];
+  const { ranges, holds, competes } = WORKLOADS[workload];
+  const isRare = () => prng.next() < 0.1;
   const { calls, perSecond } = oneOf<Pick<Scenario, 'calls' | 'perSecond'>>(
-    { calls: oneOf(1, 1, 4), perSecond: 0.03 },
-    { calls: between(5, 30), perSecond: between(1, 5) },
-    { calls: between(20, 120), perSecond: between(5, 100) },
-    { calls: between(100, 500), perSecond: between(8, 40) },
-    { calls: prng.next() < 0.1 ? between(500, 1_000) : between(2, 150), perSecond: null },
+    { calls: oneOf(1, 1, 3), perSecond: 0.03 },
+    { calls: between(4, 15), perSecond: between(1, 5) },
+    { calls: competes || isRare() ? between(50, 400) : between(8, 40), perSecond: between(8, 50) },
+    { calls: isRare() ? between(200, 1_000) : between(2, 60), perSecond: null },
   );
-  const stored = ranges ? between(100, 1_000) * oneOf(1, 10) : oneOf(0, 30, 300);
+  const stored = ranges ? between(100, 500) * oneOf(1, 10) : oneOf(0, 10, 100);
+  const bytesMax = isRare() ? 10 * BYTES_MAX : BYTES_MAX;
   const valueBytes = oneOf(10, 100, between(100, 10_000), between(1_000, 300_000));
   const keys = oneOf(1, 1, between(2, 300));
   const fault = oneOf<Scenario['fault']>(
     ...(['none', 'none', 'none', 'lost response', 'stall', 'deploy'] as const),
     ...(holds ? (['crashed holder', 'crashed holder', 'crashed holder'] as const) : []),
   );
+  const outageMs = oneOf(0, between(1_000, 9_000));
   const isFar = prng.next() < 0.3;
   return {
     seed,
@@ -92,10 +96,10 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
     perSecond,
     keys,
     stored,
-    valueBytes: Math.min(valueBytes, Math.floor(BYTES_MAX / (calls + stored + keys))),
+    valueBytes: Math.min(valueBytes, Math.floor(bytesMax / (calls + stored + keys))),
     patienceMs: holds ? oneOf(0, 10_000, 60_000, 60_000) : 0,
     own: oneOf('nothing', 'nothing', 'client', 'isolate'),
-    members: oneOf(1, 3),
+    members: oneOf(1, 1, 3),
     cluster: oneOf('default', 'default', 'named'),
     isCold: oneOf(false, true),
     gatewayMs: isFar ? between(60, 300) : between(2, 30),
@@ -104,16 +108,13 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
     startMs: oneOf(0, between(20, 900)),
     fault,
     faultAt: fault === 'none' ? 0 : oneOf(0, Math.floor(10 * prng.next()) / 10),
-    faultMs:
-      { stall: between(500, 20_000), 'lost response': oneOf(0, between(500, 8_000)) }[
-        fault as string
-      ] ?? 0,
+    faultMs: fault === 'stall' ? between(500, 20_000) : fault === 'lost response' ? outageMs : 0,
   };
 }
 
 function drawWorkload(prng: Prng): WorkloadName {
-  const names = Object.entries(WORKLOADS).flatMap(([name, { weight = 1 }]) =>
-    Array<WorkloadName>(weight).fill(name as WorkloadName),
+  const names = Object.entries(WORKLOADS).flatMap(([name, { competes }]) =>
+    Array<WorkloadName>(competes ? COMPETING_WEIGHT : 1).fill(name as WorkloadName),
   );
   return names[Math.floor(prng.next() * names.length)] as WorkloadName;
 }

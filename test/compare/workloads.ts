@@ -24,8 +24,8 @@ export interface Workload {
   holds?(call: Call): Promise<Lease>;
   /** It reads ranges of the stored keys, so their number matters. */
   readonly ranges?: true;
-  /** How often it is drawn. Calls that compete with each other have more ways to go wrong. */
-  readonly weight?: number;
+  /** Its calls wait for each other, or defeat each other. */
+  readonly competes?: true;
 }
 
 /** The prefixes of the keys that exist before the first call. */
@@ -43,7 +43,6 @@ const workloads = {
   },
   put: { run: ({ etcd, key, value }) => etcd.put(key, value) },
   'get-and-put': {
-    weight: 2,
     run: async ({ etcd, key }) => etcd.put(key, (await etcd.get(key)) ?? ''),
   },
   'bounded-get': { run: ({ etcd, key }) => etcd.get(key).options({ maxStalenessMs: 5_000 }) },
@@ -64,7 +63,7 @@ const workloads = {
     },
   },
   update: {
-    weight: 5,
+    competes: true,
     run: ({ etcd, key, id, value }) => etcd.update(key, (kv) => `${kv?.version} ${id} ${value}`),
   },
   cart: {
@@ -107,7 +106,7 @@ const workloads = {
   count: { ranges: true, run: ({ etcd }) => etcd.getAll().prefix(STORED).count() },
   queue: {
     ranges: true,
-    weight: 4,
+    competes: true,
     async run({ etcd, id, value }) {
       await etcd.put(STORED + id, value);
       const [job] = await etcd.getAll().prefix(STORED).sort('Create', 'Ascend').limit(1).kvs();
@@ -124,7 +123,7 @@ const workloads = {
     },
   },
   lock: {
-    weight: 5,
+    competes: true,
     holds: holdsLock,
     run: ({ etcd, key, patience, sleep }) =>
       etcd.lock(`lock/${key}`).do(() => sleep(WORK_MS), patience),
@@ -148,7 +147,6 @@ const workloads = {
     },
   },
   election: {
-    weight: 2,
     async holds({ etcd, key }) {
       // A candidate is a key with a lease below the name of the election.
       const lease = etcd.lease(10);
@@ -163,7 +161,6 @@ const workloads = {
     },
   },
   register: {
-    weight: 2,
     async run({ etcd, id, value, sleep }) {
       const lease = etcd.lease(5);
       await lease.put(id, value);
