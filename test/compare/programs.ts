@@ -3,13 +3,7 @@ import { acceptance } from './accepted.ts';
 import { FIGURES, type Figure, judge, median, type Pair, SEEDS, samplesOf } from './judge.ts';
 import type { Finding, Part, Sides } from './part.ts';
 import { runScenario } from './run.ts';
-import {
-  describeScenario,
-  drawScenario,
-  PLAIN,
-  type Scenario,
-  simplifications,
-} from './scenario.ts';
+import { describeScenario, drawScenario, type Scenario, shrinkSteps } from './scenario.ts';
 import type { WorkloadName } from './workloads.ts';
 
 /** Programs that use the client. @param workload the only one to draw */
@@ -73,23 +67,6 @@ function findingOf(
     },
   };
   return finding;
-}
-
-/** Simplifies one condition after the other. @returns ever simpler scenarios that fail */
-export async function shrinkSteps(
-  scenario: Scenario,
-  fails: (scenario: Scenario) => Promise<boolean>,
-): Promise<Scenario[]> {
-  const steps: Scenario[] = [];
-  for (const name of Object.keys(PLAIN) as (keyof typeof PLAIN)[]) {
-    let open = simplifications(steps.at(-1) ?? scenario, name);
-    for (let next = open.shift(); next; next = open.shift()) {
-      if (!(await fails(next))) continue;
-      steps.push(next);
-      open = simplifications(next, name).slice(-1);
-    }
-  }
-  return steps;
 }
 
 /** The scenario, each figure with its range over the seeds, and the errors of the first seed. */

@@ -127,8 +127,25 @@ export function describeScenario(scenario: Scenario): string {
   return JSON.stringify(Object.fromEntries(own));
 }
 
+/** Simplifies one condition after the other. @returns ever simpler scenarios that fail */
+export async function shrinkSteps(
+  scenario: Scenario,
+  fails: (scenario: Scenario) => Promise<boolean>,
+): Promise<Scenario[]> {
+  const steps: Scenario[] = [];
+  for (const name of Object.keys(PLAIN) as (keyof typeof PLAIN)[]) {
+    let open = simplifications(steps.at(-1) ?? scenario, name);
+    for (let next = open.shift(); next; next = open.shift()) {
+      if (!(await fails(next))) continue;
+      steps.push(next);
+      open = simplifications(next, name).slice(-1);
+    }
+  }
+  return steps;
+}
+
 /** The ways to make one condition simpler, the boldest first. */
-export function simplifications(scenario: Scenario, name: keyof typeof PLAIN): Scenario[] {
+function simplifications(scenario: Scenario, name: keyof typeof PLAIN): Scenario[] {
   const [value, plain] = [scenario[name], PLAIN[name]];
   if (value === plain) return [];
   const isSize = (name === 'calls' || name === 'stored') && scenario[name] > 3;
