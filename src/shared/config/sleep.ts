@@ -49,7 +49,12 @@ export const sleepLimits = {
   followerWakeDelayMs: 2_000,
   /** How long health probes rely on the quorum with which the cluster fell asleep. */
   quorumTrustMs: 5_000,
-  /** How long the cluster sleeps before a member checks it for a client that requires a leader. */
+  /**
+   * The time between the quorum reads of a sleeping member for a request that requires a leader.
+   * The platform evicts the peers after ten seconds, and their next start would read rows.
+   */
+  quorumReadMs: 9_000,
+  /** How long the cluster sleeps before a member wakes it for a WebSocket that requires a leader. */
   quorumCheckMs: 10_000,
   /**
    * The longest time between checks for a WebSocket that requires a leader. Each check keeps the

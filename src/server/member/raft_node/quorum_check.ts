@@ -1,4 +1,4 @@
-import { limits } from '../../../shared/config.ts';
+import { limits, requestTimeoutMs } from '../../../shared/config.ts';
 import { BinaryReader, BinaryWriter } from '../../../shared/lib/binary.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Part } from '../part.ts';
@@ -9,8 +9,11 @@ export type Waiting = 'request' | 'socket';
 
 /**
  * A sleeping member hears nothing, whether its peers are well or not. So it relies on the quorum
- * with which it fell asleep for a short time only, and while a client requires a leader, it wakes
- * the cluster to check. A member that is cut off then loses its leader as if it had been awake.
+ * with which it fell asleep for a short time only, and while a client requires a leader, it checks.
+ * A member that is cut off then wakes, and loses its leader as if it had been awake.
+ *
+ * A request keeps the member in memory, so it checks by a timer and a quorum read, which leave
+ * the cluster asleep. A socket needs an alarm, which wakes it.
  */
 export class QuorumCheck implements Part {
   readonly tasks = {
@@ -24,6 +27,7 @@ export class QuorumCheck implements Part {
   #hasNewClient = false;
   /** Null while the heartbeats check the quorum. */
   #checkMs: number | null = null;
+  #cancelRead = (): void => {};
 
   constructor(environment: MemberEnvironment, node: Node) {
     this.#environment = environment;
@@ -46,23 +50,37 @@ export class QuorumCheck implements Part {
   /** Repeats the check for a client. @returns a function that ends this */
   repeatFor(waiting: Waiting): () => void {
     this.#waiting[waiting]++;
-    return () => void this.#waiting[waiting]--;
+    return () => {
+      this.#waiting[waiting]--;
+      if (this.#waiting.request === 0) this.#cancelRead();
+    };
   }
 
   resume(): void {
     this.#checkMs = null;
+    this.#cancelRead();
   }
 
   suspend(): void {
     this.#confirmedMs = this.#environment.nowMs();
     const { request, socket } = this.#waiting;
     if (request + socket === 0 || this.#isSoleVoter) return;
+    if (request > 0) this.#readLater();
+    if (socket === 0) return;
     const nowMs = this.#environment.wallClockMs();
     const { quorumCheckMs, quorumCheckMsMax } = limits;
     // Checks for sockets become rare in an idle cluster, whose members would otherwise never rest.
-    const idleMs = request > 0 ? 0 : nowMs - this.#idleSinceMs(nowMs);
+    const idleMs = nowMs - this.#idleSinceMs(nowMs);
     this.#checkMs =
       nowMs + Math.min(Math.max(quorumCheckMs, Math.floor(idleMs / 2)), quorumCheckMsMax);
+  }
+
+  #readLater(): void {
+    const environment = this.#environment;
+    this.#cancelRead = environment.setTimer(() => {
+      this.#readLater();
+      this.#node.barrier(requestTimeoutMs(environment.config.electionTimeoutMs), () => {}, true);
+    }, limits.quorumReadMs);
   }
 
   /** When the cluster first slept after the last revision and the last new client. */

@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { settled } from '../../../../../test/support/member/fake_environment.ts';
 import { FakeMember } from '../../../../../test/support/member/fake_member.ts';
 import { suspend } from '../../../../../test/support/member/tasks.ts';
@@ -378,11 +378,15 @@ describe('a lock', () => {
     member.fakeNode.peers.push('2', '3');
     await lock(1n);
     const waiting = await lock(2n);
-    const dueMs = member.environment.timeMs + limits.quorumCheckMs;
-    expect(suspend(member.quorumCheck)).toBe(dueMs);
+    const barrier = vi.spyOn(member.fakeNode, 'barrier');
+    expect(suspend(member.quorumCheck)).toBeNull();
+    member.environment.advance(limits.quorumReadMs);
+    expect(barrier).toHaveBeenCalledOnce();
     waiting.hangUp();
     await settled();
-    expect(suspend(member.quorumCheck)).toBeNull();
+    barrier.mockClear();
+    member.environment.advance(limits.quorumReadMs);
+    expect(barrier).not.toHaveBeenCalled();
   });
 
   it('has a limited number of waiting clients', async () => {
