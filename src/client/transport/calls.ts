@@ -64,6 +64,9 @@ const CROWDED_TRY_MS_MAX = 60_000;
  */
 const LOGINS_MAX = 4;
 
+/** The streams that follow changes. Their silence tells the caller that nothing has changed. */
+const FOLLOWING_PATHS: readonly StreamPath[] = ['/v3/watch', '/v3/election/observe'];
+
 /** The options of a call, with what the client knows about its method. */
 export interface UnaryOptions extends WriteOptions, Partial<Limits> {
   /** The client may repeat the call although its outcome is unknown. */
@@ -297,7 +300,11 @@ export class Calls {
     try {
       const context = this.#context(token, { ...limits, signal: hangUp.signal });
       const own = { ...context, onSocket: options.onSocket, connectMs };
-      for await (const answer of endpoint.channel.stream(path, encoded, own)) {
+      const open = (requireLeader: boolean) =>
+        endpoint.channel.stream(path, encoded, { ...own, requireLeader });
+      const mayMove = !isLone && !own.requireLeader && FOLLOWING_PATHS.includes(path);
+      const answers = mayMove ? endpoint.follow(open, hangUp) : open(own.requireLeader);
+      for await (const answer of answers) {
         if (late) clearTimeout(late);
         if (this.closed.aborted) throw this.closed.reason;
         if (!('canceled' in answer && answer.canceled)) this.#tokens.accepted();

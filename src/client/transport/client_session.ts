@@ -94,8 +94,8 @@ export class ClientSession extends SessionConnection {
     if (request.length + ENVELOPE_BYTES > SESSION_FRAME_BYTES_MAX) {
       throw errorOf(Code.invalidArgument, `a request of ${request.length} bytes is too large`);
     }
-    const { token, deadlineMs } = context;
-    this.useToken(token);
+    const { deadlineMs } = context;
+    this.useIdentity(context);
     const leftMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - nowMs()));
     const operation = {
       isStream,

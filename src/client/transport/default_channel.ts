@@ -90,7 +90,9 @@ export class DefaultChannel extends HttpChannel {
         this.#hasOpened = true;
         this.#crowdedTries = 0;
         const message = fromJson(requestSchema(path), JSON.parse(request as string));
-        return yield* session.stream(path, session.encode(path, message), context);
+        // A replica cannot tell whether the cluster has a leader.
+        const own = { ...context, requireLeader: context.requireLeader && !session.isAtReplica };
+        return yield* session.stream(path, session.encode(path, message), own);
       }
       if (!isHold && this.#crowdedTries-- > 0) {
         await sleepBy(this.#clock, CROWDED_PAUSE_MS * Math.random(), over.signal);

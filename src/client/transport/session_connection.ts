@@ -123,10 +123,10 @@ export class SessionConnection {
     return this.#operations.size;
   }
 
-  /** The server executes the next operations under this token. */
-  useToken(token: string | null): void {
-    if (token === this.#identity.token) return;
-    this.#identity = { ...this.#identity, token };
+  /** The server executes the next operations with this identity. Open ones keep theirs. */
+  useIdentity({ token, requireLeader }: SessionIdentity): void {
+    if (token === this.#identity.token && requireLeader === this.#identity.requireLeader) return;
+    this.#identity = { token, requireLeader };
     this.#flush();
     this.#hello();
   }

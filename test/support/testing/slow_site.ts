@@ -16,6 +16,7 @@ import { AwakeTime } from './awake_time.ts';
 import { type Release, Site } from './site.ts';
 
 const ROUND_TRIP_MS = 10;
+const LOST = 'Network connection lost.';
 const DAY_MS = 86_400_000;
 
 type Env = { readonly MEMBER: MemberNamespace };
@@ -59,6 +60,8 @@ export class SlowSite {
   /** A gateway knows only what it has learnt with its environment. The keys are its options. */
   #gateways = new WeakMap<object, Env>();
   #isolates = 0;
+  #cutOff = 'none';
+  readonly #peerSockets: WeakRef<WebSocket>[] = [];
 
   private constructor(release: Release, options: SlowOptions) {
     const { members = 3, variables, conditions, peerMs = ROUND_TRIP_MS } = options;
@@ -140,6 +143,12 @@ export class SlowSite {
     this.#storageOf(`edgetcd/${member}`).inject({ stallMs, error: null });
   }
 
+  /** The member loses its peers, but not its clients. All links between members close once. */
+  cutOff(member: string): void {
+    this.#cutOff = `edgetcd/${member}`;
+    for (const socket of this.#peerSockets.splice(0)) socket.deref()?.close(1001);
+  }
+
   /** The next request finds a gateway that knows nothing, as in a new isolate. */
   forget(): void {
     this.#gateways = new WeakMap();
@@ -203,7 +212,7 @@ export class SlowSite {
         gate ??= slow.#gateOf(ctx);
         slow.#members.add(module);
         started = slow.startMs > 0 ? slow.sleep(slow.startMs) : null;
-        super(ctx, slow.#distant(env, gate));
+        super(ctx, slow.#distant(env, gate, name));
       }
     }
     for (const method of [...CALLS, 'fetch', 'alarm']) {
@@ -281,7 +290,7 @@ export class SlowSite {
     });
   }
 
-  #distant(env: Env, gate: OutputGate | null): Env {
+  #distant(env: Env, gate: OutputGate | null, from = ''): Env {
     const roundTripMs = gate ? this.#peerMs : this.gatewayMs;
     const MEMBER = distantNamespace(env.MEMBER, {
       created: () => {},
@@ -291,8 +300,9 @@ export class SlowSite {
       arrives: (object) => {
         const error = this.refuse(object);
         if (error) throw error;
+        if (gate && [from, object].includes(this.#cutOff)) throw new Error(LOST);
       },
-      opened: () => {},
+      opened: (socket) => void (gate && this.#peerSockets.push(new WeakRef(socket))),
       isRefused: () => false,
       passesSockets: false,
     });

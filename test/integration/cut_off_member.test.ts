@@ -1,0 +1,124 @@
+import { describe, expect, it } from 'vitest';
+import { Etcd, type EtcdOptions } from '../../src/client/index.ts';
+import { socketOpenerOf } from '../../src/client/transport/socket.ts';
+import { must } from '../../src/shared/lib/assert.ts';
+import { releaseOf } from '../support/testing/site.ts';
+import { SlowSite } from '../support/testing/slow_site.ts';
+
+const release = await releaseOf();
+const IDLE_MS = 180_000;
+const NEVER_ASLEEP = { EDGETCD_QUIESCE_AFTER: '0' };
+
+const run = (variables: Record<string, string>, program: (slow: SlowSite) => Promise<void>) =>
+  SlowSite.run(release, { variables }, program);
+
+/** A client with an endpoint for each of these members. */
+function clientOf({ site }: SlowSite, members: readonly string[], options: EtcdOptions): Etcd {
+  const fetch: typeof site.binding.fetch = (url, init) => {
+    const headers = new Headers(init?.headers as HeadersInit);
+    const { hostname, pathname, search } = new URL(`${url}`);
+    headers.set('x-etcd-endpoint', hostname);
+    return site.binding.fetch(`http://etcd${pathname}${search}`, { ...init, headers });
+  };
+  const endpoints = members.map((member) => `http://${member}`);
+  const webSocket = socketOpenerOf({ fetch });
+  return new Etcd({ endpoints, fetch, webSocket, clock: site.clock, ...options });
+}
+
+async function founded(slow: SlowSite): Promise<string[]> {
+  const etcd = slow.site.client();
+  await etcd.put('key', 'first');
+  await slow.sleep(2_000);
+  return slow.roles(etcd);
+}
+
+/** What the iterable has yielded so far. It ends with its client. */
+function collect<T>(source: AsyncIterable<T>, text: (each: T) => string): string[] {
+  const seen: string[] = [];
+  const read = async () => {
+    for await (const each of source) seen.push(text(each));
+  };
+  read().catch((error) => seen.push(`${error}`));
+  return seen;
+}
+
+const valuesOf = async (etcd: Etcd, from = 0) =>
+  collect(await etcd.watch().key('key').startRevision(from).create(), ({ kv }) => kv.string());
+
+describe.each<EtcdOptions>([{}, { transport: 'fetch' }, { transport: 'session' }])(
+  '%j',
+  (options) => {
+    it.each([
+      ['leader', 0, NEVER_ASLEEP, 6_000],
+      ['follower', 1, NEVER_ASLEEP, 6_000],
+      ['sleeping leader', 0, {}, 26_000],
+      ['sleeping follower', 1, {}, 26_000],
+    ])('watches, views and observers leave a %s without peers', (_, place, variables, withinMs) =>
+      run(variables, async (slow) => {
+        const others = await founded(slow);
+        const cut = must(others.splice(place, 1)[0], 'a member');
+        using etcd = clientOf(slow, [cut, ...others], options);
+        using writer = clientOf(slow, others, {});
+        const campaign = await writer.election('job', 600).campaign('old');
+        const values = await valuesOf(etcd);
+        const leaders = collect(etcd.election('job').observe(), (kv) => kv.string());
+        const view = await etcd.view('');
+        const unsubscribe = view.subscribe(() => {});
+        await slow.sleep(15_000);
+        slow.cutOff(cut);
+        const over = slow.sleep(withinMs);
+        for (const value of ['a', 'b']) await writer.put('key', value);
+        await campaign.proclaim('new');
+        await over;
+        expect([values, leaders]).toEqual([
+          ['a', 'b'],
+          ['old', 'new'],
+        ]);
+        expect(view.getSnapshot().get('key')?.string()).toBe('b');
+        unsubscribe();
+      }),
+    );
+
+    it('a watch stays at the only endpoint, and costs an idle cluster nothing', () =>
+      run({}, async (slow) => {
+        const [, follower = ''] = await founded(slow);
+        using etcd = clientOf(slow, [follower], options);
+        const values = await valuesOf(etcd);
+        await slow.sleep(30_000);
+        slow.calls.length = 0;
+        await slow.sleep(120_000);
+        expect([values, slow.calls]).toEqual([[], []]);
+      }));
+
+    it('a watch begins while no endpoint has a leader, and goes on where one appears', () =>
+      run(NEVER_ASLEEP, async (slow) => {
+        const [leader = '', follower = '', last = ''] = await founded(slow);
+        slow.cutOff(follower);
+        for (const member of [leader, last]) slow.site.object(member).stop();
+        await slow.sleep(5_000);
+        using etcd = clientOf(slow, [follower, leader, last], options);
+        const values = await valuesOf(etcd, 1);
+        await slow.sleep(25_000);
+        expect(values).toEqual(['first']);
+        expect(await etcd.get('key').serializable().string()).toBe('first');
+        for (const member of [leader, last]) slow.site.object(member).start();
+        using writer = clientOf(slow, [leader, last], {});
+        await writer.put('key', 'next');
+        await slow.sleep(12_000);
+        expect(values).toEqual(['first', 'next']);
+      }));
+
+    it('an idle cluster sleeps under a watch with three endpoints', () =>
+      run({}, async (slow) => {
+        using etcd = clientOf(slow, await founded(slow), options);
+        await valuesOf(etcd);
+        await slow.sleep(IDLE_MS);
+        const { awakeMs, rowsWritten } = slow;
+        await slow.sleep(IDLE_MS);
+        // A stream over HTTP keeps its own member in memory. A wake in each check would write 200 rows.
+        const inMemoryMs = options.transport === 'fetch' ? IDLE_MS : 0;
+        expect(slow.awakeMs - awakeMs).toBeLessThan(inMemoryMs + IDLE_MS / 20);
+        expect(slow.rowsWritten - rowsWritten).toBeLessThan(40);
+      }));
+  },
+);
