@@ -12,7 +12,7 @@ import type { Commands } from '../command.ts';
 import { FORMATS, OPERATOR_TOKEN_FLAG, SNAPSHOT_FLAGS } from '../global_flags.ts';
 import { commandFor } from '../shell_word.ts';
 import { DeploymentClient } from '../snapshot/deployment_client.ts';
-import { findBackup, isOwnBackup } from '../snapshot/find_backup.ts';
+import { findBackup, isOwnBackup, mayBeOwnFile } from '../snapshot/find_backup.ts';
 import { lossNotice } from '../snapshot/loss_notice.ts';
 import { findLostWorker } from '../snapshot/lost_worker.ts';
 import { openSnapshot } from '../snapshot/open_snapshot.ts';
@@ -140,8 +140,7 @@ async function restoreFile(run: Run, path: string): Promise<void> {
     const { mtimeMs: atMs, size: bytes } = statSync(path);
     run.console.line(`${path}: ${snapshot.title}`);
     run.console.line(`the file has ${summaryText({ revision: snapshot.revision, atMs, bytes })}`);
-    const isOwn = (statuses: Statuses) =>
-      statuses.some((it) => it.cluster && it.cluster === snapshot.info?.cluster);
+    const isOwn = (statuses: Statuses) => mayBeOwnFile(snapshot.info, statuses);
     await replace(run, snapshot, isOwn, () => lossNotice(snapshot, run.bumpRevision));
   } finally {
     snapshot.close();

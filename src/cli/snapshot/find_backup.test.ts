@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { BackupList } from '../../shared/api/backup/backup.ts';
 import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
-import { findBackup } from './find_backup.ts';
+import { findBackup, mayBeOwnFile } from './find_backup.ts';
 import { newRestoreId } from './restore_deployment.ts';
 
 const old = { name: 'old', atMs: 1, state: 'r5-a' };
@@ -82,4 +82,16 @@ it('returns to the history before a restore only to repeat that restore', () => 
   };
   expect(after('own').name).toBe('own');
   expect(() => after('older')).toThrow('ambiguous');
+});
+
+it.each([
+  [{ cluster: 'now', saver: 'b' }, { saver: 'a', restoredBy: null }, true],
+  [{ cluster: 'old', saver: 'a' }, { saver: 'a', restoredBy: null }, true],
+  [{ cluster: 'old', saver: 'b' }, { saver: 'a', restoredBy: 'r' }, false],
+  [{ cluster: 'old' }, { saver: 'a', restoredBy: 'r' }, true],
+  [{ cluster: 'old', saver: 'a' }, { restoredBy: 'r' }, true],
+  [{ cluster: 'old' }, { saver: 'a', restoredBy: null }, false],
+])('a file with %j may be that of a member with %j: %s', (head, status, isOwn) => {
+  const info = { version: '', revision: 1, index: 1, term: 1, ...head };
+  expect(mayBeOwnFile(info, [{ cluster: 'now', ...status } as RestoreStatus])).toBe(isOwn);
 });

@@ -1,6 +1,7 @@
 import { StartError } from '../../node/common/start_error.ts';
 import { type Backup, type BackupList, revisionOf } from '../../shared/api/backup/backup.ts';
 import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import type { SnapshotInfo } from '../../shared/api/backup/snapshot_file.ts';
 import { isRestoredFrom } from './restore_deployment.ts';
 import { backupText } from './summaries.ts';
 
@@ -77,6 +78,19 @@ export function isOwnBackup(lists: readonly BackupList[], { name, owner }: Backu
   return lists.some(
     ({ backups, replaced = [], self = owner }) =>
       [...backups, ...replaced].some((each) => each.name === name) && (!owner || owner === self),
+  );
+}
+
+/**
+ * False if the file's head shows that another cluster has saved it. Each restore changes the id, and
+ * earlier releases recorded nothing else. @param info undefined for a file of etcd
+ */
+export function mayBeOwnFile(info: SnapshotInfo | undefined, statuses: readonly RestoreStatus[]) {
+  if (info === undefined) return false;
+  return statuses.some(
+    ({ cluster, saver, restoredBy }) =>
+      cluster === info.cluster ||
+      (saver && info.saver ? saver === info.saver : restoredBy !== null),
   );
 }
 

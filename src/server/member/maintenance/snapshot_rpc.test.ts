@@ -89,6 +89,7 @@ describe('the Snapshot RPC', () => {
     expect(info).toEqual({
       version: ETCD_VERSION,
       cluster: 'cafe',
+      saver: expect.stringMatching(/^[0-9a-f]{16}$/),
       revision: 41,
       index: 41,
       term: 1,

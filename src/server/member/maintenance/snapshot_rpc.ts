@@ -1,5 +1,6 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { sha256 } from '@noble/hashes/sha2.js';
+import { saverOf } from '../../../shared/api/backup/backup.ts';
 import {
   framedChunk,
   type SnapshotInfo,
@@ -73,16 +74,25 @@ export interface OpenSnapshotFile {
  * `whenWhole` of the node. @throws EtcdError
  */
 export function openSnapshotFile(
-  { identity }: Pick<MemberEnvironment, 'identity'>,
+  environment: Pick<MemberEnvironment, 'identity' | 'config' | 'backupOwner'>,
   node: Node,
   hash: FileHash,
 ): OpenSnapshotFile {
   const { machine } = node;
+  const { identity, config } = environment;
+  const saver = saverOf(environment.backupOwner(config.jurisdiction), config.cluster);
   const opened = node.guard(() => {
     const snapshot = machine.openSnapshot();
     const { index, term } = snapshot;
     const { revision } = machine;
-    const info = { version: ETCD_VERSION, cluster: identity.clusterId, revision, index, term };
+    const info = {
+      version: ETCD_VERSION,
+      cluster: identity.clusterId,
+      saver,
+      revision,
+      index,
+      term,
+    };
     return { machine, snapshot, file: new SnapshotFile(snapshot, info, hash) };
   });
   if (opened === null) throw EtcdError.of('stopped');

@@ -1,4 +1,4 @@
-import { backupOwner } from '../../../shared/api/backup/backup.ts';
+import { backupOwner, saverOf } from '../../../shared/api/backup/backup.ts';
 import type {
   RestoreStatus,
   RestoreStep,
@@ -87,9 +87,10 @@ export class MemberData {
     return rescueSnapshot(this.#forRescue(this.#open.data));
   }
 
-  #forRescue({ disk, settings: config }: OpenData): RescueEnvironment {
+  #forRescue({ disk, settings: config, bindings }: OpenData): RescueEnvironment {
     const { after: setTimer, nextSlice } = this.#platform;
-    return { disk, config, server: () => this.#owner.server, setTimer, nextSlice };
+    const saver = () => saverOf(backupOwner(bindings.MEMBER, config.jurisdiction), config.cluster);
+    return { disk, config, saver, server: () => this.#owner.server, setTimer, nextSlice };
   }
 
   get #open(): Opened {
@@ -101,6 +102,7 @@ export class MemberData {
     const { settings: config, bindings, disk } = data;
     const owner = () => backupOwner(bindings.MEMBER, config.jurisdiction);
     const platform = this.#platform;
+    const rescue = this.#forRescue(data);
     return new InPlaceRestore({
       sql: platform.sql,
       disk,
@@ -108,7 +110,8 @@ export class MemberData {
       config,
       bucket: bindings.BACKUPS ?? null,
       clock: { databaseClockMs: databaseClock(platform.sql), setTimer: platform.after },
-      replaced: new ReplacedState(this.#forRescue(data), config.cluster, owner),
+      replaced: new ReplacedState(rescue, config.cluster, owner),
+      saver: rescue.saver,
       membership: () => {
         // A restored cluster counts its entries anew, so any list of a member beats this one.
         const successors = recordedSuccessors(platform.sql);

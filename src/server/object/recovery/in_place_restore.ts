@@ -70,6 +70,7 @@ export interface RestoreEnvironment {
   readonly bucket: BackupBucket | null;
   readonly clock: WaitClock;
   readonly replaced: ReplacedState;
+  saver(): string;
   /** The members of the cluster, and the entry that last changed them. */
   membership(): { readonly members: readonly RestoredMember[]; readonly confIndex: number };
   /** @returns a function that cancels the timer */
@@ -359,6 +360,7 @@ export class InPlaceRestore {
       revision: readMeta(this.#state).revision,
       lastEntry: this.#lastEntry,
       ...(cluster && { cluster }),
+      saver: this.#env.saver(),
       isOut: recordedReason(this.#meta) !== null,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,

@@ -25,6 +25,7 @@ const TORN =
 export interface RescueEnvironment {
   readonly disk: SqlDisk;
   readonly config: Pick<MemberConfig, 'name' | 'electionTimeoutMs'>;
+  saver(): string;
   /** Null while the member does not take part in its cluster. */
   server(): EtcdServer | null;
   setTimer(callback: () => void, ms: number): void;
@@ -122,7 +123,7 @@ async function finishInPlace(env: RescueEnvironment): Promise<void> {
 }
 
 function infoOf(
-  { disk, config }: RescueEnvironment,
+  { disk, config, saver }: RescueEnvironment,
   machine: StateMachine,
   { index, term }: OpenSnapshot,
   committedIndex: number,
@@ -134,7 +135,7 @@ function infoOf(
   const uncommitted = Math.max(0, index - committedIndex);
   const unapplied = index < lastIndex && { unapplied: lastIndex - index };
   const unconfirmed = { member: config.name, uncommitted, writtenMs, ...unapplied };
-  return { version: ETCD_VERSION, cluster, revision, index, term, unconfirmed };
+  return { version: ETCD_VERSION, cluster, saver: saver(), revision, index, term, unconfirmed };
 }
 
 /** Reads the file as fast as its receiver. The hash at the end shows that it is complete. */

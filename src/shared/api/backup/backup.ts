@@ -95,6 +95,14 @@ export function backupOwner(namespace: OwningNamespace, jurisdiction: string | n
   return digestOf(`${namespace.idFromName?.('backups')} ${jurisdiction}`);
 }
 
+/**
+ * Identifies a cluster of a Worker. Unlike its id, that outlasts a restore.
+ * @param owner of its backups @param cluster their folder
+ */
+export function saverOf(owner: string, cluster: string): string {
+  return digestOf(`${owner} ${cluster}`);
+}
+
 /** The owner has no separator, so that an earlier release still finds the backup. */
 const NAME =
   /^.*\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(r\d+-[0-9a-f]+?)([0-9a-f]{16})?\.(\w+)$/;

@@ -75,6 +75,8 @@ export interface RestoreStatus {
   readonly lastEntry?: { readonly term: number; readonly index: number };
   /** The id of the cluster whose log that is. Absent if the member has joined none. */
   readonly cluster?: string;
+  /** As in the snapshots that the member saves. Earlier releases report none. */
+  readonly saver?: string;
   /** The member knows that it may not take part: it was removed, replaced or damaged. */
   readonly isOut?: boolean;
   readonly receivedBytes: number;

@@ -23,6 +23,8 @@ export interface SnapshotInfo {
   readonly version: string;
   /** The cluster's id in hex. */
   readonly cluster: string;
+  /** See `saverOf` in backup.ts. Earlier releases recorded none. */
+  readonly saver?: string;
   readonly revision: number;
   readonly index: number;
   readonly term: number;
