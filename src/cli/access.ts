@@ -1,20 +1,26 @@
+import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { textValue } from '../node/common/flag_values.ts';
-import { projectOf } from '../node/common/wrangler_files.ts';
 import { isOwnerUrl } from '../shared/api/owner_route.ts';
 import { DEFAULT_CLUSTER } from '../shared/api/printed_command.ts';
 import type { CommandLine, Environment } from '../shared/lib/command.ts';
-import { devFolderOf, findDevServers } from './dev_server.ts';
+import { shellWord } from '../shared/lib/shell_word.ts';
+import { findDevServers, type RunningDev } from './dev_server.ts';
 import { badArguments, Exit, Failure } from './failure.ts';
 import { ALL_MEMBERS, variableFor } from './global_flags.ts';
+import { type Choice, chooseTarget, type Doubt, type Facts } from './logins/choose_target.ts';
+import type { Login, Logins, Profile } from './logins/login.ts';
+import { loginsIn, readProfiles, type Scopes } from './logins/profiles.ts';
+import { projectsAround, repositoryOf } from './logins/project.ts';
 import type { Parsed } from './parsed.ts';
-import { currentProfile, loginsOf, namedProfile, type Profile, readProfiles } from './profiles.ts';
 
 /** How to reach a cluster. It has a name if a saved profile is a part of it. */
 export type Access = Profile & {
   readonly name?: string | undefined;
   /** The cluster is that of the `edgetcd dev` in this folder, and replaces this current profile. */
   readonly dev?: { readonly folder: string; readonly hidden: string | undefined };
+  /** Another deployment may be meant, so the command may only read. */
+  readonly doubt?: Doubt | undefined;
   /** A flag or a variable names the deployment or the cluster. */
   readonly isNamed?: boolean;
   /** The name in `--user`. A user from a variable or a profile comes with its password. */
@@ -34,13 +40,13 @@ export function accessOf(line: CommandLine, prefix = ''): Omit<Profile, 'endpoin
   };
 }
 
-type Login = Pick<Profile, 'user' | 'password' | 'password_command' | 'token'>;
+type Credential = Pick<Profile, 'user' | 'password' | 'password_command' | 'token'>;
 
 /**
  * The user or the token that flags and variables name, or null. A flag counts before a variable.
  * @param operatorToken counts before the other variables
  */
-export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Login | null {
+export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Credential | null {
   const [user, password, token] = ['user', 'password', 'token'].map(
     (flag) => line.optional(flag, textValue) ?? undefined,
   );
@@ -52,8 +58,7 @@ export function givenLogin({ line, typed }: Parsed, operatorToken?: string): Log
 }
 
 /**
- * The target of a command: its deployment, cluster and credential. Flags count first, then
- * variables, then the project's `edgetcd dev`, then the current profile.
+ * The target of a command: its deployment, cluster and credential.
  * @param isOperator the command accepts the operator's token also outside of the owner's route
  * @throws Failure
  */
@@ -66,7 +71,7 @@ export function resolveAccess(
   const { cluster: flagged, user: _, password: _password, token: _token, ...tls } = accessOf(line);
   const cluster = flagged === ALL_MEMBERS ? environment[variableFor('cluster')] : flagged;
   if (!cluster) refuseEmpty(environment, 'cluster');
-  const deployment = localOf(parsed, environment) ?? remoteOf(parsed, environment, isOperator);
+  const deployment = deploymentOf(parsed, environment, isOperator);
   const chosen = cluster ?? deployment.cluster;
   return {
     ...deployment,
@@ -87,62 +92,106 @@ function endpointsOf(line: CommandLine): string[] {
   return line.value('endpoints', textValue).split(',').filter(Boolean);
 }
 
-/** The cluster of `edgetcd dev`; null if the command means another one. @throws Failure */
-function localOf(parsed: Parsed, environment: Environment): Access | null {
-  const { line, typed } = parsed;
-  const wanted = line.optional('local', textValue);
-  const rival = ['remote', 'endpoints', 'profile'].find((flag) => typed.has(flag));
-  if (wanted !== null && rival) throw badArguments(`--local and --${rival} exclude each other`);
-  if (wanted === null && (line.isOn('remote') || line.has('profile'))) return null;
-  const folder = devFolderOf(resolve(wanted ?? '.'));
-  const url = wanted === null && line.has('endpoints') ? endpointsOf(line).join() : null;
-  const server = findDevServers(folder).find((each) => url === null || each?.url === url);
-  if (server === undefined && wanted === null) return null;
-  if (!server) {
-    const problem = server === null ? 'is still starting' : 'does not run';
-    const way = 'repeat the command when it is ready, or use --remote for the deployed Worker';
-    throw new Failure(`edgetcd dev ${problem} in ${folder}: ${way}`, Exit.connection);
-  }
-  const isImplied = wanted === null && url === null;
-  if (isImplied) refuseEmpty(environment, 'endpoints', 'profile');
-  const all = isImplied ? readProfiles(environment) : { profiles: {} };
-  const hidden = loginsOf(all, folder).current ?? all.current;
-  // The variables of the shell have the secrets of another cluster.
-  const login = typed.has('user') || typed.has('token') ? givenLogin(parsed) : null;
+/** What the rule needs to know about this machine, for a command in the directory. */
+export function factsOf(environment: Environment, directory = '.', scopes?: Scopes): Facts {
+  const folder = existsSync(directory) ? realpathSync(directory) : resolve(directory);
+  const projects = projectsAround(folder);
+  const folders = projects.length > 0 ? projects.map((it) => it.folder) : [folder];
+  let logins: Logins | undefined;
   return {
-    endpoints: [server.url],
-    ...(login ?? { token: server.token }),
-    dev: { folder, hidden },
+    place: { folder, repository: repositoryOf(folder), projects },
+    logins: () => (logins ??= loginsIn(scopes ?? readProfiles(environment))),
+    devs: findDevServers(folders, environment),
   };
 }
 
 /** @throws Failure */
-function remoteOf(parsed: Parsed, environment: Environment, isOperator: boolean): Access {
-  const { line } = parsed;
-  const { name, profile } = profileOf(line, environment) ?? {};
-  if (!profile && !line.has('endpoints') && line.isOn('remote')) {
+function deploymentOf(parsed: Parsed, environment: Environment, isOperator: boolean): Access {
+  const { line, typed } = parsed;
+  const local = line.optional('local', textValue);
+  const rival = ['remote', 'endpoints', 'profile'].find((flag) => typed.has(flag));
+  if (local !== null && rival) throw badArguments(`--local and --${rival} exclude each other`);
+  const flags = {
+    endpoints: line.has('endpoints') ? endpointsOf(line) : [],
+    profile: line.optional('profile', textValue),
+    isLocal: local !== null,
+    isRemote: local === null && line.isOn('remote'),
+  };
+  const facts = factsOf(environment, local ?? '.');
+  const choice = chooseTarget(flags, facts);
+  const isImplied = !['endpoints', 'profile', 'local'].some((flag) => line.has(flag));
+  if (isImplied && choice.kind !== 'endpoints') refuseEmpty(environment, 'endpoints', 'profile');
+  if (choice.kind === 'dev') {
+    const remote = isImplied ? chooseTarget({ isRemote: true }, facts) : null;
+    return localOf(parsed, choice, remote?.kind === 'login' ? remote.login.name : undefined);
+  }
+  if (choice.kind === 'login') return remoteOf(parsed, environment, isOperator, choice);
+  if (choice.kind !== 'endpoints') throw refusalOf(choice, flags.profile, facts);
+  if (isImplied && flags.isRemote) {
     throw badArguments('--remote needs a login: see edgetcd login --help');
   }
+  return remoteOf(parsed, environment, isOperator, null);
+}
+
+type Kind<K> = Extract<Choice, { kind: K }>;
+
+/** @throws Failure unless the server is ready */
+function localOf(parsed: Parsed, { folder, dev }: Kind<'dev'>, hidden?: string): Access {
+  if (!dev?.server) {
+    const problem = dev === null ? 'does not run' : 'is still starting';
+    const way = 'repeat the command when it is ready, or use --remote for the deployed Worker';
+    throw new Failure(`edgetcd dev ${problem} in ${folder}: ${way}`, Exit.connection);
+  }
+  const { url, token } = dev.server;
+  // The variables of the shell have the secrets of another cluster.
+  const login = parsed.typed.has('user') || parsed.typed.has('token') ? givenLogin(parsed) : null;
+  return { endpoints: [url], ...(login ?? { token }), dev: { folder, hidden } };
+}
+
+function remoteOf(
+  parsed: Parsed,
+  environment: Environment,
+  isOperator: boolean,
+  choice: Kind<'login'> | null,
+): Access {
+  const { line } = parsed;
+  const { name, profile } = choice?.login ?? {};
   const endpoints = profile && !line.has('endpoints') ? profile.endpoints : endpointsOf(line);
   // Another Worker's secret in the shell must not replace the one that `login` has saved.
   const isOwner = endpoints.some((url) => isOwnerUrl(url.replace(/\/+$/, '')));
   const takesSecret = isOwner ? profile?.token === undefined : isOperator;
   const secret = takesSecret ? environment['EDGETCD_OPERATOR_TOKEN'] : undefined;
   const { user, password, password_command, token } = givenLogin(parsed, secret) ?? profile ?? {};
-  return { ...profile, name, endpoints, user, password, password_command, token };
+  const login = { user, password, password_command, token };
+  return { ...profile, name, endpoints, ...login, doubt: choice?.doubt };
 }
 
-/**
- * With endpoints from elsewhere the current profile does not count, because its password would go
- * to them. @throws Failure
- */
-function profileOf(line: CommandLine, environment: Environment) {
-  const name = line.optional('profile', textValue);
-  const given = line.has('endpoints') ? endpointsOf(line) : [];
-  if (name === null && given.length > 0) return null;
-  const [all, here] = [readProfiles(environment), projectOf(process.cwd())];
-  if (name !== null) return namedProfile(all, here, name, given);
-  const current = currentProfile(all, here);
-  if (current !== null) refuseEmpty(environment, 'endpoints', 'profile');
-  return current;
+/** The saved login of this name, for a command that changes the logins. @throws Failure */
+export function savedLogin({ line, typed }: Parsed, facts: Facts, name: string): Login {
+  const endpoints = typed.has('endpoints') ? endpointsOf(line) : [];
+  const choice = chooseTarget({ profile: name, endpoints }, facts);
+  if (choice.kind === 'login' && !choice.doubt) return choice.login;
+  throw refusalOf(choice, name, facts);
+}
+
+/** The error for a choice that is no certain login. @param name of the wanted profile */
+function refusalOf(choice: Choice, name: string | null, { logins }: Facts): Failure {
+  if ('doubt' in choice && choice.doubt) {
+    return listOfChoices(choice.doubt, choice.kind === 'refusal' ? choice.dev : undefined);
+  }
+  const known = new Set(logins().saved.map((login) => login.name));
+  const names = [...known].join(', ') || 'none yet: see edgetcd login --help';
+  return badArguments(`there is no profile ${name}; the profiles are ${names}`);
+}
+
+export function listOfChoices({ problem, choices }: Doubt, dev?: RunningDev): Failure {
+  const hasTenant = choices.some(({ profile }) => profile.cluster !== undefined);
+  const lines = choices.map(({ name, project, profile: { endpoints, cluster } }) => {
+    const flags = `--profile ${shellWord(name)} --endpoints ${shellWord(endpoints.join())}`;
+    const more = hasTenant ? ` --cluster ${shellWord(cluster ?? DEFAULT_CLUSTER)}` : '';
+    return `\n  ${project?.folder ?? 'outside of projects'}: ${flags}${more}`;
+  });
+  if (dev) lines.unshift(`\n  edgetcd dev: --local=${shellWord(dev.folder)}`);
+  const way = dev ? 'add the flags of your target' : 'log in here, or add the flags of your target';
+  return badArguments(`${problem}: ${way}${lines.join('')}`);
 }

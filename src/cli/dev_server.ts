@@ -1,6 +1,17 @@
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import { projectOf } from '../node/common/wrangler_files.ts';
+import type { Environment } from '../shared/lib/command.ts';
+import { stateDirectory } from './state_directory.ts';
 
 /** How the commands in a project's folder reach the cluster of an `edgetcd dev`. */
 export interface DevServer {
@@ -9,23 +20,30 @@ export interface DevServer {
   readonly token: string;
 }
 
-/** A running `edgetcd dev`. It has no server while it starts. */
+export interface RunningDev {
+  /** Its project; outside of one, the folder in which it was started. */
+  readonly folder: string;
+  /** Null while it starts. */
+  readonly server: DevServer | null;
+}
+
+/** Earlier releases record no folder. */
 interface Announcement extends Partial<DevServer> {
   readonly pid: number;
+  readonly folder?: string;
 }
 
 /** Each process has a file, so that the end of a second one does not hide the first. */
-const FILE = /^edgetcd-dev(-\d+)?\.json$/;
+const FILE = /^edgetcd-dev(-[\w-]+)?\.json$/;
 /** The file of the server that was ready first, which the commands use. */
 const FIRST = 'edgetcd-dev.json';
 
-/** The folder for which a server runs that was started in this directory. */
-export function devFolderOf(directory: string): string {
-  return projectOf(directory) ?? directory;
-}
-
-/** Beside the local data, which git ignores. */
-const filesOf = (directory: string) => join(devFolderOf(directory), '.wrangler');
+/**
+ * Earlier releases and other users look beside the local data, which git ignores. People delete
+ * that folder to start afresh, so the user's own directory has each announcement too.
+ */
+const besideData = (folder: string) => join(folder, '.wrangler');
+const ofUser = (environment: Environment) => join(stateDirectory(environment), 'dev');
 
 /** Null if the file is missing, or if its process was killed and has left it behind. */
 function read(path: string): Announcement | null {
@@ -38,34 +56,68 @@ function read(path: string): Announcement | null {
   }
 }
 
-/** The servers in the project of this directory, the preferred one first. Null: it is starting. */
-export function findDevServers(directory: string): (DevServer | null)[] {
-  const folder = filesOf(directory);
-  let names: string[];
+function filesIn(directory: string): string[] {
   try {
-    names = readdirSync(folder).filter((name) => FILE.test(name) && name !== FIRST);
+    const names = readdirSync(directory).filter((name) => FILE.test(name) && name !== FIRST);
+    return names.map((name) => join(directory, name));
   } catch {
     return [];
   }
-  // A file may become the first one meanwhile, so that one is read last.
-  const found = [...names, FIRST].flatMap((name) => read(join(folder, name)) ?? []).reverse();
-  const ready = found.flatMap(({ url, token }) => (url && token ? { url, token } : []));
-  return ready.length === 0 && found.length > 0 ? [null] : ready;
+}
+
+/** The servers in these folders, and all others of the user. The preferred one comes first. */
+export function findDevServers(folders: readonly string[], environment: Environment): RunningDev[] {
+  const found = [
+    ...folders.flatMap((folder) => {
+      // A file may become the first one meanwhile, so that one is read last.
+      const paths = [...filesIn(besideData(folder)), join(besideData(folder), FIRST)];
+      return paths
+        .flatMap((path) => read(path) ?? [])
+        .reverse()
+        .map((it) => ({ ...it, folder }));
+    }),
+    ...filesIn(ofUser(environment)).flatMap((path) => read(path) ?? []),
+  ];
+  return found.map(({ folder = '', url, token }) => ({
+    folder,
+    server: url && token ? { url, token } : null,
+  }));
 }
 
 /** Names the server of this process until the process ends. @param server null while it starts */
-export function announceDevServer(directory: string, server: DevServer | null): void {
-  const folder = filesOf(directory);
-  const [first, own] = [join(folder, FIRST), join(folder, `edgetcd-dev-${process.pid}.json`)];
-  const part = `${own}.part`;
-  mkdirSync(folder, { recursive: true });
+export function announceDevServer(
+  directory: string,
+  server: DevServer | null,
+  environment: Environment = process.env,
+): void {
+  const { pid } = process;
+  const folder = realpathSync(projectOf(directory) ?? directory);
+  const id = createHash('sha256').update(folder).digest('hex').slice(0, 16);
+  const first = join(besideData(folder), FIRST);
+  const own = join(besideData(folder), `edgetcd-dev-${pid}.json`);
+  const paths = [own];
+  write(own, { ...server, pid });
+  if (server !== null && (read(first)?.pid ?? pid) === pid) renameSync(own, first);
+  try {
+    // Another process may get the id of a killed one.
+    for (const path of filesIn(ofUser(environment))) if (!read(path)) rmSync(path, { force: true });
+    const lasting = join(ofUser(environment), `edgetcd-dev-${pid}-${id}.json`);
+    write(lasting, { ...server, pid, folder });
+    paths.push(lasting);
+  } catch {
+    // A user in a container may have no home.
+  }
+  process.once('exit', () => {
+    if (read(first)?.pid === pid) paths.push(first);
+    for (const path of paths) rmSync(path, { force: true });
+  });
+}
+
+function write(path: string, announcement: Announcement): void {
+  const part = `${path}.part`;
+  mkdirSync(dirname(path), { recursive: true });
   // An earlier file may have another mode.
   rmSync(part, { force: true });
-  writeFileSync(part, JSON.stringify({ ...server, pid: process.pid }), { mode: 0o600 });
-  renameSync(part, own);
-  if (server !== null && (read(first)?.pid ?? process.pid) === process.pid) renameSync(own, first);
-  process.once('exit', () => {
-    rmSync(own, { force: true });
-    if (read(first)?.pid === process.pid) rmSync(first, { force: true });
-  });
+  writeFileSync(part, JSON.stringify(announcement), { mode: 0o600 });
+  renameSync(part, path);
 }

@@ -4,7 +4,7 @@ import { systemCode } from '../node/common/start_error.ts';
 import { TlsContext } from '../node/tls/tls_context.ts';
 import { DEFAULT_TLS } from '../node/tls/tls_settings.ts';
 import { httpLimits } from '../shared/config/http.ts';
-import type { Profile } from './profiles.ts';
+import type { Profile } from './logins/login.ts';
 import { tlsAdvice } from './tls_advice.ts';
 
 export type Fetch = NonNullable<EtcdOptions['fetch']>;

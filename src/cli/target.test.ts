@@ -7,7 +7,8 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { recordingServer, runHere, scratchDirectory } from '../../test/support/cli/run.ts';
 import { must } from '../shared/lib/assert.ts';
 import type { Environment } from '../shared/lib/command.ts';
-import { loginsOf, type Profile, readProfiles, writeProfiles } from './profiles.ts';
+import type { Profile } from './logins/login.ts';
+import { readProfiles, writeProfiles } from './logins/profiles.ts';
 
 const run = (line: string, environment: Environment = {}, isTTY = false) =>
   runHere(line.split(' '), { environment, isTTY });
@@ -15,7 +16,7 @@ const run = (line: string, environment: Environment = {}, isTTY = false) =>
 /** The variables of a user with this current profile. */
 function withProfile(profile: Profile): Environment {
   const environment = { XDG_CONFIG_HOME: scratchDirectory() };
-  writeProfiles(environment, { current: 'p', profiles: { p: profile } });
+  writeProfiles(environment, new Map([[null, { current: 'p', profiles: { p: profile } }]]));
   return environment;
 }
 
@@ -119,7 +120,7 @@ it('login tries a token and saves it, with the files of TLS', async () => {
   const request = 'POST /clusters/room/v3/maintenance/status';
   const probe = { request: 'GET /edgetcd/version', token: undefined };
   expect(requests).toMatchObject([probe, { request, token: 'secret' }]);
-  expect(loginsOf(readProfiles(environment), process.cwd()).profiles).toEqual({
+  expect(readProfiles(environment).get(process.cwd())?.profiles).toEqual({
     p: { endpoints: [url], cluster: 'room', token: 'secret', cacert },
   });
 });

@@ -59,10 +59,12 @@ export class Task implements Parsed, Streams {
 
   /** @throws Failure */
   targetOf(access: Access): Target {
-    const hidden = this.targets.length === 0 ? access.dev?.hidden : undefined;
-    if (hidden) this.err.line(`edgetcd dev runs here: --remote selects the profile ${hidden}`);
     const target = new Target(access, this);
-    this.targets.push(target);
+    if (this.targets.push(target) > 1) return target;
+    const { dev, doubt } = access;
+    if (dev?.hidden)
+      this.err.line(`edgetcd dev runs here: --remote selects the profile ${dev.hidden}`);
+    if (doubt) this.err.line(`${doubt.problem}, so only reads go to ${target.printed.title}`);
     return target;
   }
 

@@ -1,5 +1,5 @@
 import { CertificateError, UNKNOWN_AUTHORITY } from '../node/tls/certificate_check.ts';
-import type { Profile } from './profiles.ts';
+import type { Profile } from './logins/login.ts';
 
 /** The alerts by which a server rejects the certificate of a client, or its absence. */
 const REJECTED = /alert (certificate \w+|bad certificate|unknown ca|handshake failure)/;

@@ -1,4 +1,5 @@
-import { writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { RECORD_OBJECT } from '../../src/shared/api/clusters/deployment_record.ts';
@@ -48,6 +49,76 @@ describe('a login', () => {
     );
   });
 
+  it('that competes with an earlier one lets commands only read, and lists both', async () => {
+    await using world = new World(product);
+    const [shop, staging] = [await shopIn(world), await world.worker('staging')];
+    await put(staging, 'test');
+    await world.logIn(staging, 'staging', { folder: world.project('apps/store') });
+    await world.type('snapshot a.db');
+    const lines = ['del key', 'del --prefix k --yes', 'lease grant 9', 'lock a', 'user add a:b'];
+    lines.push('cluster create a', 'restore --in-place --snapshot a.db', 'undo 2', 'console');
+    let choices: string[] = [];
+    for (const line of [...lines, `make-mirror ${shop.url}`, 'doctor --thorough']) {
+      const { code, errors } = await world.type(line);
+      choices = errors.match(/--profile \w+ --endpoints \S+/g) ?? [];
+      expect([code > 0, choices.length], line).toEqual([true, 2]);
+    }
+    expect(await world.type('get key')).toMatchObject({ code: 0, output: 'key\ntest\n' });
+    expect([await get(shop), await get(staging)]).toEqual(['paid', 'test']);
+    for (const flags of choices) await world.type(`put key ${flags.split(' ')[1]} ${flags}`);
+    expect([await get(shop), await get(staging)]).toEqual(['prod', 'staging']);
+  });
+
+  it('follows its project to a clone, a worktree and another name, but not to a namesake', async () => {
+    await using world = new World(product);
+    const [shop, blog] = [await shopIn(world), await world.worker('blog')];
+    const [folder = '', namesake = ''] = ['blog', 'other/blog'].map((path) => world.project(path));
+    const git = (cwd: string, line: string) =>
+      execFileSync('git', `-c user.name=a -c user.email=a@example.com ${line}`.split(' '), {
+        cwd,
+        stdio: 'pipe',
+      });
+    for (const [i, each] of [folder, namesake].entries()) {
+      for (const line of ['init', 'add .', `commit --no-gpg-sign -m ${i}`]) git(each, line);
+    }
+    await world.logIn(blog, 'prod', { folder });
+    git(world.home, 'clone blog clone');
+    git(folder, 'worktree add ../tree');
+    cpSync(join(folder, 'wrangler.toml'), join(world.home, 'export/wrangler.toml'));
+    renameSync(folder, `${folder}-2027`);
+    for (const name of ['clone', 'tree', 'export', 'blog-2027']) {
+      await world.type(`put key ${name}`, { folder: join(world.home, name) });
+      expect(await get(blog)).toBe(name);
+    }
+    expect(await world.type('del key', { folder: namesake })).toMatchObject({ code: 128 });
+    expect([await get(shop), await get(blog)]).toEqual(['paid', 'blog-2027']);
+  });
+
+  it('counts in a Worker without members', async () => {
+    await using world = new World(product);
+    const store = await world.worker('store');
+    await world.logIn(store, 'prod', { folder: world.project('apps/store') });
+    const web = { folder: world.project('apps/web', { hasMembers: false }) };
+    for (const line of ['put key 1', 'put key 2 --profile prod']) {
+      expect(await world.type(line, web)).toMatchObject({ code: 0 });
+    }
+    expect((await world.type('profiles', web)).output).toMatch(/^\* prod/);
+  });
+
+  it('outlasts one of 0.4.0, which writes only what it knows', async () => {
+    await using world = new World(product);
+    const [shop, blog] = [await shopIn(world), await world.worker('blog')];
+    const folder = world.project('blog');
+    await world.logIn(blog, 'prod', { folder });
+    const path = join(world.home, 'edgetcd/profiles.json');
+    const { current, profiles } = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ current, profiles }));
+    await world.type('put key 1', { folder });
+    expect([await get(shop), await get(blog)]).toEqual(['paid', '1']);
+    rmSync(path);
+    expect((await world.type('profiles')).output).toBe('');
+  });
+
   it('asks, or says so, before it gives a name to another URL', async () => {
     await using world = new World(product);
     const [shop, blog] = [await shopIn(world), await world.worker('blog')];
@@ -76,6 +147,22 @@ it('the end of a second dev server does not hide the first', async () => {
   );
   await world.type('put key test', { folder });
   expect([await get(shop), await get(local)]).toEqual(['paid', 'test']);
+});
+
+it('a dev server outlasts the local data of its project', async () => {
+  await using world = new World(product);
+  const [shop, local] = [await shopIn(world), await world.worker('dev')];
+  const folder = world.project('shop');
+  const wipe = () => rmSync(join(folder, '.wrangler'), { recursive: true });
+  world.announceDev(folder, null);
+  wipe();
+  expect((await world.type('del key', { folder })).errors).toContain('still starting');
+  world.announceDev(folder, { url: `${local.url}/edgetcd`, token: local.secret });
+  wipe();
+  await world.type('put key test', { folder });
+  expect([await get(shop), await get(local)]).toEqual(['paid', 'test']);
+  world.stopDev();
+  expect((await world.type('get key', { folder })).output).toContain('paid');
 });
 
 it.each(['EDGETCD_NAMED_CLUSTER', 'EDGETCD_PROFILE', 'ETCDCTL_ENDPOINTS'])(
@@ -117,6 +204,27 @@ it("a restore takes another cluster's backup or file only for a named target", a
   expect((await world.type('backups')).output).toMatch(
     /\.snapshot .*\n.*\.replaced .*\(replaced by/s,
   );
+});
+
+it("a cluster's own files restore after any number of restores, and no others do", async () => {
+  await using world = new World(product);
+  const shop = await shopIn(world);
+  const staging = await world.worker('staging', { ETCD_INITIAL_CLUSTER: 'a=do://a' });
+  await world.logIn(staging, 'staging');
+  await put(staging, 'test');
+  await put(shop, 'of the tenant', 'acme');
+  for (const line of ['snapshot staging', 'login --as prod', 'snapshot tenant --cluster acme']) {
+    await world.type(line);
+  }
+  const restore = (file: string) => world.type(`restore --in-place --snapshot ${file}`);
+  for (const [i, file] of ['0', '0', '1', '0', '2'].entries()) {
+    await put(shop, `${i}`);
+    await world.type(`snapshot ${i}`);
+    expect([(await restore(file)).code, await get(shop)]).toEqual([0, file]);
+  }
+  for (const file of ['staging', 'tenant']) {
+    expect((await restore(file)).errors).toContain('--overwrite');
+  }
 });
 
 describe('an edit of ETCD_INITIAL_CLUSTER', () => {

@@ -149,7 +149,7 @@ class Program {
 
   async #toggleDev(): Promise<void> {
     if (this.#dev?.isReady) {
-      this.#world.stopDev(this.#dev.project.folder);
+      this.#world.stopDev();
       this.#dev = null;
       return void this.log.push('dev stops');
     }

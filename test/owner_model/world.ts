@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import timers from 'node:timers/promises';
@@ -19,20 +19,25 @@ import { type Release, releaseOf } from '../support/testing/site.ts';
 
 /** An owner's laptop and account in one process, with one virtual clock. */
 
-type Modules = typeof import('../../src/cli/run.ts') &
+export type Program = typeof import('../../src/cli/run.ts') &
   typeof import('../../src/cli/terminal.ts') &
   typeof import('../../src/cli/dev_server.ts');
 
-export type Product = Modules & { readonly release: Release };
+export type Product = Program & { readonly release: Release };
 export type Variables = Readonly<Record<string, unknown>>;
 
-/** The Worker and the commands of a checkout. */
-export async function loadProduct(checkout: string): Promise<Product> {
+/** The commands of a checkout. */
+export async function loadProgram(checkout: string): Promise<Program> {
   const urlOf = (name: string) => pathToFileURL(resolve(checkout, `src/cli/${name}.ts`)).href;
   const urls = ['run', 'terminal', 'dev_server'].map(urlOf);
   const modules = await Promise.all(urls.map((url) => import(/* @vite-ignore */ url)));
-  const release = withNamespaces(withDigests(await releaseOf(resolve(checkout))));
-  return Object.assign({ release }, ...modules);
+  return Object.assign({}, ...modules);
+}
+
+/** The Worker and the commands of a checkout. */
+export async function loadProduct(checkout: string, worker?: Release): Promise<Product> {
+  const release = withNamespaces(withDigests(worker ?? (await releaseOf(resolve(checkout)))));
+  return { ...(await loadProgram(checkout)), release };
 }
 
 /** Gives each Worker's namespace ids of its own, as the platform does. */
@@ -120,6 +125,8 @@ export interface Typing {
   readonly variables?: Readonly<Record<string, string>>;
   /** The shell is a terminal, at which the user gives this answer. */
   readonly answer?: 'y' | 'n';
+  /** Another release of the program. */
+  readonly program?: Program;
 }
 
 /** It replaces the clocks and the directory of this process, so only one may be open at a time. */
@@ -130,6 +137,8 @@ export class World {
   readonly #product: Product;
   readonly #workers: Worker[] = [];
   readonly #servers: Server[] = [];
+  readonly #variables = { XDG_CONFIG_HOME: this.home, XDG_STATE_HOME: this.home };
+  readonly #devEnds: NodeJS.ExitListener[] = [];
   readonly #real = {
     now: Date.now,
     sleep: timers.setTimeout,
@@ -170,11 +179,13 @@ export class World {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
-  /** @returns the folder of a new project */
-  project(name: string): string {
-    const folder = join(this.home, name);
+  /** @returns the folder of a new project, whose Worker has the last name of the path */
+  project(path: string, { hasMembers = true } = {}): string {
+    const folder = join(this.home, path);
     mkdirSync(join(folder, 'src'), { recursive: true });
-    writeFileSync(join(folder, 'wrangler.toml'), `name = "${name}"\n`);
+    const members = '[[durable_objects.bindings]]\nname = "MEMBER"\nclass_name = "EtcdMember"\n';
+    const text = `name = "${basename(path)}"\n${hasMembers ? members : ''}`;
+    writeFileSync(join(folder, 'wrangler.toml'), text);
     return folder;
   }
 
@@ -183,17 +194,21 @@ export class World {
     // Release 0.4.0 says nothing until it is ready.
     if (server === null && !('findDevServers' in this.#product)) return;
     const earlier = process.listeners('exit');
-    this.#product.announceDevServer(folder, server);
-    for (const each of process.listeners('exit'))
-      if (!earlier.includes(each)) process.off('exit', each);
+    this.#product.announceDevServer(folder, server, this.#variables);
+    for (const each of process.listeners('exit').filter((it) => !earlier.includes(it))) {
+      process.off('exit', each);
+      this.#devEnds.push(each);
+    }
   }
 
-  stopDev(folder: string): void {
-    rmSync(join(folder, '.wrangler'), { recursive: true, force: true });
+  /** Ends every `edgetcd dev`. */
+  stopDev(): void {
+    for (const end of this.#devEnds.splice(0)) end(0);
   }
 
   /** Runs `edgetcd` with these words, which have no spaces, or are in the quotes `$'\x61'`. */
-  async type(line: string, { folder = this.home, variables, answer }: Typing = {}) {
+  async type(line: string, typing: Typing = {}) {
+    const { folder = this.home, variables, answer, program = this.#product } = typing;
     const texts = { output: '', errors: '', text: '' };
     const isTTY = answer !== undefined;
     const sink = (name: 'output' | 'errors') => ({
@@ -203,8 +218,8 @@ export class World {
       },
     });
     const stdin = Object.assign(new PassThrough(), { isTTY }).end(`${answer ?? ''}\n`) as never;
-    const env = { XDG_CONFIG_HOME: this.home, XDG_STATE_HOME: this.home, ...variables };
-    const streams = this.#product.streamsOf({
+    const env = { ...this.#variables, ...variables };
+    const streams = program.streamsOf({
       stdin,
       stdout: sink('output'),
       stderr: sink('errors'),
@@ -213,7 +228,7 @@ export class World {
     const unquoted = (word: string) =>
       word.startsWith("$'") ? `${Buffer.from(word.replace(/[$']|\\x/g, ''), 'hex')}` : word;
     process.chdir(folder);
-    return { code: await this.#product.run(line.split(' ').map(unquoted), streams), ...texts };
+    return { code: await program.run(line.split(' ').map(unquoted), streams), ...texts };
   }
 
   logIn({ url, secret }: Worker, name: string, typing: Typing = {}) {

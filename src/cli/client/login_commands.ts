@@ -1,26 +1,22 @@
 import { resolve } from 'node:path';
 import { endpointOf } from '../../node/common/endpoint_flags.ts';
-import { projectOf } from '../../node/common/wrangler_files.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { DEFAULT_CLUSTER } from '../../shared/api/printed_command.ts';
-import { accessOf, givenLogin } from '../access.ts';
+import { accessOf, factsOf, givenLogin, savedLogin } from '../access.ts';
 import type { Commands } from '../command.ts';
 import { checkOwner, findOwnerRoute } from '../endpoint_advice.ts';
 import { asFailure, badArguments, Exit, Failure } from '../failure.ts';
 import { socketUrl } from '../http_fetch.ts';
+import { chooseTarget } from '../logins/choose_target.ts';
+import { isSameTarget, type Login, type Profile } from '../logins/login.ts';
 import {
-  currentProfile,
-  hasEndpoint,
-  loginsOf,
-  namedProfile,
-  type Profile,
-  type Profiles,
   profilesPath,
   readProfiles,
-  savedProfiles,
-  withLogins,
+  type Scopes,
+  withLogin,
+  withoutLogin,
   writeProfiles,
-} from '../profiles.ts';
+} from '../logins/profiles.ts';
 import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
 import { hasTerminal, isConfirmed, loginOf, readSecret } from '../terminal.ts';
@@ -41,7 +37,7 @@ export const commands: Commands = {
       'It tries the connection first. Without a URL it switches to a profile that exists. A token,',
       'or a password without a command, is saved in a file that only you can read.',
       "At a Worker with the owner's route it asks for EDGETCD_OPERATOR_TOKEN, unless that is set.",
-      "A login in a project's folder belongs to that project.",
+      "A login in a project's folder belongs to that project, and to its clones.",
     ],
     examples: [
       'login https://my-worker.example.workers.dev --as prod',
@@ -64,35 +60,23 @@ export const commands: Commands = {
   },
 };
 
-async function logout({ args, environment, err }: Task): Promise<void> {
+async function logout(task: Task): Promise<void> {
+  const { args, environment, err } = task;
   const [name, ...more] = args;
   if (name === undefined || more.length > 0) throw badArguments('logout needs one profile');
-  let all = readProfiles(environment);
-  const { project } = namedProfile(all, projectOf(process.cwd()), name);
-  // A project may have switched to a profile that belongs to none.
-  for (const each of project === null ? [null, ...Object.keys(all.projects ?? {})] : [project]) {
-    const { current, profiles } = loginsOf(all, each);
-    const { [name]: own, ...others } = profiles;
-    if (each !== project && own !== undefined) continue;
-    all = withLogins(all, each, {
-      current: current === name ? undefined : current,
-      profiles: others,
-    });
-  }
-  writeProfiles(environment, all);
+  const scopes = readProfiles(environment);
+  const login = savedLogin(task, factsOf(environment, '.', scopes), name);
+  writeProfiles(environment, withoutLogin(scopes, login));
   err.line(`the profile ${name} is deleted`);
 }
 
 async function listProfiles({ environment, out }: Task): Promise<void> {
-  const [all, here] = [readProfiles(environment), projectOf(process.cwd())];
-  let current: Profile | undefined;
-  try {
-    current = currentProfile(all, here)?.profile;
-  } catch (error) {
-    // None is current where a command would ask for flags.
-    if (!(error instanceof Failure)) throw error;
-  }
-  for (const { name, project, profile } of savedProfiles(all, here)) {
+  const facts = factsOf(environment);
+  const choice = chooseTarget({ isRemote: true }, facts);
+  const current = choice.kind === 'login' && !choice.doubt ? choice.login.profile : null;
+  const isHere = ({ project }: Login) => project?.folder === facts.place.projects[0]?.folder;
+  const saved = facts.logins().saved.toSorted((a, b) => +isHere(b) - +isHere(a));
+  for (const { name, project, profile } of saved) {
     const { endpoints, cluster, user, read_only } = profile;
     const parts = [
       `${profile === current ? '*' : ' '} ${name}`,
@@ -100,7 +84,7 @@ async function listProfiles({ environment, out }: Task): Promise<void> {
       ...(cluster === undefined ? [] : [`cluster ${cluster}`]),
       ...(user === undefined ? [] : [`user ${user}`]),
       ...(read_only ? ['read-only'] : []),
-      ...(project === null ? [] : [`project ${project}`]),
+      ...(project === null ? [] : [`project ${project.folder}`]),
     ];
     out.line(parts.join('  '));
   }
@@ -113,24 +97,24 @@ async function login(task: Task): Promise<void> {
   if (name === null || urls === '' || more.length > 0) {
     throw badArguments('login needs a URL and --as <profile>');
   }
-  const here = projectOf(process.cwd());
+  const { place } = factsOf(environment);
+  const here = place.projects[0]?.folder ?? null;
   const done = `${name} is the current profile${here === null ? '' : ` in ${here}`}`;
   if (urls === undefined) {
-    const all = readProfiles(environment);
-    namedProfile(all, here, name);
-    writeProfiles(environment, withLogins(all, here, { ...loginsOf(all, here), current: name }));
+    const scopes = readProfiles(environment);
+    const { profile } = savedLogin(task, factsOf(environment, '.', scopes), name);
+    writeProfiles(environment, withLogin(scopes, place, name, profile));
     return err.line(done);
   }
   const endpoints = urls.split(',').map((url) => withSafeScheme(task, url));
   const given = await profileOf(task, endpoints);
   const target = task.targetOf({ ...given, name });
   const profile = (await asOwner(task, target, given)) ?? (await tried(target, given));
-  const saved = loginsOf(readProfiles(environment), here).profiles;
+  const saved = readProfiles(environment).get(here)?.profiles ?? {};
   if (Object.hasOwn(saved, name))
     await checkReplacement(task, name, saved[name] as Profile, profile);
-  const all = withSecretOf(profile, readProfiles(environment));
-  const profiles = { ...loginsOf(all, here).profiles, [name]: profile };
-  writeProfiles(environment, withLogins(all, here, { current: name, profiles }));
+  const scopes = withSecretOf(profile, readProfiles(environment));
+  writeProfiles(environment, withLogin(scopes, place, name, profile));
   err.line(`${done}, saved in ${profilesPath(environment)}`);
 }
 
@@ -152,7 +136,7 @@ function withSafeScheme(task: Task, text: string): string {
 
 /** Scripts and habits rely on what a name means. @throws Failure unless the user agrees */
 async function checkReplacement(task: Task, name: string, old: Profile, next: Profile) {
-  if (hasEndpoint(old, next.endpoints) && old.cluster === next.cluster) return;
+  if (isSameTarget(old, next)) return;
   const place = ({ endpoints, cluster }: Profile) =>
     `${endpoints}${cluster ? `, cluster ${cluster}` : ''}`;
   const change = `the profile ${name} of ${place(old)} with one of ${place(next)}`;
@@ -162,16 +146,18 @@ async function checkReplacement(task: Task, name: string, old: Profile, next: Pr
 }
 
 /** An owner's route has one secret, so a new one also counts for its other profiles. */
-function withSecretOf({ endpoints, token }: Profile, saved: Profiles): Profiles {
-  if (token === undefined || !endpoints.every(isOwnerUrl)) return saved;
-  let all = saved;
-  for (const { name, project, profile } of savedProfiles(saved, null)) {
-    if (profile.token === undefined || profile.endpoints.join() !== endpoints.join()) continue;
-    const { current, profiles } = loginsOf(all, project);
-    const renewed = { ...profiles, [name]: { ...profile, token } };
-    all = withLogins(all, project, { current, profiles: renewed });
-  }
-  return all;
+function withSecretOf({ endpoints, token }: Profile, scopes: Scopes): Scopes {
+  if (token === undefined || !endpoints.every(isOwnerUrl)) return scopes;
+  const renewed = (profile: Profile): Profile =>
+    profile.token !== undefined && profile.endpoints.join() === endpoints.join()
+      ? { ...profile, token }
+      : profile;
+  return new Map(
+    [...scopes].map(([folder, scope]) => {
+      const profiles = Object.entries(scope.profiles).map(([name, it]) => [name, renewed(it)]);
+      return [folder, { ...scope, profiles: Object.fromEntries(profiles) }];
+    }),
+  );
 }
 
 async function profileOf(task: Task, endpoints: readonly string[]): Promise<Profile> {

@@ -13,7 +13,7 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { type Entry, Journal } from '../../browse/revert/journal.ts';
@@ -23,6 +23,7 @@ import type { Environment } from '../../shared/lib/command.ts';
 import { crc32c } from '../../shared/lib/crc32c.ts';
 import { messageOf } from '../../shared/lib/error.ts';
 import { Failure } from '../failure.ts';
+import { stateDirectory } from '../state_directory.ts';
 import type { Origin } from './plan_origin.ts';
 
 /**
@@ -49,9 +50,8 @@ export interface SavedPlan {
 }
 
 /** The second one is for users without a home, as in many containers. */
-function directoriesOf({ XDG_STATE_HOME, LOCALAPPDATA, HOME, TMPDIR }: Environment): string[] {
-  const state = XDG_STATE_HOME || LOCALAPPDATA || join(HOME || homedir(), '.local', 'state');
-  return [join(state, 'edgetcd'), TMPDIR || tmpdir()];
+function directoriesOf(environment: Environment): string[] {
+  return [stateDirectory(environment), environment['TMPDIR'] || tmpdir()];
 }
 
 function prefixOf(command: string): string {

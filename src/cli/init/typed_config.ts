@@ -1,11 +1,10 @@
-import { TYPED_CONFIGURATION } from '../../node/common/wrangler_files.ts';
+import { TYPED_CONFIGURATION, typedName } from '../../node/common/wrangler_files.ts';
 import { isPackageEntry, OWN_MAIN } from './main_module.ts';
 import { BINDING, DECLARATION, VARIABLES } from './wrangler_config.ts';
 
 /** The Worker's main module, as an import of the type `cf-worker` or as a path. */
 const ENTRYPOINT =
   /from\s*['"]([^'"]+)['"]\s*with\s*\{\s*type:\s*['"]cf-worker|\bentrypoint"?:\s*['"]([^'"]+)/;
-const NAME = /\bworker"?:\s*(?:\w+\()?\{[^{}]*?\bname"?:\s*(['"][^'"]+['"])/;
 
 /**
  * Reads `cloudflare.config.ts`. It is a program, so only its author can change it safely.
@@ -14,7 +13,7 @@ const NAME = /\bworker"?:\s*(?:\w+\()?\{[^{}]*?\bname"?:\s*(['"][^'"]+['"])/;
 export function readTypedConfiguration(text: string) {
   const [, imported, named] = ENTRYPOINT.exec(text) ?? [];
   const main = imported ?? named ?? null;
-  const name = NAME.exec(text)?.[1] ?? '<the name of this Worker>';
+  const name = typedName(text) ?? '<the name of this Worker>';
   const { class_name: exported } = BINDING;
   const lines = [
     'exports: {',

@@ -7,6 +7,13 @@ export const CONFIGURATIONS = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml
 /** The configuration of Cloudflare's `cf`, which wrangler does not look for. */
 export const TYPED_CONFIGURATION = 'cloudflare.config.ts';
 
+const TYPED_NAME = /\bworker"?:\s*(?:\w+\()?\{[^{}]*?\bname"?:\s*(['"][^'"]+['"])/;
+
+/** The name of the Worker in that configuration, with its quotes. */
+export function typedName(text: string): string | undefined {
+  return TYPED_NAME.exec(text)?.[1];
+}
+
 /** The nearest configuration, in the directory or above. */
 export function projectConfiguration(directory: string): string | null {
   const above = dirname(directory);

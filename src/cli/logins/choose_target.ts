@@ -1,0 +1,223 @@
+import { basename, sep } from 'node:path';
+import type { RunningDev } from '../dev_server.ts';
+import { hasEndpoint, isSameTarget, type Login, type Logins } from './login.ts';
+import type { Project } from './project.ts';
+
+/** The one rule for the deployment that a command reaches. It reads nothing but its arguments. */
+
+/** Where a command runs. */
+export interface Place {
+  readonly folder: string;
+  readonly repository: string | null;
+  /** Those that contain the folder, from the nearest one to the first with members. */
+  readonly projects: readonly Project[];
+}
+
+/** Flags, or their variables. */
+export interface Flags {
+  readonly endpoints?: readonly string[];
+  readonly profile?: string | null;
+  readonly isLocal?: boolean;
+  readonly isRemote?: boolean;
+}
+
+export interface Facts {
+  readonly place: Place;
+  /** A command that names its endpoints works although the file of the logins is damaged. */
+  readonly logins: () => Logins;
+  /** The preferred one first. */
+  readonly devs: readonly RunningDev[];
+}
+
+export interface Doubt {
+  readonly problem: string;
+  readonly choices: readonly Login[];
+}
+
+export type Choice =
+  /** Those of the flag, or etcd's default. */
+  | { readonly kind: 'endpoints' }
+  /** `dev` is null if none runs in the folder. */
+  | { readonly kind: 'dev'; readonly folder: string; readonly dev: RunningDev | null }
+  /** With a doubt, the command may only read. */
+  | { readonly kind: 'login'; readonly login: Login; readonly doubt?: Doubt }
+  | { readonly kind: 'refusal'; readonly doubt: Doubt; readonly dev?: RunningDev }
+  | { readonly kind: 'unknown profile' };
+
+export function chooseTarget(flags: Flags, { place, logins, devs }: Facts): Choice {
+  const { endpoints = [], profile: name = null, isLocal, isRemote } = flags;
+  if (name !== null && !isLocal) return namedLogin(name, endpoints, place, logins());
+  const isGiven = endpoints.length > 0 && !isLocal;
+  const usable = devs.filter(
+    ({ server }) => !isRemote && (!isGiven || server?.url === endpoints.join()),
+  );
+  for (const project of place.projects.length > 0 ? place.projects : [null]) {
+    const { folder } = project ?? place;
+    const here = usable.filter((dev) => dev.folder === folder);
+    const dev = here.find(({ server }) => server !== null) ?? here[0];
+    if (dev) return { kind: 'dev', folder, dev };
+    // A Worker with a login of its own does not belong to the project around it.
+    if (!isLocal && !isGiven && project && ownOf(project, logins().current).length > 0) break;
+  }
+  if (isLocal) return { kind: 'dev', folder: (place.projects[0] ?? place).folder, dev: null };
+  // The password of the current profile must not go to other endpoints.
+  if (isGiven) return { kind: 'endpoints' };
+  const choice = currentLogin(place, logins());
+  if (choice.kind !== 'login') return choice;
+  const dev = usable.find((each) => mayBeMeant(each, place, choice.login));
+  if (dev === undefined) return choice;
+  const doubt = { problem: `edgetcd dev runs in ${dev.folder}`, choices: [choice.login] };
+  return { kind: 'refusal', doubt, dev };
+}
+
+/** Whether a `dev` in another folder competes with the login. */
+function mayBeMeant({ folder }: RunningDev, place: Place, { project }: Login): boolean {
+  if (place.projects.some((each) => each.folder === project?.folder)) return false;
+  if (folder === project?.folder && place.projects.length > 0) return true;
+  const isAbove = sharedDepth(folder, place.folder) === folder.split(sep).length;
+  return isAbove && !place.projects.at(-1)?.hasMembers;
+}
+
+function currentLogin(place: Place, { saved, current }: Logins): Choice {
+  const choice = among(current, place, saved);
+  if (choice === null) return { kind: 'endpoints' };
+  const home = place.projects.at(-1);
+  if (choice.kind !== 'login' || choice.login.project !== null || !home?.hasMembers) return choice;
+  const owners = saved.filter(
+    ({ project, profile }) =>
+      project?.hasMembers && hasEndpoint(choice.login.profile, profile.endpoints),
+  );
+  if (choice.doubt || owners.length === 0 || ownOf(home, owners).length > 0) return choice;
+  const problem = "the current profile is another project's";
+  return { ...choice, doubt: { problem, choices: owners } };
+}
+
+/** Many projects have a `prod`, so that name alone never leads from one project to another. */
+function namedLogin(
+  name: string,
+  endpoints: readonly string[],
+  place: Place,
+  { saved }: Logins,
+): Choice {
+  const named = saved.filter((login) => login.name === name);
+  if (named.length === 0) return { kind: 'unknown profile' };
+  const given = named.filter(({ profile }) => hasEndpoint(profile, endpoints));
+  const [first] = given;
+  if (first) {
+    // Logins of one URL may differ in their cluster or their user.
+    const near = among(given, place, saved);
+    return { kind: 'login', login: near?.kind === 'login' ? near.login : first };
+  }
+  const choice = among(named, place, saved);
+  if (choice !== null) return choice;
+  const tellsWorker = ({ project }: Login) => `-${name}-`.includes(`-${project?.worker}-`);
+  if (named.every(tellsWorker)) return agreed(named, place);
+  return doubtful(named, place, `the profile ${name} belongs to another project`);
+}
+
+/** @returns null if all candidates belong to other projects */
+function among(candidates: readonly Login[], place: Place, saved: readonly Login[]): Choice | null {
+  const common = candidates.filter(({ project }) => project === null);
+  for (const project of place.projects) {
+    const own = ownOf(project, candidates);
+    if (own.length === 0) continue;
+    const isLater = ({ order }: Login) => own.every((each) => each.order < order);
+    const rivals = candidates.filter((it) => isLater(it) && isRival(it, project, saved));
+    return agreed([...new Set([...own, ...rivals])], place);
+  }
+  const home = place.projects.at(-1);
+  if (!home?.hasMembers) return latestOf(candidates, place);
+  const kin = candidates.filter((login) => mayBeOf(home, login));
+  const neighbors = candidates.filter(({ project }) => project?.repository === place.repository);
+  const ofApps = neighbors.filter(({ project }) => !project?.hasMembers);
+  if (common.length > 0) {
+    // The common login may be as old as a script that logs in at another Worker of the repository.
+    const rivals = place.repository === null ? ofApps : neighbors;
+    return latestOf([...new Set([...common, ...rivals, ...kin])], place);
+  }
+  if (kin.length === 0) return latestOf(ofApps, place);
+  return doubtful([...new Set([...ofApps, ...kin])], place, 'the login may be of another project');
+}
+
+/** Whether a script may have logged in elsewhere in the repository, and then come to the project. */
+function isRival({ project, profile, repository }: Login, here: Project, saved: readonly Login[]) {
+  if (project !== null) {
+    const isNeighbor = project.repository !== null && project.repository === here.repository;
+    return isNeighbor && project.hasMembers !== here.hasMembers;
+  }
+  if (repository !== undefined) return repository === here.repository;
+  return ownOf(here, saved).some((each) => isSameTarget(each.profile, profile));
+}
+
+/** For a folder without a login of its own. */
+function latestOf(candidates: readonly Login[], place: Place): Choice | null {
+  const { folder } = place;
+  const [latest] = byOrder(candidates);
+  if (latest === undefined) return null;
+  // A login outside of projects counts everywhere, so no project is nearer than it.
+  const isFarther = ({ project }: Login) =>
+    latest.project === null ||
+    (project !== null &&
+      sharedDepth(project.folder, folder) < sharedDepth(latest.project.folder, folder));
+  return agreed(
+    byOrder(candidates).filter((it) => it.order === latest.order || !isFarther(it)),
+    place,
+  );
+}
+
+/** The first of these logins, if all have the same target. */
+function agreed(logins: readonly Login[], place: Place): Choice {
+  const [login] = logins;
+  if (login && logins.every(({ profile }) => isSameTarget(profile, login.profile))) {
+    return { kind: 'login', login };
+  }
+  return doubtful(logins, place, 'several logins may be meant in this folder');
+}
+
+/** A read goes to the latest login, if that is known. Those of other repositories come last. */
+function doubtful(choices: readonly Login[], place: Place, problem: string): Choice {
+  const doubt = { problem, choices };
+  const near = choices.filter(({ project }) => !project || project.repository === place.repository);
+  const [login, next] = byOrder(near.length > 0 ? near : choices);
+  const isKnown = login && (login.project === null || login.order !== next?.order);
+  return isKnown ? { kind: 'login', login, doubt } : { kind: 'refusal', doubt };
+}
+
+/** The latest first, and of equals the one outside of projects. */
+function byOrder(logins: readonly Login[]): Login[] {
+  return logins.toSorted((a, b) => b.order - a.order || +!!a.project - +!!b.project);
+}
+
+/** The logins in the project's folder; if it has none, those of its clones and earlier folders. */
+function ownOf(project: Project, logins: readonly Login[]): Login[] {
+  const here = logins.filter((login) => login.project?.folder === project.folder);
+  if (here.some(({ isGone }) => !isGone)) return here;
+  const elsewhere = byOrder(logins.filter((login) => isOf(project, login)));
+  // The Worker in this folder may only have got another name.
+  return elsewhere.length > 0 ? elsewhere : here;
+}
+
+/** Whether the login was saved in this project, wherever its folder was. */
+export function isOf(here: Project, { project, isGone }: Login): boolean {
+  if (project === null) return false;
+  if (project.folder === here.folder && !isGone) return true;
+  // Release 0.5.0 has recorded only the folder.
+  if (project.worker === undefined) {
+    return isGone && [here.worker, basename(here.folder)].includes(basename(project.folder));
+  }
+  const agrees = (fact: 'account' | 'firstCommit') =>
+    project[fact] === undefined || here[fact] === undefined || project[fact] === here[fact];
+  return project.worker === here.worker && agrees('account') && agrees('firstCommit');
+}
+
+function mayBeOf(here: Project, { project, isGone }: Login): boolean {
+  if (project === null) return false;
+  return project.worker === undefined ? isGone : project.worker === here.worker;
+}
+
+/** The number of folders with which both paths begin. */
+function sharedDepth(path: string, other: string): number {
+  const [names, others] = [path.split(sep), other.split(sep)];
+  const at = names.findIndex((name, i) => name !== others[i]);
+  return at < 0 ? names.length : at;
+}

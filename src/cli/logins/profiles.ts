@@ -1,0 +1,203 @@
+import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import type { Environment } from '../../shared/lib/command.ts';
+import { Failure } from '../failure.ts';
+import { isOf, type Place } from './choose_target.ts';
+import { isSameTarget, type Login, type Logins, type Profile } from './login.ts';
+import { type Project, projectAt } from './project.ts';
+
+/** When and where a name was last saved or selected. */
+type Stamp = Pick<Login, 'order' | 'repository'>;
+
+/** The logins in one project's folder, or those outside of all projects. */
+export interface Scope {
+  /** The profile that counts if neither --profile nor --endpoints is given. */
+  readonly current?: string | undefined;
+  readonly profiles: Readonly<Record<string, Profile>>;
+  readonly stamps?: Readonly<Record<string, Stamp>> | undefined;
+  /** As it was at the last login. */
+  readonly project?: Project | undefined;
+}
+
+/** By the folders of their projects; null: outside of all projects. */
+export type Scopes = ReadonlyMap<string | null, Scope>;
+
+/** Release 0.4.0 knows only `current` and `profiles`, and 0.5.0 also those of `projects`. */
+export interface ProfilesFile extends Partial<Scope> {
+  readonly projects?: Readonly<Record<string, Scope>>;
+}
+
+/** The file in the user's directory for configuration, which all releases share. */
+export function profilesPath({ XDG_CONFIG_HOME, APPDATA, HOME = homedir() }: Environment): string {
+  const directory = XDG_CONFIG_HOME || APPDATA || join(HOME, '.config');
+  return join(directory, 'edgetcd', 'profiles.json');
+}
+
+/** An earlier release erases what it does not know from the shared file, but leaves this copy. */
+const copyPath = (environment: Environment) =>
+  join(dirname(profilesPath(environment)), 'profiles.copy.json');
+
+/** @throws Failure if a file is damaged */
+export function readProfiles(environment: Environment): Scopes {
+  const shared = readFile(profilesPath(environment));
+  return shared === null ? scopesIn({}) : merged(shared, readFile(copyPath(environment)) ?? {});
+}
+
+function readFile(path: string): ProfilesFile | null {
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw error;
+  }
+  try {
+    return { ...JSON.parse(text) };
+  } catch {
+    throw new Failure(`${path} is not JSON: mend it, or delete it and log in again`);
+  }
+}
+
+/** Only the user may read the files, because they may contain passwords. */
+export function writeProfiles(environment: Environment, scopes: Scopes): void {
+  const text = `${JSON.stringify(fileOf(scopes), null, 2)}\n`;
+  for (const path of [copyPath(environment), profilesPath(environment)]) {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    const part = `${path}.part`;
+    writeFileSync(part, text, { mode: 0o600 });
+    // An earlier part may have another mode.
+    chmodSync(part, 0o600);
+    renameSync(part, path);
+  }
+}
+
+export function fileOf(scopes: Scopes): ProfilesFile {
+  const projects = Object.fromEntries([...scopes].filter(([folder]) => folder !== null));
+  return { profiles: {}, ...scopes.get(null), projects };
+}
+
+function scopesIn({ projects = {}, current, profiles = {}, stamps }: ProfilesFile): Scopes {
+  return new Map([[null, { current, profiles, stamps }], ...Object.entries(projects)]);
+}
+
+const entryOf = <T>(table: Readonly<Record<string, T>> | undefined, name: string | undefined) =>
+  table && name !== undefined && Object.hasOwn(table, name) ? table[name] : undefined;
+
+function nextOrder(scopes: Scopes): number {
+  const stamps = [...scopes.values()].flatMap((scope) => Object.values(scope.stamps ?? {}));
+  return Math.max(0, ...stamps.map(({ order }) => order)) + 1;
+}
+
+/** The copy, with the later logins and logouts of earlier releases, which are in the shared file. */
+export function merged(shared: ProfilesFile, copy: ProfilesFile): Scopes {
+  const before = scopesIn(copy);
+  const later = { order: nextOrder(before) };
+  const scopes = new Map(before);
+  for (const [folder, { current, profiles = {} }] of scopesIn(shared)) {
+    const old = before.get(folder);
+    // Only 0.4.0 leaves out the projects. Its login may have repeated the current one.
+    const isSelected = current !== old?.current || shared.projects === undefined;
+    const stampOf = (name: string): Stamp => {
+      const [was, is] = [entryOf(old?.profiles, name), entryOf(profiles, name)];
+      const isSame =
+        (was && is ? isSameTarget(was, is) : was === is) && !(isSelected && name === current);
+      return (isSame && entryOf(old?.stamps, name)) || later;
+    };
+    const names = [...Object.keys(profiles), ...(current === undefined ? [] : [current])];
+    const stamps = Object.fromEntries(names.map((name) => [name, stampOf(name)]));
+    scopes.set(folder, { current, profiles, stamps, project: old?.project });
+  }
+  // A project keeps the common profile that it has selected, if that name has got another meaning.
+  for (const [folder, scope] of scopes) {
+    const { current = '', profiles } = scope;
+    const [was, is] = [copy, shared].map((file) => entryOf(file.profiles, current));
+    const isKept = folder !== null && before.get(folder)?.current === current;
+    if (isKept && was && is && !isSameTarget(was, is)) {
+      scopes.set(folder, { ...scope, profiles: { [current]: was, ...profiles } });
+    }
+  }
+  return scopes;
+}
+
+/** @param projectIn what is in a folder now */
+export function loginsIn(scopes: Scopes, projectIn = projectAt): Logins {
+  const all = [...scopes].map(([folder, scope]) => {
+    const { project, isGone } = whereOf(folder, scope.project, projectIn);
+    const loginOf = (name: string, profile: Profile): Login => {
+      return { name, profile, project, isGone, order: 0, ...entryOf(scope.stamps, name) };
+    };
+    const saved = Object.entries(scope.profiles).map(([name, it]) => loginOf(name, it));
+    const { current: name } = scope;
+    const current = name === undefined ? [] : meaningsOf(scopes, folder, name);
+    return { saved, current: current.map((profile) => loginOf(name ?? '', profile)) };
+  });
+  return { saved: all.flatMap((it) => it.saved), current: all.flatMap((it) => it.current) };
+}
+
+/** The current name of a scope may be a common profile, and the common one that of a project. */
+function meaningsOf(scopes: Scopes, folder: string | null, name: string): Profile[] {
+  const savedIn = (each: string | null) => entryOf(scopes.get(each)?.profiles, name);
+  const near = savedIn(folder) ?? savedIn(null);
+  if (near !== undefined) return [near];
+  return folder === null ? [...scopes.keys()].flatMap((each) => savedIn(each) ?? []) : [];
+}
+
+function whereOf(
+  folder: string | null,
+  recorded: Project | undefined,
+  projectIn: typeof projectAt,
+): Pick<Login, 'project' | 'isGone'> {
+  if (folder === null) return { project: null, isGone: false };
+  const now = projectIn(folder);
+  if (now && (!recorded || recorded.worker === now.worker)) return { project: now, isGone: false };
+  return { project: recorded ?? { folder, repository: null, hasMembers: true }, isGone: true };
+}
+
+/** Makes the profile the current one of the place. */
+export function withLogin(
+  before: Scopes,
+  { projects: [project], repository }: Place,
+  name: string,
+  profile: Profile,
+  projectIn = projectAt,
+): Scopes {
+  const scopes = new Map(before);
+  const folder = project?.folder ?? null;
+  // A project that has moved takes its logins along, so that none at the old path stays current.
+  const moved = loginsIn(before, projectIn)
+    .saved.toSorted((a, b) => a.order - b.order)
+    .filter((login) => project && login.isGone && isOf(project, login))
+    .flatMap((login) => login.project?.folder ?? [])
+    .filter((each) => projectIn(each) === null);
+  const parts = [...moved, folder].flatMap((each) => scopes.get(each) ?? []);
+  for (const each of moved) scopes.delete(each);
+  const profiles: Scope['profiles'] = Object.assign({}, ...parts.map((it) => it.profiles));
+  const stamp = { [name]: { order: nextOrder(before), repository } };
+  const stamps = Object.assign({}, ...parts.map((it) => it.stamps), stamp);
+  const scope = { current: name, profiles, stamps, project };
+  const [meaning, other] = meaningsOf(scopes.set(folder, scope), folder, name);
+  if (meaning === profile && other === undefined) return scopes;
+  return scopes.set(folder, { ...scope, profiles: { ...profiles, [name]: profile } });
+}
+
+/** Deletes the login, also in the clones of its project. */
+export function withoutLogin(before: Scopes, login: Login, projectIn = projectAt): Scopes {
+  const { name, profile, project } = login;
+  const isCopy = (each: Login) =>
+    each.name === name && isSameTarget(each.profile, profile) && project && isOf(project, each);
+  const scopes = new Map(before);
+  for (const each of [login, ...loginsIn(before, projectIn).saved.filter(isCopy)]) {
+    const folder = each.project?.folder ?? null;
+    const { profiles: { [name]: _, ...profiles } = {}, ...scope } = before.get(folder) ?? {};
+    scopes.set(folder, { ...scope, profiles });
+  }
+  // Another scope may have selected it, and the name must not come to mean another profile there.
+  for (const [folder, scope] of scopes) {
+    const [was, is] = [before, scopes].map((each) => meaningsOf(each, folder, name));
+    if (scope.current === name && was?.some((each) => !is?.includes(each))) {
+      scopes.set(folder, { ...scope, current: undefined });
+    }
+  }
+  return scopes;
+}

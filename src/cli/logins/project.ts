@@ -1,0 +1,100 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import {
+  CONFIGURATIONS,
+  projectOf,
+  TYPED_CONFIGURATION,
+  typedName,
+} from '../../node/common/wrangler_files.ts';
+import { parseConfiguration } from '../../shared/wrangler/read_file.ts';
+
+/** The folder of a Worker, and the facts that stay the same when it is moved or cloned. */
+export interface Project {
+  readonly folder: string;
+  /** The root of its git repository; null if it is in none. */
+  readonly repository: string | null;
+  /** The Worker has a cluster of its own. */
+  readonly hasMembers: boolean;
+  readonly worker?: string | undefined;
+  readonly account?: string | undefined;
+  /** Tells apart two repositories that give their Workers the same name. */
+  readonly firstCommit?: string | undefined;
+}
+
+interface Section {
+  readonly name?: string | undefined;
+  readonly account_id?: string;
+  readonly durable_objects?: { readonly bindings?: readonly Readonly<Record<string, string>>[] };
+  readonly env?: Readonly<Record<string, Section>>;
+}
+
+const MEMBER_BINDING = 'MEMBER';
+const MEMBER_CLASS = 'EtcdMember';
+
+/** The project whose configuration is in this very folder, or null. */
+export function projectAt(folder: string): Project | null {
+  const paths = [...CONFIGURATIONS, TYPED_CONFIGURATION].map((name) => join(folder, name));
+  const path = paths.find(existsSync);
+  if (path === undefined) return null;
+  const repository = repositoryOf(folder);
+  let commit: readonly [string | undefined] | undefined;
+  return {
+    folder,
+    repository,
+    ...workerIn(path),
+    // Few commands need it, and git takes a while in a long history.
+    get firstCommit() {
+      commit ??= [repository === null ? undefined : firstCommitOf(repository)];
+      return commit[0];
+    },
+  };
+}
+
+/** The projects that contain the folder, from the nearest one to the first with members. */
+export function projectsAround(directory: string): Project[] {
+  const folder = projectOf(directory);
+  const project = folder === null ? null : projectAt(folder);
+  if (project === null) return [];
+  const above = dirname(project.folder);
+  const isLast = project.hasMembers || above === project.folder;
+  return [project, ...(isLast ? [] : projectsAround(above))];
+}
+
+export function repositoryOf(folder: string): string | null {
+  if (existsSync(join(folder, '.git'))) return folder;
+  return dirname(folder) === folder ? null : repositoryOf(dirname(folder));
+}
+
+function workerIn(path: string): Pick<Project, 'hasMembers' | 'worker' | 'account'> {
+  try {
+    const text = readFileSync(path, 'utf8');
+    if (path.endsWith(TYPED_CONFIGURATION)) {
+      return { hasMembers: text.includes(MEMBER_CLASS), worker: typedName(text)?.slice(1, -1) };
+    }
+    const top = parseConfiguration<Section>(path, text);
+    const hasMembers = [top, ...Object.values(top.env ?? {})]
+      .flatMap((section) => section.durable_objects?.bindings ?? [])
+      .some(
+        (it) =>
+          (it['name'] === MEMBER_BINDING || it['class_name'] === MEMBER_CLASS) &&
+          !it['script_name'],
+      );
+    return { hasMembers, worker: top.name, account: top.account_id };
+  } catch {
+    // A file in the middle of an edit must not lead to another project's login.
+    return { hasMembers: true };
+  }
+}
+
+/** Undefined without git or a commit, and in a shallow clone, which lacks the first one. */
+function firstCommitOf(repository: string): string | undefined {
+  const git = (...args: string[]) =>
+    execFileSync('git', args, { cwd: repository, stdio: 'pipe', encoding: 'utf8' }).trim();
+  try {
+    if (git('rev-parse', '--is-shallow-repository') !== 'false') return undefined;
+    return git('rev-list', '--max-parents=0', '--first-parent', 'HEAD');
+  } catch {
+    return undefined;
+  }
+}
