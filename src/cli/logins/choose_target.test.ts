@@ -56,7 +56,7 @@ class Machine {
     return chooseTarget(flags, { place: this.#place(folder), logins, devs: this.#devs });
   }
 
-  /** `login FOLDER URL [NAME]` is this release's, and `0.4.0` or `0.5.0` in its place an earlier one's. */
+  /** Such as `login FOLDER URL [NAME]`, or that with a release for the first word. */
   do(step: string): void {
     const [verb = '', folder = '', word = '', name = 'prod'] = step.split(' ');
     const place = this.#place(folder);

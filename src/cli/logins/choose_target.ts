@@ -139,7 +139,7 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
   return doubtful([...new Set([...ofApps, ...kin])], place, 'the login may be of another project');
 }
 
-/** Whether a script may have logged in elsewhere in the repository, and then come to the project. */
+/** Whether a script may have logged in elsewhere in the repository, and then come here. */
 function isRival({ project, profile, repository }: Login, here: Project, saved: readonly Login[]) {
   if (project !== null) {
     const isNeighbor = project.repository !== null && project.repository === here.repository;

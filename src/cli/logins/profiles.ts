@@ -89,7 +89,7 @@ function nextOrder(scopes: Scopes): number {
   return Math.max(0, ...stamps.map(({ order }) => order)) + 1;
 }
 
-/** The copy, with the later logins and logouts of earlier releases, which are in the shared file. */
+/** The copy, with what earlier releases have changed in the shared file since. */
 export function merged(shared: ProfilesFile, copy: ProfilesFile): Scopes {
   const before = scopesIn(copy);
   const later = { order: nextOrder(before) };

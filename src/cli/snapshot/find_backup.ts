@@ -82,8 +82,8 @@ export function isOwnBackup(lists: readonly BackupList[], { name, owner }: Backu
 }
 
 /**
- * False if the file's head shows that another cluster has saved it. Each restore changes the id, and
- * earlier releases recorded nothing else. @param info undefined for a file of etcd
+ * False if the file's head shows that another cluster has saved it. Each restore changes the id,
+ * and earlier releases recorded nothing else. @param info undefined for a file of etcd
  */
 export function mayBeOwnFile(info: SnapshotInfo | undefined, statuses: readonly RestoreStatus[]) {
   if (info === undefined) return false;
