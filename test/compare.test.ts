@@ -44,7 +44,12 @@ describe('the judge', () => {
     ['a call that fails in both', [failed], [failed], []],
     ['failures and their costs', [served], [run([900, null], { requests: 900 })], ['failed calls']],
     ['the time and cost of a further call', [failed], [run([100, 9_000], { requests: 200 })], []],
-    ['more than that cost', [failed], [run([100, 100], { requests: 300 })], ['requests']],
+    [
+      'more cost with the same failure',
+      [failed],
+      [run([100, null], { requests: 200 })],
+      ['requests'],
+    ],
   ])('%s', async (_, earlier, later, worse) => {
     expect((await verdict(earlier, later)).worse).toEqual(worse);
   });

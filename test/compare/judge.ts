@@ -29,6 +29,7 @@ export type Samples = Readonly<Record<keyof Pair, readonly number[]>>;
 /** Equal releases have all of their figures in the wrong order once in 924 times. */
 export const SEEDS = 6;
 const TOLERANCE = 1.2;
+const MORE_SERVED = 1.05;
 const SLOWEST_SHARE = 0.05;
 
 export function samplesOf(pairs: readonly Pair[], figure: Figure): Samples {
@@ -38,12 +39,10 @@ export function samplesOf(pairs: readonly Pair[], figure: Figure): Samples {
   };
 }
 
-/** A release that serves more calls may take its time for those, and send a bill for them. */
+/** A release that serves more calls may take its time for those. */
 function figureOf(run: Run, { earlier, later }: Pair, figure: Figure): number {
   if (figure === 'failed calls') return run.outcomes.length - served(run);
-  if (figure !== 'slowest ms') {
-    return run.bill[figure] * (served(run) > served(earlier) ? served(earlier) / served(run) : 1);
-  }
+  if (figure !== 'slowest ms') return run.bill[figure];
   const isCommon = (i: number) => [earlier, later].every(({ outcomes }) => isServed(outcomes[i]));
   const times = run.outcomes.flatMap((each, i) => (isServed(each) && isCommon(i) ? each.ms : []));
   const slowest = times.sort((a, b) => b - a).slice(0, Math.ceil(SLOWEST_SHARE * times.length));
@@ -83,7 +82,12 @@ export async function judge(
   const pairs: Pair[] = [];
   let worse = figures;
   while (worse.length > 0 && pairs.length < SEEDS && !isEnough(worse, pairs)) {
-    pairs.push(await run(pairs.length + 1));
+    const pair = await run(pairs.length + 1);
+    pairs.push(pair);
+    // A call that fails early costs little, so the bills say nothing.
+    if (served(pair.later) > MORE_SERVED * served(pair.earlier)) {
+      worse = worse.filter((figure) => !(figure in pair.later.bill));
+    }
     worse = worse.filter((figure) => isWorse(figure, samplesOf(pairs, figure)));
   }
   // The other figures of a program that fails only follow from that.
