@@ -21,13 +21,16 @@ export const VIEWS = {
 
 export type ViewName = keyof typeof VIEWS;
 
-/** The same at a hand-written object, as methods and keys. Its lock is a row without a TTL. */
+/**
+ * The same at a hand-written object, as the methods and keys of one call. It runs one call at a time,
+ * so it needs no lock.
+ */
 export const PLAIN_VIEWS: Readonly<Record<ViewName, readonly string[]>> = {
   get: ['range a'],
   put: ['put a'],
   'put of the KV adapter': ['put a'],
   'put, get': ['put a', 'range a'],
   'three puts': ['put a', 'put b', 'put c'],
-  'put under a lock': ['put job', 'put a', 'deleterange job'],
+  'put under a lock': ['put a'],
   'login, get': ['range a'],
 };

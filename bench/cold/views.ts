@@ -151,8 +151,10 @@ class App {
       await post(`${this.#url}/?${new URLSearchParams({ view })}${compacts ? '&compact' : ''}`);
       return;
     }
-    for (const [method, key] of PLAIN_VIEWS[view].map((step) => step.split(' ')))
-      await post(`${this.#url}/v3/kv/${method}`, { key, value: `${Math.random()}` });
+    const steps = PLAIN_VIEWS[view]
+      .map((step) => step.split(' '))
+      .map(([method, key]) => ({ key, ...(method === 'put' && { value: `${Math.random()}` }) }));
+    await post(this.#url, steps);
   }
 
   /** Waits until no object is billed. The hand-written one has no timers. */

@@ -1,9 +1,15 @@
 import { DurableObject } from 'cloudflare:workers';
 import { withConditions } from '../../src/cli/conditions/with_conditions.ts';
 
+interface Step {
+  readonly key: string;
+  /** A put has one, and a get has none. */
+  readonly value?: string;
+}
+
 /**
  * The simplest alternative to a cluster: one Durable Object that keeps its keys in SQLite. It takes
- * the bodies of etcd's requests, so that the load is the same.
+ * the bodies of etcd's requests, so that the load is the same, or a list of them for one call.
  */
 class SingleObject extends DurableObject {
   readonly #sql = this.ctx.storage.sql;
@@ -13,17 +19,18 @@ class SingleObject extends DurableObject {
     // `IF NOT EXISTS` would count as a write at each start.
     const tables = this.#sql.exec("SELECT name FROM sqlite_master WHERE name = 'store'").toArray();
     if (tables.length === 0)
-      this.#sql.exec('CREATE TABLE store (key TEXT PRIMARY KEY, value TEXT)');
+      this.#sql.exec('CREATE TABLE store (key TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID');
   }
 
-  async call(path: string, body: string): Promise<string> {
-    const { key, value } = JSON.parse(body) as { key: string; value?: string };
-    if (path === '/v3/kv/put') {
-      this.#sql.exec('INSERT OR REPLACE INTO store VALUES (?, ?)', key, value);
-      return '{}';
-    }
-    const verb = path === '/v3/kv/deleterange' ? 'DELETE' : 'SELECT *';
-    return JSON.stringify(this.#sql.exec(`${verb} FROM store WHERE key = ?`, key).toArray());
+  async call(body: string): Promise<string> {
+    const results = [JSON.parse(body) as Step | Step[]]
+      .flat()
+      .map(({ key, value }) =>
+        value === undefined
+          ? this.#sql.exec('SELECT * FROM store WHERE key = ?', key).toArray()
+          : this.#sql.exec('INSERT OR REPLACE INTO store VALUES (?, ?)', key, value).toArray(),
+      );
+    return JSON.stringify(results);
   }
 }
 
@@ -33,10 +40,9 @@ interface Env {
 
 const gateway = {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const { pathname } = new URL(request.url);
     const body = await request.text();
     const startMs = Date.now();
-    const response = await env.MEMBER.getByName('object').call(pathname, body);
+    const response = await env.MEMBER.getByName('object').call(body);
     return new Response(response, { headers: { 'x-call-ms': `${Date.now() - startMs}` } });
   },
 };
