@@ -124,7 +124,7 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
     if (door === 'operate') restrictOrigins(response, null, '');
     else if (env.ETCD_CORS) restrictOrigins(response, origin, env.ETCD_CORS);
     const requestId = givenRequestId(request.headers);
-    if (isLogged(env, request, response.status)) {
+    if (isLogged(env, request, response)) {
       return logged(request, response, requestId ?? crypto.randomUUID(), startMs);
     }
     if (requestId !== null) response.headers.set(REQUEST_ID_HEADER, requestId);

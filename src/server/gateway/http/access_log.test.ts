@@ -33,6 +33,16 @@ describe('access log', () => {
     ]);
   });
 
+  it.each([
+    ['', 1],
+    ['yes', 0],
+  ])('with EDGETCD_DEVELOPMENT=%j has %i lines for a cluster that starts', async (value, count) => {
+    const fake = new FakeMembers({ EDGETCD_DEVELOPMENT: value });
+    for (const name of ['m1', 'm2', 'm3']) fake.behave(name, () => ({ ...FAILED, retry: true }));
+    await (await fake.post(PUT)).text();
+    expect(entries()).toHaveLength(count);
+  });
+
   it('contains probes only at level all', async () => {
     const fake = members('');
     for (const name of ['m1', 'm2', 'm3']) fake.behave(name, () => new Error('lost'));

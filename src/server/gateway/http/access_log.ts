@@ -1,3 +1,4 @@
+import { NOTHING_DONE } from '../../../shared/api/stream_call.ts';
 import type { GatewayEnv } from '../gateway_config.ts';
 import { requestPath } from './path.ts';
 import { REQUEST_ID_HEADER } from './request_id.ts';
@@ -8,11 +9,17 @@ const STATUS_PATH = '/v3/maintenance/status';
 /**
  * Whether a request is logged. EDGETCD_ACCESS_LOG selects none, API requests with a server error
  * (the default), or all. Probes are expected to fail while a member starts, so only `all` logs
- * them.
+ * them. Under `edgetcd dev` the same holds for a call that no member has accepted: it meets each new
+ * cluster, and the client repeats it.
  */
-export function isLogged(env: GatewayEnv, request: Request, status: number): boolean {
+export function isLogged(
+  env: GatewayEnv,
+  request: Request,
+  { status, headers }: Response,
+): boolean {
   if (env.EDGETCD_ACCESS_LOG === 'all') return true;
   if (status < 500 || env.EDGETCD_ACCESS_LOG === 'off') return false;
+  if (env.EDGETCD_DEVELOPMENT === 'yes' && headers.has(NOTHING_DONE[0])) return false;
   const path = requestPath(request);
   return path.startsWith('/v3/') && path !== STATUS_PATH;
 }

@@ -65,6 +65,17 @@ describe('slow calls', () => {
     expect(lines.slice(1)).toEqual(['warn /v3/kv/txn took 500 ms (3 such calls)']);
   });
 
+  it.each([
+    [1, 0],
+    [2, 1],
+  ])('that meet the election of term %i leave %i lines', (term, count) => {
+    const startMs = meter.started('/v3/kv/put');
+    nowMs += 400;
+    meter.softState({ role: 'candidate', leader: null, term }, false);
+    meter.handled('/v3/kv/put', Code.ok, startMs);
+    expect(lines).toHaveLength(count);
+  });
+
   it('exclude methods that wait', () => {
     call('/v3/watch', 60_000);
     call('/v3/lock/lock', 60_000);

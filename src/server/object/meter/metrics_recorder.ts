@@ -38,6 +38,8 @@ export class MetricsRecorder {
   readonly #nowMs: () => number;
   #config: MetricsConfig | null = null;
   #warningUnaryMs = Number.POSITIVE_INFINITY;
+  /** The first call to a new cluster waits for its first election, which deserves no warning. */
+  #firstElectionMs = Number.NEGATIVE_INFINITY;
   #log: Log = () => {};
   /** Slow calls since the last log line about them. */
   #slowCalls = 0;
@@ -96,7 +98,8 @@ export class MetricsRecorder {
   handled(path: string, code: Code, startMs: number, summary?: () => string): void {
     const ms = this.#nowMs() - startMs;
     this.metrics.calls.handled(path, code, ms / 1000);
-    if (ms > this.#warningUnaryMs) this.#logSlowCall(path, ms, summary);
+    const isSlow = ms > this.#warningUnaryMs && startMs > this.#firstElectionMs;
+    if (isSlow) this.#logSlowCall(path, ms, summary);
   }
 
   /** Characters of a client's request. */
@@ -134,7 +137,8 @@ export class MetricsRecorder {
   }
 
   /** @param isAsleep the cluster had a leader when it fell asleep */
-  softState({ role, leader }: SoftState, isAsleep: boolean): void {
+  softState({ role, leader, term }: SoftState, isAsleep: boolean): void {
+    if (term <= 1 && leader === null && !isAsleep) this.#firstElectionMs = this.#nowMs();
     const { server } = this.metrics;
     server.hasLeader.set(leader === null && !isAsleep ? 0 : 1);
     server.isLeader.set(role === 'leader' ? 1 : 0);
