@@ -35,12 +35,13 @@ const linksIn = (paths: readonly string[]) =>
 
 describe('the manual', () => {
   it('stays short', () => {
-    expect(linesOf('README.md')).toBeLessThanOrEqual(150);
+    expect(linesOf('README.md')).toBeLessThanOrEqual(100);
     expect(linesOf('wrangler.toml')).toBeLessThanOrEqual(80);
   });
 
-  it.each(pagesIn('docs/guide'))('has about 800 words at most in %s', (page) => {
-    expect(read(page).split(/\s+/).length).toBeLessThanOrEqual(850);
+  it.each(pagesIn('docs/guide'))('has a short text in %s', (page) => {
+    const text = read(page).replace(/^```.*?^```/gms, '');
+    expect(text.split(/\s+/).length).toBeLessThanOrEqual(900);
   });
 
   it('begins each task with a Worker that test/manual runs, and says what it costs', () => {

@@ -4,7 +4,7 @@ import { Etcd } from '../../src/client/index.ts';
 import { allowEditing, keyPane, Site } from './site.ts';
 
 /**
- * Makes the pictures of the README from a running cluster: `npm run document:console [DIRECTORY]`.
+ * Makes the pictures of the manual from a running cluster: `npm run document:console [DIRECTORY]`.
  */
 
 const SIZE = { width: 1280, height: 720 } as const;

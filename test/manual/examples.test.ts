@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeFirstPort, Workshop } from '../e2e/cluster.ts';
 import { blocksOf, pagesIn, read } from './markdown.ts';
+import { hasCluster } from './production.ts';
 import { isWorker, LANGUAGES, Reader, SHAPES } from './reader.ts';
 
 /** Runs the examples of the manual: see docs/internals/development.md. */
@@ -39,9 +40,12 @@ describe.each(pages.filter((page) => examplesOf(page).length > 0))('%s', (page) 
     // The other examples of the guide create a client of their own, or use none.
     const usesClient = language === 'ts' && /\betcd\b/.test(code) && !/const etcd =/.test(code);
     if (isRun && (isWorker(code) || (page.startsWith('docs/guide/') && usesClient))) {
-      it.each(SHAPES)(`line ${block.line}, %s`, async (shape) => {
-        expect(await reader.runInWorker(block, page, shape)).toContain(prints ?? streams ?? '');
-      });
+      it.each(hasCluster(code) ? (['embedded'] as const) : SHAPES)(
+        `line ${block.line}, %s`,
+        async (shape) => {
+          expect(await reader.runInWorker(block, page, shape)).toContain(prints ?? streams ?? '');
+        },
+      );
       if (isWorker(code)) continue;
     }
     it(`line ${block.line}`, async ({ skip }) => {

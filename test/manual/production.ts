@@ -22,11 +22,16 @@ interface Site {
   /** The built Worker with the members, and its wrangler.toml, both below the project. */
   readonly script: string;
   readonly toml: string;
-  /** Its first TOML block may add variables, or replace the README's service binding. */
+  /** Its first TOML block may add variables, or replace the service binding of the client's page. */
   readonly page: string;
-  /** The source of the Worker at http://app/; by default the README's. */
+  /** The source of the Worker at http://app/; by default one that counts its visits. */
   readonly source?: string;
 }
+
+const COUNTER = `import { Etcd } from 'edgetcd/client';
+export default { async fetch(request, env) {
+  return new Response('visit ' + (await new Etcd({ binding: env.ETCD }).increment('visits')).value);
+} };`;
 
 const SHARED_SECRETS = { EDGETCD_CLUSTER_KEY: 'k'.repeat(32) };
 const settingsOf = (page: string) => parse(firstBlock(page, 'toml')) as Partial<Configuration>;
@@ -49,7 +54,10 @@ function bundled(contents: string, resolveDir: string): string {
 export function inProduction({ project, script, toml, page, source }: Site) {
   const file = (path: string) => readFileSync(join(project, path), 'utf8');
   const own = parse(file(toml)) as unknown as Configuration;
-  const { services, vars } = { ...settingsOf('README.md'), ...settingsOf(page) } as Configuration;
+  const { services, vars } = {
+    ...settingsOf('docs/guide/client.md'),
+    ...settingsOf(page),
+  } as Configuration;
   const [{ binding, service, entrypoint }] = services;
   const common = { modules: true as const, compatibilityDate: own.compatibility_date };
   const store = {
@@ -71,7 +79,7 @@ export function inProduction({ project, script, toml, page, source }: Site) {
     ...common,
     name: 'app',
     routes: ['app/*'],
-    script: bundled(source ?? firstBlock('README.md', 'ts'), project),
+    script: bundled(source ?? COUNTER, project),
     bindings: SHARED_SECRETS,
     serviceBindings,
   };
@@ -95,6 +103,8 @@ const EMBEDDING = `
     scheduled: (event, env, ctx) => example.scheduled(event, bound(env), ctx),
   };`;
 
+export const hasCluster = (source: string): boolean => source.includes('createGateway()');
+
 /** Runs the Worker with the cluster inside, and with the settings that `edgetcd init` writes. */
 export function embedded({
   project,
@@ -102,7 +112,9 @@ export function embedded({
   source,
 }: Required<Pick<Site, 'project' | 'page' | 'source'>>) {
   const own = parse(read('examples/starter/wrangler.toml')) as unknown as Configuration;
-  const contents = source.replace(/^export default /m, 'const example = ') + EMBEDDING;
+  const contents = hasCluster(source)
+    ? source
+    : source.replace(/^export default /m, 'const example = ') + EMBEDDING;
   const miniflare = launchMiniflare({
     name: 'app',
     modules: true,

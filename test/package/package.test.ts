@@ -18,6 +18,7 @@ import { eventually, freeFirstPort, StartedProgram } from '../e2e/cluster.ts';
 import { blocksOf, read } from '../manual/markdown.ts';
 import { inProduction } from '../manual/production.ts';
 import { Account } from './account.ts';
+import { BETTER_AUTH, checkBetterAuth } from './better_auth.ts';
 import { Owner } from './owner.ts';
 import { SYMPTOMS } from './symptoms.ts';
 
@@ -98,13 +99,13 @@ describe.each(Object.entries(specs))('the package %s', (source, specOf) => {
     expect(readFileSync(worker, 'utf8')).toContain(must(id, 'the version has an id'));
   });
 
-  it("serves the README's Worker, and no visitor, with a root password", async () => {
+  it("serves a Worker with the guide's binding, and no visitor, with a root password", async () => {
     const dist = 'node_modules/edgetcd/dist';
     await using site = inProduction({
       project: directory,
       script: `${dist}/index.js`,
       toml: `${dist}/wrangler.toml`,
-      page: 'README.md',
+      page: 'docs/guide/client.md',
     });
     expect(await site.text('http://app/')).toBe('visit 1');
     await eventually('a visitor must log in', 20_000, async () =>
@@ -238,6 +239,12 @@ it.each([
   expect(run(directory, bin, 'deploy', '--dry-run')).not.toContain('edgetcd-');
 });
 
+it('is the secondary storage of Better Auth, as the guide says', async () => {
+  const project = install('better-auth', tarball);
+  run(project, 'npm', 'install', '--no-audit', '--no-fund', BETTER_AUTH);
+  await checkBetterAuth(project);
+});
+
 /** Replaces the tarball with one of another build. @returns the id of that build */
 function packNextBuild(id: string): string {
   const directory = mkdtempSync(join(workshop, 'next-'));
@@ -276,6 +283,9 @@ describe("the quick start's user", () => {
         server = new StartedProgram(join(project, 'node_modules/.bin', program), args, {}, project);
         await server.waitFor(/Ready on/, 120_000);
         expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe(streams);
+        await server.waitFor(/GET \/ 200/, 20_000);
+        // Wrangler itself may warn before it is ready, as about a proxy.
+        expect(server.output.split('Ready on')[1]).not.toMatch(/WARNING|ERROR/);
         expect(
           await owner.run(
             'npx edgetcd snapshot local.db && cd src && ../node_modules/.bin/edgetcd ls',
@@ -297,6 +307,20 @@ describe("the quick start's user", () => {
     });
     expect(await site.text('http://store/')).toBe('visit 1');
     expect(await site.text('http://app/')).toBe('visit 2');
+  });
+
+  it('installs it from a fresh clone of its own repository', () => {
+    const clone = join(workshop, 'elsewhere', 'clone');
+    const commit = 'git -c user.name=owner -c user.email=owner@example.com commit -qm first';
+    run(
+      project,
+      'sh',
+      '-ec',
+      `git init -q; git add -A; ${commit}; git clone -q . "$0"; rm -rf .git`,
+      clone,
+    );
+    run(clone, 'npm', 'ci', '--no-audit', '--no-fund', '--omit=dev');
+    expect(run(clone, 'npx', 'edgetcd', 'version')).toContain('API version');
   });
 
   it('goes to production as written, and upgrades the package', async () => {
