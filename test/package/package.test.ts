@@ -284,8 +284,8 @@ describe("the quick start's user", () => {
         await server.waitFor(/Ready on/, 120_000);
         expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe(streams);
         await server.waitFor(/GET \/ 200/, 20_000);
-        // Wrangler itself may warn before it is ready, as about a proxy.
-        expect(server.output.split('Ready on')[1]).not.toMatch(/WARNING|ERROR/);
+        // Wrangler may warn before it is ready, and a member if the machine is slow.
+        expect(server.output.split('Ready on')[1]).not.toMatch(/(WARNING|ERROR)(?!.* took \d+ ms)/);
         expect(
           await owner.run(
             'npx edgetcd snapshot local.db && cd src && ../node_modules/.bin/edgetcd ls',

@@ -1,6 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { allowErrors } from '../../../../test/support/error_logs.ts';
-import { FakeMembers, OK, OK_BODY } from '../../../../test/support/gateway/fake_members.ts';
+import {
+  FakeMembers,
+  OK,
+  OK_BODY,
+  REFUSED,
+} from '../../../../test/support/gateway/fake_members.ts';
 
 const FAILED = { ...OK, status: 503, body: '{"code":14}' };
 const PUT = '/v3/kv/put';
@@ -37,8 +42,8 @@ describe('access log', () => {
     ['', 1],
     ['yes', 0],
   ])('with EDGETCD_DEVELOPMENT=%j has %i lines for a cluster that starts', async (value, count) => {
-    const fake = new FakeMembers({ EDGETCD_DEVELOPMENT: value });
-    for (const name of ['m1', 'm2', 'm3']) fake.behave(name, () => ({ ...FAILED, retry: true }));
+    const fake = new FakeMembers({ EDGETCD_DEVELOPMENT: value, EDGETCD_ACCESS_LOG: '' });
+    for (const name of ['m1', 'm2', 'm3']) fake.behave(name, () => REFUSED);
     await (await fake.post(PUT)).text();
     expect(entries()).toHaveLength(count);
   });
