@@ -5,17 +5,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundleWorker } from '../../src/node/supervisor/bundle.ts';
 
+/** The commit with which the upgrade tests and `npm run compare` compare the checkout. */
+export const LAST_RELEASE = '063c0e8';
+
 /**
  * The commit of the previous release, whose members and gateway must work together with today's,
  * and its level in src/shared/config/features.ts. `UPGRADE_FROM=59595c0:2` names another build.
  */
-const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? '32497df:6').split(':');
+const [PREVIOUS = '', level] = (process.env['UPGRADE_FROM'] ?? `${LAST_RELEASE}:7`).split(':');
 export const PREVIOUS_FEATURE_LEVEL = Number(level);
 /** The version of etcd that its members report. */
 export const PREVIOUS_ETCD_VERSION = '3.7.1';
-
-/** The commit with which `npm run compare` compares the checkout. */
-export const LAST_RELEASE = '063c0e8';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
