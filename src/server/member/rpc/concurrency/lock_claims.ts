@@ -2,9 +2,11 @@ import { limits } from '../../../../shared/config.ts';
 import { mapKey } from '../../../../shared/lib/bytes.ts';
 import type { LockWaiter } from './lock_queue_txns.ts';
 
-/** A key in a lock queue that a call at this member created. */
-interface Claim {
-  readonly revision: bigint;
+/** A key in a lock queue that calls at this member use. */
+export interface Claim {
+  readonly waiter: LockWaiter;
+  /** The revision at which one of these calls last wrote the key; 0 if none has. */
+  written: bigint;
   /** The number of calls that wait for this key to become the oldest. */
   calls: number;
   /** A client has received the lock, so no cancelled call may remove the key. */
@@ -18,42 +20,33 @@ interface Claim {
 export class Claims {
   readonly #claims = new Map<string, Claim>();
 
-  /** Records a call that has created the key. */
-  add({ key, revision }: LockWaiter): void {
-    const [oldest] = this.#claims.keys();
-    if (oldest !== undefined && this.#claims.size >= limits.contestWaitersMax) {
-      this.#claims.delete(oldest);
+  /** Adds a call that has created or found the key. */
+  join(waiter: LockWaiter): Claim {
+    const name = mapKey(waiter.key);
+    let claim = this.#claims.get(name);
+    if (claim?.waiter.revision !== waiter.revision) {
+      const [oldest] = this.#claims.keys();
+      if (oldest !== undefined && this.#claims.size >= limits.contestWaitersMax) {
+        this.#claims.delete(oldest);
+      }
+      claim = { waiter, written: 0n, calls: 0, isOwned: false };
+      this.#claims.set(name, claim);
     }
-    this.#claims.set(mapKey(key), { revision, calls: 1, isOwned: false });
-  }
-
-  /** Adds a call for an existing key. @returns false if the key was not created here */
-  join(waiter: LockWaiter): boolean {
-    const claim = this.#find(waiter);
-    if (claim === undefined) return false;
     claim.calls++;
-    return true;
+    return claim;
   }
 
   /** Records that a call has returned the lock to its client. */
-  own(waiter: LockWaiter): void {
-    const claim = this.#find(waiter);
-    if (claim === undefined) return;
+  own(claim: Claim): void {
     claim.calls--;
     claim.isOwned = true;
   }
 
-  /** Removes a cancelled call. @returns what may be done with its key */
-  leave(waiter: LockWaiter): 'keep' | 'remove' | 'unknown' {
-    const claim = this.#find(waiter);
-    if (claim === undefined) return 'unknown';
-    if (--claim.calls > 0 || claim.isOwned) return 'keep';
-    this.#claims.delete(mapKey(waiter.key));
-    return 'remove';
-  }
-
-  #find({ key, revision }: LockWaiter): Claim | undefined {
-    const claim = this.#claims.get(mapKey(key));
-    return claim?.revision === revision ? claim : undefined;
+  /** Removes a cancelled call. @returns whether no call at this member needs the key any more */
+  leave(claim: Claim): boolean {
+    if (--claim.calls > 0 || claim.isOwned) return false;
+    const name = mapKey(claim.waiter.key);
+    if (this.#claims.get(name) === claim) this.#claims.delete(name);
+    return true;
   }
 }

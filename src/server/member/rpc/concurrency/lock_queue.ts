@@ -2,17 +2,18 @@ import { INTERNAL } from '../../../../shared/api/auth/caller.ts';
 import { ANONYMOUS, type CallContext } from '../../../../shared/api/call.ts';
 import { Code, EtcdError } from '../../../../shared/api/errors/error.ts';
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../../../shared/api/gen/rpc_pb.ts';
+import type { IdempotencyKey } from '../../../../shared/api/idempotency.ts';
+import { waiterKey } from '../../../../shared/api/second_attempt.ts';
 import { limits, requestTimeoutMs } from '../../../../shared/config.ts';
 import { inBackground } from '../../../../shared/lib/background.ts';
 import { equalBytes } from '../../../../shared/lib/bytes.ts';
 import type { RunningMember } from '../../running_member.ts';
-import { readTxn, writeTxn } from '../kv_service.ts';
+import { readTxn } from '../kv_service.ts';
 import { grantLease } from '../lease_service.ts';
-import { Claims } from './lock_claims.ts';
+import { type Claim, Claims } from './lock_claims.ts';
 import { Crowds } from './lock_crowds.ts';
 import {
   abandonTxn,
-  type Enqueued,
   enqueuedOf,
   enqueueTxn,
   type LockWaiter,
@@ -20,6 +21,7 @@ import {
   positionTxn,
   strayOf,
   strayTxn,
+  touchTxn,
   valueTxn,
   withdrawTxn,
 } from './lock_queue_txns.ts';
@@ -48,13 +50,33 @@ export interface Victory {
   readonly owned: ResponseHeader;
 }
 
+/** The place of an attempt in the queue. */
+interface Entry {
+  readonly claim: Claim;
+  /** The header of the write that joined the queue. */
+  readonly header: ResponseHeader;
+  /** The key was the oldest at that revision. */
+  readonly isOwner: boolean;
+}
+
+/** The response to a write that takes effect once. */
+interface Written extends TxnResponse {
+  readonly header: ResponseHeader;
+  /** Another attempt of the call has made the write, and this is its response. */
+  readonly isRecalled: boolean;
+}
+
 /**
  * The calls that wait for locks and elections at this member. Each watches for the deletion of the
- * key before its own, and then does a linearizable read, so that it owns the lock at the revision
+ * key before its own, or of its own, and then does a linearizable read, so that it owns the lock at the revision
  * that it returns. There is no polling.
  *
  * A call may be cancelled at any time, even while its key is being written. The member then removes
  * the key as soon as possible, because others would wait for it until its lease expires.
+ *
+ * Calls with the same lease share a key, and so do the attempts of one call at several members. A
+ * member therefore removes a key only if it has made its last write, and a call that finds the key
+ * writes it again.
  */
 export class LockQueue {
   readonly #member: RunningMember;
@@ -98,25 +120,23 @@ export class LockQueue {
     const inTime = { ...context, timeoutMs: null };
     const waitLimits: WaitLimits = { context: inTime, signal, deadlineMs, leaderLossMs: null };
     const lease = given || (await this.#waiters.wait(this.leaseOf(0n, inTime), waitLimits));
-    for (;;) {
-      const entry = await this.#enqueue({ name, lease, value }, waitLimits);
-      const { waiter, position, header: entered } = entry;
-      if (position?.kind === 'out') return null;
-      try {
-        if (!(await this.#claim(entry, value, waitLimits))) continue;
-        const isOwner = position?.kind === 'owner';
-        if (!isOwner) context.onKept?.();
-        const owned = isOwner ? entered : await this.#waitUntilHeld(waiter, waitLimits);
-        if (owned === null) return null;
-        if (context.admission) await this.#waiters.confirm(context);
-        if (signal.aborted) throw EtcdError.of('canceled');
-        this.#claims.own(waiter);
-        return { waiter, entered, owned };
-      } catch (error) {
-        inBackground(this.#cancel(waiter));
-        // The key is in the queue, and stays there if the member cannot remove it.
-        throw error instanceof EtcdError ? error.afterEffect() : error;
+    const entry = await this.#enqueue({ name, lease, value }, waitLimits);
+    if (entry === null) return null;
+    const { claim, header: entered, isOwner } = entry;
+    const { waiter } = claim;
+    try {
+      if (!isOwner) context.onKept?.();
+      const owned = isOwner ? entered : await this.#waitUntilHeld(waiter, waitLimits);
+      if (owned === null) {
+        this.#claims.leave(claim);
+        return null;
       }
+      if (context.admission) await this.#waiters.confirm(context);
+      if (signal.aborted) throw EtcdError.of('canceled');
+      this.#claims.own(claim);
+      return { waiter, entered, owned };
+    } catch (error) {
+      throw this.#failed(claim, error);
     }
   }
 
@@ -129,28 +149,17 @@ export class LockQueue {
     return ID;
   }
 
-  async #enqueue(
-    { name, lease, value }: Candidacy,
-    waitLimits: WaitLimits,
-  ): Promise<Enqueued & { header: ResponseHeader }> {
+  async #enqueue(candidacy: Candidacy, waitLimits: WaitLimits): Promise<Entry | null> {
     if (this.#waiters.count >= limits.contestWaitersMax) throw EtcdError.of('tooManyWaiters');
     if (waitLimits.signal.aborted) throw EtcdError.of('canceled');
-    const { revision } = this.#member.machine;
-    const writing = this.#writeOnce(enqueueTxn(name, lease, value), waitLimits);
-    const enqueuing = writing.then((response) => {
-      const entry = { ...enqueuedOf(name, lease, response), header: response.header };
-      if (entry.before === null) this.#claims.add(entry.waiter);
-      return entry;
-    });
+    const entering = this.#enter(candidacy, waitLimits);
     try {
-      return await this.#waiters.wait(enqueuing, waitLimits);
+      return await this.#waiters.wait(entering, waitLimits);
     } catch (error) {
       inBackground(
-        enqueuing.then(
-          ({ waiter, before }) => {
-            if (before === null) inBackground(this.#cancel(waiter));
-          },
-          (failure) => this.#removeStray(name, lease, BigInt(revision), failure),
+        entering.then(
+          (entry) => (entry ? this.#cancel(entry.claim) : undefined),
+          () => {},
         ),
       );
       throw error;
@@ -158,48 +167,85 @@ export class LockQueue {
   }
 
   /**
-   * Two attempts of a call share an idempotency key. So the write of a stalled member has no effect
-   * if it arrives after the other attempt, whose client may have unlocked by then. An attempt that
-   * still waits writes again, because it needs the queue as it is now.
+   * Creates the key, or takes it over. The attempts of a call make these writes under the same
+   * idempotency keys. So an attempt that comes late finds the place that the call has had, and never
+   * creates the key again after its client has released the lock.
+   * @returns null if that place is gone, or if the key has another lease
    */
-  async #writeOnce(value: TxnRequest, { context, signal }: WaitLimits) {
-    const member = this.#member;
-    if (context.idempotency) {
-      const keyed = { ...context, idempotency: { key: context.idempotency.key, since: 0 } };
-      const result = await member.consensus
-        .write({ case: 'txn', value }, value, keyed)
-        .catch((error: unknown) => {
-          // The key may be that of another request. Any other such error comes again below.
-          if (error instanceof EtcdError && error.code === Code.invalidArgument) return null;
-          throw error;
-        });
-      if (result?.firstRevision === null) {
-        return { ...(result.response as TxnResponse), header: member.header(result.revision) };
+  async #enter(candidacy: Candidacy, { context, signal }: WaitLimits): Promise<Entry | null> {
+    const { name, lease, value } = candidacy;
+    const call = waiterKey(context.idempotency, () => this.#random());
+    const write = (request: TxnRequest, key: IdempotencyKey) =>
+      this.#writeOnce(candidacy, request, { ...context, idempotency: key });
+    for (let round = 0; ; round++) {
+      const step = (kind: string) => ({ ...call, key: `${call.key} ${kind} ${round}` });
+      const joined = await write(enqueueTxn(name, lease, value), step('join'));
+      const { header, isRecalled } = joined;
+      const { waiter, before, modRevision, position } = enqueuedOf(name, lease, joined);
+      if (position?.kind === 'out') return null;
+      const claim = this.#claims.join(waiter);
+      const isOwner = position?.kind === 'owner' && !isRecalled;
+      const note = (written: Written): boolean => {
+        if (written.succeeded && !written.isRecalled) claim.written = written.header.revision;
+        return written.succeeded;
+      };
+      note(joined);
+      try {
+        if (signal.aborted) throw EtcdError.of('canceled');
+        // No member removes the key of an owner that was written again.
+        const isSafe = modRevision === claim.written || (isOwner && modRevision > waiter.revision);
+        const mustTake = before !== null && !(isSafe && equalBytes(before, value));
+        if (mustTake && !note(await write(valueTxn(waiter, value), step('take')))) {
+          this.#claims.leave(claim);
+          if (isRecalled || signal.aborted) return null;
+          // An earlier call has removed its key in between.
+          continue;
+        }
+        // The member of a first attempt cannot tell these writes from its own. So a repeat makes
+        // one more, and a first attempt that comes after it leaves the key to the repeat.
+        if (isRecalled || (call.since > 0 && !isOwner)) {
+          note(await write(touchTxn(waiter, call.since === 0), { key: this.#random(), since: 0 }));
+        }
+        return { claim, header, isOwner };
+      } catch (error) {
+        throw this.#failed(claim, error);
       }
-      if (signal.aborted) throw EtcdError.of('canceled');
     }
-    return writeTxn(member, value, context);
   }
 
-  /**
-   * Takes over a key that already exists, and updates its value. A key that was created at another
-   * member is written even if the value is the same, because that member could remove it otherwise:
-   *
-   * 1. A call at that member creates the key.
-   * 2. The client repeats the call here, with the same lease.
-   * 3. The first call is cancelled, and that member removes the key unless it was written again.
-   * @returns false if the key was deleted in between
-   */
-  async #claim(
-    { waiter, before, isRewritten }: Enqueued,
-    value: Uint8Array,
-    waitLimits: WaitLimits,
-  ): Promise<boolean> {
-    if (before === null) return true;
-    const isSafe = this.#claims.join(waiter) || isRewritten;
-    if (isSafe && equalBytes(before, value)) return true;
-    const writing = writeTxn(this.#member, valueTxn(waiter, value), waitLimits.context);
-    return (await this.#waiters.wait(writing, waitLimits)).succeeded;
+  /** @param context with the idempotency key of the write */
+  async #writeOnce(
+    candidacy: Candidacy,
+    value: TxnRequest,
+    context: CallContext & { readonly idempotency: IdempotencyKey },
+  ): Promise<Written> {
+    const member = this.#member;
+    const { key, since } = context.idempotency;
+    const { revision: after } = member.machine;
+    const keyed = (own: number) => ({ ...context, idempotency: { key, since: own } });
+    // With a key, the write would wait until a new cluster knows its feature level.
+    const hasKeys = member.machine.supports('idempotencyKeys');
+    const sent = hasKeys ? keyed(0) : { ...context, idempotency: undefined };
+    try {
+      const result = await member.consensus.write({ case: 'txn', value }, value, sent);
+      const header = member.header(result.firstRevision ?? result.revision);
+      return {
+        ...(result.response as TxnResponse),
+        header,
+        isRecalled: result.firstRevision !== null,
+      };
+    } catch (error) {
+      // A repeat would take the write of the first attempt for its own.
+      if (error instanceof EtcdError && error.code === Code.unavailable && since === 0) {
+        inBackground(this.#removeStray(candidacy, value, keyed(after), error));
+      }
+      throw error;
+    }
+  }
+
+  #random(): string {
+    const { prng } = this.#member.environment;
+    return `${prng.next()}/${prng.next()}`;
   }
 
   /** Returns the header of the revision at which the key is the oldest. Null if it was deleted. */
@@ -210,13 +256,14 @@ export class LockQueue {
       const position = positionOf(waiter, response);
       if (position.kind === 'owner') return response.header;
       if (position.kind === 'out') return null;
-      await this.#waitUntilDeleted(position.key, Number(response.header.revision), waitLimits);
+      const keys = [position.key, waiter.key];
+      await this.#waitUntilDeleted(keys, Number(response.header.revision), waitLimits);
     }
   }
 
-  /** Waits until a key that existed at that revision may have been deleted. */
+  /** Waits until one of the keys, which existed at that revision, may have been deleted. */
   async #waitUntilDeleted(
-    key: Uint8Array,
+    keys: readonly Uint8Array[],
     revision: number,
     waitLimits: WaitLimits,
   ): Promise<void> {
@@ -225,57 +272,76 @@ export class LockQueue {
     const leaderLossMs = waitLimits.context.requireLeader
       ? limits.streamLeaderLossElections * electionTimeoutMs
       : requestTimeoutMs(electionTimeoutMs);
-    let stop = () => {};
+    let stops: (() => void)[] = [];
     const deleted = new Promise<void>((resolve) => {
       const changed = () => resolve();
-      const spec = { key, noPut: true, startRevision: revision + 1 };
-      stop = watches.watch(spec, { events: changed, compacted: changed });
+      const spec = { noPut: true, startRevision: revision + 1 };
+      stops = keys.map((key) =>
+        watches.watch({ ...spec, key }, { events: changed, compacted: changed }),
+      );
     });
     try {
       await this.#waiters.wait(deleted, { ...waitLimits, leaderLossMs });
     } finally {
-      stop();
+      for (const stop of stops) stop();
     }
   }
 
-  /** Removes the key of a cancelled call, unless another call needs it. */
-  async #cancel(waiter: LockWaiter): Promise<void> {
-    const action = this.#claims.leave(waiter);
-    if (action === 'keep') return;
-    await this.#retry(waiter.lease, async () => {
-      const isRemoved = action === 'remove' && (await this.#write(withdrawTxn(waiter)));
-      if (!isRemoved) await this.#leaveQueue(waiter);
-    });
+  /** @returns the error of a call that has joined the queue */
+  #failed(claim: Claim, error: unknown): unknown {
+    inBackground(this.#cancel(claim));
+    // The key stays in the queue if the member cannot remove it.
+    return error instanceof EtcdError ? error.afterEffect() : error;
   }
 
-  /** Removes the key of a failed write, which may still be applied later. */
-  async #removeStray(
-    name: Uint8Array,
-    lease: bigint,
-    after: bigint,
-    failure: unknown,
-  ): Promise<void> {
-    if (!(failure instanceof EtcdError) || failure.code !== Code.unavailable) return;
-    await this.#retry(lease, async () => {
-      await this.#member.consensus.linearizable(ANONYMOUS);
-      const response = await this.#read(strayTxn(name, lease));
-      const waiter = strayOf(name, lease, response);
-      if (waiter !== null && waiter.revision > after) await this.#leaveQueue(waiter);
+  /** Removes the key of a cancelled call, unless another call needs it. */
+  async #cancel(claim: Claim): Promise<void> {
+    const { waiter, written } = claim;
+    if (!this.#claims.leave(claim) || written === 0n) return;
+    await this.#retry(waiter.lease, async () => {
+      if (written === waiter.revision) await this.#write(withdrawTxn(waiter));
+      else await this.#leaveQueue(waiter, written);
     });
   }
 
   /**
-   * Removes the key only while an older one exists, so never that of an owner: the client may have
-   * repeated the call with the same lease at another member and received the lock. If a few tries
-   * fail, the key remains until its lease expires.
+   * Removes the key of a write whose outcome is unknown, if that was the key's last write.
+   * @param context its `since` is a revision from before the write
    */
-  async #leaveQueue(waiter: LockWaiter): Promise<void> {
+  async #removeStray(
+    { name, lease }: Candidacy,
+    value: TxnRequest,
+    context: CallContext,
+    error: EtcdError,
+  ): Promise<void> {
+    const { consensus, machine, requests } = this.#member;
+    await this.#retry(lease, async () => {
+      await consensus.linearizable(ANONYMOUS);
+      const stray = strayOf(name, lease, await this.#read(strayTxn(name, lease)));
+      if (stray === null || stray.modRevision <= (context.idempotency?.since ?? 0)) return;
+      const first = await requests
+        .recall({ case: 'txn', value }, context, error)
+        .catch(() => undefined);
+      // If the record cannot tell, the key goes: a call that needs it learns that at once.
+      const isKnown = machine.supports('idempotencyKeys') && first !== undefined && !first?.error;
+      const isDone = (first?.response as TxnResponse | undefined)?.succeeded;
+      const isOwn = !isKnown || (isDone && first?.firstRevision === Number(stray.modRevision));
+      if (isOwn) await this.#leaveQueue(stray.waiter, stray.modRevision);
+    });
+  }
+
+  /**
+   * Removes the key only while an older one exists, so never that of an owner: the call that has
+   * created it may have received the lock. If a few tries fail, the key remains until its lease
+   * expires.
+   * @param written the revision of this member's last write of the key
+   */
+  async #leaveQueue(waiter: LockWaiter, written: bigint): Promise<void> {
     for (let tries = 0; tries < LEAVE_TRIES_MAX; tries++) {
       await this.#member.consensus.linearizable(ANONYMOUS);
-      const response = await this.#read(positionTxn(waiter));
-      const position = positionOf(waiter, response);
-      if (position.kind !== 'waits') return;
-      if (await this.#write(abandonTxn(waiter, position.key))) return;
+      const position = positionOf(waiter, await this.#read(positionTxn(waiter)));
+      if (position.kind !== 'waits' || position.modRevision !== written) return;
+      if (await this.#write(abandonTxn(waiter, written, position.key))) return;
     }
   }
 

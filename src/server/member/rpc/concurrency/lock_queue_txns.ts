@@ -43,17 +43,18 @@ export type QueuePosition =
   /** The key was deleted, by a client or with its lease. */
   | { readonly kind: 'out' }
   /**
-   * `key` is the youngest of the older keys. Nothing changes for the waiter until it is deleted.
+   * `key` is the youngest of the older keys. The waiter cannot own the lock until it is deleted.
+   * `modRevision` is that of the waiter's own key.
    */
-  | { readonly kind: 'waits'; readonly key: Uint8Array };
+  | { readonly kind: 'waits'; readonly key: Uint8Array; readonly modRevision: bigint };
 
 /** The result of an {@link enqueueTxn}. */
 export interface Enqueued {
   readonly waiter: LockWaiter;
   /** The value that the key had already, or null if the transaction created it. */
   readonly before: Uint8Array | null;
-  /** Whether the key was written again after its creation. */
-  readonly isRewritten: boolean;
+  /** The revision of the key's last write. */
+  readonly modRevision: bigint;
   readonly position: QueuePosition | null;
 }
 
@@ -69,7 +70,7 @@ export function keyOf(name: Uint8Array, lease: bigint): Uint8Array {
 /** Creates the key unless it exists, and reads the owner's. */
 export function enqueueTxn(name: Uint8Array, lease: bigint, value: Uint8Array): TxnRequest {
   const key = keyOf(name, lease);
-  const owner = rangeOp(oldestOf(prefixOf(name)));
+  const owner = rangeOp({ ...oldestOf(prefixOf(name)), keysOnly: true });
   return create(TxnRequestSchema, {
     compare: [createdAt(key, 0n)],
     success: [putOp(key, value, lease), owner],
@@ -87,8 +88,7 @@ export function enqueuedOf(name: Uint8Array, lease: bigint, response: TxnRespons
     found?.createRevision ?? must(response.header, 'a transaction without a header').revision;
   const waiter = { prefix, key, lease, revision };
   const before = found?.value ?? null;
-  const isRewritten = found !== null && found.modRevision !== found.createRevision;
-  const entry = { waiter, before, isRewritten };
+  const entry = { waiter, before, modRevision: found?.modRevision ?? revision };
   // A key that is attached to another lease, or to none, belongs to another client.
   if (found && found.lease !== lease) return { ...entry, position: { kind: 'out' } };
   const isOwner = owner?.[0]?.createRevision === revision;
@@ -112,13 +112,14 @@ export function positionOf({ lease, revision }: LockWaiter, response: TxnRespons
   // The lease may have expired and been granted again, with a new key of the same name.
   if (mine?.createRevision !== revision || mine.lease !== lease) return { kind: 'out' };
   const next = older?.[0];
-  return next === undefined ? { kind: 'owner' } : { kind: 'waits', key: next.key };
+  if (next === undefined) return { kind: 'owner' };
+  return { kind: 'waits', key: next.key, modRevision: mine.modRevision };
 }
 
-/** Deletes the key if it is still the same one, and only while the older key exists. */
-export function abandonTxn({ key, revision }: LockWaiter, older: Uint8Array): TxnRequest {
+/** Deletes the key if its last write has this revision, and only while the older key exists. */
+export function abandonTxn({ key }: LockWaiter, written: bigint, older: Uint8Array): TxnRequest {
   return create(TxnRequestSchema, {
-    compare: [createdAt(key, revision), exists(older)],
+    compare: [modifiedAt(key, written), exists(older)],
     success: [deleteOp(key)],
   });
 }
@@ -138,10 +139,27 @@ export function strayTxn(name: Uint8Array, lease: bigint): TxnRequest {
 }
 
 /** Interprets the response to a {@link strayTxn} with the same arguments. */
-export function strayOf(name: Uint8Array, lease: bigint, response: TxnResponse): LockWaiter | null {
+export function strayOf(
+  name: Uint8Array,
+  lease: bigint,
+  response: TxnResponse,
+): Pick<Enqueued, 'waiter' | 'modRevision'> | null {
   const found = response.responses.map(kvsOf)[0]?.[0];
   if (found?.lease !== lease) return null;
-  return { prefix: prefixOf(name), key: found.key, lease, revision: found.createRevision };
+  const { key, createRevision: revision, modRevision } = found;
+  return { waiter: { prefix: prefixOf(name), key, lease, revision }, modRevision };
+}
+
+/**
+ * Writes the key as it is. It keeps the value, which an owner may have changed by then.
+ * @param isOnlyFirst not if the key was written again after its creation
+ */
+export function touchTxn({ key, lease, revision }: LockWaiter, isOnlyFirst: boolean): TxnRequest {
+  const value = create(PutRequestSchema, { key, lease, ignoreValue: true });
+  return create(TxnRequestSchema, {
+    compare: [isOnlyFirst ? modifiedAt(key, revision) : createdAt(key, revision)],
+    success: [create(RequestOpSchema, { request: { case: 'requestPut', value } })],
+  });
 }
 
 /** Deletes the key of an owner that resigns, if it is still the same one. */

@@ -11,6 +11,7 @@ import {
   type LockResponse,
   UnlockRequestSchema,
 } from '../../../../shared/api/gen/lock_pb.ts';
+import { waiterKey } from '../../../../shared/api/second_attempt.ts';
 import { limits } from '../../../../shared/config.ts';
 import { must } from '../../../../shared/lib/assert.ts';
 import { textOf, utf8 } from '../../../../shared/lib/bytes.ts';
@@ -38,6 +39,7 @@ describe('a lock', () => {
     member = new FakeMember();
     queue = new LockQueue(member);
     routes = lockService(member, queue);
+    member.single.enableFeatures();
     for (const lease of [1n, 2n, 3n, 4n]) member.single.grant(lease);
   });
 
@@ -371,6 +373,142 @@ describe('a lock', () => {
       }
       await unlock('L/1');
       expect(second.answer).toBe('L/2');
+    });
+  });
+
+  it('tells a waiter at once that its key is gone', async () => {
+    await lock(1n);
+    const [deleted, revoked] = [await lock(2n), await lock(3n)];
+    await unlock('L/2');
+    expect([deleted.error, revoked.error]).toMatchObject([EXPIRED, null]);
+    member.apply({
+      case: 'leaseRevoke',
+      value: { $typeName: 'etcdserverpb.LeaseRevokeRequest', ID: 3n },
+    });
+    await settled();
+    expect(revoked.error).toMatchObject(EXPIRED);
+    expect([queue.waiting, member.watches.stats.watchers]).toEqual([0, 0]);
+  });
+
+  it('ignores the idempotency key of a client', async () => {
+    const idempotency = { key: 'the same for each call', since: 0 };
+    for (let i = 0; i < 2; i++) {
+      expect((await lock(1n, { idempotency })).answer).toBe('L/1');
+      await unlock('L/1');
+    }
+  });
+
+  describe('with a call at two members', () => {
+    const FIRST = { idempotency: waiterKey(undefined, () => 'call') };
+    const REPEAT = { idempotency: { ...FIRST.idempotency, since: 1 } };
+    const elsewhere = (context: Partial<CallContext>) =>
+      lock(2n, context, 'L', lockService(member, new LockQueue(member)));
+
+    /** The next write fails as unknown when the returned function is called. */
+    function loseWrite(isApplied: boolean): () => Promise<void> {
+      let fail = () => {};
+      vi.spyOn(member.fakeNode, 'propose').mockImplementationOnce((request, _, done, ...rest) => {
+        if (isApplied) member.fakeNode.commit(request, ...rest);
+        fail = () => done({ error: EtcdError.of('timeout') });
+      });
+      return async () => {
+        fail();
+        await settled();
+      };
+    }
+
+    describe.each([
+      ['a repeat', FIRST, REPEAT],
+      ['a later call', {}, {}],
+    ])('leaves the key to %s', (_, earlier, later) => {
+      it.each([true, false])('if the first write times out (applied: %s)', async (isApplied) => {
+        await lock(1n);
+        const fail = loseWrite(isApplied);
+        const first = await lock(2n, earlier);
+        const second = await elsewhere(later);
+        await lock(3n);
+        await fail();
+        expect(first.error?.message).toBe('etcdserver: request timed out');
+        await unlock('L/1');
+        expect(second.answer).toBe('L/2');
+      });
+
+      it('if the first is cancelled, and removes it with the last', async () => {
+        await lock(1n);
+        const calls = [await lock(2n, earlier), await elsewhere(later), await elsewhere(later)];
+        for (const call of calls) {
+          expect([call.error, member.keys()]).toEqual([null, ['L/1=', 'L/2=']]);
+          call.hangUp();
+          await settled();
+        }
+        expect(member.keys()).toEqual(['L/1=']);
+      });
+    });
+
+    it('leaves the key to the first attempt if the write of the repeat times out', async () => {
+      await lock(1n);
+      const first = await lock(2n, FIRST);
+      const fail = loseWrite(true);
+      await elsewhere(REPEAT);
+      await fail();
+      await unlock('L/1');
+      expect(first.answer).toBe('L/2');
+    });
+
+    it('leaves the key to the repeat if the first attempt comes late, and then ends', async () => {
+      await lock(1n);
+      const second = await elsewhere(REPEAT);
+      (await lock(2n, FIRST)).hangUp();
+      await settled();
+      await unlock('L/1');
+      expect(second.answer).toBe('L/2');
+    });
+
+    it.each([
+      ['creates', async () => {}],
+      ['takes over', () => elsewhere({})],
+    ])('removes the key that a write with an unknown outcome %s', async (_, before) => {
+      await lock(1n);
+      const earlier = await before();
+      const { propose } = member.fakeNode;
+      // The first write only finds the key.
+      if (earlier) vi.spyOn(member.fakeNode, 'propose').mockImplementationOnce(propose);
+      const fail = loseWrite(true);
+      await lock(2n, FIRST);
+      earlier?.hangUp();
+      await settled();
+      expect(member.keys()).toEqual(['L/1=', 'L/2=']);
+      await fail();
+      expect(member.keys()).toEqual(['L/1=']);
+    });
+
+    it.each([
+      ['first attempt', REPEAT, FIRST],
+      ['repeat', FIRST, REPEAT],
+    ])('stays released if the %s comes late, and is not cancelled', async (_, timely, late) => {
+      expect((await lock(2n, timely)).answer).toBe('L/2');
+      await unlock('L/2');
+      expect((await elsewhere(late)).error).toMatchObject(EXPIRED);
+      expect(member.keys()).toEqual([]);
+    });
+
+    it('stays with the attempt that has won if the one that created its key ends', async () => {
+      const hungUp = new AbortController();
+      const request = create(LockRequestSchema, { name: utf8('L'), lease: 2n });
+      let respond = () => {};
+      vi.spyOn(member.fakeNode, 'propose').mockImplementationOnce((command, _, done, ...rest) => {
+        const result = member.fakeNode.commit(command, ...rest);
+        respond = () => done({ result });
+      });
+      const context = { ...CONTEXT, ...REPEAT };
+      const repeat = must(routes[0], 'no route').serve(request as never, context, hungUp.signal);
+      await settled();
+      expect((await elsewhere(FIRST)).answer).toBe('L/2');
+      hungUp.abort();
+      await expect(repeat).rejects.toMatchObject({ code: 1 });
+      respond();
+      await settled();
+      expect(member.keys()).toEqual(['L/2=']);
     });
   });
 
