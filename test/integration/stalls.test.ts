@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { Invocation } from '../../src/cli/conditions/invocation.ts';
 import type { Etcd, EtcdOptions } from '../../src/client/index.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { OPERATOR_TOKEN, releaseOf } from '../support/testing/site.ts';
@@ -149,6 +150,152 @@ it('a lock that was released does not come back when the stall ends', () =>
     await slow.sleep(2 * STALL_MS);
     expect(await etcd.getAll().prefix('lock').count()).toBe(0);
   }));
+
+describe('a waiter at a lock', () => {
+  const name = btoa('lock');
+  async function lock(slow: SlowSite, headers = {}) {
+    const { ID } = (await (await post(slow, '/v3/lease/grant', { TTL: 600 })).json()) as never;
+    return () =>
+      post(slow, '/v3/lock/lock', { name, lease: ID }, headers).then(async ({ body }) => {
+        const chunks: Uint8Array[] = [];
+        const read = new WritableStream({ write: (chunk) => void chunks.push(chunk) });
+        // The body of a late error breaks off.
+        await body?.pipeTo(read).catch(() => {});
+        return JSON.parse(`${Buffer.concat(chunks)}`) as { key?: string; message?: string };
+      });
+  }
+
+  it.each([6_000, STALL_MS])('ends at its deadline, with a stall of %i ms before it', (stallMs) =>
+    run({}, async (slow) => {
+      const { etcd, leader } = await founded(slow);
+      await etcd.lock('lock').acquire();
+      const startMs = Date.now();
+      const waiting = (await lock(slow, { 'grpc-timeout': '30S' }))();
+      await slow.sleep(20_000);
+      slow.stall(leader, stallMs);
+      await etcd.put('key', 'the write that stalls');
+      expect((await waiting).message).toBe('context deadline exceeded');
+      expect(Date.now() - startMs).toBeLessThan(31_500);
+      await slow.sleep(STALL_MS);
+      expect(await etcd.getAll().prefix('lock').count()).toBe(1);
+    }),
+  );
+
+  it.each(['leader', 'follower'])('keeps its place if its first attempt fails at a %s', (role) =>
+    run({}, async (slow) => {
+      const { etcd, leader } = await founded(slow);
+      const held = await etcd.lock('lock').acquire();
+      const [second, third] = [await lock(slow), await lock(slow)];
+      if (role === 'leader') slow.stall(leader, 12_000);
+      else await stallFirstMember(slow, etcd);
+      const waiting = second();
+      await slow.sleep(STALL_MS + 5_000);
+      const last = third();
+      await slow.sleep(1_000);
+      await held.release();
+      const { key } = await waiting;
+      expect(await etcd.getAll().prefix('lock').count()).toBe(2);
+      await post(slow, '/v3/lock/unlock', { key });
+      expect(await last).toHaveProperty('key');
+    }),
+  );
+
+  it.each(['fetch', 'session'] as const)('joins again when its key is gone: %s', (transport) =>
+    run({}, async (slow) => {
+      const { etcd } = await founded(slow, { transport });
+      const held = await etcd.lock('lock').acquire();
+      const waiting = etcd.lock('lock').acquire();
+      await slow.sleep(5_000);
+      const keys = () => etcd.getAll().prefix('lock').sort('Create', 'Ascend').keys();
+      const [, lost = ''] = await keys();
+      await etcd.delete().key(lost);
+      await slow.sleep(1_000);
+      expect(await keys()).toEqual([expect.any(String), expect.not.stringMatching(lost)]);
+      await held.release();
+      await waiting;
+    }),
+  );
+});
+
+it.each(['fetch', 'session'] as const)(
+  'a read that fails does not wait for a stall: %s',
+  (transport) =>
+    run({ variables: CLOSED }, async (slow) => {
+      const { etcd, leader } = await founded(slow, { ...ROOT, transport });
+      await etcd.call('/v3/auth/user/add', { name: 'ann', password: PASSWORD });
+      const ann = slow.site.client({ auth: { username: 'ann', password: PASSWORD }, transport });
+      const reads = [
+        [() => etcd.election('vacant').leader(), 'election: no leader'],
+        [() => ann.election('vacant').leader(), 'permission denied'],
+        [() => ann.get('key').string(), 'permission denied'],
+        [() => ann.if('key', 'Version', '>', 0).then(ann.get('key')).commit(), 'permission denied'],
+      ] as const;
+      const round = () =>
+        Promise.all(reads.map(([read, text]) => expect(read()).rejects.toThrow(text)));
+      for (let i = 0; i < 10; i++) await round();
+      const startMs = Date.now();
+      slow.stall(leader, STALL_MS);
+      const write = etcd.put('key', 'the write that stalls').then(() => {});
+      await slow.sleep(40);
+      await round();
+      expect(Date.now() - startMs).toBeLessThan(SESSION_GAP_MS_MAX);
+      await write;
+    }),
+);
+
+describe('a request with six connections', () => {
+  const LARGE = 'v'.repeat(8_000);
+  const WORK: Record<string, (etcd: Etcd, i: number) => PromiseLike<unknown>> = {
+    updates: (etcd, i) => etcd.update(`count/${i}`, (kv) => (kv?.number() ?? 0) + 1),
+    'large puts': (etcd, i) => etcd.put(`large/${i}`, LARGE),
+    locks: (etcd, i) => etcd.lock(`lock/${i}`).do(() => {}),
+  };
+  const all = (etcd: Etcd, name: string, count: number) =>
+    Promise.all(Array.from({ length: count }, (_, i) => WORK[name]?.(etcd, i)));
+
+  it.each(Object.keys(WORK).flatMap((name) => [[name, 6] as const, [name, 20] as const]))(
+    'leaves a stalled leader with its %s (%i)',
+    (name, count) =>
+      run({}, async (slow) => {
+        const { leader } = await founded(slow);
+        const binding = slow.site.door('fetch', { waitUntil: () => {} });
+        const etcd = slow.site.client({ binding });
+        slow.invocation = new Invocation(null, 1, 6);
+        await all(etcd, name, count);
+        const startMs = Date.now();
+        slow.stall(leader, STALL_MS);
+        await all(etcd, name, count);
+        expect(Date.now() - startMs).toBeLessThan(8_000);
+      }),
+  );
+
+  it('fails no other request, even if the gateway cannot tell which calls are its own', () =>
+    run({}, async (slow) => {
+      const { etcd, leader } = await founded(slow);
+      slow.invocation = new Invocation(null, 1, 6);
+      await all(etcd, 'large puts', 6);
+      slow.stall(leader, STALL_MS);
+      const blocked = all(etcd, 'large puts', 6);
+      await slow.sleep(6_000);
+      slow.invocation = null;
+      expect(await slow.gapMs(3_000, putsAndGets(etcd))).toBeLessThan(1_000);
+      await blocked;
+    }));
+});
+
+it.each([100, 266, 300])('a new gateway that is %i ms away sends a put once', (gatewayMs) =>
+  run({ peerMs: 85 }, async (slow) => {
+    await founded(slow);
+    slow.gatewayMs = gatewayMs;
+    const etcd = slow.site.client({ binding: slow.gateway() });
+    slow.calls.length = 0;
+    await etcd.get('key').string();
+    await etcd.put('key', 'last');
+    await slow.sleep(2_000);
+    const sent = slow.calls.filter(({ values }) => `${values[0]}`.endsWith('/v3/kv/put'));
+    expect(sent).toHaveLength(1);
+  }),
+);
 
 it('a new isolate grants a lease once while the first member stalls', () =>
   run({}, async (slow) => {

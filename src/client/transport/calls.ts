@@ -6,9 +6,10 @@ import {
   READ_PATHS,
   type ResponseHeader,
   type StreamMethods,
+  type TxnRequest,
   type UnaryMethods,
 } from '../../shared/api/gen/messages.ts';
-import { isDefinite } from '../../shared/api/idempotency.ts';
+import { type Failure, NO_REPLY } from '../../shared/api/second_attempt.ts';
 import { must } from '../../shared/lib/assert.ts';
 import type { Clock } from '../clock.ts';
 import { Dependents } from '../dependents.ts';
@@ -17,7 +18,6 @@ import {
   clientClosed,
   connectionLost,
   EtcdError,
-  EtcdLeaseInvalidError,
   isIntercepted,
   isOverloaded,
   isPassing,
@@ -77,10 +77,15 @@ export interface UnaryOptions extends WriteOptions, Partial<Limits> {
 /** Why a call may be sent twice, or `once` if it may not. */
 type Repetition = 'read' | 'keyed' | 'idempotent' | 'once';
 
-/** Whether the error of a second attempt is about the keys, so that the first cannot do better. */
-function isResult(error: unknown): error is EtcdError {
-  if (error instanceof EtcdLeaseInvalidError) return true;
-  return error instanceof EtcdError && isDefinite(error.code);
+/** A proxy's page, such as a firewall's 403, says nothing about the call. */
+function failureOf(result: unknown): Failure | null {
+  if (!(result instanceof EtcdError)) return null;
+  return result.httpStatus === undefined ? result : NO_REPLY;
+}
+
+function onlyReads({ success = [], failure = [] }: Init<TxnRequest>): boolean {
+  const operations = [...success, ...failure];
+  return operations.every((it) => it.requestRange || (it.requestTxn && onlyReads(it.requestTxn)));
 }
 
 export interface Settings {
@@ -190,7 +195,10 @@ export class Calls {
     const { freshness } = options;
     const once: Try<Reply<P>> = ({ channel }, context) =>
       channel.unary(path, encoded, freshness ? { ...context, freshness } : context);
-    const key = KEYED_PATHS.includes(path) ? (options.idempotencyKey ?? this.#newKey()) : null;
+    const isRead =
+      path === '/v3/kv/txn' ? onlyReads(request as Init<TxnRequest>) : READ_PATHS.includes(path);
+    const takesKey = KEYED_PATHS.includes(path) && !isRead;
+    const key = takesKey ? (options.idempotencyKey ?? this.#newKey()) : null;
     const isKeyed = key !== null && !options.idempotent;
     const write = isKeyed && new WriteOnce(once, key, this, this.#tokens, limits.deadlineMs);
     // The client repeats such a write at any server. The key lets a gateway repeat it too, and
@@ -204,7 +212,7 @@ export class Calls {
           .finally(() => write.end())
       : options.idempotent
         ? this.#repeatWrite(limits, idempotent)
-        : this.#repeat(limits, READ_PATHS.includes(path) ? 'read' : 'once', once));
+        : this.#repeat(limits, isRead ? 'read' : 'once', once));
     this.#note(response.header);
     return response;
   }
@@ -507,11 +515,15 @@ export class Calls {
       const own = { ...context, deadlineMs: this.#tryUntil(limits.deadlineMs, 2) };
       return this.#hedged(this.#pick(), own, kind, once, limits);
     };
+    const asResult = (error: unknown) =>
+      error instanceof EtcdError ? error : Promise.reject(error);
     return endpoints.hedges
       .run<T | EtcdError>({
-        first: watched,
+        repetition: kind === 'keyed' ? kind : 'harmless',
+        failureOf,
+        first: (silent) => watched(silent).catch(asResult),
         hasOther: () => endpoints.hasResponsive,
-        second: () => second().catch((error) => (isResult(error) ? error : null)),
+        second: () => second().catch(asResult),
       })
       .then((result) => (result instanceof EtcdError ? Promise.reject(result) : result));
   }

@@ -12,7 +12,7 @@ import { endToEndHeaders } from './http_headers.ts';
 import { isUpgrade, pathOf } from './http_server.ts';
 import { hasMessages } from './lasting_calls.ts';
 import { relayLines } from './relay_lines.ts';
-import { repetitionOf } from './repetition.ts';
+import { repetitionOfRequest } from './repetition.ts';
 
 /** What has become of a request. */
 export interface Forwarded {
@@ -77,7 +77,7 @@ export async function forward(
 function bytesToKeep(request: IncomingMessage, route: Route): number {
   if (!hasBody(request) || !hasChoice(request, route)) return 0;
   const bytes = Number(request.headers['content-length'] ?? 0);
-  return bytes <= httpLimits.callBytesMax && repetitionOf(request) !== null ? bytes : 0;
+  return bytes <= httpLimits.callBytesMax && repetitionOfRequest(request) !== null ? bytes : 0;
 }
 
 function changesNothing(request: IncomingMessage): boolean {

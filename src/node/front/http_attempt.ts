@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import { CERTIFICATE_HEADER } from '../../shared/api/auth/certificate_token.ts';
 import { credentials, reset } from './connection.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
-import { requestHeaders } from './http_headers.ts';
+import { requestHeaders, without } from './http_headers.ts';
 import { isUpgrade } from './http_server.ts';
 
 /** In milliseconds; 0 for no timeout. */
@@ -34,8 +34,8 @@ export interface Message {
   readonly body: Buffer | null;
   readonly method?: string | undefined;
   readonly url?: string;
-  /** Besides those of the client. */
-  readonly headers?: readonly string[];
+  /** They replace the client's headers of the same names. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** A request to one member. */
@@ -48,10 +48,10 @@ export class Attempt {
     endpoint: Endpoint,
     request: IncomingMessage,
     { timeouts, keepsHost }: Route,
-    { body, method = request.method ?? 'GET', url = request.url ?? '/', headers = [] }: Message,
+    { body, method = request.method ?? 'GET', url = request.url ?? '/', headers = {} }: Message,
   ) {
     const host = keepsHost ? (request.headers.host ?? '') : endpoint.host;
-    const sent = endpoint.request(method, url, [...headersOf(request, host, body), ...headers]);
+    const sent = endpoint.request(method, url, replaced(headersOf(request, host, body), headers));
     this.#sent = sent;
     this.outcome = new Promise<Outcome>((resolve) => {
       sent.once('response', (answer) => resolve({ answer }));
@@ -98,6 +98,15 @@ export class Attempt {
     const timer = setTimeout(() => this.end('i/o timeout'), timeoutMs).unref();
     return () => clearTimeout(timer);
   }
+}
+
+function replaced(raw: string[], headers: Readonly<Record<string, string>>): string[] {
+  const names = Object.keys(headers);
+  if (names.length === 0) return raw;
+  return [
+    ...without(raw, new RegExp(`^(${names.join('|')})$`, 'i')),
+    ...Object.entries(headers).flat(),
+  ];
 }
 
 function headersOf(request: IncomingMessage, host: string, body: Buffer | null): string[] {

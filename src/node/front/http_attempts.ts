@@ -1,24 +1,29 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { decodeError } from '../../shared/api/errors/error_body.ts';
+import { failureOfResponse } from '../../shared/api/errors/error_body.ts';
 import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
+import { grpcTimeoutMs } from '../../shared/api/grpc_timeout.ts';
 import {
   IDEMPOTENCY_KEY,
   IDEMPOTENCY_SINCE,
-  isDefinite,
   revisionBefore,
 } from '../../shared/api/idempotency.ts';
+import {
+  endsCall,
+  type Failure,
+  NO_REPLY,
+  type Repetition,
+  timeLeftMs,
+  waiterKey,
+} from '../../shared/api/second_attempt.ts';
 import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { type Endpoint, responsiveFirst } from './endpoints.ts';
 import { Attempt, type Message, type Outcome, type Route } from './http_attempt.ts';
 import { apiPathOf, awaitsEvents, calledBy, clusterPathOf } from './lasting_calls.ts';
 import { peek, WaitRelay } from './relay_wait.ts';
-import { mayMove, type Repetition, repetitionOf } from './repetition.ts';
+import { mayMove, repetitionOfRequest } from './repetition.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
-
-/** The meaning of an outcome while another attempt may still succeed. */
-type Verdict = 'final' | 'nothing done' | 'unknown';
 
 /** Whether more than one member may serve the request. */
 export function hasChoice(request: IncomingMessage, { endpoints }: Route): boolean {
@@ -37,8 +42,7 @@ export class HttpAttempts {
   readonly #hasChoice: boolean;
   readonly #startMs = performance.now();
   readonly #open = new Map<Attempt, Outcome | null>();
-  /** The attempts of a waiter share an idempotency key, as they do at a gateway. */
-  readonly #waiterHeaders: readonly string[];
+  readonly #waiterHeaders: Readonly<Record<string, string>> = {};
   #isOver = false;
 
   /** @param isKept whether the request can be sent again */
@@ -47,10 +51,11 @@ export class HttpAttempts {
     this.#route = route;
     this.#body = body;
     this.#hasChoice = hasChoice(response.req, route);
-    this.#repetition = this.#hasChoice && isKept ? repetitionOf(response.req, body) : null;
+    this.#repetition = this.#hasChoice && isKept ? repetitionOfRequest(response.req, body) : null;
     this.waiter = this.#repetition === 'waiter' ? new WaitRelay(response) : null;
-    const needsKey = this.waiter !== null && !(IDEMPOTENCY_KEY in response.req.headers);
-    this.#waiterHeaders = needsKey ? [IDEMPOTENCY_KEY, crypto.randomUUID()] : [];
+    if (this.waiter === null) return;
+    const given = { key: `${response.req.headers[IDEMPOTENCY_KEY]}`, since: 0 };
+    this.#waiterHeaders = { [IDEMPOTENCY_KEY]: waiterKey(given, () => crypto.randomUUID()).key };
   }
 
   /** The members to try, in order. */
@@ -67,7 +72,7 @@ export class HttpAttempts {
     if (!this.#hasChoice) return this.#start(endpoint, message).outcome;
     if (this.#repetition === null) return this.#watched(endpoint, message, () => true);
     this.#isOver = false;
-    const outcome = await this.#hedged(endpoint, message);
+    const outcome = await this.#hedged(this.#repetition, endpoint, message);
     this.end('another member has responded', outcome);
     return outcome;
   }
@@ -77,36 +82,37 @@ export class HttpAttempts {
     for (const [attempt, outcome] of this.#open) if (outcome !== except) attempt.end(reason);
   }
 
-  async #hedged(endpoint: Endpoint, message: Message): Promise<Outcome> {
+  async #hedged(repetition: Repetition, endpoint: Endpoint, message: Message): Promise<Outcome> {
     const tried = new Set([endpoint]);
     const other = () => this.order.find((each) => !tried.has(each) && !each.isSilent);
-    let repeated: Verdict | null = null;
-    const { outcome, verdict } = await this.#route.endpoints.hedges.run({
+    /** Whether a later attempt may have had an effect. */
+    let mayBeDone = false;
+    const { outcome, failure } = await this.#route.endpoints.hedges.run({
+      repetition,
       first: async (silent) => {
         const outcome = await this.#watched(endpoint, message, silent);
-        return { outcome, verdict: repeated === null ? 'final' : await this.#verdictOf(outcome) };
+        return { outcome, failure: tried.size > 1 ? await this.#failureOf(outcome) : null };
       },
       hasOther: () => other() !== undefined,
       second: async () => {
         for (let to = other(); to !== undefined; to = other()) {
           tried.add(to);
-          const mayBeDone = repeated === 'unknown';
-          repeated = 'unknown';
-          const outcome = await this.#hedged(to, await this.#repeatFor(to));
-          const verdict = await this.#verdictOf(outcome);
-          if (verdict === 'final' || !mayBeDone) repeated = verdict;
-          if (verdict === 'final') return { outcome, verdict };
-          if ('answer' in outcome || this.#isOver) break;
+          const before = mayBeDone;
+          mayBeDone = true;
+          const outcome = await this.#hedged(repetition, to, await this.#repeatFor(to));
+          const failure = await this.#failureOf(outcome);
+          const isSent = 'answer' in outcome || outcome.isSent;
+          mayBeDone = before || (isSent && (!failure || outcomeOfError(failure) === 'unknown'));
+          if ('answer' in outcome || this.#isOver) return { outcome, failure };
           // That member is down, but a further one may serve.
           this.#route.endpoints.failed(to, outcome.reason);
         }
         return null;
       },
-      isFinal: (reply) => reply.verdict === 'final',
+      failureOf: (reply) => reply.failure,
     });
     // The error of one attempt must not deny the effect that another may have had.
-    const isUnclear =
-      verdict !== 'final' && repeated === 'unknown' && this.#repetition !== 'harmless';
+    const isUnclear = mayBeDone && repetition !== 'harmless' && !endsCall(repetition, failure);
     return isUnclear ? { isSent: true, reason: 'the member is silent' } : outcome;
   }
 
@@ -130,16 +136,29 @@ export class HttpAttempts {
   }
 
   #start(endpoint: Endpoint, message: Message): Attempt {
-    const attempt = new Attempt(endpoint, this.#request, this.#route, message);
+    const headers = { ...message.headers, ...(this.#open.size > 0 && this.#timeLeft()) };
+    const attempt = new Attempt(endpoint, this.#request, this.#route, { ...message, headers });
     this.#open.set(attempt, null);
     if (this.#isOver) attempt.end('the request has ended');
     return attempt;
   }
 
+  /** The client's timeouts, for an attempt that begins now. A malformed one is the member's to refuse. */
+  #timeLeft(): Record<string, string> {
+    const { 'grpc-timeout': grpc, 'connect-timeout-ms': connect } = this.#request.headers;
+    const left = (timeoutMs: number) => timeLeftMs(timeoutMs, performance.now() - this.#startMs);
+    const grpcMs = grpcTimeoutMs(`${grpc}`, /^\d{1,12}$/) ?? 0;
+    return {
+      ...(grpcMs >= 1 && { 'grpc-timeout': `${Math.floor(left(grpcMs))}m` }),
+      ...(/^\d{1,10}$/.test(`${connect}`) && { 'connect-timeout-ms': `${left(Number(connect))}` }),
+    };
+  }
+
   async #repeatFor(endpoint: Endpoint): Promise<Message> {
     const request = this.#request;
     const body = this.#body;
-    if (this.#repetition !== 'keyed') return { body, headers: this.#waiterHeaders };
+    if (this.#repetition === 'harmless') return { body };
+    if (this.waiter) return { body, headers: { ...this.#waiterHeaders, [IDEMPOTENCY_SINCE]: '1' } };
     // A server that would ignore the key rejects a PUT.
     const method = calledBy(request)?.path === apiPathOf(request) ? 'PUT' : request.method;
     if (request.headers[IDEMPOTENCY_SINCE] !== undefined) return { body, method };
@@ -151,19 +170,16 @@ export class HttpAttempts {
       return Number((reply as { earlier_revision?: string } | null)?.earlier_revision ?? 0);
     };
     const since = await revisionBefore(() => performance.now() - this.#startMs, ask);
-    return { body, method, headers: [IDEMPOTENCY_SINCE, `${since || 1}`] };
+    return { body, method, headers: { [IDEMPOTENCY_SINCE]: `${since || 1}` } };
   }
 
-  async #verdictOf(outcome: Outcome): Promise<Verdict> {
-    if (!('answer' in outcome)) return outcome.isSent ? 'unknown' : 'nothing done';
+  async #failureOf(outcome: Outcome): Promise<Failure | null> {
+    if (!('answer' in outcome)) return NO_REPLY;
     const status = outcome.answer.statusCode ?? 500;
-    if (status < (this.#repetition === 'harmless' ? 429 : 400)) return 'final';
-    try {
-      const error = decodeError(`${await peek(outcome.answer)}`);
-      if (isDefinite(error.code)) return 'final';
-      return outcomeOfError(error) === 'none' ? 'nothing done' : 'unknown';
-    } catch {
-      return 'unknown';
-    }
+    if (status < 400 && this.waiter === null) return null;
+    const body = `${await peek(outcome.answer)}`;
+    // A waiter's error may follow the head of a success.
+    const isLate = status === 200 && body.trimStart().startsWith('{"error"');
+    return failureOfResponse(isLate ? 500 : status, body);
   }
 }

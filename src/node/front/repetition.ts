@@ -2,18 +2,19 @@ import type { IncomingMessage } from 'node:http';
 import { namesLease, traitsOf } from '../../server/gateway/body_traits.ts';
 import { KEYS_PATH } from '../../server/gateway/http/path.ts';
 import { IDEMPOTENCY_KEY } from '../../shared/api/idempotency.ts';
+import { type Repetition, repetitionOf } from '../../shared/api/second_attempt.ts';
 import { isForAny } from './endpoints.ts';
 import { isUpgrade } from './http_server.ts';
 import { apiPathOf, calledBy } from './lasting_calls.ts';
-
-/** Why a request may be at two members at once. */
-export type Repetition = 'harmless' | 'keyed' | 'waiter';
 
 /**
  * @param body without it, the result is what the request may turn out to be
  * @returns null if only one member may get the request
  */
-export function repetitionOf(request: IncomingMessage, body?: Buffer | null): Repetition | null {
+export function repetitionOfRequest(
+  request: IncomingMessage,
+  body?: Buffer | null,
+): Repetition | null {
   const hasKey = request.headers[IDEMPOTENCY_KEY] !== undefined;
   const isGet = request.method === 'GET' || request.method === 'HEAD';
   if (isGet || isUpgrade(request)) return 'harmless';
@@ -21,13 +22,13 @@ export function repetitionOf(request: IncomingMessage, body?: Buffer | null): Re
   if (method === undefined) {
     return hasKey && `${apiPathOf(request)}/`.startsWith(`${KEYS_PATH}/`) ? 'keyed' : null;
   }
-  if (method.effect === 'read' || (method.urgent && method.kind !== 'unary')) return 'harmless';
-  if (hasKey && method.keyedAs) return 'keyed';
-  if (method.waits) return body === undefined || namesLease(`${body}`) ? 'waiter' : null;
-  if (method.keyedAs !== 'txn') return null;
   // The names of the fields show only in plain JSON.
   const isPlain = !request.headers['content-encoding'] && apiPathOf(request) === method.path;
-  return isPlain && !traitsOf(`${body}`).writes ? 'harmless' : null;
+  return repetitionOf(method, {
+    hasKey,
+    writes: () => !isPlain || traitsOf(`${body}`).writes,
+    namesLease: () => body === undefined || namesLease(`${body}`),
+  });
 }
 
 /** Whether every member of the cluster gives the same response. */

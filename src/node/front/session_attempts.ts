@@ -1,11 +1,19 @@
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
 import type { Freshness } from '../../shared/api/freshness.ts';
+import type { LockRequest } from '../../shared/api/gen/lock_pb.ts';
 import type { TxnRequest } from '../../shared/api/gen/rpc_pb.ts';
-import { type IdempotencyKey, isDefinite, revisionBefore } from '../../shared/api/idempotency.ts';
+import { type IdempotencyKey, revisionBefore } from '../../shared/api/idempotency.ts';
 import type { Method } from '../../shared/api/methods.ts';
 import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { decodeBinary } from '../../shared/api/protobuf/protobuf.ts';
+import {
+  endsCall,
+  type Repetition,
+  repetitionOf,
+  timeLeftMs,
+  waiterKey,
+} from '../../shared/api/second_attempt.ts';
 import { methodNumber, type SessionPath } from '../../shared/api/session/methods.ts';
 import { Action } from '../../shared/api/session/request.ts';
 import type { Answer } from '../../shared/api/session/response.ts';
@@ -56,13 +64,16 @@ export class SessionAttempts {
   #isFinished = false;
   /** An attempt has failed that may have had an effect. */
   #mayBeDone = false;
+  /** Set when a second attempt begins, because it may take decoding the request. */
+  #repetition: Repetition | null = null;
 
   /** @param others null if there is no other member */
   constructor(head: OperationHead, to: Operation, others: Others | null) {
     const { kind, urgent } = head.method;
-    // The attempts of a waiter share an idempotency key, as they do at a gateway.
-    const needsKey = head.method.waits && others !== null && !head.idempotency;
-    this.#head = needsKey ? { ...head, idempotency: { key: crypto.randomUUID(), since: 0 } } : head;
+    const needsKey = head.method.waits && others !== null;
+    this.#head = needsKey
+      ? { ...head, idempotency: waiterKey(head.idempotency, () => crypto.randomUUID()) }
+      : head;
     this.#to = to;
     // The only stream with a response to each request is that of keepalives.
     this.#others = kind === 'unary' || urgent ? others : null;
@@ -71,7 +82,7 @@ export class SessionAttempts {
   begin(session: SessionClient, request: Uint8Array): void {
     this.#others?.hedges.count();
     if (this.#others) this.#unanswered = [request];
-    this.#start(this.#add(session), request, this.#head.idempotency);
+    this.#start(this.#add(session), request, this.#head);
   }
 
   more(request: Uint8Array): void {
@@ -102,8 +113,8 @@ export class SessionAttempts {
     return attempt;
   }
 
-  #start(attempt: Attempt, request: Uint8Array, idempotency: IdempotencyKey | undefined): void {
-    const { method, timeoutMs, action, freshness } = this.#head;
+  #start(attempt: Attempt, request: Uint8Array, head: OperationHead): void {
+    const { method, timeoutMs, action, idempotency, freshness } = head;
     const to: Operation = {
       answered: (answer) => this.#answered(attempt, answer),
       lost: (sent, why) => {
@@ -131,7 +142,9 @@ export class SessionAttempts {
     const { method } = this.#head;
     const { session } = attempt;
     attempt.ended = session.watch(method, others.needsLeader && !method.waits, () => {
-      if (attempt !== this.#attempts.at(-1) || !this.#isRepeatable) return true;
+      if (attempt !== this.#attempts.at(-1)) return true;
+      this.#repetition ??= this.#repetitionOfRequest();
+      if (this.#repetition === null) return true;
       if (!others.exist(session) || !others.hedges.take()) return false;
       void this.#repeat(this.#add(others.connect()));
       return true;
@@ -140,7 +153,8 @@ export class SessionAttempts {
 
   async #repeat(attempt: Attempt): Promise<void> {
     let key = this.#head.idempotency;
-    if (key?.since === 0 && this.#head.method.keyedAs) {
+    if (key && this.#repetition === 'waiter') key = { ...key, since: 1 };
+    if (key?.since === 0 && this.#repetition === 'keyed') {
       const ask = async (agoMs: number) =>
         Number((await attempt.session.status(agoMs))?.earlierRevision ?? 0);
       const since = await revisionBefore(() => performance.now() - this.#startMs, ask);
@@ -149,7 +163,8 @@ export class SessionAttempts {
     const [first, ...rest] = this.#unanswered;
     if (first === undefined || !this.#attempts.includes(attempt)) return;
     if (attempt.session.over) return this.#lost(attempt, true, 'the session has ended');
-    this.#start(attempt, first, key);
+    const timeoutMs = timeLeftMs(this.#head.timeoutMs, performance.now() - this.#startMs);
+    this.#start(attempt, first, { ...this.#head, timeoutMs, idempotency: key });
     for (const request of rest) attempt.session.more(attempt.id, request);
     if (this.#isFinished) attempt.session.more(attempt.id, EMPTY_BYTES, Action.finish);
   }
@@ -158,7 +173,7 @@ export class SessionAttempts {
     const { failure } = answer;
     const isFirst = attempt === this.#attempts[0];
     const isServed = failure === null || outcomeOfError(failure) === 'none';
-    const counts = failure === null || isDefinite(failure.code) || (isFirst && this.#isHarmless);
+    const counts = this.#repetition === null || endsCall(this.#repetition, failure);
     if (!counts && !this.#ends(attempt, isServed)) {
       this.#mayBeDone ||= !isServed;
       return;
@@ -170,7 +185,8 @@ export class SessionAttempts {
     this.#unanswered.shift();
     if (answer.more) this.#watch(attempt);
     // The error of one attempt must not deny the effect that another may have had.
-    const isUnclear = failure !== null && !counts && this.#mayBeDone;
+    const isUnclear =
+      failure !== null && !counts && this.#mayBeDone && this.#repetition !== 'harmless';
     const unclear = isUnclear && EtcdError.reported(failure.code, failure.message).afterEffect();
     this.#to.answered(unclear ? { ...answer, failure: unclear } : answer);
   }
@@ -193,23 +209,19 @@ export class SessionAttempts {
     return this.#attempts.length === 0;
   }
 
-  /** Whether it does not matter how many attempts have run. */
-  get #isHarmless(): boolean {
-    const { effect, kind } = this.#head.method;
-    return effect === 'read' || kind !== 'unary';
-  }
-
-  get #isRepeatable(): boolean {
+  #repetitionOfRequest(): Repetition | null {
     const { method, idempotency } = this.#head;
-    if (this.#isHarmless || (method.keyedAs && idempotency)) return true;
-    if (method.keyedAs !== 'txn' && !method.waits) return false;
+    const decoded = () =>
+      decodeBinary(descriptorOf(method.input), this.#unanswered[0] ?? EMPTY_BYTES);
     try {
-      const value = decodeBinary(descriptorOf(method.input), this.#unanswered[0] ?? EMPTY_BYTES);
-      // With a lease, both attempts wait for the same key.
-      if ('lease' in value) return value.lease !== 0n;
-      return !WRITES.some((kind) => hasOperation(value as TxnRequest, kind));
+      return repetitionOf(method, {
+        hasKey: idempotency !== undefined,
+        writes: () => WRITES.some((kind) => hasOperation(decoded() as TxnRequest, kind)),
+        namesLease: () => (decoded() as LockRequest).lease !== 0n,
+      });
     } catch {
-      return false;
+      // The member refuses a request that cannot be decoded.
+      return null;
     }
   }
 }

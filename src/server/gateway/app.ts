@@ -41,7 +41,7 @@ import {
 import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
 import { rejectAtPort } from './http/restricted_port.ts';
-import { type Invocation, setInvocation, workerContext } from './invocation.ts';
+import { type Invocation, Invocations, workerContext } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
 import { renewByCall } from './lone_renewal.ts';
 import { respondWhenDone } from './long_call.ts';
@@ -112,10 +112,11 @@ export function createGateway(options: GatewayOptions = {}): Gateway {
   const router = createRouter(deployments, options);
   rehearse(router.app.router);
   const route = doorsOf(router, deployments);
+  const invocations = new Invocations();
   const serve = async (door: keyof Gateway, request: Request, env: GatewayEnv, given?: Given) => {
     const startMs = Date.now();
     const invocation = given && 'waitUntil' in given ? { context: given } : (given ?? {});
-    setInvocation(request, invocation);
+    invocations.attach(request, invocation);
     const served = route(door, request, env, invocation).catch(failure);
     const response = await completed(served, workerContext(invocation));
     if (response.status >= 400) await discardBody(request);

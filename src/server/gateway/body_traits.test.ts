@@ -12,7 +12,7 @@ it.each([
   ['{"\\u0070revKv":true}', ['asksForValues']],
   ['{"key":"\\\\","prev_kv":true}', ['asksForValues']],
   ['{"success":[{"request_txn":{"failure":[{"requestDeleteRange":{}}]}}]}', ['writes']],
-  ['{"success":[{"request_range":{"keyUtf8":"request_put"}}]}', ['hasText']],
+  ['{"success":[{"request_range":{"keyUtf8":"request_put"}}]}', ['asksForValues', 'hasText']],
   ['{"create_request":{}} {"create_request":{"prefix":true}}', ['hasText']],
   ['{"\\x":1,"prev_kv', []],
 ])('classifies %s', (body, traits) => {

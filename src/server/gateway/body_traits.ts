@@ -7,7 +7,7 @@ import { skipBlanks } from '../../shared/api/json/scan.ts';
 export interface BodyTraits {
   /** A read, or a part of a transaction, needs no read index. */
   readonly isSerializable: boolean;
-  /** The response has previous values, and so may be large. */
+  /** The response has previous values or those of a transaction's reads, and so may be large. */
   readonly asksForValues: boolean;
   /** A branch of the transaction writes. */
   readonly writes: boolean;
@@ -21,6 +21,8 @@ const TRAITS: ReadonlyMap<string, keyof BodyTraits> = new Map([
   ['serializable', 'isSerializable'],
   ['prev_kv', 'asksForValues'],
   ['prevKv', 'asksForValues'],
+  ['request_range', 'asksForValues'],
+  ['requestRange', 'asksForValues'],
   ['request_put', 'writes'],
   ['requestPut', 'writes'],
   ['request_delete_range', 'writes'],
@@ -54,7 +56,7 @@ export function traitsOf(body: string): BodyTraits {
   return traits;
 }
 
-/** Of a waiter at a lock. Without a lease, each attempt gets one, and so a place of its own. */
+/** Of a waiter at a lock. */
 export function namesLease(body: string): boolean {
   try {
     return BigInt(JSON.parse(body).lease) !== 0n;

@@ -119,7 +119,7 @@ describe('concurrent calls of one request', () => {
 describe('a call in the batch of another request', () => {
   const call = (body: string) => ['/v3/kv/range', body, ANONYMOUS] as const;
   const member = { batch: vi.fn(echo), call: vi.fn(async () => ok('alone')) };
-  const send: Send = (ask) => ask(member as unknown as MemberRpc);
+  const send: Send = (ask) => ask(member as unknown as MemberRpc, 0);
   const sentBatches = () => member.batch.mock.calls.map(([batch]) => batch);
   beforeEach(() => void vi.clearAllMocks());
 

@@ -1,14 +1,22 @@
-import type { BatchedCall, BatchResult, CallReply, MemberRpc } from '../../shared/api/call.ts';
+import {
+  type BatchedCall,
+  type BatchResult,
+  type CallReply,
+  contextAfter,
+  type MemberRpc,
+} from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { isUnknownMethod } from '../../shared/api/errors/outcome.ts';
-import { isRead, methodOf } from '../../shared/api/methods.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { ANY_REQUEST, repetitionOf } from '../../shared/api/second_attempt.ts';
 import { batchLimits } from '../../shared/config/batches.ts';
 import { within } from '../../shared/lib/timers.ts';
+import type { BodyTraits } from './body_traits.ts';
 import { SubrequestsSpent } from './subrequests.ts';
 
 /** Chooses a member, and asks it. @throws EtcdError if there is no reply */
 export type Send = (
-  ask: (member: MemberRpc) => Promise<CallReply>,
+  ask: (member: MemberRpc, elapsedMs: number) => Promise<CallReply>,
   whenSilent?: Silent,
 ) => Promise<CallReply>;
 
@@ -56,10 +64,18 @@ const MICROTASKS = 8;
 /** Reads of both kinds and writes, for each member that a client may name. */
 const ROUTES_MAX = 32;
 
-/** Whether the call may share a batch. Previous values would make its response large. */
-export function isBatched([path, body]: BatchedCall, asksForValues = false): boolean {
-  if (body.length > batchLimits.bodyCharsMax) return false;
-  return methodOf(path)?.batch === true && !asksForValues;
+/**
+ * Whether the call may share a batch. Values would make the response of a write large.
+ * @param isBusy its request is short of connections, so that a transaction or a grant would wait
+ */
+export function isBatched([path, body]: BatchedCall, traits?: BodyTraits, isBusy = false): boolean {
+  if (body.length > batchLimits.bodyCharsMax || traits?.asksForValues) return false;
+  const method = methodOf(path);
+  return method?.batch === true || (isBusy && Boolean(method?.keyedAs));
+}
+
+function callAfter([path, body, context]: BatchedCall, elapsedMs: number): BatchedCall {
+  return [path, body, contextAfter(context, elapsedMs)];
 }
 
 /**
@@ -104,7 +120,10 @@ export class CallBatches {
     const expected = load?.expected ?? 0;
     // Calls that come one after another would only wait for the timer.
     if (load?.open === 0 && expected === 1 && !known) {
-      const sent = send((member) => member.call(...call), whenSilent);
+      const sent = send(
+        (member, elapsedMs) => member.call(...callAfter(call, elapsedMs)),
+        whenSilent,
+      );
       return counted(load, 1, sent);
     }
     const batch = known ?? {
@@ -170,9 +189,12 @@ export class CallBatches {
   async #results({ waiting, isShared }: Batch, send: Send): Promise<readonly BatchResult[]> {
     if (waiting.length === 1 || Date.now() < this.#unsupportedUntilMs) return [];
     const batch = waiting.map(({ call }) => call);
-    const ask = async (member: MemberRpc) => {
+    const ask = async (member: MemberRpc, elapsedMs: number) => {
       try {
-        return await member.batch(batch, isShared);
+        return await member.batch(
+          batch.map((call) => callAfter(call, elapsedMs)),
+          isShared,
+        );
       } catch (error) {
         if (isUnknownMethod(error)) return UNSUPPORTED;
         throw error;
@@ -218,8 +240,8 @@ async function watched(
   // A short deadline must leave time to send the batch, and then the call alone.
   const checkMs = Math.min(batchLimits.checkMs, leftMs / 4);
   let first = result;
-  // The only stream in a batch is a keepalive, which may be sent twice.
-  const isRepeatable = isRead(path) || methodOf(path)?.kind === 'bidi_streaming';
+  const method = methodOf(path);
+  const isRepeatable = method && repetitionOf(method, ANY_REQUEST) === 'harmless';
   const endMs = isRepeatable ? leftMs : Math.min(leftMs, batchLimits.lostMs);
   for (let waitedMs = 0; waitedMs < endMs; waitedMs += checkMs) {
     // Beats before this point say nothing about the time that follows.

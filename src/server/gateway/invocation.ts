@@ -1,4 +1,5 @@
 import type { Origin } from '../../shared/api/placement/origin.ts';
+import { OpenCalls } from './open_calls.ts';
 
 /** The event of the embedding Worker during which it calls the gateway. */
 export interface Invocation {
@@ -17,6 +18,7 @@ export function workerContext({ context }: Invocation): Invocation['context'] {
 }
 
 const INVOCATION = Symbol('invocation');
+const CALLS = Symbol('calls');
 
 /** An embedding Worker may pass any object as its request. */
 interface Served {
@@ -24,11 +26,25 @@ interface Served {
   readonly headers?: Partial<Pick<Headers, 'get'>>;
 }
 
-type Invoked = Request & { [INVOCATION]?: Invocation };
+type Invoked = Request & { [INVOCATION]?: Invocation; [CALLS]?: OpenCalls };
 
-/** Attaches the invocation to a request, because only the request passes all routers. */
-export function setInvocation(request: Invoked, invocation: Invocation): void {
-  request[INVOCATION] = invocation;
+/** The events of the Worker that have called one gateway. */
+export class Invocations {
+  readonly #calls = new WeakMap<object, OpenCalls>();
+
+  /** Attaches the invocation to a request, because only the request passes all routers. */
+  attach(request: Invoked, invocation: Invocation): void {
+    request[INVOCATION] = invocation;
+    const event = workerContext(invocation) ?? invocation.request;
+    if (!event) return;
+    request[CALLS] = this.#calls.get(event) ?? new OpenCalls();
+    this.#calls.set(event, request[CALLS]);
+  }
+}
+
+/** Those of the request's event. Undefined if the embedding Worker has not named that. */
+export function openCallsOf(request: Invoked): OpenCalls | undefined {
+  return request[CALLS];
 }
 
 export function invocationOf(request: Invoked): Invocation {

@@ -1,6 +1,14 @@
-import type { CallContext, CallReply, MemberRpc } from '../../shared/api/call.ts';
+import {
+  type CallContext,
+  type CallReply,
+  contextAfter,
+  type MemberRpc,
+} from '../../shared/api/call.ts';
 import { EtcdError } from '../../shared/api/errors/error.ts';
 import { encodeError } from '../../shared/api/errors/error_body.ts';
+import type { IdempotencyKey } from '../../shared/api/idempotency.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import { ANY_REQUEST, repetitionOf, waiterKey } from '../../shared/api/second_attempt.ts';
 import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../../shared/api/stream_call.ts';
 import { limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
@@ -10,7 +18,7 @@ import { namesLease } from './body_traits.ts';
 import type { Cluster } from './cluster_members.ts';
 import type { Deployment } from './deployment.ts';
 import { methodResponse } from './http/responses.ts';
-import { callWithFailover, destinationOf, type RoutingHints } from './member_call.ts';
+import { callWithFailover, destinationOf, hedged, type RoutingHints } from './member_call.ts';
 import { openEndedHeaders } from './open_stream.ts';
 
 interface WaitingCall {
@@ -74,32 +82,31 @@ export async function respondWhenDone(
 export function callWaiting(
   cluster: Cluster,
   to: RoutingHints,
-  given: WaitingCall,
+  { path, body, context }: WaitingCall,
   signal: AbortSignal,
 ): Promise<CallReply> {
-  const isForAny = to.endpoint === null && cluster.hasPeers && namesLease(given.body);
-  // See `#writeOnce` in member/rpc/concurrency/lock_queue.ts.
-  const idempotency = given.context.idempotency ?? { key: crypto.randomUUID(), since: 0 };
-  const call = isForAny ? { ...given, context: { ...given.context, idempotency } } : given;
-  const send = (own: RoutingHints, left: AbortSignal) =>
-    callWithFailover(cluster, { ...own, waits: true }, (member, heard) =>
-      askWaiting(member, call, left, heard),
-    );
-  if (!isForAny) return send(to, signal);
+  const startMs = Date.now();
+  const send = (own: RoutingHints, given: CallContext, left: AbortSignal) =>
+    callWithFailover(cluster, { ...own, waits: true }, (member, _, heard) => {
+      const call = { path, body, context: contextAfter(given, Date.now() - startMs) };
+      return askWaiting(member, call, left, heard);
+    });
+  const method = methodOf(path);
+  const facts = { ...ANY_REQUEST, namesLease: () => namesLease(body) };
+  const repetition = method && repetitionOf(method, facts);
+  if (!repetition) return send(to, context, signal);
   const over = new AbortController();
   const hangUp = () => over.abort();
   if (signal.aborted) hangUp();
   signal.addEventListener('abort', hangUp);
-  const isFinal = ({ status }: CallReply) => status === 200;
-  const again = () => callWaiting(cluster, to, call, over.signal);
-  return cluster.hedges
-    .run({
-      first: (whenSilent) => send({ ...to, whenSilent }, over.signal),
-      hasOther: () => cluster.hasResponsive,
-      second: () => again().then((reply) => (isFinal(reply) ? reply : null)),
-      isFinal,
-    })
-    .finally(hangUp);
+  const { key, since } = waiterKey(context.idempotency, () => crypto.randomUUID());
+  const attempt = (idempotency: IdempotencyKey): Promise<CallReply> =>
+    hedged(cluster, to, {
+      repetition,
+      first: (whenSilent) => send({ ...to, whenSilent }, { ...context, idempotency }, over.signal),
+      second: () => attempt({ key, since: 1 }),
+    });
+  return attempt({ key, since }).finally(hangUp);
 }
 
 /** Calls the member in a way that tells it when the client has disconnected. */

@@ -1,5 +1,6 @@
 import type { MemberRpc } from '../../shared/api/call.ts';
 import { Code, ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
+import { failureOfResponse } from '../../shared/api/errors/error_body.ts';
 import {
   mayRepeat,
   outcomeOfError,
@@ -7,6 +8,8 @@ import {
 } from '../../shared/api/errors/outcome.ts';
 import { isRead } from '../../shared/api/methods.ts';
 import type { Origin } from '../../shared/api/placement/origin.ts';
+import { type Failure, NO_REPLY } from '../../shared/api/second_attempt.ts';
+import type { Attempts } from '../../shared/api/silence.ts';
 import { silenceLimits } from '../../shared/config/calls/silence.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
@@ -14,7 +17,14 @@ import { pause } from '../../shared/lib/timers.ts';
 import type { BodyTraits } from './body_traits.ts';
 import type { Cluster, ClusterHints } from './cluster_members.ts';
 import { releaseOf } from './http/large_bodies.ts';
-import { type Invocation, invocationOf, originOf, workerContext } from './invocation.ts';
+import {
+  type Invocation,
+  invocationOf,
+  openCallsOf,
+  originOf,
+  workerContext,
+} from './invocation.ts';
+import type { OpenCalls } from './open_calls.ts';
 import { refuseIfSpent, SubrequestsSpent } from './subrequests.ts';
 
 /**
@@ -49,12 +59,14 @@ export interface RoutingHints {
   readonly traits?: BodyTraits | undefined;
   /** For a large body: the gateway calls it when the write waits for read leases at a member. */
   readonly release?: (() => void) | undefined;
-  /** A transaction without writes. It goes where a write goes, but may be sent twice. */
-  readonly isReadOnly?: boolean;
+  /** It may be sent twice like a read, wherever it goes: see api/second_attempt.ts. */
+  readonly isHarmless?: boolean;
   /** A waiter at a lock. */
   readonly waits?: boolean;
   /** Lets a probe outlast the response, so that the gateway learns when a stall has ended. */
   readonly background?: Invocation['context'];
+  /** The other calls of the Worker's request. */
+  readonly calls?: OpenCalls | undefined;
   /** The caller makes its own second attempt: see `silent` in api/silence.ts. */
   readonly whenSilent?: (() => boolean) | undefined;
 }
@@ -82,10 +94,9 @@ export function callDestination(request: Request, path: string, traits?: BodyTra
   const confirms = read && !traits?.isSerializable;
   const destination = destinationOf(request, read);
   const isKeptAlive = RESUMES_IN_OWN_REQUEST && destination.background !== undefined;
-  const isReadOnly = path === '/v3/kv/txn' && traits?.writes === false;
   const avoidLeader = isCpuHeavy(path);
   const own = { avoidLeader, shared: read, confirms, isKeptAlive, release: releaseOf(request) };
-  return { ...destination, ...own, isReadOnly, traits };
+  return { ...destination, ...own, traits };
 }
 
 /** Reads the destination from a request. */
@@ -95,6 +106,7 @@ export function destinationOf(request: Request, read: boolean): RoutingHints {
     endpoint: request.headers.get('x-etcd-endpoint'),
     origin: originOf(request),
     background: workerContext(invocationOf(request)),
+    calls: openCallsOf(request),
     avoidLeader: false,
     shared: false,
   };
@@ -110,12 +122,16 @@ const PLATFORM_RETRY = { timeoutMs: limits.objectRetryMs } as const;
 interface Reply extends ClusterHints {
   readonly retry: boolean;
   readonly status?: number;
+  readonly body?: unknown;
   readonly isAbsent?: boolean;
   readonly servedMs?: number;
 }
 
-/** @param heard for a call whose member sends heartbeats before its reply */
-export type Ask<T> = (member: MemberRpc, heard: () => void) => Promise<T>;
+/**
+ * @param elapsedMs since the call began, which this attempt must take from its timeout
+ * @param heard for a call whose member sends heartbeats before its reply
+ */
+export type Ask<T> = (member: MemberRpc, elapsedMs: number, heard: () => void) => Promise<T>;
 
 /**
  * Calls a cluster. A read also goes to a second member if the first is silent, unless the caller
@@ -129,19 +145,35 @@ export function callWithFailover<T extends Reply>(
   ask: Ask<T>,
   discard?: (reply: T) => void,
 ): Promise<T> {
-  const { read, isReadOnly, endpoint, isScrape, whenSilent } = destination;
-  const isForAny = (read || isReadOnly) && endpoint === null && !isScrape;
-  if (!isForAny || whenSilent || !cluster.hasPeers) return callCluster(cluster, destination, ask);
-  return cluster.hedges.run({
-    first: (silent) => callCluster(cluster, { ...destination, whenSilent: silent }, ask),
-    hasOther: () => cluster.hasResponsive,
-    second: async () => {
-      const reply = await callWithFailover(cluster, destination, ask, discard);
-      // The first member may still serve what this one cannot.
-      return reply.retry || reply.status === 429 || (reply.status ?? 0) >= 500 ? null : reply;
-    },
-    discard,
-  });
+  const { read, isHarmless, isScrape, whenSilent } = destination;
+  const startMs = Date.now();
+  const timed: Attempt<T> = (member, heard) => ask(member, Date.now() - startMs, heard);
+  if (!(read || isHarmless) || isScrape || whenSilent)
+    return callCluster(cluster, destination, timed);
+  const first = (silent?: () => boolean) =>
+    callCluster(cluster, silent ? { ...destination, whenSilent: silent } : destination, timed);
+  // Of five members, two may be silent.
+  const send = (): Promise<T> =>
+    hedged(cluster, destination, { repetition: 'harmless', first, second: send, discard });
+  return send();
+}
+
+type Attempt<T> = (member: MemberRpc, heard: () => void) => Promise<T>;
+
+/** Makes the second attempt if the member of the first is silent, and another one may serve. */
+export function hedged<T extends Reply>(
+  cluster: Cluster,
+  { endpoint }: RoutingHints,
+  attempts: Pick<Attempts<T>, 'repetition' | 'second' | 'discard'> & {
+    first(whenSilent?: () => boolean): Promise<T>;
+  },
+): Promise<T> {
+  if (endpoint !== null || !cluster.hasPeers) return attempts.first();
+  return cluster.hedges.run({ ...attempts, hasOther: () => cluster.hasResponsive, failureOf });
+}
+
+export function failureOf({ retry, status = 200, body }: Reply): Failure | null {
+  return retry ? NO_REPLY : failureOfResponse(status, typeof body === 'string' ? body : '');
 }
 
 /**
@@ -151,7 +183,7 @@ export function callWithFailover<T extends Reply>(
 async function callCluster<T extends Reply>(
   cluster: Cluster,
   destination: RoutingHints,
-  ask: Ask<T>,
+  ask: Attempt<T>,
 ): Promise<T> {
   try {
     const reply = await callMembers(cluster, destination, ask);
@@ -196,16 +228,24 @@ const FOUNDING_PAUSE_MS = 50;
 async function callMembers<T extends Reply>(
   cluster: Cluster,
   destination: RoutingHints,
-  ask: Ask<T>,
+  ask: Attempt<T>,
 ): Promise<T> {
   const tried: string[] = [];
   let refusal: T | null = null;
   // A function, because an error records its stack, and most calls need none.
   let failure = () => connectionLost();
-  const { endpoint } = destination;
+  const { endpoint, calls } = destination;
   if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
-  let member: string | null = firstMember(cluster, destination);
+  const choose = () =>
+    tried.length === 0 ? firstMember(cluster, destination) : cluster.another(tried);
+  let member = choose();
   while (member !== null) {
+    if (calls?.isCrowded(cluster.load.responsivenessOf(member))) {
+      await calls.turn(cluster.load.responsivenessOf(member));
+      if (endpoint === null && (cluster.load.isSilent(member) || !cluster.has(member)))
+        member = choose();
+      continue;
+    }
     tried.push(member);
     const ended = cluster.load.started(member);
     const startMs = Date.now();
@@ -241,7 +281,7 @@ async function callMembers<T extends Reply>(
     } finally {
       ended();
     }
-    member = destination.endpoint === null ? cluster.another(tried) : null;
+    member = endpoint === null ? choose() : null;
   }
   if (refusal === null) throw failure();
   return refusal;
@@ -256,23 +296,31 @@ function ignore(): void {}
 export async function watched<T extends Partial<ClusterHints>>(
   cluster: Cluster,
   member: string,
-  { read, waits, background, whenSilent }: Partial<RoutingHints>,
+  { read, waits, background, calls, whenSilent }: Partial<RoutingHints>,
   call: (heard: () => void) => Promise<T>,
 ): Promise<T> {
   const responsiveness = cluster.load.responsivenessOf(member);
-  const sent = call(() => responsiveness.heard());
+  const replied = calls?.begin(responsiveness);
+  const sent = call(() => {
+    replied?.();
+    responsiveness.heard();
+  });
   const ended = responsiveness.watch({
     isRead: read === true,
     waits,
     probesMax: silenceLimits.gatewayProbesMax,
     probe: async () => {
       // No ticket is empty, so the member replies at once, and names its leader.
-      const probe = cluster.object(member).late('');
+      const probe = cluster.object(member).late('').finally(calls?.begin(null));
       // Other requests may wait for the batch of this one, although a second member has served it.
       background?.waitUntil(Promise.allSettled([probe, sent]));
       return (await probe).leader !== null;
     },
-    silent: whenSilent ?? (() => true),
+    isQueued: () => calls?.isFull === true,
+    silent: () => {
+      calls?.wakeAll();
+      return whenSilent?.() ?? true;
+    },
   });
   let isServed = false;
   try {
@@ -280,6 +328,7 @@ export async function watched<T extends Partial<ClusterHints>>(
     isServed = Boolean(reply.leader);
     return reply;
   } finally {
+    replied?.();
     ended(isServed);
   }
 }

@@ -33,10 +33,16 @@ export class MemberLoad {
     return this.#responsiveness.get(member)?.isSilent === true;
   }
 
-  /** Those that are not silent, or all if none is left. */
+  /**
+   * Those that are not silent, or else the one that fell silent last. A request whose connections
+   * wait at a stalled member may have taken the others for silent too.
+   */
   responsive(members: readonly string[]): readonly string[] {
     const left = members.filter((member) => !this.isSilent(member));
-    return left.length > 0 ? left : members;
+    if (left.length > 0) return left;
+    const sinceMs = (member: string) => this.responsivenessOf(member).silentSinceMs;
+    const lastMs = Math.max(...members.map(sinceMs));
+    return members.filter((member) => sinceMs(member) === lastMs);
   }
 
   /** @returns a function for the end of the call */

@@ -97,7 +97,7 @@ describe('a write in a slow batch, which a member refuses while its repeat is on
     ['is also done if the platform drops the batch', dropped, OK, 200],
     ['is not done if the repeat is refused too', busy, busy, 429],
     ['is unknown if the repeat is lost', busy, new Error('reset'), 'connection lost'],
-    ['is unknown if the repeat times out', busy, failed(4), 'connection lost'],
+    ['is unknown if the repeat times out', busy, failed(14), 'connection lost'],
   ])('%s', async (_, first, repeat, expected) => {
     vi.useFakeTimers();
     const batch = first instanceof Error ? first : { ...OK, results: [first, first] };

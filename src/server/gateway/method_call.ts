@@ -2,6 +2,7 @@ import {
   type BatchedCall,
   type CallContext,
   type CallReply,
+  contextAfter,
   discardContent,
   type LateCall,
   REPEAT_PREFIX,
@@ -11,16 +12,21 @@ import { decodeError } from '../../shared/api/errors/error_body.ts';
 import { outcomeOfError } from '../../shared/api/errors/outcome.ts';
 import {
   type IdempotencyKey,
-  isDefinite,
   REPEAT_MS_MAX,
   revisionBefore,
 } from '../../shared/api/idempotency.ts';
-import { takesIdempotencyKey } from '../../shared/api/methods.ts';
+import { methodOf } from '../../shared/api/methods.ts';
+import {
+  ANY_REQUEST,
+  endsCall,
+  type Repetition,
+  repetitionOf,
+} from '../../shared/api/second_attempt.ts';
 import { limits } from '../../shared/config.ts';
 import { within } from '../../shared/lib/timers.ts';
 import { isBatched, type Repeat, type Send } from './call_batches.ts';
 import type { Cluster } from './cluster_members.ts';
-import { ANYWHERE, callWithFailover, type RoutingHints } from './member_call.ts';
+import { ANYWHERE, callWithFailover, failureOf, hedged, type RoutingHints } from './member_call.ts';
 import { readNear } from './replicas/read_near.ts';
 
 const STATUS_PATH = '/v3/maintenance/status';
@@ -38,10 +44,16 @@ export async function callMethod(
   context: CallContext,
 ): Promise<CallReply> {
   const { idempotency, timeoutMs } = context;
+  const method = methodOf(path);
+  const writes = () => to.traits?.writes ?? true;
+  const facts = { ...ANY_REQUEST, hasKey: idempotency !== undefined, writes };
+  const repetition = method && repetitionOf(method, facts);
+  const call: BatchedCall = [path, body, context];
+  const own = repetition === 'harmless' && !to.read ? { ...to, isHarmless: true } : to;
   const sent =
-    idempotency && takesIdempotencyKey(path)
-      ? sendOnce(cluster, to, [path, body, context], idempotency)
-      : route(cluster, to, [path, body, context]);
+    repetition && idempotency && method.keyedAs
+      ? sendOnce(cluster, own, call, repetition, idempotency)
+      : route(cluster, own, call);
   // Within this time a member ends the call itself, or the platform the request.
   if (timeoutMs === null || timeoutMs > REPEAT_MS_MAX) return sent;
   const reply = await within(Math.max(0, timeoutMs) + limits.deadlineGraceMs, sent);
@@ -58,23 +70,26 @@ function sendOnce(
   cluster: Cluster,
   to: RoutingHints,
   [path, body, context]: BatchedCall,
+  repetition: Repetition,
   { since, ...key }: IdempotencyKey,
 ): Promise<CallReply> {
   const startMs = Date.now();
   const elapsedMs = () => Date.now() - startMs;
   const leftMs = () => Math.min(context.timeoutMs ?? REPEAT_MS_MAX, REPEAT_MS_MAX) - elapsedMs();
   const existing = { ...to, mustExist: true };
+  const isFinal = (reply: CallReply) => endsCall(repetition, failureOf(reply));
+  const both = { repetition, discard: discardContent };
   const sendRepeat = (own: number): Promise<CallReply> => {
     const marked = { ...context, idempotency: { ...key, since: own }, timeoutMs: leftMs() };
     const call: BatchedCall = [REPEAT_PREFIX + path, body, marked];
     // Of five members, two may be silent.
     const send = (whenSilent?: () => boolean) => route(cluster, { ...existing, whenSilent }, call);
-    return hedged(cluster, existing, send, () => ifFinal(sendRepeat(own)), isFinal);
+    return hedged(cluster, existing, { ...both, first: send, second: () => sendRepeat(own) });
   };
   const ask = async (agoMs: number): Promise<number> => {
     const own = { ...context, idempotency: undefined, timeoutMs: leftMs() };
     const call: BatchedCall = [STATUS_PATH, `{"ago_ms":${agoMs}}`, own];
-    const reply = await deliver(cluster, { ...existing, isReadOnly: true }, call);
+    const reply = await deliver(cluster, { ...existing, isHarmless: true }, call);
     return Number(JSON.parse(reply.body).earlier_revision ?? 0);
   };
   const repeat = async (): Promise<CallReply | null> => {
@@ -98,40 +113,25 @@ function sendOnce(
   const first: BatchedCall = [since ? REPEAT_PREFIX + path : path, body, context];
   const sendFirst = (whenSilent?: () => boolean) =>
     route(cluster, whenSilent ? { ...to, whenSilent } : to, first, repeatBeside).then(
-      async (reply) => (beside && !isFinal(reply) && (await overruling(beside))) || reply,
+      async (reply) => (beside && !isFinal(reply) && (await overruling(beside, isFinal))) || reply,
       async (lost: unknown) => {
         const mayBeDone = lost instanceof EtcdError && outcomeOfError(lost) === 'unknown';
-        const reply = await (mayBeDone ? ifFinal(repeat()) : beside && overruling(beside));
+        const reply = await (mayBeDone ? ifFinal(repeat()) : beside && overruling(beside, isFinal));
         if (reply === null) throw lost;
         return reply;
       },
     );
-  return hedged(cluster, to, sendFirst, repeatBeside);
-}
-
-/** Makes the second attempt if the member of the first is silent, and another one may serve. */
-function hedged(
-  cluster: Cluster,
-  { endpoint }: RoutingHints,
-  first: (whenSilent?: () => boolean) => Promise<CallReply>,
-  second: Repeat,
-  isFinal = (_reply: CallReply) => true,
-): Promise<CallReply> {
-  if (endpoint !== null || !cluster.hasPeers) return first();
-  const hasOther = () => cluster.hasResponsive;
-  return cluster.hedges.run({ first, hasOther, second, isFinal, discard: discardContent });
-}
-
-/** Any other error of one attempt would deny the effect that another may have had. */
-function isFinal(reply: CallReply): boolean {
-  return reply.status === 200 || isDefinite(codeOf(reply));
+  return hedged(cluster, to, { ...both, first: sendFirst, second: repeatBeside });
 }
 
 /**
  * The failure of a first attempt stands only if its repeat has had no effect either.
  * @returns the result of the repeat; null if it was refused @throws EtcdError if it is unknown
  */
-async function overruling(repeated: Promise<CallReply | null>): Promise<CallReply | null> {
+async function overruling(
+  repeated: Promise<CallReply | null>,
+  isFinal: (reply: CallReply) => boolean,
+): Promise<CallReply | null> {
   const unknown = () => Promise.reject(EtcdError.of('timeoutDueToConnectionLost'));
   const reply = await repeated.catch(unknown);
   if (reply === null || isFinal(reply)) return reply;
@@ -164,25 +164,39 @@ async function deliver(
     const destination = own === whenSilent ? to : { ...to, whenSilent: own };
     return callWithFailover(cluster, destination, ask, discardContent);
   };
-  const alone = (own: BatchedCall) => send((member) => member.call(...own), whenSilent);
+  const alone = ([path, body, context]: BatchedCall) =>
+    send(
+      (member, elapsedMs) => member.call(path, body, contextAfter(context, elapsedMs)),
+      whenSilent,
+    );
   if (to.release && !to.read) return deliverLarge(cluster, to, call, alone);
-  if (!isBatched(call, to.traits?.asksForValues)) return alone(call);
-  const way = `${to.read} ${to.confirms} ${to.mustExist} ${JSON.stringify(to.endpoint)}`;
+  if (!isBatched(call, to.traits, to.calls?.isBusy)) return alone(call);
+  const way = [
+    to.read,
+    to.isHarmless,
+    to.confirms,
+    to.mustExist,
+    JSON.stringify(to.endpoint),
+  ].join();
   const startMs = Date.now();
   const isKeptAlive = to.isKeptAlive === true;
   const result = await cluster.batches.call(way, isKeptAlive, call, send, repeat, whenSilent);
   if (result && 'body' in result) return result;
   const again = () => {
     const [path, body, context] = call;
-    const timeoutMs = context.timeoutMs && context.timeoutMs - (Date.now() - startMs);
     const counted = result !== undefined && { isCounted: true };
-    return alone([path, body, { ...context, timeoutMs, ...counted }]);
+    return alone([path, body, { ...contextAfter(context, Date.now() - startMs), ...counted }]);
   };
   if (!result) return again();
-  if (!to.read) return lateReply(cluster, to, result);
-  const fetchLate = async (silent?: () => boolean) =>
+  if (!to.read && !to.isHarmless) return lateReply(cluster, to, result);
+  const first = async (silent?: () => boolean) =>
     (await lateResult(cluster, { ...to, whenSilent: silent }, result)) ?? again();
-  return hedged(cluster, to, fetchLate, () => again().then((it) => (it.status < 429 ? it : null)));
+  return hedged(cluster, to, {
+    repetition: 'harmless',
+    first,
+    second: again,
+    discard: discardContent,
+  });
 }
 
 /** A write that waits for read leases takes the member's room, and no longer the gateway's. */
@@ -209,10 +223,10 @@ async function lateReply(cluster: Cluster, to: RoutingHints, late: LateCall): Pr
 /** Null if the member has lost the call, or cannot be reached. */
 async function lateResult(
   cluster: Cluster,
-  { background, whenSilent }: RoutingHints,
+  { background, calls, whenSilent }: RoutingHints,
   { member, ticket }: LateCall,
 ): Promise<CallReply | null> {
-  const to = { ...ANYWHERE, endpoint: member, mustExist: true, background, whenSilent };
+  const to = { ...ANYWHERE, endpoint: member, mustExist: true, background, calls, whenSilent };
   const reply = await callWithFailover(cluster, to, (object) => object.late(ticket)).catch(
     () => null,
   );

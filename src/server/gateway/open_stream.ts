@@ -1,4 +1,4 @@
-import type { CallContext, MemberRpc } from '../../shared/api/call.ts';
+import { type CallContext, contextAfter, type MemberRpc } from '../../shared/api/call.ts';
 import { SESSION_PATH } from '../../shared/api/session/methods.ts';
 import {
   type Delivery,
@@ -17,6 +17,8 @@ import type { PiecewiseBody } from './pieces.ts';
 interface StreamReply extends StreamHints {
   readonly response: Response;
   readonly status: number;
+  /** Of an error. */
+  readonly body?: string;
   /** What this member gets of a body that is still arriving. */
   readonly sent?: ReadableStream | string;
 }
@@ -37,10 +39,11 @@ export async function openStream(
   const { delivery, path, body, context } = call;
   // The signal tells the member that its client has disconnected. Where the platform does not
   // provide it, the member finds out on its own.
-  const ask = async (member: MemberRpc) => {
+  const ask = async (member: MemberRpc, elapsedMs = 0) => {
     const content = typeof body === 'string' ? { body } : { body: body.open(), duplex: 'half' };
     const init = { method: 'POST', signal: request.signal, ...content };
-    const reply = await askForStream(member, encodeStreamCall({ delivery, path, context }, init));
+    const own = { delivery, path, context: contextAfter(context, elapsedMs) };
+    const reply = await askForStream(member, encodeStreamCall(own, init));
     return { ...reply, sent: content.body };
   };
   // A misspelled name would otherwise get an empty backup.
@@ -137,11 +140,12 @@ export async function askForStream(member: MemberRpc, call: Request): Promise<St
   const response = await member.fetch(call);
   const hints = decodeHints(response.headers);
   const { status } = response;
-  if (!hints.retry) return { ...hints, status, response };
+  if (!hints.retry && status < 500) return { ...hints, status, response };
   // The response may be discarded for another member's, and an unread body would keep the
   // connection open.
-  const headers = { 'Content-Type': 'application/json' };
-  return { ...hints, status, response: new Response(await response.text(), { status, headers }) };
+  const body = await response.text();
+  const headers = hints.retry ? { 'Content-Type': 'application/json' } : response.headers;
+  return { ...hints, status, body, response: new Response(body, { status, headers }) };
 }
 
 /** The headers of an open stream or of its error response. */

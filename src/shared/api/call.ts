@@ -8,6 +8,7 @@ import type { IdempotencyKey } from './idempotency.ts';
 import type { MemberState } from './member_state.ts';
 import type { MemberHint } from './placement/member_hint.ts';
 import type { PoolHint, PoolRpc } from './replica_pool.ts';
+import { timeLeftMs } from './second_attempt.ts';
 import type { BasicCredentials, V2Call, V2Reply } from './v2/v2_call.ts';
 
 /**
@@ -97,6 +98,12 @@ export interface CallContext {
 
 /** The context of a call that has no token and no deadline. */
 export const ANONYMOUS: CallContext = { token: null, timeoutMs: null, requireLeader: false };
+
+/** The context of an attempt that begins so long after its call. */
+export function contextAfter(context: CallContext, elapsedMs: number): CallContext {
+  if (context.timeoutMs === null || elapsedMs <= 0) return context;
+  return { ...context, timeoutMs: timeLeftMs(context.timeoutMs, elapsedMs) };
+}
 
 /** A credential of the deployment, which counts instead of a token of the cluster. */
 export interface Admission {

@@ -76,7 +76,8 @@ describe('a second attempt', () => {
       silent();
       return first;
     };
-    return { discard, reply: hedges.run({ first: start, hasOther: () => true, second, discard }) };
+    const rule = { repetition: 'harmless', failureOf: () => null, hasOther: () => true } as const;
+    return { discard, reply: hedges.run({ ...rule, first: start, second, discard }) };
   }
   const later = (reply: string) => new Promise<string>((done) => setTimeout(done, 10, reply));
 

@@ -5,6 +5,7 @@
  */
 import { silenceLimits } from '../config/calls/silence.ts';
 import type { wallClock } from '../lib/timers.ts';
+import { endsCall, type Failure, type Repetition } from './second_attempt.ts';
 
 /** A call that waits for its member. */
 export interface WatchedCall {
@@ -19,6 +20,8 @@ export interface WatchedCall {
   /** The call loses something if it leaves, such as its place at a lock. So it is told later. */
   readonly isPatient?: boolean;
   readonly probesMax?: number;
+  /** Whether a probe would wait in a queue of the caller, and so say nothing about the member. */
+  isQueued?(): boolean;
 }
 
 /**
@@ -34,9 +37,11 @@ export class Responsiveness {
   #heardMs = -Infinity;
   /** Moving averages for writes and for reads. */
   readonly #usualMs: [number, number];
+  #isTimed = false;
   /** Until then a probe is on its way. Its request may have ended, so this needs a limit. */
   #probingUntilMs = 0;
   #silentUntilMs = 0;
+  #silentSinceMs = 0;
 
   constructor(
     nowMs: () => number,
@@ -46,12 +51,18 @@ export class Responsiveness {
     this.#setTimer = setTimer;
     this.#nowMs = nowMs;
     this.#probeMsMin = probeMsMin;
-    this.#usualMs = [2 * probeMsMin, 2 * probeMsMin];
+    const usualMs = Math.max(2 * probeMsMin, silenceLimits.distanceMsMax);
+    this.#usualMs = [usualMs, usualMs];
   }
 
   /** Later calls avoid a silent member. */
   get isSilent(): boolean {
     return this.#silentUntilMs > 0 && this.#nowMs() < this.#silentUntilMs;
+  }
+
+  /** When it last fell silent. */
+  get silentSinceMs(): number {
+    return this.#silentSinceMs;
   }
 
   /** The member has sent something that shows that it serves. */
@@ -84,6 +95,7 @@ export class Responsiveness {
       wait(listen, this.#heardMs + pauseMs - this.#nowMs());
     };
     const probe = (): void => {
+      if (this.#nowMs() >= this.#probingUntilMs && call.isQueued?.()) return wait(listen, pauseMs);
       if (++probes > (call.probesMax ?? Infinity)) return;
       probedMs = this.#nowMs();
       this.#probe(call);
@@ -95,6 +107,7 @@ export class Responsiveness {
         pauseMs = laterProbeMs;
         return wait(listen, pauseMs);
       }
+      if (!this.isSilent) this.#silentSinceMs = this.#nowMs();
       this.#silentUntilMs = Math.max(
         this.#probingUntilMs,
         this.#nowMs() + silenceLimits.leaderlessMs,
@@ -111,11 +124,15 @@ export class Responsiveness {
       cancel();
       if (!isServed) return;
       this.heard();
-      // A cold start, a stall or a long read says little about the next call.
-      if (call.waits || !isWarm) return;
+      if (call.waits) return;
       const tookMs = Math.min(this.#heardMs - startMs, 1.5 * firstMs);
       const knownMs = this.#usualMs[kind] as number;
-      this.#usualMs[kind] = knownMs + (tookMs - knownMs) / 4;
+      // A cold start, a stall or a long read says little about the next call. But the first call
+      // bounds the distance.
+      if (!this.#isTimed) {
+        this.#usualMs.fill(Math.min(knownMs, Math.max(tookMs, 2 * this.#probeMsMin)));
+      } else if (isWarm) this.#usualMs[kind] = knownMs + (tookMs - knownMs) / 4;
+      this.#isTimed = true;
     };
   }
 
@@ -132,17 +149,18 @@ export class Responsiveness {
   }
 }
 
-/** The attempts of a call that may be sent twice: a read, a keepalive, or a write with a key. */
+/** The attempts of a call that may be sent twice: see second_attempt.ts. */
 export interface Attempts<T> {
+  readonly repetition: Repetition;
   /** @param silent for {@link WatchedCall.silent} */
   first(silent: () => boolean): Promise<T>;
   /** Whether a member that is not silent is left. */
   hasOther(): boolean;
-  /** Null or an error: the reply proves nothing, because the first attempt may still succeed. */
+  /** Null, or an error that it throws: there is no reply. */
   second(): Promise<T | null>;
-  /** False for a reply to the first attempt that must wait for the second. */
-  isFinal?(reply: T): boolean;
-  /** Frees what a reply holds that came too late. */
+  /** Null for a success. */
+  failureOf(reply: T): Failure | null;
+  /** Frees what a reply holds that the caller does not get. */
   discard?: ((reply: T) => void) | undefined;
 }
 
@@ -169,7 +187,7 @@ export class Hedges {
     this.#earn(1);
   }
 
-  /** @returns the first reply that counts, or else the result of the first attempt */
+  /** @returns the first reply that ends the call, or else the result of the first attempt */
   run<T>(attempts: Attempts<T>): Promise<T> {
     this.count();
     return new Promise<T>((resolve, reject) => {
@@ -180,8 +198,10 @@ export class Hedges {
         isOver = true;
         resolve(reply);
       };
+      const ends = (reply: T) => endsCall(attempts.repetition, attempts.failureOf(reply));
       const won = (reply: T | null): void => {
         if (reply === null) return;
+        if (!ends(reply)) return attempts.discard?.(reply);
         if (!isOver) this.won();
         end(reply);
       };
@@ -204,7 +224,7 @@ export class Hedges {
       };
       attempts.first(silent).then(
         (reply) => {
-          if (second && attempts.isFinal?.(reply) === false) void second.then(() => end(reply));
+          if (second && !ends(reply)) void second.then(() => end(reply));
           else end(reply);
         },
         (error) => (second ? second.then(() => fail(error)) : fail(error)),

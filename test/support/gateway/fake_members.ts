@@ -50,7 +50,7 @@ const DESCRIBED: ClusterReply = {
   description: { limits: {}, bytes: 0, usedMs: null, members: null, monthDollars: 0 },
 };
 
-type Behaviour = () => CallReply | Error;
+type Behaviour = (seen: Omit<Seen, 'object'>) => CallReply | Error | Promise<CallReply>;
 
 /** A gateway for tests, with members that respond as configured and record their calls. */
 export class FakeMembers {
@@ -105,9 +105,9 @@ export class FakeMembers {
   }
 
   #stub(object: string): MemberRpc {
-    const answer = (seen: Omit<Seen, 'object'>): CallReply => {
+    const answer = (seen: Omit<Seen, 'object'>): CallReply | Promise<CallReply> => {
       this.seen.push({ object, ...seen });
-      const reply = this.#behaviours.get(object)?.() ?? OK;
+      const reply = this.#behaviours.get(object)?.(seen) ?? OK;
       if (reply instanceof Error) throw reply;
       return reply;
     };
@@ -118,7 +118,7 @@ export class FakeMembers {
       late: async (ticket) => answer({ path: '/late', body: ticket, context: null }),
       v2: async (call, credentials) => {
         this.v2Calls.push({ call, credentials });
-        const { body, leader, retry, status } = answer({
+        const { body, leader, retry, status } = await answer({
           path: '/v2',
           body: call.kind,
           context: null,
@@ -126,7 +126,7 @@ export class FakeMembers {
         return { status, headers: { 'X-Etcd-Index': '7' }, body, leader, retry };
       },
       inspect: async (path, query, caller): Promise<PlainReply> => {
-        const { status } = answer({ path, body: query, context: caller ?? null });
+        const { status } = await answer({ path, body: query, context: caller ?? null });
         return { status, contentType: 'text/plain; charset=utf-8', body: `${path}?${query}` };
       },
       raft: async (body) => {
@@ -160,7 +160,7 @@ export class FakeMembers {
           return new Response('switched');
         }
         const { path, context, delivery } = call;
-        const reply = answer({ path, body: await request.text(), context, delivery });
+        const reply = await answer({ path, body: await request.text(), context, delivery });
         const type = delivery === 'events' ? 'text/event-stream' : 'application/json';
         const headers = { 'content-type': type, ...encodeHints(reply) };
         return new Response(reply.body, { status: reply.status, headers });

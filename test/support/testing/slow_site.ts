@@ -45,6 +45,8 @@ export class SlowSite {
   gatewayMs = ROUND_TRIP_MS;
   /** The time until an object that has left memory gets its calls. */
   startMs = 0;
+  /** The request to which the calls of gateways belong. Null: each has one of its own. */
+  invocation: Invocation | null = null;
   /** The calls that have reached objects. */
   readonly calls: { object: string; method: string; values: unknown[] }[] = [];
   /** The platform fails the calls for which this gives an error. */
@@ -156,7 +158,11 @@ export class SlowSite {
 
   /** The binding of a further gateway, which is in an isolate of its own. */
   gateway(options: object = {}): Site['binding'] {
-    return this.site.door('fetch', { ...options, context: { waitUntil: () => {} } });
+    const isolate = {};
+    // Each request has a context of its own.
+    const door = () =>
+      this.site.door('fetch', { ...options, isolate, context: { waitUntil: () => {} } });
+    return { fetch: (input, init) => door().fetch(input, init) };
   }
 
   /** Deploys the same release again, which ends all objects and gateways at once. */
@@ -235,8 +241,8 @@ export class SlowSite {
         },
       });
     }
-    const fetch = (request: Request, env: Env, context: object) => {
-      const gateway = 'context' in context ? context : this;
+    const fetch = (request: Request, env: Env, context: { isolate?: object }) => {
+      const gateway = context.isolate ?? this;
       const own = this.#gateways.get(gateway) ?? this.#distant(env, null);
       this.#gateways.set(gateway, own);
       return worker.default.fetch(request, own, context);
@@ -296,7 +302,7 @@ export class SlowSite {
       created: () => {},
       durable: () => gate?.durable ?? null,
       roundTripMs: () => roundTripMs,
-      invocation: () => new Invocation(null),
+      invocation: () => (gate ? null : this.invocation) ?? new Invocation(null),
       arrives: (object) => {
         const error = this.refuse(object);
         if (error) throw error;

@@ -94,7 +94,7 @@ async function sponsorOf(
 ): Promise<Sponsor | null> {
   if (!settings.named.admitsUsers) return null;
   const checkedMs = Date.now();
-  const to = { ...ANYWHERE, isReadOnly: true };
+  const to = { ...ANYWHERE, isHarmless: true };
   const user = await permittedUser(
     (...call) => callWithFailover(cluster, to, (member) => member.call(...call)),
     { token },

@@ -71,6 +71,8 @@ export class NamedClusters {
       reply: await ask(cluster.first(), { kind: 'describe' }),
     });
     const reply = await cluster.hedges.run<ClusterReply | 'found'>({
+      repetition: 'harmless',
+      failureOf: () => null,
       first: async (whenSilent) =>
         (await watched(cluster, FIRST_MEMBER, { read: true, whenSilent }, describe)).reply,
       hasOther: () => true,

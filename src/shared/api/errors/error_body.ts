@@ -1,5 +1,6 @@
 import { limits } from '../../config.ts';
 import { jsonString } from '../json/text.ts';
+import type { Failure } from '../second_attempt.ts';
 import { Code, EtcdError } from './error.ts';
 
 interface HttpStatus {
@@ -57,6 +58,26 @@ export function encodeError(error: EtcdError): ErrorAnswer {
 export function decodeError(body: string): EtcdError {
   const { code, message } = JSON.parse(body) as { code: number; message: string };
   return EtcdError.reported(code, message);
+}
+
+/**
+ * The error in a response of any route; null for a success. Its status stands in for the code if
+ * the body has none, as in the v2 API or a proxy's page.
+ */
+export function failureOfResponse(status: number, body: string): Failure | null {
+  if (status < 400) return null;
+  const isRejection = status < 500 && status !== 408 && status !== 429;
+  const otherwise = isRejection ? Code.invalidArgument : Code.unavailable;
+  try {
+    const { code, message, error } = JSON.parse(body);
+    const own = error?.grpc_code ?? code;
+    return {
+      code: typeof own === 'number' ? own : otherwise,
+      message: `${error?.message ?? message}`,
+    };
+  } catch {
+    return { code: otherwise, message: '' };
+  }
 }
 
 /**

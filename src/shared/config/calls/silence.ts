@@ -9,12 +9,20 @@ export const silenceLimits = {
   remoteProbeMs: 500,
   /** A cold call starts one member and then its peers, and a start has taken 700 ms. */
   coldProbeMs: 1_500,
+  /** A round trip to the other side of the earth. A new door may be so far from its member. */
+  distanceMsMax: 300,
   /** The platform evicts an object after ten idle seconds. */
   warmMs: 9_000,
   /** The pause between the probes for a long call. A waiter at a lock gets heartbeats sooner. */
   laterProbeMs: 2_500,
   /** Each probe of a gateway is a subrequest, and a stream may send its head only after hours. */
   gatewayProbesMax: 16,
+  /** The platform queues a request's further calls. */
+  requestConnections: 6,
+  /** A stalled member keeps these and that of its probe, which leaves one for the others. */
+  memberConnections: 4,
+  /** A call that waits for one of these checks this often whether the others still count. */
+  gatewayTurnMs: 500,
   /** The platform resets an object whose storage has stalled for so long. */
   stallMsMax: 30_000,
   /** A member that responds without a leader is avoided for a few elections. */

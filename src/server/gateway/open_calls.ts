@@ -1,0 +1,81 @@
+import type { Responsiveness } from '../../shared/api/silence.ts';
+import { silenceLimits } from '../../shared/config/calls/silence.ts';
+
+interface OpenCall {
+  /** Null for a probe. */
+  readonly member: Responsiveness | null;
+  readonly sinceMs: number;
+}
+
+interface WaitingCall {
+  readonly member: Responsiveness;
+  wake(): void;
+}
+
+/**
+ * The calls of one Worker request that have no reply yet. The platform gives a request six
+ * connections, queues further calls, and cannot cancel one. So the calls at one member must leave a
+ * connection for its probe, and one for the other members.
+ */
+export class OpenCalls {
+  readonly #open = new Set<OpenCall>();
+  readonly #waiting = new Set<WaitingCall>();
+
+  /** Whether a further call would wait in the platform's queue. */
+  get isFull(): boolean {
+    return this.#count(silenceLimits.stallMsMax) >= silenceLimits.requestConnections;
+  }
+
+  /** Whether the next call may take the last connection for its member. */
+  get isBusy(): boolean {
+    return this.#count(silenceLimits.laterProbeMs) >= silenceLimits.memberConnections - 1;
+  }
+
+  /**
+   * Whether a call to this member must wait. A call counts only for the time in which the gateway
+   * finds a stall, so that slow calls, or those of a request that has ended, hold up no others.
+   */
+  isCrowded(member: Responsiveness): boolean {
+    const count = this.#count(silenceLimits.laterProbeMs, member);
+    return count >= silenceLimits.memberConnections && !member.isSilent;
+  }
+
+  /** Waits until a call to the member has ended, or for {@link wakeAll}. */
+  turn(member: Responsiveness): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(waiting);
+        resolve();
+      };
+      const waiting = { member, wake };
+      const timer = setTimeout(wake, silenceLimits.gatewayTurnMs);
+      this.#waiting.add(waiting);
+    });
+  }
+
+  /** A member is silent, so the calls that wait for it may choose another one. */
+  wakeAll(): void {
+    for (const { wake } of this.#waiting) wake();
+  }
+
+  /** @returns the function for the head of its reply, which frees the connection */
+  begin(member: Responsiveness | null): () => void {
+    const call = { member, sinceMs: Date.now() };
+    this.#open.add(call);
+    return () => {
+      if (!this.#open.delete(call)) return;
+      for (const waiting of this.#waiting) if (waiting.member === member) return waiting.wake();
+    };
+  }
+
+  #count(withinMs: number, member?: Responsiveness): number {
+    let count = 0;
+    for (const call of this.#open) {
+      const ageMs = Date.now() - call.sinceMs;
+      if (ageMs >= silenceLimits.stallMsMax) this.#open.delete(call);
+      else if (ageMs < withinMs && (member ?? call.member) === call.member) count++;
+    }
+    return count;
+  }
+}
