@@ -17,14 +17,14 @@ type Worker = Omit<Project, 'folder' | 'repository'>;
 const embedding = (worker: string, more = {}): Worker => ({ worker, hasMembers: true, ...more });
 const app = (worker: string): Worker => ({ worker, hasMembers: false });
 
-const REPOSITORIES = ['/repo', '/shop', '/blog'];
+const REPOSITORIES = ['/repo', '/moved', '/shop', '/blog'];
 const WORKERS: Readonly<Record<string, Worker>> = {
   '/shop': embedding('shop'),
   '/shop/mailer': app('mailer'),
   '/blog': embedding('blog', { account: 'ours', firstCommit: 'a' }),
-  '/repo/apps/store': embedding('store'),
+  '/repo/apps/store': embedding('store', { firstCommit: 'r' }),
   '/repo/apps/billing': embedding('billing'),
-  '/repo/apps/web': app('web'),
+  '/repo/apps/web': { ...app('web'), firstCommit: 'r' },
   '/clone': embedding('blog', { firstCommit: 'a' }),
   '/worktree': embedding('blog'),
   '/namesake': embedding('blog', { firstCommit: 'b' }),
@@ -193,6 +193,12 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     ['login /blog blog, move /blog /new, login /new test test, move /new /blog', '/blog', 'test'],
     ['login /blog blog, move /blog /new, login /new test test', '/new', 'blog', PROD],
     ['login /blog blog, login /shop shop, move /blog /new, move /shop /blog', '/blog', 'shop'],
+    [
+      `login ${STORE} prod, login /repo test, move ${STORE} /moved/a`,
+      '/moved/a',
+      'reads test: prod,test',
+    ],
+    [`login ${WEB} store, move ${WEB} /moved/b, move ${STORE} /moved/a`, '/moved/a', 'store'],
     ['login /blog blog, rename /blog news', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/blog', 'blog'],
     ['login /blog blog, login /clone test test', '/worktree', 'reads test: blog,test'],

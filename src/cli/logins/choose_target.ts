@@ -122,13 +122,15 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
     const own = ownOf(project, candidates);
     if (own.length === 0) continue;
     const isLater = ({ order }: Login) => own.every((each) => each.order < order);
-    const rivals = candidates.filter((it) => isLater(it) && isRival(it, project, saved));
+    const rivals = candidates.filter(
+      (it) => isLater(it) && isRival(it, project, ownOf(project, saved)),
+    );
     return agreed([...new Set([...own, ...rivals])], place);
   }
   const home = place.projects.at(-1);
   if (!home?.hasMembers) return latestOf(candidates, place);
   const kin = candidates.filter((login) => mayBeOf(home, login));
-  const neighbors = candidates.filter(({ project }) => project?.repository === place.repository);
+  const neighbors = candidates.filter((login) => isNeighbor(login, home));
   const ofApps = neighbors.filter(({ project }) => !project?.hasMembers);
   if (common.length > 0) {
     // The common login may be as old as a script that logs in at another Worker of the repository.
@@ -139,14 +141,24 @@ function among(candidates: readonly Login[], place: Place, saved: readonly Login
   return doubtful([...new Set([...ofApps, ...kin])], place, 'the login may be of another project');
 }
 
-/** Whether a script may have logged in elsewhere in the repository, and then come here. */
-function isRival({ project, profile, repository }: Login, here: Project, saved: readonly Login[]) {
+/**
+ * Whether a script may have logged in elsewhere in the repository, and then come here.
+ * @param own the project's logins, which know where the repository was before a move
+ */
+function isRival(login: Login, here: Project, own: readonly Login[]): boolean {
+  const { project, profile, repository } = login;
   if (project !== null) {
-    const isNeighbor = project.repository !== null && project.repository === here.repository;
-    return isNeighbor && project.hasMembers !== here.hasMembers;
+    const isOther = project.hasMembers !== here.hasMembers;
+    return isOther && here.repository !== null && isNeighbor(login, here);
   }
-  if (repository !== undefined) return repository === here.repository;
-  return ownOf(here, saved).some((each) => isSameTarget(each.profile, profile));
+  if (repository === undefined) return own.some((each) => isSameTarget(each.profile, profile));
+  return [here, ...own.filter(({ isGone }) => isGone)].some((it) => it.repository === repository);
+}
+
+/** Whether the login's project is in the same repository, or both are in none. */
+function isNeighbor({ project, isGone }: Login, here: Project): boolean {
+  if (project?.repository === here.repository) return true;
+  return isGone && project?.firstCommit !== undefined && project.firstCommit === here.firstCommit;
 }
 
 /** For a folder without a login of its own. */
