@@ -152,7 +152,7 @@ it.each(['lock', 'election'])('a contender that a %s has put off asks again', as
   expect(paths.slice(1, 3)).toEqual(['/v3/lease/grant', '/v3/lease/grant']);
 });
 
-it.each(['lock', 'election'])('an overloaded %s refuses a contender by one call', async (kind) => {
+it.each(['lock', 'election'])('an overloaded %s refuses by one call', async (kind) => {
   await using rig = await crowded(kind);
   const { site, etcd, enter } = rig;
   expect(await isPutOff(site, 10_000)).toBe(true);

@@ -3,7 +3,7 @@ import type { RequestOp } from '../../shared/api/gen/messages.ts';
 import { callWithDeadlines, EXPIRY_ADVICE } from '../deadline.ts';
 import { deadlineExceeded } from '../error.ts';
 import { type Bytes, bytesOf, type KeySpace, type Value } from '../key_space.ts';
-import { nowMs, sleep } from '../limits.ts';
+import { type Limits, nowMs, sleep } from '../limits.ts';
 import type { CallOptions } from '../options.ts';
 import { Calls } from '../transport/calls.ts';
 import type { Init } from '../transport/channel.ts';
@@ -46,13 +46,6 @@ export async function update(
   const { requestPut: created } = expiring.op();
   const key = space.full(name);
   const limits = calls.limits(options);
-  const read = async (): Promise<Seen> => {
-    const { header, kvs } = await calls.before(calls.unary('/v3/kv/range', { key }, limits));
-    return { revision: header?.revision ?? 0, kv: kvs[0] };
-  };
-  // The other calls in the line use the same version, and the caller may change the bytes.
-  const copyOf = ({ kv }: Seen) =>
-    kv ? new KeyValue({ ...kv, key: bytesOf(key), value: bytesOf(kv.value) }, space) : null;
   /** @returns null after a conflict */
   const write = async ({ kv }: Seen, value: Uint8Array | null): Promise<Seen | null> => {
     const keepsLease = kv && (kv.lease || !ensureTtl);
@@ -73,9 +66,9 @@ export async function update(
   };
   const turn = calls.turn(key, limits);
   try {
-    let seen = await turn.read(read());
+    let seen = await turn.read(read(calls, key, limits));
     for (let conflicts = 0; ; ) {
-      const current = copyOf(seen);
+      const current = copyOf(seen, space);
       const next = await updater(current);
       if (next === undefined) return current;
       const value = next === null ? null : bytesOf(next);
@@ -87,14 +80,24 @@ export async function update(
       const written = await write(seen, value);
       if (written) {
         turn.wrote(written);
-        return copyOf(written);
+        return copyOf(written, space);
       }
       const pauseMs = Calls.pauseMs(++conflicts);
       if (nowMs() + pauseMs >= limits.deadlineMs) throw deadlineExceeded('none');
       await sleep(pauseMs, limits.signal, calls.closed);
-      seen = await turn.read(read());
+      seen = await turn.read(read(calls, key, limits));
     }
   } finally {
     turn.end();
   }
+}
+
+async function read(calls: Calls, key: Uint8Array, limits: Limits): Promise<Seen> {
+  const { header, kvs } = await calls.before(calls.unary('/v3/kv/range', { key }, limits));
+  return { revision: header?.revision ?? 0, kv: kvs[0] };
+}
+
+/** The other calls in the line use the same version, and the caller may change the bytes. */
+function copyOf({ kv }: Seen, space: KeySpace): KeyValue | null {
+  return kv ? new KeyValue({ ...kv, key: kv.key.slice(), value: bytesOf(kv.value) }, space) : null;
 }
