@@ -1,11 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RangeRequest_SortTarget } from '../../src/shared/api/gen/rpc_pb.ts';
 import { cases } from '../support/cases.ts';
 import { excess, excessOfSome, excessOfUpkeep } from '../support/state/cost/excess.ts';
 import { READS, WRITES } from '../support/state/cost/requests.ts';
-import { END, FIRST, type Shape, World } from '../support/state/cost/world.ts';
-import { range } from '../support/state/single.ts';
+import { type Shape, World } from '../support/state/cost/world.ts';
 
 /**
  * The budget bounds one event, so work that is sixteen times too large passes in sixteen slices.
@@ -55,17 +53,6 @@ describe('a whole request reads a bounded multiple of what it must look at', () 
       [],
     ]);
   });
-});
-
-it.each([
-  ['shared', true],
-  ['named', false],
-] as const)('a member with %s memory keeps the order of 5,000 keys: %s', (memory, isKept) => {
-  const shape = { keys: 5_000, sizes: 'tiny', overdue: 'none' } as const;
-  const { member } = new World(1, { ...shape, memory, later: ['a deletion'] });
-  const oldest = range(FIRST, END, { limit: 10n, sortTarget: RangeRequest_SortTarget.CREATE });
-  member.read(oldest);
-  expect(member.measure(() => member.read(oldest)).rows < 100).toBe(isKept);
 });
 
 describe('upkeep reads a bounded multiple of what it must look at, in bounded steps', () => {

@@ -69,4 +69,6 @@ export const overloadLimits = {
   creationOrdersMax: 128,
   /** The deletions that an order remembers, for reads that have waited for some turns. */
   creationOrderDeletionsMax: 256,
+  /** The keys that may come or go during the scan of an order: each is read again, in one slice. */
+  creationOrderCatchUpMax: 512,
 } as const;

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Cache } from './lru_cache.ts';
+import { seededPrng } from './prng.ts';
 
 describe('LRU cache', () => {
   it('evicts the least recently used entry', () => {
@@ -13,6 +14,21 @@ describe('LRU cache', () => {
       ['c', 3],
     ]);
     expect([cache.size, cache.bytes]).toEqual([2, 20]);
+  });
+
+  it.each([
+    [100, 1],
+    [110, 0.6],
+    [150, 0.25],
+  ])('with a generator, keeps some of %i entries that are used in turn', (count, share) => {
+    const cache = new Cache<number>(100, 100, seededPrng(1));
+    let hits = 0;
+    for (let i = 0; i < 21 * count; i++) {
+      if (cache.get(`${i % count}`) === undefined) cache.set(`${i % count}`, i, 1);
+      else hits++;
+    }
+    expect(hits).toBeGreaterThanOrEqual(share * 20 * count);
+    expect(cache.size).toBe(100);
   });
 
   it('limits its size in bytes and does not store entries above the limit', () => {

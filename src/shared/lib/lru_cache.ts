@@ -1,11 +1,22 @@
+import type { Prng } from './prng.ts';
+
+/** With a generator, so large a share of the entries that are due get another round. */
+const SPARED = 3 / 4;
+
 /** An LRU cache, bounded in entries and bytes. */
 export class Cache<T> {
   readonly #entries = new Map<string, { readonly value: T; readonly bytes: number }>();
   readonly #entriesMax: number;
   readonly #bytesMax: number;
+  readonly #prng: Prng | undefined;
   #bytes = 0;
 
-  constructor(entriesMax: number, bytesMax: number) {
+  /**
+   * @param prng makes the cache spare entries at random. Otherwise, if one entry too many is used
+   * in turn, each is evicted just before its use.
+   */
+  constructor(entriesMax: number, bytesMax: number, prng?: Prng) {
+    this.#prng = prng;
     this.#entriesMax = entriesMax;
     this.#bytesMax = bytesMax;
   }
@@ -34,7 +45,8 @@ export class Cache<T> {
     this.#bytes += bytes;
     for (const oldest of this.#entries.keys()) {
       if (this.#entries.size <= this.#entriesMax && this.#bytes <= this.#bytesMax) break;
-      this.delete(oldest);
+      if (this.#prng && (oldest === key || this.#prng.next() < SPARED)) this.get(oldest);
+      else this.delete(oldest);
     }
   }
 

@@ -1,5 +1,6 @@
 import { AUTH_CACHES, type MemoryBudget } from '../../../shared/config/memory.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
+import { seededPrng } from '../../../shared/lib/prng.ts';
 
 /** An entry of the map and a few small objects, which may repeat the names in the key. */
 const ENTRY_BYTES = 400;
@@ -10,7 +11,11 @@ export class CredentialCache {
   #kinds = 0;
 
   constructor({ authCacheBytesMax }: MemoryBudget) {
-    this.#cache = new Cache(Number.POSITIVE_INFINITY, authCacheBytesMax / AUTH_CACHES);
+    this.#cache = new Cache(
+      Number.POSITIVE_INFINITY,
+      authCacheBytesMax / AUTH_CACHES,
+      seededPrng(1),
+    );
   }
 
   /** The entries of one type. No key reaches those of another kind. */

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
+import { seededPrng } from '../../../shared/lib/prng.ts';
 import { prefixRange } from '../mvcc/key_range.ts';
 import { BufferedTable } from '../store/buffered_table.ts';
 import { BYTES_CODEC } from '../store/row_codec.ts';
@@ -51,7 +52,7 @@ export class Auth {
     cacheBytes: number,
     storesCounts: () => boolean,
   ) {
-    this.#permissions = new Cache(Number.POSITIVE_INFINITY, cacheBytes);
+    this.#permissions = new Cache(Number.POSITIVE_INFINITY, cacheBytes, seededPrng(1));
     this.#storesCounts = storesCounts;
     this.table = new BufferedTable(store, 'auth', BYTES_CODEC, undoLog);
     this.#undoLog = undoLog;

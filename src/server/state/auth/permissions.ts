@@ -23,7 +23,7 @@ export interface Permissions {
   readonly namesSubject: boolean;
   readonly read: RangePermissions;
   readonly write: RangePermissions;
-  /** About their memory: each grant has two keys, as views of its role, and up to two ranges. */
+  /** About their memory. */
   readonly bytes: number;
 }
 
@@ -39,12 +39,15 @@ export function permissionsOf(
   const granted = user.roles.flatMap((name) => roleOf(name)?.permissions ?? []);
   const reading = granted.filter(({ permType }) => permType !== Permission_Type.WRITE);
   const writing = granted.filter(({ permType }) => permType !== Permission_Type.READ);
+  const read = keySetOf(reading, subject);
+  const areSame = reading.length === granted.length && writing.length === granted.length;
+  const write = areSame ? read : keySetOf(writing, subject);
   return {
     isRoot: user.roles.includes(ROOT),
     namesSubject: granted.some(namesSubject),
-    read: keySetOf(reading, subject),
-    write: keySetOf(writing, subject),
-    bytes: granted.reduce((sum, { key }) => sum + 400 + 4 * key.length, 400),
+    read,
+    write,
+    bytes: 200 + read.bytes + (areSame ? 0 : write.bytes),
   };
 }
 

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../shared/lib/bytes.ts';
+import { bytesOfMapKey, compareBytes, mapKey } from '../../../shared/lib/bytes.ts';
 import { isEmptyRange } from '../mvcc/key_range.ts';
 import type { KeyRange } from '../store/table_store.ts';
 
@@ -7,36 +7,61 @@ import type { KeyRange } from '../store/table_store.ts';
  * c).
  */
 export class RangePermissions {
-  readonly #ranges: readonly KeyRange[];
+  /**
+   * The starts and ends in order, as one text, so that large roles fit in a small cache. A last
+   * range without an end has none.
+   */
+  readonly #bounds: string;
+  /** Where each bound ends in that text. */
+  readonly #ends: readonly number[];
 
   constructor(ranges: readonly KeyRange[]) {
-    this.#ranges = merged(ranges);
+    const bounds = merged(ranges).flatMap(({ start, end }) => (end ? [start, end] : [start]));
+    let length = 0;
+    this.#bounds = bounds.map((bound) => mapKey(bound)).join('');
+    this.#ends = bounds.map((bound) => {
+      length += bound.length;
+      return length;
+    });
+  }
+
+  /** About its memory. */
+  get bytes(): number {
+    return 100 + this.#bounds.length + 8 * this.#ends.length;
   }
 
   /** Whether the set contains every possible key of the range. False for an empty range. */
   covers(range: KeyRange): boolean {
     if (isEmptyRange(range)) return false;
-    const at = this.#ranges[this.#countTo(range.start) - 1];
-    if (at === undefined) return false;
-    if (at.end === null) return true;
-    return range.end !== null && compareBytes(range.end, at.end) <= 0;
+    const next = this.#countTo(range.start);
+    if (next % 2 === 0) return false;
+    const end = this.#bound(next);
+    return end === null || (range.end !== null && mapKey(range.end) <= end);
   }
 
   /** The first range outside the set, from this key on; null if the set has all further keys. */
   gapFrom(key: Uint8Array): KeyRange | null {
     const next = this.#countTo(key);
-    const { end = key } = this.#ranges[next - 1] ?? {};
-    if (end === null) return null;
-    return { start: isBeyond(end, key) ? end : key, end: this.#ranges[next]?.start ?? null };
+    const isInside = next % 2 === 1;
+    const start = isInside ? this.#bound(next) : mapKey(key);
+    const end = this.#bound(isInside ? next + 1 : next);
+    if (start === null) return null;
+    return { start: bytesOfMapKey(start), end: end === null ? null : bytesOfMapKey(end) };
   }
 
-  /** The number of ranges that start at or before the key. */
+  #bound(at: number): string | null {
+    const end = this.#ends[at];
+    return end === undefined ? null : this.#bounds.slice(this.#ends[at - 1] ?? 0, end);
+  }
+
+  /** The number of bounds at or before the key, which is odd inside a range. */
   #countTo(key: Uint8Array): number {
+    const name = mapKey(key);
     let low = 0;
-    let high = this.#ranges.length;
+    let high = this.#ends.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareBytes((this.#ranges[middle] as KeyRange).start, key) <= 0) low = middle + 1;
+      if ((this.#bound(middle) as string) <= name) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -1,4 +1,5 @@
 import { bytesOfMapKey, mapKey } from '../../../shared/lib/bytes.ts';
+import { intBetween, seededPrng } from '../../../shared/lib/prng.ts';
 import { lowerBound } from '../store/binary_search.ts';
 import type { PartialCount } from '../store/buffered_table.ts';
 import type { KeyRange } from '../store/table_store.ts';
@@ -35,6 +36,7 @@ export class KeyCounts {
   #fences: string[] = [''];
   #counts: number[];
   #fenceBytes = 0;
+  readonly #prng = seededPrng(1);
   /** The latest creations and deletions, by which a count at an earlier revision differs. */
   #growths: Growth[] = [];
   #growthBytes = 0;
@@ -77,16 +79,17 @@ export class KeyCounts {
 
   /** By how much the count of the range has grown since that revision; null if it is unknown. */
   growthSince(revision: number, range: KeyRange): number | null {
-    return this.#growthsSince(revision, range)?.reduce((sum, { by }) => sum + by, 0) ?? null;
+    return this.growthsSince(revision, range)?.reduce((sum, { by }) => sum + by, 0) ?? null;
   }
 
   /** The sorted names in the range that may have been deleted since; null if they are unknown. */
   deletedSince(revision: number, range: KeyRange): string[] | null {
-    const deletions = this.#growthsSince(revision, range)?.filter(({ by }) => by < 0);
+    const deletions = this.growthsSince(revision, range)?.filter(({ by }) => by < 0);
     return deletions ? [...new Set(deletions.map(({ name }) => name))].sort() : null;
   }
 
-  #growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {
+  /** The creations and deletions in the range, also those taken back; null if they are unknown. */
+  growthsSince(revision: number, { start, end }: KeyRange): Growth[] | null {
     if (revision < this.#knownSince) return null;
     const from = mapKey(start);
     const to = end === null ? null : mapKey(end);
@@ -142,17 +145,18 @@ export class KeyCounts {
     return counted;
   }
 
-  /** Drops every second fence until they fit. */
+  /**
+   * Drops random runs of fences until they fit. A range loses its count with either of its fences,
+   * so to thin them evenly would lose the counts of all ranges.
+   */
   #thin(): void {
     while (this.#fences.length > 1 && this.#fenceBytes > this.#bytesMax / 3) {
-      const counts: number[] = [];
-      for (const [at, count] of this.#counts.entries()) {
-        if (at % 2 === 0) counts.push(count);
-        else counts.push((counts.pop() as number) + count);
-      }
-      this.#counts = counts;
-      this.#fences = this.#fences.filter((_, at) => at % 2 === 0);
-      this.#fenceBytes = this.#fences.reduce((sum, name) => sum + FENCE_BYTES + name.length, 0);
+      const length = Math.ceil(this.#fences.length / 16);
+      const at = intBetween(this.#prng, 1, this.#fences.length - length);
+      const merged = this.#counts.slice(at - 1, at + length).reduce((sum, count) => sum + count);
+      this.#counts.splice(at - 1, length + 1, merged);
+      for (const name of this.#fences.splice(at, length))
+        this.#fenceBytes -= FENCE_BYTES + name.length;
     }
   }
 }

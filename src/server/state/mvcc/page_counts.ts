@@ -1,5 +1,6 @@
 import { mapKey } from '../../../shared/lib/bytes.ts';
 import { Cache } from '../../../shared/lib/lru_cache.ts';
+import { seededPrng } from '../../../shared/lib/prng.ts';
 import type { KeyRange } from '../store/table_store.ts';
 import type { KeyCounts } from './key_counts.ts';
 import { keyAfter } from './key_range.ts';
@@ -24,6 +25,8 @@ export interface CutPage {
 interface Bookmark {
   readonly revision: number;
   readonly count: number;
+  /** The lists that have not asked for that page yet. */
+  lists: number;
 }
 
 /**
@@ -37,7 +40,7 @@ export class PageCounts {
 
   constructor(counts: KeyCounts, bytesMax: number) {
     this.#counts = counts;
-    this.#bookmarks = new Cache(Number.POSITIVE_INFINITY, bytesMax);
+    this.#bookmarks = new Cache(Number.POSITIVE_INFINITY, bytesMax, seededPrng(1));
   }
 
   /** The number of keys in the range of the page; null unless it continues a known one. */
@@ -45,14 +48,15 @@ export class PageCounts {
     for (const [before, key] of page.firstKeys.entries()) {
       const rest = restFrom(page, key);
       const name = nameOf(rest);
-      const exact = this.#bookmarks.get(`${page.revision}${name}`);
-      if (exact !== undefined) return before + exact.count;
-      // A list without a fixed revision.
-      const latest = this.#bookmarks.get(name);
-      if (latest === undefined) continue;
-      const gained = this.#counts.growthSince(latest.revision, rest);
+      // The second is for a list without a fixed revision.
+      const bookmark = this.#bookmarks.get(`${page.revision}${name}`) ?? this.#bookmarks.get(name);
+      if (bookmark === undefined) continue;
+      this.#release(`${bookmark.revision}${name}`);
+      this.#release(name);
+      if (bookmark.revision === page.revision) return before + bookmark.count;
+      const gained = this.#counts.growthSince(bookmark.revision, rest);
       const later = this.#counts.growthSince(page.revision, rest);
-      if (gained !== null && later !== null) return before + latest.count + gained - later;
+      if (gained !== null && later !== null) return before + bookmark.count + gained - later;
     }
     return null;
   }
@@ -60,9 +64,17 @@ export class PageCounts {
   /** @param count of the range of the page, at a revision that is complete */
   remember(page: CutPage, count: number): void {
     const name = nameOf(restFrom(page, page.nextKey));
-    const bookmark = { revision: page.revision, count: count - page.passed };
-    this.#bookmarks.set(`${page.revision}${name}`, bookmark, BOOKMARK_BYTES + name.length);
-    this.#bookmarks.set(name, bookmark, BOOKMARK_BYTES + name.length);
+    for (const each of [`${page.revision}${name}`, name]) {
+      const lists = (this.#bookmarks.get(each)?.lists ?? 0) + 1;
+      const bookmark = { revision: page.revision, count: count - page.passed, lists };
+      this.#bookmarks.set(each, bookmark, BOOKMARK_BYTES + name.length);
+    }
+  }
+
+  /** A bookmark that no list needs would take the place of one that another list does. */
+  #release(name: string): void {
+    const bookmark = this.#bookmarks.get(name);
+    if (bookmark && --bookmark.lists === 0) this.#bookmarks.delete(name);
   }
 }
 

@@ -120,11 +120,11 @@ function* readSorted(
   });
   const need = request.sortTarget === SortTarget.VALUE ? 'value' : needFor(request);
   const orders = asksForEnd(request) ? mvcc.creationOrders : null;
-  const kept = orders?.find(range);
-  if (kept && kept.since <= revision) {
-    const { names, more, count } = kept.select(request, revision);
-    yield* rankKeys(mvcc, names, revision, ranking, need);
-    return response(ranking.result(), more, count);
+  const kept = orders?.select(range, request, revision);
+  if (kept) {
+    yield* rankKeys(mvcc, kept.names, revision, ranking, need);
+    const count = kept.count ?? (yield* countKeys(mvcc, range, revision));
+    return response(ranking.result(), kept.more, count);
   }
   const isFewOfMany = limit <= limits.scanPageRowsMax && request.sortTarget !== SortTarget.VALUE;
   if (isFewOfMany && need === 'value' && mvcc.values.exist) {
@@ -140,7 +140,7 @@ function* readSorted(
     );
     return { ...first, kvs: ranking.result() };
   }
-  const order = orders && new CreationOrder(range, revision);
+  const order = orders && new CreationOrder(range, request, revision);
   let passed = 0;
   let count = 0;
   const needOf = (version: KeyVersion) => (passesMod(version, request) ? need : 'key');
@@ -152,9 +152,7 @@ function* readSorted(
     ranking.add(version);
     return !ranking.isHopeless;
   });
-  // In a pause, a command may have changed keys, or another read may have kept its order.
-  const isPresent = revision === mvcc.currentRevision && !ranking.isHopeless;
-  if (order && isPresent && !orders.find(range)) orders.keep(order);
+  if (order && !ranking.isHopeless) orders.keep(order, range, request, mvcc);
   return response(ranking.result(), passed > limit, count);
 }
 

@@ -1,12 +1,14 @@
+import { limits } from '../../../shared/config.ts';
 import type { Sliced } from '../../../shared/lib/sliced.ts';
 import type { KeyRange } from '../store/table_store.ts';
-import { keyAfter, rangeBehind } from './key_range.ts';
+import { isInRange, keyAfter, rangeBehind } from './key_range.ts';
 import type { KeyVersion, Need } from './key_version.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { CutPage } from './page_counts.ts';
 import { NewestVersions } from './past/newest_versions.ts';
 import { type Past, PastVersions } from './past/past_versions.ts';
 import { batchesOf } from './past/version_batches.ts';
+import { decodeRecord } from './version_codec.ts';
 
 /**
  * Reads of a range at a fixed revision, in slices. Commands may run in a pause. The batch of keys
@@ -21,6 +23,9 @@ export interface Scan extends Past {
   /** What the caller needs of a large version, judged by key and revision. By default all. */
   readonly needOf?: (version: KeyVersion) => Need;
 }
+
+/** A scan reads at least so much of each key. */
+const SCANNED_KEY_BYTES = 64;
 
 /** @returns whether the scan goes on */
 type Visit = (version: KeyVersion) => boolean;
@@ -103,9 +108,45 @@ export function* countKeys(mvcc: Mvcc, range: KeyRange, revision: number): Slice
     rest = { start: next, end: range.end };
     yield;
   }
+  const byHistory = yield* countByHistory(mvcc, rest, revision);
+  if (byHistory !== null) return total + byHistory;
   const scan: Scan = { range: rest, revision, onlyCounts: true, needOf: () => 'key' };
   yield* scanVersions(mvcc, scan, () => ++total > 0);
   return total;
+}
+
+/**
+ * For a revision whose growths memory has forgotten: takes back those that history has.
+ * @returns null if that would read more than a scan of the keys
+ */
+function* countByHistory(mvcc: Mvcc, range: KeyRange, revision: number): Sliced<number | null> {
+  const { history, budget, counts, revision: latest } = mvcc;
+  const isNear = latest > revision && latest - revision < counts.total;
+  if (!isNear || counts.growthSince(latest, range) === null) return null;
+  let count = yield* countKeys(mvcc, range, latest);
+  let leftBytes = count * SCANNED_KEY_BYTES;
+  if (leftBytes < limits.historyRowBytes / 2) return null;
+  for (let next = { revision: revision + 1, sub: 0 }; ; yield) {
+    let [bytes, isPaused] = [0, false];
+    for (const record of history.from(next.revision, next.sub)) {
+      if (record.revision > latest) break;
+      const change = decodeRecord(record);
+      if (isInRange(change.key, range)) {
+        if (change.deleted) count++;
+        else if (mvcc.values.read(change, 'head').version === 1) count--;
+        if (change.isApart) leftBytes -= SCANNED_KEY_BYTES;
+      }
+      next = { revision: record.revision, sub: record.sub + 1 };
+      budget.chargeObjects(1);
+      bytes += record.body.length;
+      if (bytes > leftBytes) return null;
+      // The next slice reads the current row again, so each one passes at least a row.
+      isPaused = isSpent(mvcc) && bytes >= limits.historyRowBytes;
+      if (isPaused) break;
+    }
+    if (!isPaused) return count;
+    leftBytes -= bytes;
+  }
 }
 
 /** {@link countKeys} for the range of a page. */

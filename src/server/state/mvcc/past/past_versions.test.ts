@@ -43,6 +43,29 @@ function readsThePast(seed: number): void {
   }
 }
 
+it('a count of the past follows history, whatever changes in its pauses', () => {
+  useSmallSlices();
+  Object.assign(limits, { historyRowBytes: 100, largeVersionBytes: 30, keyCountsBytesMax: 2_000 });
+  const prng = seededPrng(1);
+  const member = new Single();
+  const change = () => {
+    const [key, value] = [`k${intBetween(prng, 100, 499)}`, 'v'.repeat(intBetween(prng, 0, 40))];
+    member.txn({ success: [prng.next() < 0.3 ? ops.delete(key) : ops.put(key, value)] });
+    if (prng.next() < 0.05) member.machine.flush();
+  };
+  member.enableFeatures();
+  for (let i = 0; i < 600; i++) change();
+  for (let round = 0; round < 20; round++) {
+    const [revision, { length }] = [BigInt(member.machine.revision), member.found('k2', 'l')];
+    for (let i = 0; i < 10 * round; i++) change();
+    const request = range('k2', 'l', { revision, countOnly: true });
+    const reading = member.machine.reads.range(request, NOBODY)();
+    let step = reading.next();
+    for (; !step.done; step = reading.next()) change();
+    expect(step.value.count).toBe(BigInt(length));
+  }
+});
+
 it('a page of the past has the keys of its revision, whatever changes in its pauses', () => {
   useSmallSlices();
   Object.assign(limits, { tombstoneSearchBytesMax: 8_000, historyCacheRowsMax: 8 });
