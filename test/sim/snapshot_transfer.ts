@@ -88,7 +88,6 @@ export class SnapshotTransfer {
     if (this.#ended) return;
     this.#ended = true;
     this.#source.close();
-    const { transferId, meta } = this.#source;
-    this.#sender.node.snapshotStatus(this.#route.to, transferId, meta.index, meta.term, ok);
+    this.#sender.node.snapshotStatus(this.#route.to, this.#source, ok);
   }
 }

@@ -182,6 +182,10 @@ async function checkMetrics(task: Task, report: Report) {
       found.isEdgetcd ||= deployed !== null;
       found.hasBucket ||= backups !== null;
       found.nearlyFull += /^edgetcd_nearly_full (\d)/m.exec(metrics)?.[1] ?? '';
+      for (const [, name] of metrics.matchAll(/^edgetcd_snapshot_refused\{member="(.*)"\} 1/gm)) {
+        const way = 'delete keys and compact, or replace the member';
+        report.line('FAIL', `${name} stays behind without room for the leader's snapshot: ${way}`);
+      }
       if (deployed) reportReleases(deployed, report);
       if (backups) report.line(backups.isHealthy ? 'ok' : 'FAIL', `backups: ${backups.text}`);
     } catch (error) {

@@ -85,6 +85,7 @@ export class EtcdServer extends RunningMember {
     this.scheduler = new Scheduler(environment, node, parts, {
       role: () => (node.soft.leader === null ? null : node.soft.role),
       hasPeers: () => membersOf(node.status.raft.confState).length > 1,
+      isLeftBehind: () => node.lacksRoom,
       firstAlarmMs: (wakeAtMs) => this.heldLeases.firstAlarmMs(wakeAtMs),
     });
     this.events = eventsOf([...parts, this.scheduler]);

@@ -3,11 +3,9 @@ import type { Message } from '../raft/message.ts';
 import { decodeFrame, type Frame, type FrameReply, type PeerIdentity } from '../transport/frame.ts';
 import type { EtcdServer } from './etcd_server.ts';
 import type { PeerSet } from './peers/peer_set.ts';
+import { NO_ROOM } from './raft_node/snapshot_receiver.ts';
 
 const UNKNOWN: PeerIdentity = { clusterId: '', memberId: '', databaseId: '' };
-/** A first chunk is never out of order. */
-const NO_ROOM =
-  'its database has no room for the snapshot beside its own state; delete keys and compact, or replace the member';
 const NOT_STAGED = 'the chunk does not continue what is staged, or does not fit';
 
 /** The member that receives the frames of its peers. */
@@ -81,7 +79,7 @@ export async function handlePeerFrame(
   if (body.kind === 'chunk') {
     const { transferId, sequence, chunk, stateBytes } = body;
     if (server.node.receiveChunk(transferId, sequence, chunk, stateBytes)) return respond('ok', '');
-    return respond('refused', sequence === 0 ? NO_ROOM : NOT_STAGED);
+    return respond('refused', server.node.lacksRoom ? NO_ROOM : NOT_STAGED);
   }
   const isOwn = ({ from, to }: Message) => from === sender.memberId && to === self?.memberId;
   if (!body.messages.every(isOwn)) {

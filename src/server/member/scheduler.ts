@@ -11,6 +11,8 @@ export interface SchedulerOptions {
   /** Null during an election. A replica leads its own subscribers. */
   readonly role?: () => Role | null;
   readonly hasPeers?: () => boolean;
+  /** The member's state is outdated for long, so its times for the leader's tasks are wrong. */
+  readonly isLeftBehind?: () => boolean;
   /** Gets the time until which the cluster sleeps, and may return an earlier one for the alarm. */
   readonly firstAlarmMs?: (wakeAtMs: number) => number;
 }
@@ -18,6 +20,7 @@ export interface SchedulerOptions {
 const DEFAULTS: Required<SchedulerOptions> = {
   role: () => 'leader',
   hasPeers: () => false,
+  isLeftBehind: () => false,
   firstAlarmMs: (wakeAtMs) => wakeAtMs,
 };
 
@@ -153,6 +156,7 @@ export class Scheduler implements Part {
   #latestMs(job: Job, isExact: boolean): number {
     const runsHere = this.#runsHere(job);
     if (job.slackMs === Infinity || !(runsHere || job.isReplicated)) return Infinity;
+    if (!runsHere && this.#options.isLeftBehind()) return Infinity;
     const atMs = job.task.nextMs(isExact);
     if (atMs === null) return Infinity;
     if (runsHere) return this.periodEndMs(atMs, job.slackMs);

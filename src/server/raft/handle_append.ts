@@ -26,7 +26,7 @@ export function handleAppend(state: RaftState, message: AppendRequest): void {
   const { term, index } = state.committedByLeader;
   if (term === state.term) commitMatchedTo(state, index);
   ackAppend(state, message.from, message.round, Math.max(lastNew, state.log.commit));
-  if (message.quiesce) state.quiescent = isCaughtUp(state, message);
+  if (message.quiesce) state.quiescent = isCaughtUp(state, message) || isLeftBehind(state, message);
   if (message.quiesce) state.leaderWakeAfterMs = message.wakeAfterMs;
 }
 
@@ -138,6 +138,11 @@ function rejectAppend(state: RaftState, message: AppendRequest): void {
 /** Whether the follower may stop its election timer: it misses nothing that the leader has. */
 function isCaughtUp(state: RaftState, message: AppendRequest): boolean {
   return message.commit === state.log.commit && state.log.commit === state.log.lastIndex;
+}
+
+/** A leader compares no entry with a follower that needs a snapshot, and sleeps if that refuses. */
+function isLeftBehind(state: RaftState, message: AppendRequest): boolean {
+  return message.prevIndex === 0 && message.commit > state.log.commit;
 }
 
 /** A term has one leader, whose log only grows, so a match holds for the rest of the term. */

@@ -32,6 +32,8 @@ export type Input =
       readonly type: 'snapshotStatus';
       readonly to: MemberId;
       readonly ok: boolean;
+      /** The size of the state, if the peer has refused it at the first chunk. */
+      readonly refusedBytes?: number | undefined;
       readonly transferId: string;
       readonly index: number;
       readonly term: number;

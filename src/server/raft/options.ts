@@ -54,4 +54,6 @@ export interface RaftOptions {
    * is 0, the group stays awake.
    */
   readonly wakeAfterMs?: (() => number | undefined) | undefined;
+  /** The size of the state, for a peer that has refused a larger one; null while it shrinks. */
+  readonly stateBytes?: () => number | null;
 }

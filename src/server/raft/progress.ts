@@ -58,6 +58,8 @@ export class Progress {
   staged: StagedSnapshot | null = null;
   /** The transfer has failed; the next heartbeat starts another one. */
   snapshotFailed = false;
+  /** The peer has had no room for a state of this size. The group may sleep without it. */
+  refusal: { readonly atMs: number; readonly stateBytes: number } | null = null;
 
   constructor(next: number, nowMs: number) {
     assert(next >= 1, 'replication starts at index 1 at the earliest');
@@ -177,6 +179,7 @@ export class Progress {
     this.commitSent = 0;
     this.staged = null;
     this.snapshotFailed = false;
+    this.refusal = null;
   }
 
   becomeSnapshot(): void {
@@ -185,6 +188,7 @@ export class Progress {
     this.#inflight = [];
     this.staged = null;
     this.snapshotFailed = false;
+    this.refusal = null;
   }
 
   /** If the log was compacted beyond the installed snapshot, probing will request another one. */
@@ -200,5 +204,6 @@ export class Progress {
     this.probeSent = false;
     this.staged = null;
     this.snapshotFailed = false;
+    this.refusal = null;
   }
 }

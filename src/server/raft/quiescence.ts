@@ -7,6 +7,7 @@ import { sleepLimits } from '../../shared/config/sleep.ts';
 import type { Message } from './message.ts';
 import { broadcastHeartbeat } from './read_index.ts';
 import { isFullyReplicated } from './replication.ts';
+import { offerSnapshots } from './snapshots.ts';
 import { armElectionTimer, hasLostLeadership, isAlone, isLeader, type RaftState } from './state.ts';
 
 /** There is work: a follower starts its election timer again, a leader sends a heartbeat. */
@@ -93,7 +94,7 @@ export function maybeQuiesce(state: RaftState): void {
   // A slow write must not use up the idle time, or its response would wait for the sleep's row.
   state.busyMs ??= state.nowMs;
   if (state.nowMs < state.busyMs + idleTimeMs(state)) return;
-  if (state.options.wakeAfterMs?.() === 0) {
+  if (state.options.wakeAfterMs?.() === 0 || offerSnapshots(state)) {
     state.busyMs = state.nowMs;
     return;
   }

@@ -101,12 +101,15 @@ function withinConfiguration({ log, pendingConfIndex, options }: RaftState, inde
   return index;
 }
 
-/** Whether every peer holds the whole log and knows that it is committed. */
+/**
+ * Whether every peer holds the whole log and knows that it is committed. One that has refused a
+ * snapshot must only be there to hear of the sleep, because its election would end that.
+ */
 export function isFullyReplicated(state: RaftState): boolean {
   const { lastIndex, commit } = state.log;
   if (commit !== lastIndex || state.log.durableIndex !== lastIndex) return false;
-  for (const progress of state.progress.values()) {
-    if (progress.match !== lastIndex) return false;
+  for (const { match, refusal, hasResponded } of state.progress.values()) {
+    if (match !== lastIndex && (refusal === null || !hasResponded)) return false;
   }
   return true;
 }
@@ -116,7 +119,8 @@ export function isFullyReplicated(state: RaftState): boolean {
  */
 export function slowestPeerIndex({ progress, log, nowMs, options }: RaftState): number {
   let index = Number.POSITIVE_INFINITY;
-  for (const { state, match, lastContactMs } of progress.values()) {
+  for (const { state, match, lastContactMs, refusal } of progress.values()) {
+    if (refusal !== null) continue;
     // A peer is silent while it installs a large snapshot.
     const timeouts = state === 'snapshot' ? INSTALL_TIMEOUTS : 1;
     if (nowMs >= lastContactMs + timeouts * options.electionTimeoutMs) continue;

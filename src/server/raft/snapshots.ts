@@ -1,8 +1,10 @@
 /** Snapshots: the follower installs them, the leader moves and retries them (thesis chapter 5). */
+import { limits } from '../../shared/config.ts';
 import { assert } from '../../shared/lib/assert.ts';
 import { ackAppend, followLeader } from './handle_append.ts';
 import type { Input } from './input.ts';
 import type { InstallSnapshot } from './message.ts';
+import type { Progress } from './progress.ts';
 import { broadcastHeartbeat } from './read_index.ts';
 import { confStateAt } from './replication.ts';
 import { isLeader, type RaftState, switchToConfig } from './state.ts';
@@ -38,6 +40,10 @@ export function handleSnapshotStatus(
 ): void {
   const progress = state.progress.get(input.to);
   if (!isLeader(state) || progress?.state !== 'snapshot' || progress.proof !== null) return;
+  if (input.refusedBytes !== undefined) {
+    progress.refusal = { atMs: state.nowMs, stateBytes: input.refusedBytes };
+    return;
+  }
   if (!input.ok) {
     // The next heartbeat retries it: an immediate retry would probably fail for the same reason.
     progress.snapshotFailed = true;
@@ -60,6 +66,26 @@ export function retrySnapshots(state: RaftState): void {
     const { staged, snapshotFailed } = progress;
     const givenUp =
       staged !== null && state.nowMs >= staged.stagedMs + state.options.electionTimeoutMs;
-    if (snapshotFailed || givenUp) progress.becomeProbe();
+    if (snapshotFailed || givenUp || isRefusalOld(state, progress)) progress.becomeProbe();
   }
+}
+
+/**
+ * Before a sleep, which may be long: offers the state again to the peers that may have room for it
+ * by now. @returns whether the leader must stay awake for that
+ */
+export function offerSnapshots(state: RaftState): boolean {
+  const refusing = [...state.progress.values()].filter(({ refusal }) => refusal !== null);
+  if (refusing.length === 0) return false;
+  const bytes = state.options.stateBytes?.();
+  if (bytes === null) return true;
+  const due = refusing.filter(
+    (each) => isRefusalOld(state, each) || (bytes ?? Infinity) < (each.refusal?.stateBytes ?? 0),
+  );
+  for (const progress of due) progress.becomeProbe();
+  return due.length > 0;
+}
+
+function isRefusalOld({ nowMs }: RaftState, { refusal }: Progress): boolean {
+  return refusal !== null && nowMs >= refusal.atMs + limits.snapshotRefusedMs;
 }

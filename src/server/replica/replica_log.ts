@@ -62,7 +62,7 @@ export class ReplicaLog {
       isAwaited: () => false,
     };
     const onSlice = (changes: readonly Change[]) => observer.sliceApplied(changes);
-    this.#applier = new Applier(disk.state, { stateMachine, onSlice }, () => this.#confState);
+    this.#applier = new Applier(disk, { stateMachine, onSlice }, () => this.#confState);
     this.#compactedIndex = disk.load().snapshot.index;
     const log = logBudget(Math.min(config.quotaBackendBytes, replicaLimits.logQuotaBytes));
     const policy = { ...config, log, prng };

@@ -36,6 +36,7 @@ export type ValueName =
   | 'subscribers'
   | 'formerSubscribers'
   | 'fence'
+  | 'refusedSnapshot'
   | 'idleSince';
 
 /** The leader that a member knew in a term. */

@@ -18,7 +18,8 @@ export interface PeerTransportEvents {
   received(messages: readonly Message[]): void;
   /** Messages to the peer were certainly lost, perhaps with proposals of clients. */
   unreachable(peer: MemberId, withProposals: boolean): void;
-  snapshotStatus(to: MemberId, source: SnapshotSource, ok: boolean): void;
+  /** @param refusal why the peer has taken not even the first chunk */
+  snapshotStatus(to: MemberId, source: SnapshotSource, ok: boolean, refusal?: string): void;
   /** Sets a timer of the member. */
   after(callback: () => void, ms: number): void;
   /** Continues long work after the timers that are due. */
@@ -121,11 +122,12 @@ export class PeerTransport implements PeerSender {
 
   sendSnapshot(to: MemberId, source: SnapshotSource): void {
     inBackground(
-      this.#stream(to, source).then((retryMs) => {
+      this.#stream(to, source).then(({ ok, refusal }) => {
         source.close();
-        const tell = () => this.#events.snapshotStatus(to, source, retryMs === null);
-        if (retryMs === null) tell();
-        else this.#events.after(tell, retryMs);
+        const tell = () => this.#events.snapshotStatus(to, source, ok, refusal);
+        // The core times the next attempt after a refusal, because a timer here would be billed.
+        if (ok || refusal !== undefined) tell();
+        else this.#events.after(tell, limits.snapshotRetryMs);
       }),
     );
   }
@@ -173,21 +175,18 @@ export class PeerTransport implements PeerSender {
     }
   }
 
-  /**
-   * Sends one chunk after another. A lost one ends the transfer, and the core requests another.
-   * @returns the pause before that; null if the peer has all chunks
-   */
-  async #stream(to: MemberId, source: SnapshotSource): Promise<number | null> {
+  /** Sends one chunk after another. A lost one ends the transfer, and the core requests another. */
+  async #stream(to: MemberId, source: SnapshotSource): Promise<{ ok: boolean; refusal?: string }> {
     const { transferId, stateBytes } = source;
-    let retryMs: number = limits.snapshotRetryMs;
     try {
       for (let sequence = 0; ; sequence++) {
         const chunk = source.next();
-        if (chunk === null) return null;
+        if (chunk === null) return { ok: true };
         const body = { kind: 'chunk', transferId, sequence, chunk, stateBytes } as const;
         const reply = await this.request(to, body);
         // The peer has no room for this state, or rejects this member. Neither changes soon.
-        if (reply.status === 'refused' && sequence === 0) retryMs = limits.snapshotRefusedMs;
+        if (reply.status === 'refused' && sequence === 0)
+          return { ok: false, refusal: reply.reason };
         if (reply.status !== 'ok') throw new Error(reply.reason);
         // Between members of one process, a chunk passes no socket. Without this pause the event
         // loop would never be idle, and workerd reads the sockets of clients only then.
@@ -197,7 +196,7 @@ export class PeerTransport implements PeerSender {
       }
     } catch (error) {
       this.#events.failed(to, `snapshot: ${messageOf(error)}`, false);
-      return retryMs;
+      return { ok: false };
     }
   }
 }

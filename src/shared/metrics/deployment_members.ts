@@ -33,10 +33,16 @@ export function renderMembers(usages: Usages, placeOf: (member: string) => Place
     'When a task wakes the sleeping member, such as the end of a lease, in seconds since 1970.',
     ['member'],
   );
+  const refused = registry.gauges(
+    'edgetcd_snapshot_refused',
+    "1 while the member stays behind, because its database has no room for the leader's snapshot.",
+    ['member'],
+  );
   for (const [member, usage] of usages) {
     const { location, jurisdiction } = placeOf(member);
     info.with(member, location ?? '', jurisdiction ?? '').set(1);
-    const { activity } = usage ?? {};
+    const { activity, refusesSnapshot } = usage ?? {};
+    if (refusesSnapshot !== undefined) refused.with(member).set(Number(refusesSnapshot));
     if (activity === undefined) continue;
     awake.with(member).set(activity.isAwake ? 1 : 0);
     for (const [reason, count] of Object.entries(activity.reasons)) {

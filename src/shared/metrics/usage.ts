@@ -45,6 +45,8 @@ export interface MemberUsage {
   readonly members: readonly MemberHint[] | null;
   /** Absent in earlier releases. */
   readonly activity?: Activity;
+  /** The member has no room for its leader's snapshot. Absent in earlier releases. */
+  readonly refusesSnapshot?: boolean;
   /** Absent without a bucket. */
   readonly backups?: BackupHealth | undefined;
   /** Absent in earlier releases. */

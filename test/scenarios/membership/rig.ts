@@ -266,8 +266,7 @@ export class Rig {
       ok = receiver?.node.receiveChunk(source.transferId, sequence, chunk) ?? false;
     }
     source.close();
-    const { index, term } = source.meta;
-    sender?.node.snapshotStatus(to, source.transferId, index, term, ok);
+    sender?.node.snapshotStatus(to, source, ok);
   }
 }
 

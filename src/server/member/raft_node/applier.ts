@@ -8,10 +8,9 @@ import type { ApplyResult } from '../../state/apply_result.ts';
 import { touchesMembers } from '../../state/member_commands.ts';
 import { type CommittedEntry, StateMachine } from '../../state/state_machine.ts';
 import { isDatabaseError } from '../../state/store/guarded_store.ts';
-import type { TableStore } from '../../state/store/table_store.ts';
 import { matchesConfState } from './conf_state.ts';
 import type { NodeOptions } from './node_options.ts';
-import { StagedSnapshot } from './snapshot_receiver.ts';
+import { StagedSnapshot, type StagingDisk } from './snapshot_receiver.ts';
 
 type ApplierOptions = Pick<NodeOptions, 'isAttended' | 'onMembers' | 'onSlice' | 'stateMachine'>;
 
@@ -31,7 +30,7 @@ export function committedEntryOf({ index, term, kind, data }: Entry): CommittedE
  * replaces the state by a complete snapshot.
  */
 export class Applier {
-  readonly #store: TableStore;
+  readonly #disk: StagingDisk;
   readonly #options: ApplierOptions;
   /** The configuration of the core. */
   readonly #confState: () => ConfState;
@@ -51,12 +50,12 @@ export class Applier {
   #stalledMs = 0;
   #stallsAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(store: TableStore, options: ApplierOptions, confState: () => ConfState) {
-    this.#store = store;
+  constructor(disk: StagingDisk, options: ApplierOptions, confState: () => ConfState) {
+    this.#disk = disk;
     this.#options = options;
     this.#confState = confState;
-    this.#machine = new StateMachine(store, options.stateMachine);
-    this.#staging = new StagedSnapshot(store);
+    this.#machine = new StateMachine(disk.state, options.stateMachine);
+    this.#staging = new StagedSnapshot(disk);
   }
 
   get machine(): StateMachine {
@@ -148,6 +147,10 @@ export class Applier {
     inputs.push({ type: 'attended', hasWatchers });
   }
 
+  get lacksRoom(): boolean {
+    return this.#staging.isRefusing;
+  }
+
   /** Stages one chunk of a snapshot: see {@link StagedSnapshot.write}. */
   receiveChunk(...chunk: Parameters<StagedSnapshot['write']>): boolean {
     return this.#staging.write(...chunk);
@@ -182,8 +185,8 @@ export class Applier {
   installed(index: number): void {
     this.#backlog = [];
     this.#machine.abandon();
-    this.#staging = new StagedSnapshot(this.#store);
-    this.#machine = new StateMachine(this.#store, this.#options.stateMachine);
+    this.#staging = new StagedSnapshot(this.#disk);
+    this.#machine = new StateMachine(this.#disk.state, this.#options.stateMachine);
     assert(this.#machine.appliedIndex === index, 'the installed state is not the one announced');
   }
 }

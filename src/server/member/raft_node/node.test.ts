@@ -37,6 +37,7 @@ function endsWith(checkCurrentInstance: () => void): Error[] {
       sleep: null,
       snapshot: { index: 0, term: 0, confState: votersOnly([]) },
     }),
+    loadValue: () => null,
     saveEpoch: () => {},
     logOverflow: () => 0,
     gate: (send) => send(),

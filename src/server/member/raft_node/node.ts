@@ -10,7 +10,7 @@ import { StorageLossError } from '../../raft/storage_loss.ts';
 import type { ApplyResult, ProposalId } from '../../state/apply_result.ts';
 import type { MembershipChange } from '../../state/member_commands.ts';
 import type { StateMachine } from '../../state/state_machine.ts';
-import type { NodeEnvironment } from '../node_environment.ts';
+import type { NodeEnvironment, SnapshotSource } from '../node_environment.ts';
 import { Applier } from './applier.ts';
 import { createRaft, loadLog } from './boot.ts';
 import { Checkpoints } from './checkpoints.ts';
@@ -25,7 +25,7 @@ import { PendingRequests } from './pending_requests.ts';
 import type { Proofs } from './proofs.ts';
 import type { ProposalOutcome } from './proposals.ts';
 import { type SleepPolicy, SleepRecord } from './sleep_record.ts';
-import { SnapshotSender } from './snapshot_sender.ts';
+import { failedTransfer, SnapshotSender } from './snapshot_sender.ts';
 import { checkTurn } from './turn_order.ts';
 import { TurnScheduler } from './turn_scheduler.ts';
 
@@ -94,7 +94,7 @@ export class Node {
       options.epochWritten?.(loaded.epoch, this.machine.version.featureLevel),
     );
     this.#sleepRecord = new SleepRecord(environment.disk, loaded, options.settingsChecksum ?? 0);
-    this.#applier = new Applier(environment.disk.state, options, () => this.#raft.status.confState);
+    this.#applier = new Applier(environment.disk, options, () => this.#raft.status.confState);
     const { index } = loaded.snapshot;
     this.#checkpoints = new Checkpoints(
       environment.disk,
@@ -289,9 +289,14 @@ export class Node {
     this.#isApplyHeld = isHeld;
   }
 
+  /** Whether the member stays behind, because it has had no room for its leader's snapshot. */
+  get lacksRoom(): boolean {
+    return this.#applier.lacksRoom;
+  }
+
   /** Stages one chunk of a snapshot. Returns false if the member refuses it. */
   receiveChunk(...chunk: Parameters<Applier['receiveChunk']>): boolean {
-    return !this.#stopped && this.#applier.receiveChunk(...chunk);
+    return this.guard(() => this.#applier.receiveChunk(...chunk)) === true;
   }
 
   /** An error stops the member: no instance may continue from a partial change. */
@@ -304,9 +309,9 @@ export class Node {
     }
   }
 
-  snapshotStatus(to: MemberId, transferId: string, index: number, term: number, ok: boolean): void {
-    if (!this.#snapshots.ended(to, transferId)) return;
-    this.#enqueue({ type: 'snapshotStatus', to, transferId, index, term, ok });
+  snapshotStatus(to: MemberId, source: SnapshotSource, ok: boolean, refusal?: string): void {
+    const input = this.#snapshots.ended(to, source, ok, refusal);
+    if (input !== null) this.#enqueue(input);
   }
 
   /** Messages to the peer were certainly lost, possibly with proposals of our clients. */
@@ -511,14 +516,7 @@ export class Node {
     for (const to of snapshotTargets) {
       if (this.machine.isTorn) {
         // The core asks again with its next heartbeat.
-        this.#inputs.push({
-          type: 'snapshotStatus',
-          to,
-          transferId: '',
-          index: 0,
-          term: 0,
-          ok: false,
-        });
+        this.#inputs.push(failedTransfer(to));
         continue;
       }
       const snapshot = this.#checkpoints.openSnapshot(this.machine);

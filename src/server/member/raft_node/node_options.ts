@@ -89,6 +89,7 @@ export function raftOptions(options: NodeOptions, machine: () => StateMachine): 
     leaderSilenceMs: Math.ceil(1.25 * options.heartbeatIntervalMs),
     nearestPeers: options.nearestPeers,
     wakeAfterMs: options.wakeAfterMs,
+    stateBytes: () => (machine().compactionPending ? null : machine().sizeBytes),
     commitDelayMs: limits.commitDelayMs,
     readGatherMs: limits.readGatherMs,
     appendBytesMax: limits.appendBytesMax,

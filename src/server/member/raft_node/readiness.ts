@@ -3,6 +3,7 @@ import { Line, type Waiter } from '../../../shared/api/waiting/line.ts';
 import { restartLimits } from '../../../shared/config/restart.ts';
 import type { MemberEnvironment } from '../environment.ts';
 import type { Node } from './node.ts';
+import { NO_ROOM } from './snapshot_receiver.ts';
 
 const NO_LEADER =
   'the member has restarted and finds no leader, without which it cannot tell ' +
@@ -74,6 +75,7 @@ export class Readiness {
   }
 
   get #reason(): string {
+    if (this.#node.lacksRoom) return NO_ROOM;
     if (this.#shownIndex === 0) return JOINING;
     return this.#node.status.raft.leader === null ? NO_LEADER : BEHIND;
   }
@@ -95,7 +97,8 @@ export class Readiness {
       if (!hasLeader && this.#isLogCommitted) return this.#readyWhenApplied();
       this.#isLate = true;
       this.#release(this.#reason);
-      this.#waitForLeader();
+      // A cluster sleeps without a member that has no room, which a timer would keep billed.
+      if (!(this.#node.lacksRoom && this.#node.isQuiescent)) this.#waitForLeader();
     };
     const waitMs = restartLimits.leaderWaitElections * config.electionTimeoutMs;
     this.#cancelWait = this.#environment.setTimer(() => {

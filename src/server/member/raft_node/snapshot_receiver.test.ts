@@ -64,13 +64,21 @@ const whole = chunks();
 
 describe('an incoming snapshot', () => {
   let store = new MemoryTableStore();
-  let staging = new StagedSnapshot(store);
+  const values = new Map<string, Uint8Array>();
+  const start = () =>
+    new StagedSnapshot({
+      state: store,
+      loadValue: (name) => values.get(name) ?? null,
+      saveValue: (name, value) => void values.set(name, value),
+    });
+  let staging = start();
   const take = (transferId: string, list: readonly Uint8Array[] = whole) =>
     list.map((chunk, sequence) => staging.write(transferId, sequence, chunk));
 
   beforeEach(() => {
     store = new MemoryTableStore();
-    staging = new StagedSnapshot(store);
+    values.clear();
+    staging = start();
   });
 
   it('that did not fit is tried again only with a smaller state or more room', () => {
@@ -83,8 +91,18 @@ describe('an incoming snapshot', () => {
     expect(begins(1_000, 5_000)).toBe(true);
     room.mockReturnValueOnce(-limits.deletionHeadroomBytes);
     expect(staging.write('t', 1, second, 5_000)).toBe(false);
-    expect([begins(1_000, 5_000), begins(1_000, 6_000)]).toEqual([false, false]);
+    staging = start();
+    expect([5_000, 6_000, 4_900].map((bytes) => begins(1_000, bytes))).not.toContain(true);
     expect([begins(1_000, 4_000), begins(2_000, 5_000)]).toEqual([true, true]);
+  });
+
+  it('counts as refused until the member has caught up, also in its next instance', () => {
+    vi.spyOn(store, 'roomBytes').mockReturnValue(-limits.deletionHeadroomBytes);
+    expect(take('t')).not.toContain(true);
+    staging.dropUpTo(7);
+    expect([staging.isRefusing, start().isRefusing]).toEqual([true, true]);
+    staging.dropUpTo(8);
+    expect([staging.isRefusing, start().isRefusing]).toEqual([false, false]);
   });
 
   it('is complete once all chunks arrived, for its own id and index only', () => {

@@ -1,6 +1,7 @@
+import type { Input } from '../../raft/input.ts';
 import type { ConfState, MemberId } from '../../raft/message.ts';
 import type { OpenSnapshot } from '../../state/state_machine.ts';
-import type { NodeEnvironment } from '../node_environment.ts';
+import type { NodeEnvironment, SnapshotSource } from '../node_environment.ts';
 
 /** Sends snapshots to peers, each transfer under a unique id. */
 export class SnapshotSender {
@@ -34,9 +35,24 @@ export class SnapshotSender {
     });
   }
 
-  /** A transfer has ended. @returns whether it was the latest to that peer; others do not count */
-  ended(to: MemberId, transferId: string): boolean {
-    if (this.#last.get(to) !== transferId) return false;
-    return this.#last.delete(to);
+  /**
+   * A transfer has ended. Only the latest one to that peer counts.
+   * @param refusal why the peer has taken not even the first chunk
+   * @returns what the core must know of it, or null
+   */
+  ended(to: MemberId, source: SnapshotSource, ok: boolean, refusal?: string): Input | null {
+    const { transferId, meta, stateBytes } = source;
+    if (this.#last.get(to) !== transferId) return null;
+    this.#last.delete(to);
+    const { index, term } = meta;
+    const input = { type: 'snapshotStatus', to, transferId, index, term, ok } as const;
+    if (refusal === undefined) return input;
+    this.#environment.log('warn', `${to} refuses a snapshot of ${stateBytes} bytes: ${refusal}`);
+    return { ...input, refusedBytes: stateBytes };
   }
+}
+
+/** Tells the core that a transfer could not begin. */
+export function failedTransfer(to: MemberId): Input {
+  return { type: 'snapshotStatus', to, transferId: '', index: 0, term: 0, ok: false };
 }

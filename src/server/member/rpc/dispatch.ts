@@ -60,6 +60,8 @@ export interface Host {
   readonly active: Pick<ActiveTime, 'begin' | 'end'>;
   /** Null while the member serves. */
   readonly unavailable: Unavailable | null;
+  /** Why the member serves only what a learner does, although it may be a voter. */
+  readonly behind?: Unavailable | null;
   /** Logs a defect, and returns the error for the client. */
   unexpected(path: string, error: unknown): EtcdError;
 }
@@ -102,7 +104,7 @@ export type OnResponse<Out> = (
  *
  *  1. the limit on the requests of a second;
  *  2. the size and the form of the request;
- *  3. what a learner may serve;
+ *  3. what a learner may serve, or a member that stays behind;
  *  4. the admission of the deployment, the token, and the rule of the method;
  *  5. in the method: permissions for keys, and for writes the quota (requests/raft_requests.ts);
  *  6. the memory for the response.
@@ -180,6 +182,7 @@ export class Dispatcher {
     if (context.callId) this.#awaited.delete(context.callId);
     // Read after the call, during which another member may have been elected.
     const { leaderName: leader } = member;
+    if (result instanceof BehindError) return unavailableReply(result.why);
     if (result instanceof EtcdError) return { ...encodeError(result), leader, retry: false };
     const hints = { leader, retry: false, featureLevel: member.machine.version.featureLevel };
     const stated = call?.provenance && { provenance: call.provenance };
@@ -254,10 +257,21 @@ export class Dispatcher {
 
   /** @throws EtcdError */
   #checkLearner({ learner }: Method, request: Message | null): void {
-    if (!this.member.membership.isLearner || learner === true) return;
+    const { behind } = this.host;
+    if (!(behind || this.member.membership.isLearner) || learner === true) return;
     const read = request as RangeRequest | HistoryRequest | null;
     if (learner === 'serializable' && read?.serializable) return;
-    throw EtcdError.of('learnerUnsupported');
+    throw behind ? new BehindError(behind) : EtcdError.of('learnerUnsupported');
+  }
+}
+
+/** The call has had no effect, and another member may serve it. */
+class BehindError extends EtcdError {
+  readonly why: Unavailable;
+
+  constructor(why: Unavailable) {
+    super(Code.unavailable, `etcdserver: ${why.reason}`);
+    this.why = why;
   }
 }
 

@@ -127,6 +127,8 @@ export class StreamEndpoint {
   async fetch(request: Request, call: StreamCall): Promise<Response> {
     const running = this.#running;
     if (running === null) return unavailableStream({ kind: 'starting', reason: STOPPED });
+    const { behind } = running.dispatcher.host;
+    if (behind && methodOf(call.path)?.learner !== true) return unavailableStream(behind);
     if (call.delivery === 'socket') return this.#sockets.accept(call);
     if (call.delivery === 'stream' && methodOf(call.path)?.kind === 'bidi_streaming') {
       return this.#openPiecewise(running, call, request);

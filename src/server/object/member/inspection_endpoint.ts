@@ -8,6 +8,7 @@ import type { Levels } from '../../../shared/metrics/releases.ts';
 import { backupHealth, decodeBackupRecord } from '../../member/maintenance/backup_record.ts';
 import { recordedSuccessors } from '../../member/membership/forwarding.ts';
 import { REMOVED } from '../../member/peers/peer_identity.ts';
+import { REFUSAL_ROW } from '../../member/raft_node/snapshot_receiver.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { hasMetaTable, MetaTable } from '../../storage/meta_table.ts';
 import { jurisdictionOf } from '../clusters/cluster_variables.ts';
@@ -61,7 +62,8 @@ export class InspectionEndpoint {
     const successors = isScrape(path) ? recordedSuccessors(platform.sql) : null;
     if (successors !== null) return { ...unhealthyReply('/health', REMOVED), members: successors };
     if (path === '/usage') {
-      return usageReply(meter, await this.#activity(), this.#backups(), this.#levels());
+      const rows = { backups: this.#backups(), refusesSnapshot: !!this.#row(REFUSAL_ROW)?.length };
+      return usageReply(meter, await this.#activity(), rows, this.#levels());
     }
     if (!this.#object.isOpen) {
       if (isScrape(path)) return serveSleeping(meter);
@@ -76,13 +78,16 @@ export class InspectionEndpoint {
     return server === null ? { ...reply, state: stateOf(status), ...instead } : reply;
   }
 
-  /** From the row, so that a member which sleeps or cannot start reports too. */
-  #backups(): BackupHealth | undefined {
+  /** A member that sleeps or cannot start reports from its rows. */
+  #row(name: string): Uint8Array | null {
     const { sql } = this.#lifecycle.platform;
+    return hasMetaTable(sql) ? new MetaTable(sql).bytes(name) : null;
+  }
+
+  #backups(): BackupHealth | undefined {
     const jurisdiction = this.#cluster.named?.definition?.jurisdiction ?? null;
     if (!bucketIn(this.#env, jurisdiction, jurisdictionOf(this.#env))) return undefined;
-    const row = hasMetaTable(sql) ? new MetaTable(sql).bytes('backups') : null;
-    return backupHealth(decodeBackupRecord(row), Date.now());
+    return backupHealth(decodeBackupRecord(this.#row('backups')), Date.now());
   }
 
   #levels(): Levels | undefined {

@@ -21,6 +21,7 @@ import {
   stopMember,
 } from '../../member/platform/database_damage.ts';
 import { ApplyError } from '../../member/raft_node/applier.ts';
+import { NO_ROOM } from '../../member/raft_node/snapshot_receiver.ts';
 import { CallBatches } from '../../member/rpc/call_batches.ts';
 import { Dispatcher, type Host, type Unavailable } from '../../member/rpc/dispatch.ts';
 import { socketIdOf } from '../../member/streams/client_sockets.ts';
@@ -87,6 +88,10 @@ export class MemberLifecycle implements Host, Instance {
 
   get unavailable(): Unavailable | null {
     return 'reason' in this.#status ? this.#status : null;
+  }
+
+  get behind(): Unavailable | null {
+    return this.server?.node.lacksRoom ? { kind: 'starting', reason: NO_ROOM } : null;
   }
 
   /**

@@ -22,6 +22,7 @@ import { METRICS_CONTENT_TYPE } from '../../../shared/metrics/member_metrics.ts'
 import type { Levels } from '../../../shared/metrics/releases.ts';
 import type { MemberUsage } from '../../../shared/metrics/usage.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
+import { NO_ROOM } from '../../member/raft_node/snapshot_receiver.ts';
 import { reportedVersion } from '../../state/cluster_version.ts';
 import type { MetricsRecorder } from '../meter/metrics_recorder.ts';
 
@@ -111,11 +112,11 @@ export function serveSleeping(meter: MetricsRecorder): PlainReply {
 export function usageReply(
   meter: MetricsRecorder,
   activity: Activity,
-  backups?: MemberUsage['backups'],
+  rows: Pick<MemberUsage, 'backups' | 'refusesSnapshot'> = {},
   levels?: Levels,
 ): PlainReply {
   const release = { name: RELEASE, knownLevel: FEATURE_LEVEL, levels };
-  const usage: MemberUsage = { ...meter.usage.usage, activity, backups, release };
+  const usage: MemberUsage = { ...meter.usage.usage, activity, ...rows, release };
   const body = JSON.stringify(usage);
   return { status: 200, contentType: 'application/json', body };
 }
@@ -144,6 +145,7 @@ function probesOf(server: EtcdServer, meter: MetricsRecorder, mayWake: boolean):
     hasLeader: () => !server.hasLostLeader,
     isLearner: () => server.membership.isLearner,
     read: async (serializable) => {
+      if (!serializable && server.node.lacksRoom) return NO_ROOM;
       try {
         const isTrusted = mayWake ? server.quorumCheck.isConfirmedAsleep : server.node.isQuiescent;
         if (!serializable && !isTrusted) await server.consensus.linearizable(ANONYMOUS);

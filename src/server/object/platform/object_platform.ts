@@ -183,9 +183,9 @@ export class ObjectPlatform {
         nextSlice: this.nextSlice,
         received: (messages) => member.server?.node.receiveReplies(messages),
         unreachable: (peer, withProposals) => member.server?.node.unreachable(peer, withProposals),
-        snapshotStatus: (to, { transferId, meta: { index, term } }, ok) => {
-          if (ok) log('info', `a snapshot of index ${index} has reached ${to}`);
-          member.server?.node.snapshotStatus(to, transferId, index, term, ok);
+        snapshotStatus: (to, source, ok, refusal) => {
+          if (ok) log('info', `a snapshot of index ${source.meta.index} has reached ${to}`);
+          member.server?.node.snapshotStatus(to, source, ok, refusal);
         },
         exchanged: (peer, sent, got, ms) => this.meter.exchanged(peer, sent, got, ms),
         failed: (peer, reason, isRefusal) => {

@@ -25,10 +25,14 @@ export const spaceLimits = {
   headroomShareMax: 1 / 8,
   /** Once so much of the headroom is used, a deletion waits until earlier ones are compacted. */
   deletionHeadroomBytes: 20 * MiB,
+  /** A member that is stopped for a restore leaves only this share of it, for the next step. */
+  restoreHeadroomShare: 1 / 8,
   /** A segment of the log within the headroom. Only whole segments free space. */
   fullSegmentBytes: 1 * MiB,
   /** Open snapshots may keep so much there, which lets them survive the ends of a few leases. */
   fullKeptBytes: 1 * MiB,
+  /** After a snapshot has not fitted, a member tries again once it lacks this share less of it. */
+  snapshotRetryShare: 1 / 16,
   /** Between these sizes, a database may be at the 1 GB of the Free plan, by either definition. */
   probeFromBytes: 900_000_000,
   probeToBytes: 1040 * MiB,
