@@ -106,7 +106,10 @@ export const layers: Readonly<Record<string, Layer>> = {
     values: ['api', 'client', 'config', 'metrics', 'node/backend', 'node/common', 'node/front'],
     packages: [node, protobuf],
   },
-  'node/backend': { values: ['api', 'config', 'state', 'node/bbolt'], packages: [protobuf] },
+  'node/backend': {
+    values: ['api', 'config', 'state', 'storage', 'node/bbolt'],
+    packages: [protobuf],
+  },
   'node/bbolt': { values: [] },
   'node/common': { values: ['api'], packages: [node] },
   // The page in browsers.

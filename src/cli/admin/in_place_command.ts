@@ -22,6 +22,7 @@ import {
   type RestoreSource,
   restoreDeployment,
 } from '../snapshot/restore_deployment.ts';
+import { checkRoom, planNotice, stateBytesOfBackup, stateBytesOfFile } from '../snapshot/room.ts';
 import { backupText, replacedText, summaryText } from '../snapshot/summaries.ts';
 import type { Target } from '../target.ts';
 import type { Task } from '../task.ts';
@@ -131,7 +132,8 @@ async function restoreBackup(run: Run, wanted: string): Promise<void> {
   console.line(`restoring ${backup.name}`);
   console.line(`the backup has ${backupText(backup)}`);
   const notices = () => ['Writes after that backup are lost'];
-  await replace(run, { backup: backup.name }, () => isOwnBackup(lists, backup), notices);
+  const source = { backup: backup.name, stateBytes: stateBytesOfBackup(backup) };
+  await replace(run, source, () => isOwnBackup(lists, backup), notices);
 }
 
 async function restoreFile(run: Run, path: string): Promise<void> {
@@ -141,7 +143,9 @@ async function restoreFile(run: Run, path: string): Promise<void> {
     run.console.line(`${path}: ${snapshot.title}`);
     run.console.line(`the file has ${summaryText({ revision: snapshot.revision, atMs, bytes })}`);
     const isOwn = (statuses: Statuses) => mayBeOwnFile(snapshot.info, statuses);
-    await replace(run, snapshot, isOwn, () => lossNotice(snapshot, run.bumpRevision));
+    const stateBytes = stateBytesOfFile(snapshot, bytes, await run.client.members());
+    const source = { chunks: () => snapshot.chunks(), stateBytes };
+    await replace(run, source, isOwn, () => lossNotice(snapshot, run.bumpRevision));
   } finally {
     snapshot.close();
   }
@@ -162,6 +166,9 @@ async function replace(
   const { cluster = null, isNamed } = target.access;
   const statuses = await client.members();
   console.line(await replacedText(client, statuses));
+  checkRoom(statuses, source.stateBytes);
+  const notice = planNotice(statuses, source.stateBytes);
+  if (notice !== null) console.line(notice);
   const isForeign = !isOwn(statuses);
   if (isForeign && cluster !== null && !isScratchName(cluster)) {
     const way = 'to only look at it, use a cluster whose name begins with _';

@@ -10,6 +10,7 @@ import {
   type RestorePrinter,
   restoreDeployment,
 } from './restore_deployment.ts';
+import { checkRoom, stateBytesOfBackup } from './room.ts';
 import { backupText, replacedText, timeText } from './summaries.ts';
 
 export interface Printer extends Pick<Console, 'line'> {
@@ -59,7 +60,10 @@ export async function showPlan(
     const describe = async () => {
       const statuses = await own.members();
       if (!overwrites && hasOtherRestore(cluster, statuses)) return KEPT;
-      if (!isRestoredFrom(statuses, backup.name)) return replacedText(own, statuses);
+      if (!isRestoredFrom(statuses, backup.name)) {
+        checkRoom(statuses, stateBytesOfBackup(backup));
+        return replacedText(own, statuses);
+      }
       done.add(cluster);
       return 'already restored';
     };
@@ -155,7 +159,8 @@ async function restoreOne(
   }
   // The plan may have had no response from it.
   if (isRestoredFrom(await own.members(), backup.name)) return 'already restored';
-  await restoreDeployment(own, { backup: backup.name }, bumpRevision, printer, signal);
+  const source = { backup: backup.name, stateBytes: stateBytesOfBackup(backup) };
+  await restoreDeployment(own, source, bumpRevision, printer, signal);
   return 'restored';
 }
 

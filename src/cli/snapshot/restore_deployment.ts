@@ -2,9 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Console } from '../../node/common/console.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
-import type { RestoredMember, RestoreStatus } from '../../shared/api/backup/restore_step.ts';
+import {
+  NO_ROOM_WAY,
+  type RestoredMember,
+  type RestoreStatus,
+} from '../../shared/api/backup/restore_step.ts';
 import { digestOf } from '../../shared/api/clusters/access.ts';
 import type { DeploymentClient } from './deployment_client.ts';
+import { checkRoom } from './room.ts';
 import { snapshotBytes } from './snapshot_bytes.ts';
 import type { SnapshotSource } from './snapshot_source.ts';
 import { keeperOf } from './summaries.ts';
@@ -21,7 +26,10 @@ const UNFINISHED =
   'The restore is not complete, and the cluster serves no client: run the command again';
 
 /** A snapshot on this machine, or the name of a backup that the members can read themselves. */
-export type RestoreSource = Pick<SnapshotSource, 'chunks'> | { readonly backup: string };
+export type RestoreSource = (Pick<SnapshotSource, 'chunks'> | { readonly backup: string }) & {
+  /** The space that it needs in a member: see room.ts. */
+  readonly stateBytes?: number;
+};
 
 /** The requests that a restore needs. */
 export type RestoreClient = Pick<DeploymentClient, 'members' | 'status' | 'step' | 'illness'>;
@@ -56,6 +64,7 @@ export async function restoreDeployment(
   const statuses = await client.members();
   const unavailable = statuses.find(({ problem }) => problem !== null);
   if (unavailable) throw new StartError(unavailable.problem ?? '');
+  checkRoom(statuses, source.stateBytes);
   const names = statuses.map(({ name }) => name);
   const members = statuses[0]?.members ?? [];
   const restore = {
@@ -276,6 +285,8 @@ async function untilServing(client: RestoreClient, names: readonly string[], sig
 async function transfer(restore: Restore, names: readonly string[], source: RestoreSource) {
   let missing = names;
   for (let i = 0; i < TRANSFERS_MAX && missing.length > 0; i++) {
+    // A member that has restarted at the limit of its database knows that limit now.
+    if (i > 0) checkRoom(await statusesOf(restore, missing), source.stateBytes);
     const complete =
       'backup' in source
         ? await Promise.all(missing.map((name) => copy(restore, name, source.backup)))
@@ -283,7 +294,13 @@ async function transfer(restore: Restore, names: readonly string[], source: Rest
     missing = missing.filter((name) => !complete.includes(name));
   }
   if (missing.length === 0) return;
-  throw new StartError(`${missing[0]} restarts again and again while it receives the backup`);
+  const cause = `${missing[0]} restarts again and again while it receives the backup`;
+  throw new StartError(`${cause}. If its database is full, ${NO_ROOM_WAY}`);
+}
+
+async function statusesOf({ client }: Restore, names: readonly string[]) {
+  const replies = await Promise.all(names.map((name) => client.status(name).catch(() => [])));
+  return replies.flat();
 }
 
 /**

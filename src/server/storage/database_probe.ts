@@ -28,6 +28,11 @@ export function isNearFreePlan({ databaseBytes: bytes }: Sql, meta: MetaTable): 
   return mayBeFreePlan(bytes) && bytes + limits.probeRoomBytes > (meta.number(REACHED_ROW) ?? 0);
 }
 
+/** Whether the database is, or has been, larger than the Free plan allows. */
+export function exceedsFreePlan({ databaseBytes }: Sql, meta: MetaTable): boolean {
+  return Math.max(databaseBytes, meta.number(REACHED_ROW) ?? 0) > limits.probeToBytes;
+}
+
 export function isProbing(meta: MetaTable): boolean {
   return attemptsIn(meta) > 0;
 }

@@ -1,3 +1,4 @@
+import { headroomOf } from '../../shared/config/space/space_of.ts';
 import { limits } from '../../shared/config.ts';
 import { must } from '../../shared/lib/assert.ts';
 import { concatBytes } from '../../shared/lib/bytes.ts';
@@ -30,7 +31,7 @@ export class SqlTableStore implements TableStore {
   readonly #tables: readonly TableName[];
   readonly #otherBytes: () => number;
   readonly #prefix: string;
-  readonly #bytesMax: number;
+  readonly bytesMax: number;
   readonly #hasEarlierScratch: boolean;
   /** As last measured; 0 when rows have been written since. */
   #roomBytes = 0;
@@ -55,7 +56,7 @@ export class SqlTableStore implements TableStore {
     bytesMax = Number.POSITIVE_INFINITY,
     prefix = PREFIX,
   ) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
     this.#prefix = prefix;
     this.#tables = tables;
     this.#sql = sql;
@@ -82,7 +83,7 @@ export class SqlTableStore implements TableStore {
     if (this.#bytesBeforeScratch !== null) throw new Error('the member saves another snapshot');
     this.#bytesBeforeScratch = this.sizeBytes();
     const [sql, meta] = [this.#sql, this.#meta];
-    return new SqlTableStore(sql, meta, this.#tables, undefined, this.#bytesMax, SCRATCH_PREFIX);
+    return new SqlTableStore(sql, meta, this.#tables, undefined, this.bytesMax, SCRATCH_PREFIX);
   }
 
   dropScratch(): void {
@@ -221,8 +222,7 @@ export class SqlTableStore implements TableStore {
   /** Each write asks, so far from the limit the answer leaves out the log since the last flush. */
   roomBytes(): number {
     if (this.#roomBytes > FAR_HEADROOMS * limits.headroomBytes) return this.#roomBytes;
-    const headroom = Math.min(limits.headroomBytes, limits.headroomShareMax * this.#bytesMax);
-    this.#roomBytes = this.#bytesMax - headroom - this.#sql.databaseBytes;
+    this.#roomBytes = this.bytesMax - headroomOf(this.bytesMax) - this.#sql.databaseBytes;
     return this.#roomBytes;
   }
 
@@ -230,6 +230,11 @@ export class SqlTableStore implements TableStore {
     const before = this.#sql.databaseBytes;
     this.#insert(this.#staged, this.#generation + 1, table, rows);
     this.#stagedBytes += this.#sql.databaseBytes - before;
+  }
+
+  /** The database without the rows that this instance has staged. */
+  get unstagedBytes(): number {
+    return this.#sql.databaseBytes - this.#stagedBytes;
   }
 
   stageClear(): void {

@@ -158,7 +158,8 @@ export class BackupTask implements Part {
     const update = (bytes: Uint8Array): void => void hash.write(bytes).catch(() => undefined);
     const opened = openSnapshotFile(this.#environment, this.#node, { update });
     const { machine, snapshot, file } = opened;
-    const upload = new BackupUpload(this.#bucket, name, this.#retry, metadataOf(origin));
+    const metadata = metadataOf({ ...origin, stateBytes: machine.sizeBytes });
+    const upload = new BackupUpload(this.#bucket, name, this.#retry, metadata);
     try {
       for (;;) {
         if (this.#node.machine !== machine) throw new Error('a snapshot has replaced the state');

@@ -1,12 +1,15 @@
 import type { BackupBucket } from '../../../shared/api/backup/backup.ts';
 import { bucketRetry } from '../../../shared/api/backup/bucket_retry.ts';
 import {
+  NO_ROOM_WAY,
   type RestoredMember,
+  type RestoreRoom,
   type RestoreStatus,
   type RestoreStep,
   restoredToken,
 } from '../../../shared/api/backup/restore_step.ts';
 import { SnapshotStream } from '../../../shared/api/backup/snapshot_stream.ts';
+import { restoredBytesMax } from '../../../shared/config/space/space_of.ts';
 import { limits } from '../../../shared/config.ts';
 import { constantError, messageOf } from '../../../shared/lib/error.ts';
 import { type ClusterIdentity, clusterIdentity, initialMembers } from '../../member/identity.ts';
@@ -30,6 +33,7 @@ import { hasReadLeases } from '../../state/seal.ts';
 import type { SnapshotReceiver } from '../../state/snapshot.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { TABLES } from '../../state/store/table_store.ts';
+import { exceedsFreePlan } from '../../storage/database_probe.ts';
 import { forgetCluster } from '../../storage/forget_cluster.ts';
 import type { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
@@ -246,9 +250,14 @@ export class InPlaceRestore {
     if (at === 0) this.#begin();
     // The status tells the sender where to continue.
     if (at !== this.#receivedBytes || this.#receiver === null) return;
+    const { sql } = this.#env;
+    const [sizeBytes, hadFailed] = [sql.databaseBytes, sql.hasFailed];
     try {
       this.#receivedBytes += bytes.length;
       if (this.#receivedBytes > this.#bytesMax) throw this.#tooLarge;
+      if (sizeBytes > restoredBytesMax(this.#state.bytesMax)) {
+        throw new Error(`the database has no room for the backup beside its data: ${NO_ROOM_WAY}`);
+      }
       for (const chunk of this.#file.push(bytes)) this.#receiver.write(chunk);
       if (!isLast) return;
       for (const chunk of this.#file.finish()) this.#receiver.write(chunk);
@@ -258,7 +267,9 @@ export class InPlaceRestore {
       this.#try(id, identity);
     } catch (error) {
       this.#begin();
-      throw error;
+      if (sql.hasFailed === hadFailed) throw error;
+      const cause = `the database has refused rows at ${sizeBytes} bytes (${messageOf(error)})`;
+      throw new Error(`${cause}. If that is its limit, ${NO_ROOM_WAY}`);
     }
   }
 
@@ -347,7 +358,19 @@ export class InPlaceRestore {
     return { term: disk.term(index), index };
   }
 
+  /** Null without a limit, and beside a complete backup, whose size only one instance knows. */
+  get #room(): RestoreRoom | null {
+    const { sql } = this.#env;
+    const { bytesMax, unstagedBytes, stageLabel } = this.#state;
+    if (bytesMax === Number.POSITIVE_INFINITY || stageLabel !== null) return null;
+    const emptyBytes = restoredBytesMax(bytesMax);
+    const room = { bytes: emptyBytes - unstagedBytes, emptyBytes };
+    if (bytesMax !== limits.paidPlanBytes || exceedsFreePlan(sql, this.#meta)) return room;
+    return { ...room, freePlanBytes: restoredBytesMax(limits.freePlanBytes) - unstagedBytes };
+  }
+
   #status(problem: string | null): RestoreStatus {
+    const room = this.#room;
     const known = this.#env.membership();
     const cluster = recordedClusterId(this.#meta);
     return {
@@ -364,6 +387,7 @@ export class InPlaceRestore {
       isOut: recordedReason(this.#meta) !== null,
       receivedBytes: this.#receivedBytes,
       isComplete: this.#isComplete,
+      ...(room && { room }),
       hasBucket: this.#env.bucket !== null,
       problem,
     };

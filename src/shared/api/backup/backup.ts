@@ -40,6 +40,8 @@ export interface BackupOrigin {
   readonly isRestored: boolean;
   /** The feature level with which the cluster has begun; 0 if it has not recorded one. */
   readonly firstLevel: number;
+  /** The size of the member's state. Releases before 0.6.0 recorded none. */
+  readonly stateBytes?: number;
   /** Of a named cluster: the body of a PUT that creates it again. */
   readonly options?: object;
   /** See {@link ClusterDefinition}. */

@@ -59,6 +59,20 @@ export interface DataSummary {
   readonly bytes?: number;
 }
 
+/** What a member's database can take beside its data. */
+export interface RestoreRoom {
+  readonly bytes: number;
+  /** The same if it had no data. */
+  readonly emptyBytes: number;
+  /** The same on the Free plan, while the member does not know its plan. */
+  readonly freePlanBytes?: number;
+}
+
+/** What to do with a backup that does not fit beside the data. */
+export const NO_ROOM_WAY =
+  'restore into an empty deployment with the same quota, or first delete keys here and compact ' +
+  '(docs/operation/backup.md)';
+
 export interface RestoreStatus {
   readonly name: string;
   /** The members of the cluster as far as this one knows. */
@@ -84,6 +98,8 @@ export interface RestoreStatus {
   readonly isComplete: boolean;
   /** With `withData`: the effect of the member's whole log, and the time of its last write. */
   readonly data?: DataSummary;
+  /** Absent without a limit, and in releases before 0.6.0. */
+  readonly room?: RestoreRoom;
   /** The member can take the step `save`. */
   readonly hasBucket?: boolean;
   /** The progress of that step. The name follows when the bucket has everything. */

@@ -57,4 +57,14 @@ export function spaceOf(sizes: Sizes, use: QuotaUse = {}) {
   };
 }
 
+/** The last bytes of a database with this limit, which keys and leases leave free. */
+export function headroomOf(bytesMax: number): number {
+  return Math.min(limits.headroomBytes, limits.headroomShareMax * bytesMax);
+}
+
+/** The size up to which a restore may fill such a database. */
+export function restoredBytesMax(bytesMax: number): number {
+  return Math.floor(bytesMax - limits.restoreHeadroomShare * headroomOf(bytesMax));
+}
+
 export type Space = ReturnType<typeof spaceOf>;
