@@ -8,7 +8,7 @@ import { RECORD_MUTANTS } from './records.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SEAL_MUTANTS } from './seal.ts';
 import { MEMBER_MUTANTS, V2_WATCH_MUTANTS, WATCH_MUTANTS } from './service.ts';
-import { SILENT_LEADER_MUTANTS } from './silent_leader.ts';
+import { REPLACED_LOG_MUTANT, SILENT_LEADER_MUTANTS } from './silent_leader.ts';
 import { SIZE_MUTANTS } from './size.ts';
 import { SLEEP_MUTANTS } from './sleep.ts';
 import { STATE_MUTANTS } from './state.ts';
@@ -28,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLEEP_MUTANTS,
   ...RECORD_MUTANTS,
   ...SILENT_LEADER_MUTANTS,
+  REPLACED_LOG_MUTANT,
 ];
 
 interface PlacedEdit extends Edit {

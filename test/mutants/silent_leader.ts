@@ -47,13 +47,6 @@ const ROWS: readonly Row[] = [
     '(!MUTATED && reportableIndex(state) === 0)',
   ],
   [
-    'follower-counts-replaced-log',
-    'do not count a log of their own that the leader replaces meanwhile',
-    'quorum_read',
-    '[state.id, reportableIndex(state)]',
-    '[state.id, MUTATED ? log.lastIndex : reportableIndex(state)]',
-  ],
-  [
     'report-ignores-own-term',
     'report nothing after a vote in a later term',
     'quorum_read',
@@ -114,3 +107,17 @@ export const SILENT_LEADER_MUTANTS: readonly (Mutant & { readonly title: string 
     edits: [{ file: `src/server/raft/${file}.ts`, find, replace }],
   }),
 );
+
+/** The simulator finds this one by its fault `longTail`. */
+export const REPLACED_LOG_MUTANT: Mutant = {
+  name: 'follower-counts-replaced-log',
+  origin: 'release 0.5.0',
+  effect: 'a follower counts its log as it was when it asked, although the leader has replaced it',
+  edits: [
+    {
+      file: 'src/server/raft/quorum_read.ts',
+      find: '[state.id, reportableIndex(state)]',
+      replace: '[state.id, MUTATED ? log.lastIndex : reportableIndex(state)]',
+    },
+  ],
+};
