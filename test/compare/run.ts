@@ -64,8 +64,9 @@ class App {
     // The members count their costs by days, so every run keeps away from midnight.
     await slow.sleep(HOUR_MS - (Date.now() % HOUR_MS) + 60_000);
     await this.#fill();
+    await this.#flush('before');
+    if (!isCold) await this.#timed(`${KEYS}0`, 'first');
     slow.startMs = startMs;
-    if (isCold) await slow.sleep(REST_MS);
     const before = this.#bill();
     const prng = seededPrng(-seed);
     const outcomes = Array<Outcome>(calls).fill({ error: 'it never ends' });
@@ -74,17 +75,27 @@ class App {
       if (i > 0 && perSecond) await slow.sleep((-1_000 * Math.log(1 - prng.next())) / perSecond);
       const key = KEYS + Math.floor(prng.next() * keys);
       if (i === Math.floor(faultAt * calls)) await this.#fail(key);
-      pending.push(this.#timed(key, i).then((outcome) => outcomes.splice(i, 1, outcome)));
+      pending.push(this.#timed(key, `call-${i}`).then((outcome) => outcomes.splice(i, 1, outcome)));
     }
     await Promise.race([Promise.all(pending), slow.sleep(HANG_MS)]);
     const ended = [...outcomes];
     // The bill includes what the calls leave behind: expiries, flushes, and the way into sleep.
     await slow.sleep(REST_MS);
-    const bill = Object.entries(this.#bill()).map(([name, sum]) => [
-      name,
-      sum - before[name as keyof Bill],
-    ]);
+    const after = this.#bill();
+    await this.#flush('after');
+    const sums = Object.entries({ ...after, 'rows written': slow.rowsWritten });
+    const bill = sums.map(([name, sum]) => [name, sum - before[name as keyof Bill]]);
     return { outcomes: ended, bill: Object.fromEntries(bill) };
+  }
+
+  /**
+   * A member may fall asleep with the rows of its last keys unwritten, but not after a change of
+   * roles. So each release pays for the rows of the calls, and for none of the fill.
+   */
+  async #flush(role: string): Promise<void> {
+    const etcd = this.#client(this.#slow.gateway({ bindingProps: {} }));
+    await etcd.auth.role(role).create({ timeoutMs: 60_000 });
+    await this.#slow.sleep(REST_MS);
   }
 
   async #fill(): Promise<void> {
@@ -123,13 +134,13 @@ class App {
     }
   }
 
-  async #timed(key: string, i: number): Promise<Outcome> {
+  async #timed(key: string, id: string): Promise<Outcome> {
     const { own, workload } = this.#scenario;
     const binding = own === 'isolate' ? this.#isolate() : this.#binding;
     const etcd = own === 'nothing' ? this.#etcd : this.#client(binding);
     const startMs = Date.now();
     try {
-      await WORKLOADS[workload].run(this.#call(etcd, key, `call-${i}`));
+      await WORKLOADS[workload].run(this.#call(etcd, key, id));
       return { ms: Date.now() - startMs };
     } catch (error) {
       return { error: messageOf(error) };
@@ -156,7 +167,11 @@ class App {
     return {
       fetch: async (input, init) => {
         if (isOffline()) throw lost();
-        const response = await gateway.fetch(input, init);
+        // The runtime declares the length of a text.
+        const headers = new Headers(init?.headers);
+        if (typeof init?.body === 'string')
+          headers.set('content-length', `${Buffer.byteLength(init.body)}`);
+        const response = await gateway.fetch(input, { ...init, headers });
         if (!this.#losesResponse && !isOffline()) return response;
         if (this.#losesResponse) this.#offlineUntilMs = Date.now() + this.#scenario.faultMs;
         this.#losesResponse = false;

@@ -20,7 +20,7 @@ export interface Scenario {
   readonly own: 'nothing' | 'client' | 'isolate';
   readonly members: 1 | 3;
   readonly cluster: 'default' | 'named';
-  /** The objects have left memory before the first call. */
+  /** The objects have left memory. Otherwise one call, which does not count, has started them. */
   readonly isCold: boolean;
   /** The round trips from a gateway to the objects, and between two objects. */
   readonly gatewayMs: number;
