@@ -18,7 +18,7 @@ export const ACCEPTED: readonly Accepted[] = [
     against: ['32497df'],
     figures: ['failed calls', 'slowest ms', 'requests', 'rows written', 'awake ms'],
     when: ({ workload, own, calls }) =>
-      ['update', 'cart'].includes(workload) && own === 'client' && calls > 1,
+      ['update', 'token-bucket', 'cart'].includes(workload) && own === 'client' && calls > 1,
     reason:
       'Calls of update() take turns only within one client. Turns that the clients of an isolate ' +
       'share make one request wait for another, which the platform may have ended.',

@@ -66,6 +66,15 @@ const workloads = {
     competes: true,
     run: ({ etcd, key, id, value }) => etcd.update(key, (kv) => `${kv?.version} ${id} ${value}`),
   },
+  'token-bucket': {
+    competes: true,
+    // Most calls find the bucket of this second empty, and write nothing.
+    run: ({ etcd, key }) =>
+      etcd.update(`buckets/${key}`, (kv) => {
+        const tokens = Math.max(kv?.number() ?? 0, 2 * Math.floor(Date.now() / 1_000));
+        return tokens < 2 * Math.ceil(Date.now() / 1_000) ? tokens + 1 : undefined;
+      }),
+  },
   cart: {
     run: ({ etcd, key }) =>
       etcd.update(`carts/${key}`, (kv) => `${(kv?.number() ?? 0) + 1}`, { ttl: 3_600 }),
