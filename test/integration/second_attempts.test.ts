@@ -307,3 +307,17 @@ describe.each(Object.entries({ gateway, forwarder, sessions, client }))('at the 
     });
   });
 });
+
+it.each([
+  ['joins again if its other attempt has failed, and may have removed the key', true],
+  ['ends if its key is gone for another reason', false],
+])('a waiter at the gateway %s', async (_, hasFailed) => {
+  const { attempts, result } = await gateway.send(call('lock/lock', 'waiter', '{"lease":"1"}'));
+  if (hasFailed) attempts[1]?.reply(hidden('noLeader'));
+  await gateway.settle();
+  attempts[0]?.reply(of('sessionExpired'));
+  await gateway.settle();
+  expect(attempts).toHaveLength(hasFailed ? 3 : 2);
+  attempts[2]?.reply(null);
+  expect(await result).toEqual(hasFailed ? null : expect.stringContaining('session is expired'));
+});

@@ -269,6 +269,15 @@ describe('a request with six connections', () => {
       }),
   );
 
+  it('does not limit the load of requests that share its client', () =>
+    run({}, async (slow) => {
+      await founded(slow);
+      const etcd = slow.site.client({ binding: slow.site.door('fetch', { waitUntil: () => {} }) });
+      const startMs = Date.now();
+      await all(etcd, 'large puts', 150);
+      expect(Date.now() - startMs).toBeLessThan(1_000);
+    }));
+
   it('fails no other request, even if the gateway cannot tell which calls are its own', () =>
     run({}, async (slow) => {
       const { etcd, leader } = await founded(slow);

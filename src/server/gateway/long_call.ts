@@ -4,11 +4,17 @@ import {
   contextAfter,
   type MemberRpc,
 } from '../../shared/api/call.ts';
-import { EtcdError } from '../../shared/api/errors/error.ts';
+import { isError } from '../../shared/api/errors/classify.ts';
+import { ERRORS, EtcdError } from '../../shared/api/errors/error.ts';
 import { encodeError } from '../../shared/api/errors/error_body.ts';
 import type { IdempotencyKey } from '../../shared/api/idempotency.ts';
 import { methodOf } from '../../shared/api/methods.ts';
-import { ANY_REQUEST, repetitionOf, waiterKey } from '../../shared/api/second_attempt.ts';
+import {
+  ANY_REQUEST,
+  type Failure,
+  repetitionOf,
+  waiterKey,
+} from '../../shared/api/second_attempt.ts';
 import { decodeHints, EARLY_HEAD, encodeStreamCall } from '../../shared/api/stream_call.ts';
 import { limits } from '../../shared/config.ts';
 import { utf8 } from '../../shared/lib/bytes.ts';
@@ -18,7 +24,13 @@ import { namesLease } from './body_traits.ts';
 import type { Cluster } from './cluster_members.ts';
 import type { Deployment } from './deployment.ts';
 import { methodResponse } from './http/responses.ts';
-import { callWithFailover, destinationOf, hedged, type RoutingHints } from './member_call.ts';
+import {
+  callWithFailover,
+  destinationOf,
+  failureOf,
+  hedged,
+  type RoutingHints,
+} from './member_call.ts';
 import { openEndedHeaders } from './open_stream.ts';
 
 interface WaitingCall {
@@ -79,7 +91,7 @@ export async function respondWhenDone(
  * for the same key. The first call stays open until one has won: its end would remove that key.
  * @throws EtcdError if there is no reply
  */
-export function callWaiting(
+export async function callWaiting(
   cluster: Cluster,
   to: RoutingHints,
   { path, body, context }: WaitingCall,
@@ -99,14 +111,29 @@ export function callWaiting(
   const hangUp = () => over.abort();
   if (signal.aborted) hangUp();
   signal.addEventListener('abort', hangUp);
-  const { key, since } = waiterKey(context.idempotency, () => crypto.randomUUID());
+  const shared = waiterKey(context.idempotency, () => crypto.randomUUID());
+  /** The attempts that have ended by themselves. */
+  let ended = 0;
   const attempt = (idempotency: IdempotencyKey): Promise<CallReply> =>
     hedged(cluster, to, {
       repetition,
-      first: (whenSilent) => send({ ...to, whenSilent }, { ...context, idempotency }, over.signal),
-      second: () => attempt({ key, since: 1 }),
+      first: (whenSilent) =>
+        send({ ...to, whenSilent }, { ...context, idempotency }, over.signal).finally(() => {
+          if (!over.signal.aborted) ended++;
+        }),
+      second: () => attempt({ ...shared, since: 1 }),
     });
-  return attempt({ key, since }).finally(hangUp);
+  const reply = await attempt(shared).finally(hangUp);
+  // An attempt that fails cannot know that an earlier one still waits, and takes their key along.
+  // With a key from another door, the client may have got the lock there, and released it.
+  const mayRejoin = ended > 1 && shared !== context.idempotency && !signal.aborted;
+  if (!mayRejoin || !isOutOfQueue(failureOf(reply))) return reply;
+  const left = contextAfter(context, Date.now() - startMs);
+  return callWaiting(cluster, to, { path, body, context: left }, signal);
+}
+
+function isOutOfQueue(failure: Failure | null): boolean {
+  return isError(failure, ERRORS.sessionExpired) || isError(failure, ERRORS.electionNotLeader);
 }
 
 /** Calls the member in a way that tells it when the client has disconnected. */

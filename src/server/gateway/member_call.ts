@@ -238,10 +238,12 @@ async function callMembers<T extends Reply>(
   if (endpoint !== null && !(await cluster.find(endpoint))) throw memberNotFound();
   const choose = () =>
     tried.length === 0 ? firstMember(cluster, destination) : cluster.another(tried);
+  const sinceMs = Date.now();
+  let isOverdue = false;
   let member = choose();
   while (member !== null) {
-    if (calls?.isCrowded(cluster.load.responsivenessOf(member))) {
-      await calls.turn(cluster.load.responsivenessOf(member));
+    if (!isOverdue && calls?.isCrowded(cluster.load.responsivenessOf(member))) {
+      isOverdue = await calls.turn(cluster.load.responsivenessOf(member), sinceMs);
       if (endpoint === null && (cluster.load.isSilent(member) || !cluster.has(member)))
         member = choose();
       continue;

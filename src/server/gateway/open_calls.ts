@@ -1,5 +1,6 @@
 import type { Responsiveness } from '../../shared/api/silence.ts';
 import { silenceLimits } from '../../shared/config/calls/silence.ts';
+import { within } from '../../shared/lib/timers.ts';
 
 interface OpenCall {
   /** Null for a probe. */
@@ -9,7 +10,8 @@ interface OpenCall {
 
 interface WaitingCall {
   readonly member: Responsiveness;
-  wake(): void;
+  readonly sinceMs: number;
+  wake(isOverdue: boolean): void;
 }
 
 /**
@@ -40,23 +42,26 @@ export class OpenCalls {
     return count >= silenceLimits.memberConnections && !member.isSilent;
   }
 
-  /** Waits until a call to the member has ended, or for {@link wakeAll}. */
-  turn(member: Responsiveness): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        clearTimeout(timer);
-        this.#waiting.delete(waiting);
-        resolve();
-      };
-      const waiting = { member, wake };
-      const timer = setTimeout(wake, silenceLimits.gatewayTurnMs);
-      this.#waiting.add(waiting);
+  /**
+   * Waits until a call to the member has ended, or for {@link wakeAll}.
+   * @param sinceMs when the call began to wait
+   * @returns true if it has waited so long for a member that responds that it must leave now
+   */
+  async turn(member: Responsiveness, sinceMs: number): Promise<boolean> {
+    const waiting: WaitingCall = { member, sinceMs, wake: () => {} };
+    const woken = new Promise<boolean>((resolve) => {
+      waiting.wake = resolve;
     });
+    this.#waiting.add(waiting);
+    const result = await within(silenceLimits.laterProbeMs, woken);
+    this.#waiting.delete(waiting);
+    return result === true;
   }
 
   /** A member is silent, so the calls that wait for it may choose another one. */
   wakeAll(): void {
-    for (const { wake } of this.#waiting) wake();
+    for (const { wake } of this.#waiting) wake(false);
+    this.#waiting.clear();
   }
 
   /** @returns the function for the head of its reply, which frees the connection */
@@ -65,7 +70,15 @@ export class OpenCalls {
     this.#open.add(call);
     return () => {
       if (!this.#open.delete(call)) return;
-      for (const waiting of this.#waiting) if (waiting.member === member) return waiting.wake();
+      let isFirst = true;
+      for (const waiting of this.#waiting) {
+        if (waiting.member !== member) continue;
+        const isOverdue = Date.now() - waiting.sinceMs >= silenceLimits.connectionWaitMs;
+        if (!isFirst && !isOverdue) return;
+        isFirst = false;
+        this.#waiting.delete(waiting);
+        waiting.wake(isOverdue);
+      }
     };
   }
 

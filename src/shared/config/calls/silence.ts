@@ -21,8 +21,11 @@ export const silenceLimits = {
   requestConnections: 6,
   /** A stalled member keeps these and that of its probe, which leaves one for the others. */
   memberConnections: 4,
-  /** A call that waits for one of these checks this often whether the others still count. */
-  gatewayTurnMs: 500,
+  /**
+   * A call waits so long for one of these while its member responds. Many requests may share a
+   * client with the context of the first, and must not be limited to four calls at a time.
+   */
+  connectionWaitMs: 500,
   /** The platform resets an object whose storage has stalled for so long. */
   stallMsMax: 30_000,
   /** A member that responds without a leader is avoided for a few elections. */
