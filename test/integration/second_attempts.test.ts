@@ -270,7 +270,7 @@ describe.each(Object.entries({ gateway, forwarder, sessions, client }))('at the 
   const samples = calls.filter(
     ({ path, repetition }) => repetition && /\/range|leader|txn|lock|keepalive/.test(path),
   );
-  // The client gives an attempt only a share of the time, and has a code of its own for a lost lock.
+  // The client gives an attempt only a share of the time, and gives a lost lock another code.
   const isOwnError = (error: EtcdError) =>
     EtcdError.is(error, 'deadlineExceeded') || EtcdError.is(error, 'sessionExpired');
   const errors = ERRORS.filter(([error]) => door !== client || !isOwnError(error));

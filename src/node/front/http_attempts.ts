@@ -143,7 +143,7 @@ export class HttpAttempts {
     return attempt;
   }
 
-  /** The client's timeouts, for an attempt that begins now. A malformed one is the member's to refuse. */
+  /** The client's timeouts, for an attempt that begins now. The member refuses a malformed one. */
   #timeLeft(): Record<string, string> {
     const { 'grpc-timeout': grpc, 'connect-timeout-ms': connect } = this.#request.headers;
     const left = (timeoutMs: number) => timeLeftMs(timeoutMs, performance.now() - this.#startMs);

@@ -88,7 +88,7 @@ export async function respondWhenDone(
 
 /**
  * Waits for a lock or an election. If its member is silent, the call also waits at a second one,
- * for the same key. The first call stays open until one has won: its end would remove that key.
+ * for the same key. Both stay open until one has won, because either may be the one to respond.
  * @throws EtcdError if there is no reply
  */
 export async function callWaiting(

@@ -258,11 +258,7 @@ async function callMembers<T extends Reply>(
         ? watched(cluster, member, destination, (heard) => ask(stub, heard))
         : ask(stub, ignore));
       cluster.learn(reply);
-      const { servedMs } = reply;
-      if (servedMs !== undefined) {
-        const wayMs = Math.max(0, Date.now() - startMs - servedMs);
-        cluster.timed(member, { wayMs, confirmMs: destination.confirms ? servedMs : null });
-      }
+      noteTime(cluster, member, destination, Date.now() - startMs, reply);
       if (!reply.retry) return reply;
       cluster.load.failed(member);
       // If the first member has no cluster yet, the others only wait for it.
@@ -287,6 +283,18 @@ async function callMembers<T extends Reply>(
   }
   if (refusal === null) throw failure();
   return refusal;
+}
+
+function noteTime(
+  cluster: Cluster,
+  member: string,
+  { confirms }: RoutingHints,
+  tookMs: number,
+  { servedMs }: Reply,
+): void {
+  if (servedMs === undefined) return;
+  const wayMs = Math.max(0, tookMs - servedMs);
+  cluster.timed(member, { wayMs, confirmMs: confirms ? servedMs : null });
 }
 
 function ignore(): void {}

@@ -68,8 +68,8 @@ interface Written extends TxnResponse {
 
 /**
  * The calls that wait for locks and elections at this member. Each watches for the deletion of the
- * key before its own, or of its own, and then does a linearizable read, so that it owns the lock at the revision
- * that it returns. There is no polling.
+ * key before its own, or of its own, and then does a linearizable read, so that it owns the lock at
+ * the revision that it returns. There is no polling.
  *
  * A call may be cancelled at any time, even while its key is being written. The member then removes
  * the key as soon as possible, because others would wait for it until its lease expires.
@@ -168,8 +168,8 @@ export class LockQueue {
 
   /**
    * Creates the key, or takes it over. The attempts of a call make these writes under the same
-   * idempotency keys. So an attempt that comes late finds the place that the call has had, and never
-   * creates the key again after its client has released the lock.
+   * idempotency keys. So an attempt that comes late finds the place that the call has had, and
+   * never creates the key again after its client has released the lock.
    * @returns null if that place is gone, or if the key has another lease
    */
   async #enter(candidacy: Candidacy, { context, signal }: WaitLimits): Promise<Entry | null> {
