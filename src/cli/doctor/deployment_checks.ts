@@ -33,10 +33,11 @@ async function objectsOf({ target, timeoutMs }: Task): Promise<ObjectsReport | n
   }
 }
 
-/** Reports a cluster that an edit has left behind, and an edit that has had no effect. */
+/** Reports two histories, a cluster that an edit has left behind, and a list of other members. */
 export async function checkObjects(task: Task, report: Report): Promise<void> {
   const objects = await objectsOf(task);
   if (objects === null) return;
+  if (objects.split) return report.line('FAIL', describeSplit(task, objects.split));
   const members = (await (await task.etcd()).cluster.memberList()).map(
     ({ ID, name, peerURLs }) => ({
       id: ID.toString(16),
@@ -58,9 +59,8 @@ export async function checkObjects(task: Task, report: Report): Promise<void> {
     const way = `a deploy with ${settings.join(' and ')} serves it instead of this one`;
     report.line('note', `other settings have left a cluster behind, with its data: ${way}`);
   }
-  const { listed, founders } = objects;
-  if (listed === null || founders === null || isSame(listed, founders) || isSame(listed, names))
-    return;
+  const { listed } = objects;
+  if (listed === null || isSame(listed, names)) return;
   // A list of other names only says how many members the owner wants.
   const kept = names.some((name) => listed.includes(name)) ? listed : names.slice(0, listed.length);
   const extra = names.length > listed.length && members.find(({ name }) => !kept.includes(name));
@@ -71,12 +71,30 @@ export async function checkObjects(task: Task, report: Report): Promise<void> {
   const fact = `the members are ${names.join(', ')}, because ETCD_INITIAL_CLUSTER counts only at the first start`;
   const way = next
     ? `To have ${counted(listed.length, 'member')}, repeat doctor after this: ${next}`
-    : `Set it to "${initialClusterOf(names)}", or change them by member add and member remove`;
-  report.line('note', `${fact}. ${way}`);
+    : 'To have others, use member add and member remove';
+  report.line('note', `${fact}. To keep them, set it to "${initialClusterOf(names)}". ${way}`);
+}
+
+function describeSplit(task: Task, split: readonly (readonly string[])[]): string {
+  const sides = split.map((members) => members.join(', ')).join(', and the other of ');
+  const list = initialClusterOf([...new Set(split.flat())]);
+  const save = commandFor(task, ['snapshot', 'FILE', '--member', 'NAME']);
+  return (
+    `the cluster has two histories: one of ${sides}. Deploy ETCD_INITIAL_CLUSTER = "${list}", ` +
+    `save each by ${save}, and restore one: see docs/operation/cloudflare.md`
+  );
 }
 
 function isSame(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((name) => b.includes(name));
+}
+
+/** Members that have peer URLs of their own may be self-hosted, and so unable to bind a bucket. */
+export async function noteNoBucket(task: Task, report: Report): Promise<void> {
+  const members = await (await task.etcd()).cluster.memberList();
+  if (!members.some(({ peerURLs: [url = ''] }) => nameInUrl(url) !== '')) return;
+  const way = 'bind one as BACKUPS, see docs/operation/production.md';
+  report.line('note', `nothing saves backups, because the cluster has no bucket: ${way}`);
 }
 
 /** The names of all named clusters, and of those without a backup. @throws StartError */

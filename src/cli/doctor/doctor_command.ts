@@ -14,7 +14,7 @@ import { asFailure, badArguments, Exit, reasonOf } from '../failure.ts';
 import { commandFor } from '../shell_word.ts';
 import type { Task } from '../task.ts';
 import { checkClocks } from './clock_check.ts';
-import { checkNamedBackups, checkObjects } from './deployment_checks.ts';
+import { checkNamedBackups, checkObjects, noteNoBucket } from './deployment_checks.ts';
 import { Report } from './report.ts';
 
 const PREFIX = '/edgetcd-doctor/';
@@ -63,6 +63,7 @@ async function doctor(task: Task): Promise<number> {
   await checkCluster(task, report);
   const { isEdgetcd, hasBucket, nearlyFull } = await checkMetrics(task, report);
   checkSpace(found, nearlyFull, report);
+  if (isEdgetcd && !hasBucket) await report.optional('backups', () => noteNoBucket(task, report));
   if (isEdgetcd && !task.target.urls.some(isClusterUrl)) {
     await report.optional('settings', () => checkObjects(task, report));
     if (hasBucket) await report.optional('backups', () => checkNamedBackups(task, report));

@@ -9,6 +9,7 @@ import type { SignedTokens } from '../settings/signed_tokens.ts';
 import type { PeerTransport } from '../transport/peer_transport.ts';
 import type { ClusterIdentity } from './identity.ts';
 import type { NodeEnvironment } from './node_environment.ts';
+import type { DirectoryEntry } from './peers/member_directory.ts';
 import type { PeerSet } from './peers/peer_set.ts';
 import type { PeerStats } from './platform/peer_stats.ts';
 
@@ -32,6 +33,8 @@ export interface MemberEnvironment extends NodeEnvironment {
   backupOwner(jurisdiction: string | null): string;
   /** The bucket works, so the named clusters that sleep need their backups too. */
   onBackup?(isNewBucket: boolean): void;
+  /** The member has started with these members, or has applied a change. */
+  onMembers?(members: readonly DirectoryEntry[]): void;
   /** The wall clock for TTLs. Unlike the other clocks, it does not wait for overdue timers. */
   databaseClockMs(): number;
   /**

@@ -49,6 +49,8 @@ export const backupLimits = {
   sweepRoundsMax: 4,
   /** How long an object waits for the record of its deployment, and the record for a member. */
   recordReplyMs: 10_000,
+  /** After this time an object does without such a reply, if it knows of a member with data. */
+  recordPatienceMs: 1_000,
   /** Of the reason for a failed backup, which a member keeps in a row and shows in its metrics. */
   backupReasonCharsMax: 300,
   /** The named clusters without a backup that `doctor` wakes, to leave out the empty ones. */

@@ -1,10 +1,10 @@
 import {
   askRecord,
-  foundersAt,
   type ObjectsReport,
   type RecordedCluster,
   USUAL_FOUNDERS,
 } from '../../../shared/api/clusters/deployment_record.ts';
+import { findSplit, MemberSearch } from '../../../shared/api/clusters/member_search.ts';
 import { FIRST_MEMBER, roleOf } from '../../../shared/api/clusters/objects.ts';
 import { Code, EtcdError } from '../../../shared/api/errors/error.ts';
 import {
@@ -41,6 +41,7 @@ export async function reportObjects(
     listed: whole ? members : null,
     founders: recorded?.founders[0] ?? null,
     found: searches.flatMap(({ found }) => found),
+    split: searches[0]?.split ?? null,
   };
   return Response.json({ objects }, { headers: CORS_HEADERS });
 }
@@ -61,32 +62,32 @@ async function search(
     );
   // An account or a local runtime may lack a jurisdiction.
   const recorded: readonly RecordedCluster[] = (await ask().catch(() => null)) ?? [];
-  const candidates = new Map<string, readonly [cluster: string, member: string]>();
-  const add = (cluster: string, member = '') =>
-    candidates.set(objectName(cluster, member), [cluster, member]);
-  for (const { cluster, founders } of recorded) for (const [first] of founders) add(cluster, first);
+  const candidates = new Map(recorded.map(({ cluster, founders }) => [cluster, founders.flat()]));
+  const add = (cluster: string, members: readonly string[]) =>
+    candidates.set(cluster, [...(candidates.get(cluster) ?? []), ...members]);
+  if (isOwn && settings.whole) add(settings.cluster, settings.members);
   // A request decides where the platform creates an object, so unused jurisdictions get none.
-  for (const cluster of isOwn || jurisdiction === null
-    ? [settings.cluster, defaults.clusterName]
-    : []) {
-    for (const member of USUAL_FOUNDERS) add(cluster, member);
+  if (isOwn || jurisdiction === null) {
+    for (const cluster of [settings.cluster, defaults.clusterName]) add(cluster, USUAL_FOUNDERS);
   }
-  const found = new Map<string, ObjectsReport['found'][number]>();
-  const probe = async ([name, [cluster, member]]: [string, readonly [string, string]]) => {
-    const locationHint = settings.locations.get(member);
-    const founders = await foundersAt(
-      objects().getByName(name, locationHint ? { locationHint } : {}),
-      member,
-      wallClock.setTimer,
-    );
-    // The removed members of the cluster that is served lead to it.
-    if (founders === null || (founders.length === 0 && isOwn && cluster === settings.cluster))
-      return;
-    const members = founders.length === 0 ? [member] : founders;
-    found.set(`${cluster} ${members}`, { cluster, jurisdiction, members });
+  const found: ObjectsReport['found'][number][] = [];
+  let split: ObjectsReport['split'] = null;
+  const probe = async ([cluster, names]: [string, readonly string[]]) => {
+    const place = { objects: objects(), cluster, locations: settings.locations };
+    const search = new MemberSearch(place, names, wallClock.setTimer);
+    await search.ended.catch(() => {});
+    // A member that has missed its removal has an old list, but is on record with the others.
+    const isServed = isOwn && settings.whole && cluster === settings.cluster;
+    const [served = []] =
+      (isServed && recorded.find((it) => it.cluster === cluster)?.founders) || [];
+    for (const members of search.clusters) {
+      if (!members.some((it) => served.includes(it)))
+        found.push({ cluster, jurisdiction, members });
+    }
+    if (isServed) split = findSplit(search.found);
   };
   await Promise.allSettled([...candidates].map(probe));
   const others = recorded.filter(({ founders }) => founders.length === 0);
   const ofTenants = others.map(({ cluster }) => ({ cluster, jurisdiction, members: [] }));
-  return { recorded, found: [...found.values(), ...ofTenants] };
+  return { recorded, split, found: [...found, ...ofTenants] };
 }

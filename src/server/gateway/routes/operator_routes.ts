@@ -58,7 +58,8 @@ function wipeReplicas({ cluster }: Deployment): Promise<string | null> {
 /** Those of the known members, and of the members to which removed ones point. */
 async function allStatuses(site: Deployment): Promise<RestoreStatus[]> {
   const all: RestoreStatus[] = [];
-  const known = new Set(site.cluster.names);
+  // After a split, the gateway may have learned the members of only one history.
+  const known = new Set([...site.cluster.names, ...site.settings.members]);
   while (all.length < known.size) {
     const names = [...known].slice(all.length);
     all.push(...(await Promise.all(names.map((name) => take(site, name, { kind: 'status' })))));

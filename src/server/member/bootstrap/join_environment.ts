@@ -30,6 +30,8 @@ export interface JoinEnvironment {
   sync(): Promise<void>;
   /** The member has an identity, which it uses towards its peers. */
   onIdentity(identity: ClusterIdentity): void;
+  /** Puts an added member on the record of its deployment, before it gets data. @throws Error */
+  enrol?(identity: ClusterIdentity): Promise<void>;
   /** Reports why the member does not take part yet. */
   reportWaiting(reason: string): void;
   /** Reports why the member may not take part, where only an operator can help. */

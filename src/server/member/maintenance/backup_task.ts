@@ -111,7 +111,7 @@ export class BackupTask implements Part {
     // Each new named cluster saves a first backup, so that alone does not show a new bucket.
     const isNamed = config.definition !== null;
     const isNewBucket = !last && (!isNamed || this.#record.last !== null);
-    if (!last || !isNamed) this.#environment.onBackup?.(isNewBucket);
+    this.#environment.onBackup?.(isNewBucket);
     this.#update({ ...NO_BACKUP, last: saved, ...(!hadKeys && { keyless: saved.name }) });
     this.#environment.log('info', `saved the backup ${saved.name}`);
     // A backup counts until its successor, so that a mistake after a long pause can be undone.

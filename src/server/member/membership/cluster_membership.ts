@@ -95,6 +95,7 @@ export class ClusterMembership {
     const { peers, identity } = this.#environment;
     const { membership } = this.#node.machine;
     peers.follow(membership);
+    this.#environment.onMembers?.(this.directory.members);
     const self = this.#self(membership);
     // Clients may call the member before it has applied the entry that added it.
     this.#isLearner = self?.isLearner ?? identity.learner === true;

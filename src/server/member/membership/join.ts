@@ -1,4 +1,5 @@
 import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
+import { messageOf } from '../../../shared/lib/error.ts';
 import type { Peer } from '../../settings/member_config.ts';
 import type { FrameReply, PeerIdentity } from '../../transport/frame.ts';
 import { resolveInitialCluster } from '../bootstrap/initial_cluster.ts';
@@ -95,6 +96,7 @@ export class ClusterJoin {
       const peers = this.#openPeers(identity);
       const rejection = await registerWithPeers(peers, identity, env);
       if (rejection === null) {
+        if (identity.arrived && !readmitted) await enrol(identity, env);
         saveIdentity(env.meta, identity);
         env.meta.set('joined', 1);
         return { identity, peers };
@@ -117,6 +119,16 @@ export class ClusterJoin {
     this.#env.onIdentity(identity);
     this.#peers = new PeerSet(this.#self, identity, this.#env);
     return this.#peers;
+  }
+}
+
+async function enrol(identity: ClusterIdentity, env: JoinEnvironment): Promise<void> {
+  for (; ; await env.sleep(MEMBER_LIST_RETRY_MS)) {
+    try {
+      return await env.enrol?.(identity);
+    } catch (error) {
+      env.reportWaiting(messageOf(error));
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 import type { MemberId } from '../../raft/message.ts';
 import type { MetaTable } from '../../storage/meta_table.ts';
+import type { Sql } from '../../storage/sql.ts';
 import type { PeerIdentity } from '../../transport/frame.ts';
 import type { MemberDirectory } from './member_directory.ts';
 
@@ -22,6 +23,16 @@ function formerClusters(meta: MetaTable): string[] {
 /** Members of that cluster stop when they contact this one, so that the two never both serve. */
 export function recordFormerCluster(meta: MetaTable, clusterId: string): void {
   meta.set(FORMER_CLUSTERS_ROW, [...new Set([...formerClusters(meta), clusterId])].join());
+}
+
+/** What the {@link PeerIdentityRegistry} of a member has recorded, by the ids of its peers. */
+export function recordedDatabases(sql: Sql): Record<MemberId, string> {
+  const rows = sql.rows(
+    'SELECT name, value FROM meta WHERE name >= ? AND name < ?',
+    'peer.',
+    'peer/',
+  );
+  return Object.fromEntries(rows.map(([row, id]) => [`${row}`.slice('peer.'.length), `${id}`]));
 }
 
 /**

@@ -1,21 +1,25 @@
 import { directoryObject, roleOf } from '../../../shared/api/clusters/objects.ts';
-import type { ClusterReply } from '../../../shared/api/clusters/request.ts';
+import type { ClusterReply, MemberIds } from '../../../shared/api/clusters/request.ts';
 import { objectsIn, readPlacement } from '../../../shared/api/placement/jurisdiction.ts';
+import { namesInUrls } from '../../../shared/api/placement/peer_url.ts';
 import { FEATURE_LEVEL, levelBefore } from '../../../shared/config/features.ts';
 import { BinaryReader } from '../../../shared/lib/binary.ts';
 import { EnvReader } from '../../../shared/lib/env_reader.ts';
 import { parsePairs } from '../../../shared/lib/pairs.ts';
+import { type ClusterIdentity, loadIdentity } from '../../member/identity.ts';
 import { FIRST_LEVEL_ROW } from '../../member/maintenance/feature_delay.ts';
 import { recordedSuccessors } from '../../member/membership/forwarding.ts';
+import { readmittedIdentity, recordedReason } from '../../member/membership/readmission.ts';
+import { recordedDatabases } from '../../member/peers/peer_identity.ts';
 import { hasDatabase } from '../../member/platform/object_name.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import { memberConfig } from '../../settings/member_config.ts';
 import { storedLevel } from '../../state/cluster_version.ts';
+import { recordedMembers } from '../../state/member_commands.ts';
 import { TABLES, type TableStore } from '../../state/store/table_store.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
-import { firstMembers } from './founding.ts';
 import { mayHaveDirectory } from './other_cluster.ts';
 
 /**
@@ -73,8 +77,18 @@ export function describeLevel(sql: Sql, state: TableStore | null): ClusterReply 
   if (successors) return { outcome, successors };
   const meta = new MetaTable(sql);
   const first = meta.bytes(FIRST_LEVEL_ROW);
-  const stored = storedLevel(state ?? new SqlTableStore(sql, meta, TABLES));
-  const level = Math.max(stored, first ? new BinaryReader(first).varint() : 0) || null;
-  const founders = firstMembers(meta);
-  return { outcome, level, ...(founders && { founders }) };
+  const store = state ?? new SqlTableStore(sql, meta, TABLES);
+  const level = Math.max(storedLevel(store), first ? new BinaryReader(first).varint() : 0) || null;
+  const identity = loadIdentity(meta) ?? readmittedIdentity(meta);
+  if (identity === null) return { outcome, level };
+  const applied = recordedMembers(store).all.map(({ peerUrls: [url = ''] }) => ({ url }));
+  const founders = namesInUrls(applied.length > 0 ? applied : identity.members);
+  const takesPart = recordedReason(meta) === null;
+  return { outcome, level, founders, ...(takesPart && { ids: idsOf(identity, sql, meta) }) };
+}
+
+function idsOf({ clusterId, memberId }: ClusterIdentity, sql: Sql, meta: MetaTable): MemberIds {
+  const own = meta.text('databaseId');
+  const databases = { ...recordedDatabases(sql), ...(own && { [memberId]: own }) };
+  return { cluster: clusterId, member: memberId, databases };
 }

@@ -1,36 +1,45 @@
 import {
   askRecord,
-  foundersAt,
+  inTime,
+  type RecordedCluster,
   type RecordRequest,
   type SetTimer,
   USUAL_FOUNDERS,
 } from '../../../shared/api/clusters/deployment_record.ts';
+import { MemberSearch } from '../../../shared/api/clusters/member_search.ts';
 import { roleOf } from '../../../shared/api/clusters/objects.ts';
 import { objectsIn, readPlacement } from '../../../shared/api/placement/jurisdiction.ts';
-import { nameInUrl } from '../../../shared/api/placement/peer_url.ts';
+import { nameInUrl, namesInUrls } from '../../../shared/api/placement/peer_url.ts';
+import { limits } from '../../../shared/config.ts';
 import { EnvReader } from '../../../shared/lib/env_reader.ts';
 import { parsePairs } from '../../../shared/lib/pairs.ts';
-import { loadIdentity } from '../../member/identity.ts';
-import { readmittedIdentity } from '../../member/membership/readmission.ts';
+import type { ClusterIdentity } from '../../member/identity.ts';
+import { recordedClusterId } from '../../member/membership/readmission.ts';
 import { hasDatabase } from '../../member/platform/object_name.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
-import { memberConfig } from '../../settings/member_config.ts';
+import { memberConfig, type Peer } from '../../settings/member_config.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
+import { isBeingRestored } from '../recovery/in_place_restore.ts';
 import { jurisdictionOf } from './cluster_variables.ts';
 
-/** The row with the list of members for which the record of the deployment is up to date. */
+/** The row of a member with the list and the members for which the record is up to date. */
 const LISTED_ROW = 'listed';
+/** The row of an object without a cluster that names the members which it has found. */
+const OTHERS_ROW = 'others';
+
+/** A record of 0.5.0 lacks the members that were added, and the manual gives them these names. */
+const USUAL_ADDITIONS = ['m2', 'm3'];
 
 interface Platform {
   readonly sql: Sql;
   readonly schedule: SetTimer;
 }
 
-/** The names of the members with which this one has begun; null if it is in no cluster yet. */
-export function firstMembers(meta: MetaTable): readonly string[] | null {
-  const identity = loadIdentity(meta) ?? readmittedIdentity(meta);
-  return identity?.members.map(({ name, url }) => nameInUrl(url) || name) ?? null;
+/** The founders, with this object; or else the members to which it leaves the cluster. */
+export interface Decision {
+  readonly founds: boolean;
+  readonly members: readonly string[];
 }
 
 /** The members that the variables name; null unless all are objects of this deployment. */
@@ -42,10 +51,14 @@ function listedIn(bindings: MemberBindings): readonly string[] | null {
 }
 
 /**
- * Lets ETCD_INITIAL_CLUSTER count only at the first start of the default cluster. In etcd each
- * member has a disk that says so. Here a name in the list selects an object, and a new name a new
- * one, which would found an empty cluster. So an object without a cluster first asks the record of
- * the deployment.
+ * While any member has the data of the default cluster, no object founds another (M7). In etcd an
+ * operator says which start is the first. Here a new name in ETCD_INITIAL_CLUSTER, an added member
+ * and one that has lost its database are all objects without rows. So:
+ *
+ * 1. Each member is on the record of the deployment before it has data, and stays there.
+ * 2. An object founds only when each one on record or in the list has said that it has no data.
+ *
+ * Members also report each other, which completes a record that an earlier release has left.
  */
 export class Founding {
   readonly #name: string;
@@ -56,17 +69,16 @@ export class Founding {
   readonly #member: string;
   /** Empty for the directory of named clusters. */
   readonly #listed: readonly string[];
-  /** The record has just confirmed that the list is that of the founders. */
-  #isConfirmed = false;
+  /** The last reply of the record. */
+  #recorded: RecordedCluster | undefined;
+  /** What {@link LISTED_ROW} says, or will say when the record has replied. */
+  #reported: string | null;
 
-  /** Null if the record has nothing to do with this object, or is up to date. */
+  /** Null if the record has nothing to do with this object. */
   static of(name: string, bindings: MemberBindings, platform: Platform): Founding | null {
-    const { sql } = platform;
     const { kind } = roleOf(name);
     const listed = kind === 'member' ? listedIn(bindings) : kind === 'directory' ? [] : null;
-    if (listed === null) return null;
-    const known = sql.sharingReads(() => hasDatabase(sql) && new MetaTable(sql).text(LISTED_ROW));
-    return known === listed.join() ? null : new Founding(name, bindings, platform, listed);
+    return listed && new Founding(name, bindings, platform, listed);
   }
 
   private constructor(
@@ -83,84 +95,141 @@ export class Founding {
     this.#cluster = name.slice(0, slash);
     this.#member = name.slice(slash + 1);
     this.#listed = listed;
+    this.#reported = this.#read((meta) => meta.text(LISTED_ROW));
   }
 
-  /** Whether the object must learn the founders before it starts. */
+  /** Whether the object must find out if the cluster has begun, before it starts. */
   get isUndecided(): boolean {
     if (this.#listed.length === 0 || this.#bindings.ETCD_NAME) return false;
-    if (!hasDatabase(this.#sql)) return true;
-    const meta = new MetaTable(this.#sql);
-    return firstMembers(meta) === null && meta.number('joined') === null;
+    // Only a member that runs writes a second list into the row.
+    if (this.#reported?.includes(' ')) return false;
+    return !this.#read(
+      (meta) => meta.number('joined') ?? recordedClusterId(meta) ?? isBeingRestored(meta),
+    );
   }
 
-  /** Whether only an edit of the list has brought gateways to this object. */
-  isStranger(founders: readonly string[]): boolean {
-    return this.#listed.includes(this.#member) && !founders.includes(this.#member);
+  /** The members that an earlier instance has found, so that gateways need not wait for the record. */
+  get others(): readonly string[] | null {
+    return this.#read((meta) => meta.text(OTHERS_ROW))?.split(',') ?? null;
   }
 
-  /** The founders of a cluster that has begun, or null. @throws Error */
-  async find(): Promise<readonly string[] | null> {
-    return (await this.#ask({ kind: 'read' })) ?? (await this.#search());
+  /** The members of a cluster that has begun without this object, or null. @throws Error */
+  async findOthers(): Promise<readonly string[] | null> {
+    const { founds, members } = await this.#find();
+    return founds ? null : members;
   }
 
   /**
-   * The founders, which are the listed members unless the cluster has begun with others.
    * @returns null if the variables are invalid, which the start reports
-   * @throws Error if an object does not respond
+   * @throws Error if an object that may have data does not respond
    */
-  async decide(): Promise<readonly string[] | null> {
+  async decide(): Promise<Decision | null> {
     try {
       memberConfig(this.#name, this.#bindings);
     } catch {
       return null;
     }
-    let founders = await this.#ask({ kind: 'read' });
-    if (founders === null) {
-      const proposed = (await this.#search()) ?? this.#listed;
-      founders = await this.#ask({ kind: 'found', cluster: this.#cluster, founders: proposed });
-      if (founders === null) return proposed;
+    const decision = await this.#find();
+    const { founds, members } = decision;
+    if (!founds) return decision;
+    if (this.#recorded?.founders[0]) {
+      await this.#add('join', members);
+      return decision;
     }
-    this.#isConfirmed = founders.join() === this.#listed.join();
-    return founders;
+    // Of several objects that have found nothing, the first to reach the record decides.
+    await this.#ask({ kind: 'found', cluster: this.#cluster, founders: members });
+    return this.#among(this.#recorded?.founders[0] ?? members);
   }
 
-  /** Tells the record of a member that has started. After a failure, the next start repeats it. */
-  async record(): Promise<void> {
-    if (!hasDatabase(this.#sql)) return;
-    const meta = new MetaTable(this.#sql);
-    if (!this.#isConfirmed) {
-      const founders = this.#listed.length === 0 ? [] : firstMembers(meta);
-      if (founders === null || (founders.length > 0 && !this.#listed.includes(this.#member)))
-        return;
-      const request = { kind: 'serve', cluster: this.#cluster, founders } as const;
-      if ((await askRecord(this.#objects, request, this.#setTimer)) === null) return;
-    }
-    meta.set(LISTED_ROW, this.#listed.join());
+  /** @throws Error */
+  async enrol({ members }: ClusterIdentity): Promise<void> {
+    await this.#add('join', namesInUrls(members));
   }
 
-  async #ask(request: RecordRequest): Promise<readonly string[] | null> {
+  /** Tells the record of the members. After a failure, the next change or start repeats it. */
+  async report(identity: ClusterIdentity, members: readonly Peer[]): Promise<void> {
+    const isDirectory = this.#listed.length === 0;
+    const report = isDirectory ? '' : `${this.#listed} ${namesInUrls(members)}`;
+    if (report === this.#reported) return;
+    this.#reported = report;
+    try {
+      // The first members connect these to the ones on record.
+      const all = isDirectory ? [] : namesInUrls([...identity.members, ...members]);
+      const kind = isDirectory || this.#listed.includes(this.#member) ? 'serve' : 'join';
+      const isOnRecord = await this.#add(kind, all);
+      if (isOnRecord && this.#reported === report) new MetaTable(this.#sql).set(LISTED_ROW, report);
+    } catch {
+      this.#reported = null;
+    }
+  }
+
+  /** @returns false if the record runs an earlier release, and has ignored them @throws Error */
+  async #add(kind: 'serve' | 'join', members: readonly string[]): Promise<boolean> {
+    const hasAll = (list: readonly string[]) => members.every((it) => list.includes(it));
+    if (this.#recorded?.founders.slice(0, 1).some(hasAll)) return true;
+    await this.#ask({ kind, cluster: this.#cluster, founders: [...new Set(members)] });
+    return this.#recorded !== undefined && [[], ...this.#recorded.founders].some(hasAll);
+  }
+
+  async #ask(request: RecordRequest): Promise<void> {
     const clusters = await askRecord(this.#objects, request, this.#setTimer);
-    return clusters?.find(({ cluster }) => cluster === this.#cluster)?.founders[0] ?? null;
+    this.#recorded = clusters?.find(({ cluster }) => cluster === this.#cluster);
   }
 
-  /** Looks for a cluster that an earlier release has begun. The listed members count first. */
-  async #search(): Promise<readonly string[] | null> {
+  /** It founds nothing. @throws Error */
+  async #find(): Promise<Decision> {
+    const usual = [...this.#listed, ...USUAL_FOUNDERS];
+    const asked = this.#ask({ kind: 'read' });
+    if (!(await this.#isPrompt(asked))) {
+      const members = await this.#search(usual).then(
+        ({ members }) => members,
+        () => null,
+      );
+      if (members) return { founds: false, members };
+      await asked;
+    }
+    const [served, ...earlier] = this.#recorded?.founders ?? [];
+    // A founder needs the consent of all others, which is their answer: register_with_peers.ts.
+    const areAllListed = this.#listed.length > 1 && `${served}` === `${this.#listed}`;
+    if (this.#recorded?.isOriginal && areAllListed) return this.#among(this.#listed);
+    const first = await this.#search(served ?? usual);
+    const rest = served ? [...this.#listed, ...earlier.flat(), ...usual, ...USUAL_ADDITIONS] : [];
+    const members = first.members ?? (await this.#search(rest)).members;
+    if (members === null)
+      return this.#among(served && first.empty.length > 0 ? first.empty : this.#listed);
+    new MetaTable(this.#sql).set(OTHERS_ROW, members.join());
+    return { founds: false, members };
+  }
+
+  #among(founders: readonly string[]): Decision {
+    return { founds: founders.includes(this.#member), members: founders };
+  }
+
+  /**
+   * @returns the other members of the first cluster that one of these objects has, and the objects
+   * that have no data and were not removed
+   * @throws Error if none has data, and one does not respond
+   */
+  async #search(names: readonly string[]) {
     const { locations } = readPlacement(new EnvReader<keyof MemberBindings>(this.#bindings));
-    const all = new Set([...this.#listed, ...USUAL_FOUNDERS]);
-    const ask = async (member: string) => {
-      // The first request to an object decides where the platform creates it.
-      const locationHint = locations.get(member);
-      const place = locationHint ? { locationHint } : {};
-      const object = this.#objects.getByName(`${this.#cluster}/${member}`, place);
-      const founders = await foundersAt(object, member, this.#setTimer);
-      // A removed member leads to the current ones.
-      return founders?.length === 0 ? [member] : founders;
-    };
-    const replies = await Promise.allSettled([...all].filter((it) => it !== this.#member).map(ask));
-    for (const reply of replies)
-      if (reply.status === 'fulfilled' && reply.value) return reply.value;
-    for (const reply of replies) if (reply.status === 'rejected') throw reply.reason;
-    return null;
+    const place = { objects: this.#objects, cluster: this.#cluster, locations };
+    const search = new MemberSearch(place, names, this.#setTimer, this.#member);
+    if (!(await this.#isPrompt(search.ended))) await Promise.race([search.hasFound, search.ended]);
+    const [first] = search.clusters;
+    return { members: first?.filter((it) => it !== this.#member) ?? null, empty: search.empty };
+  }
+
+  #isPrompt(request: Promise<void>): Promise<boolean> {
+    return inTime('', request, this.#setTimer, limits.recordPatienceMs).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** It creates no table, because the platform keeps an object with rows. */
+  #read<T>(read: (meta: MetaTable) => T): T | null {
+    const sql = this.#sql;
+    return sql.sharingReads(() => (hasDatabase(sql) ? read(new MetaTable(sql)) : null));
   }
 
   get #objects() {

@@ -14,8 +14,9 @@ import {
   type RegisteredCluster,
   readRecords,
 } from '../../../shared/api/clusters/directory.ts';
+import { withMembers } from '../../../shared/api/clusters/member_search.ts';
 import { clusterPath, directoryObject } from '../../../shared/api/clusters/objects.ts';
-import { bucketIn, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
+import { bucketIn, JURISDICTIONS, objectsIn } from '../../../shared/api/placement/jurisdiction.ts';
 import { defaults, limits } from '../../../shared/config.ts';
 import { messageOf } from '../../../shared/lib/error.ts';
 import { hasDatabase, recordName } from '../../member/platform/object_name.ts';
@@ -32,6 +33,8 @@ const SWEEP_ROW = 'sweep';
 interface Sweep {
   /** The value of EDGETCD_CLUSTER. */
   readonly cluster: string;
+  /** The jurisdictions that have a bucket. Release 0.5.0 leaves them out. */
+  readonly buckets?: string;
   /** The last name that is done; null once all are. */
   readonly after: string | null;
   readonly round: number;
@@ -41,13 +44,14 @@ interface Sweep {
 
 interface Platform {
   readonly sql: Sql;
+  readonly ctx: { readonly storage: Pick<DurableObjectStorage, 'getAlarm'> };
   readonly alarm: { set(atMs: number | null): Promise<void> };
   readonly schedule: SetTimer;
 }
 
 /**
  * The object of api/clusters/deployment_record.ts. A deploy that adds a bucket wakes no object, so
- * the first backup of any cluster starts a sweep here, which wakes those that have none.
+ * the next backup of any cluster starts a sweep here, which wakes those that have none.
  */
 export class RecordObject {
   readonly #platform: Platform;
@@ -60,31 +64,45 @@ export class RecordObject {
 
   async serve(query: string): Promise<PlainReply> {
     const request = JSON.parse(query) as RecordRequest;
-    if (request.kind === 'found' || request.kind === 'serve') this.#note(request);
-    if (request.kind === 'sweep') await this.#beginSweep(request.isNewBucket);
+    if ('cluster' in request) this.#note(request);
+    if (request.kind === 'sweep') this.#beginSweep(request.isNewBucket);
+    await this.#continueSweep();
     return { status: 200, contentType: 'application/json', body: JSON.stringify(this.#clusters) };
   }
 
-  #note({ kind, cluster, founders }: Extract<RecordRequest, { cluster: string }>): void {
+  #note({ kind, cluster, founders: members }: Extract<RecordRequest, { cluster: string }>): void {
     const all = this.#clusters;
     const entry = all.find((each) => each.cluster === cluster);
     const known = entry?.founders ?? [];
-    const isSame = (others: readonly string[]) => others.some((name) => founders.includes(name));
-    const [served] = known;
-    if (entry && (founders.length === 0 || (served && (kind === 'found' || isSame(served)))))
-      return;
-    const lists = founders.length === 0 ? [] : [founders, ...known.filter((it) => !isSame(it))];
-    const others = all.filter((each) => each !== entry);
-    this.#write(CLUSTERS_ROW, [...others, { cluster, founders: lists }]);
+    if (kind === 'found' && known.length > 0) return;
+    const [member] = members;
+    const lists = member === undefined ? known : withMembers(known, members);
+    const served = kind === 'serve' ? lists.filter((it) => member && it.includes(member)) : [];
+    const founders = [...new Set([...served, ...lists])];
+    if (JSON.stringify(founders) === JSON.stringify(entry?.founders)) return;
+    const changed = { cluster, founders, ...(kind === 'found' && { isOriginal: true }) };
+    this.#write(CLUSTERS_ROW, [...all.filter((each) => each !== entry), changed]);
   }
 
-  async #beginSweep(isNewBucket: boolean): Promise<void> {
+  #beginSweep(isNewBucket: boolean): void {
     const last = this.#read<Sweep>(SWEEP_ROW);
-    const isKnown = last?.cluster === this.#cluster && (!isNewBucket || last.after !== null);
-    if (isKnown || !this.#bindings.BACKUPS) return;
-    const sweep: Sweep = { cluster: this.#cluster, after: '', round: 1, hasFailed: false };
+    const bindings = this.#bindings;
+    const buckets = [null, ...JURISDICTIONS]
+      .map((it) => (bucketIn(bindings, it, jurisdictionOf(bindings)) ? (it ?? 'own') : ''))
+      .filter(Boolean)
+      .join();
+    const isSame = last?.cluster === this.#cluster && last.buckets === buckets;
+    if (buckets === '' || (isSame && (!isNewBucket || last.after !== null))) return;
+    const sweep: Sweep = { cluster: this.#cluster, buckets, after: '', round: 1, hasFailed: false };
     this.#write(SWEEP_ROW, sweep);
-    await this.#platform.alarm.set(Date.now());
+  }
+
+  /** A release before 0.5.0 takes the alarm of a sweep, and sets no other. */
+  async #continueSweep(): Promise<void> {
+    const { alarm, ctx } = this.#platform;
+    if (typeof this.#read<Sweep>(SWEEP_ROW)?.after !== 'string') return;
+    // While a step runs there is no alarm either, and its own replaces this one.
+    if ((await ctx.storage.getAlarm()) === null) await alarm.set(Date.now() + limits.sweepStepMs);
   }
 
   /** Takes one step of the sweep. */
@@ -98,6 +116,8 @@ export class RecordObject {
       return null;
     };
     const after = await this.#step(sweep.after, failed).catch(failed);
+    // Another sweep has begun meanwhile, and has its alarm.
+    if (this.#read<Sweep>(SWEEP_ROW)?.buckets !== sweep.buckets) return;
     const isRepeated = after === null && hasFailed && sweep.round < limits.sweepRoundsMax;
     const again = { after: '', round: sweep.round + 1, hasFailed: false };
     this.#write(SWEEP_ROW, { ...sweep, after, hasFailed, ...(isRepeated && again) });

@@ -55,8 +55,9 @@ export class MemberLifecycle implements Host, Instance {
   /** See {@link MemberEnvironment}. */
   named: MemberEnvironment['named'] | null = null;
   onBackup: (isNewBucket: boolean) => void = () => {};
+  founding: Instance['founding'] = null;
   /** Where gateways go while a member that is no founder does not serve. */
-  founders: readonly MemberHint[] | undefined;
+  others: readonly MemberHint[] | undefined;
   #status: MemberStatus = { kind: 'starting', reason: STARTING };
   #join: ClusterJoin | null = null;
   /** The alarm fired while the member was starting. */
@@ -160,7 +161,7 @@ export class MemberLifecycle implements Host, Instance {
       return { kind: 'starting', reason: MAKES_WAY, members };
     }
     this.forwarding?.used();
-    return { ...status, members: this.forwarding?.members ?? this.founders };
+    return { ...status, members: this.forwarding?.members ?? this.others };
   }
 
   /** Null unless the member was removed from a deployment. */

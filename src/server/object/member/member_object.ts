@@ -40,7 +40,7 @@ import type { MemberBindings } from '../../settings/bindings.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
 import { jurisdictionOf, ownVariables } from '../clusters/cluster_variables.ts';
 import { askDeploymentLevel } from '../clusters/deployment_level.ts';
-import { Founding } from '../clusters/founding.ts';
+import { type Decision, Founding } from '../clusters/founding.ts';
 import { RecordObject } from '../clusters/record_object.ts';
 import type { ObjectPlatform } from '../platform/object_platform.ts';
 import { ObjectRole, objectName } from '../platform/object_role.ts';
@@ -51,7 +51,7 @@ import type { SettledStatus } from './member_status.ts';
 import { PeerEndpoint } from './peer_endpoint.ts';
 
 const RANGE_PATH = '/v3/kv/range';
-const STRANGER = 'ETCD_INITIAL_CLUSTER lists this member, but the cluster has begun with others';
+const STRANGER = 'this object has no data, and the cluster has begun with other members';
 
 /**
  * The events of an object that is a member: RPC from the gateway, streams and frames of peers by
@@ -69,6 +69,8 @@ export class MemberObject extends ObjectRole {
   #asking: Promise<unknown> | null = null;
   #answers: Pick<MemberBindings, 'deploymentLevel' | 'ETCD_INITIAL_CLUSTER'> = {};
   #founding: Founding | null = null;
+  /** The start of a stranger as a member. */
+  #entering: Promise<void> | null = null;
   /** Why this instance runs no member: it is none, or does not know whether it is. */
   #aside: string | null = null;
 
@@ -108,35 +110,50 @@ export class MemberObject extends ObjectRole {
       const [name, { sql }] = [objectName(this.platform), this.platform];
       const founding = Founding.of(name, this.#env, this.platform);
       this.#founding = founding;
+      this.#lifecycle.founding = founding;
       const follow = (deploymentLevel: number) => {
         if (deploymentLevel < FEATURE_LEVEL) this.#answers = { ...this.#answers, deploymentLevel };
       };
       const level = askDeploymentLevel(name, this.#env, sql)?.then(follow, () => {}) ?? null;
-      return founding?.isUndecided ? Promise.all([this.#askFounders(founding), level]) : level;
+      if (!founding?.isUndecided) return level;
+      const { others } = founding;
+      if (others === null) return Promise.all([this.#decide(founding), level]);
+      this.#follow({ founds: false, members: others });
+      // With null, the start as a member would ask again.
+      return Promise.resolve(level);
     } catch {
       return null;
     }
   }
 
-  async #askFounders(founding: Founding): Promise<void> {
+  async #decide(founding: Founding): Promise<void> {
     try {
-      const founders = await founding.decide();
-      if (founders === null) return;
-      this.#answers = { ...this.#answers, ETCD_INITIAL_CLUSTER: initialClusterOf(founders) };
-      if (!founding.isStranger(founders)) return;
-      this.#aside = STRANGER;
-      this.#lifecycle.founders = hintsOf(founders);
+      const decision = await founding.decide();
+      if (decision !== null) this.#follow(decision);
     } catch (error) {
       this.#aside = `the member is starting: ${messageOf(error)}`;
       this.platform.restart(this.#aside);
     }
   }
 
+  /** A member that its list leaves out joins: see settings/cluster_config.ts. */
+  #follow({ founds, members }: Decision): void {
+    this.#answers = { ...this.#answers, ETCD_INITIAL_CLUSTER: initialClusterOf(members) };
+    this.#aside = founds ? null : STRANGER;
+    this.#lifecycle.others = founds ? undefined : hintsOf(members);
+  }
+
   /** Only a cluster that has added a stranger sends it frames, or stops it for a restore. */
   async #openAsMember(): Promise<void> {
     if (!this.isOpen) await this.open();
-    if (this.#aside !== STRANGER) return;
-    this.#aside = null;
+    if (this.#aside === STRANGER) this.#entering ??= this.#enter();
+    await this.#entering;
+  }
+
+  async #enter(): Promise<void> {
+    // The members that an earlier instance has found may be gone.
+    if (this.#founding) await this.#decide(this.#founding);
+    if (this.#aside === STRANGER) this.#aside = null;
     await this.reopen();
   }
 
@@ -155,7 +172,6 @@ export class MemberObject extends ObjectRole {
       cluster ? cluster.start() : { ...ownVariables(name, this.#env), ...this.#answers },
       isHeld,
     );
-    inBackground(this.#founding?.record().catch(() => {}));
   }
 
   protected async wake(): Promise<void> {
@@ -174,17 +190,18 @@ export class MemberObject extends ObjectRole {
 
   async inspect(path: string, query: string, caller?: CallContext): Promise<PlainReply> {
     if (path === RECORD_PATH) return this.#record.serve(query);
-    const members = isScrape(path) ? await this.#foundersOfStranger() : undefined;
+    const members = isScrape(path) ? await this.#othersOfStranger() : undefined;
     if (members) return { ...unhealthyReply('/health', STRANGER), members };
     return this.#inspections.serve(path, query, caller);
   }
 
   /** A scrape starts no member, and so must not decide who the founders are. */
-  async #foundersOfStranger(): Promise<readonly MemberHint[] | undefined> {
-    if (this.isOpen) return this.#aside === STRANGER ? this.#lifecycle.founders : undefined;
+  async #othersOfStranger(): Promise<readonly MemberHint[] | undefined> {
+    if (this.isOpen) return this.#aside === STRANGER ? this.#lifecycle.others : undefined;
     const founding = Founding.of(objectName(this.platform), this.#env, this.platform);
-    const founders = founding?.isUndecided ? await founding.find().catch(() => null) : null;
-    return founders && founding?.isStranger(founders) ? hintsOf(founders) : undefined;
+    if (!founding?.isUndecided) return undefined;
+    const others = founding.others ?? (await founding.findOthers().catch(() => null));
+    return others ? hintsOf(others) : undefined;
   }
 
   /** Serves a unary call. It never throws: an error would lose its type between objects. */
@@ -325,7 +342,7 @@ export class MemberObject extends ObjectRole {
     if (!this.isOpening && this.#held === null) this.#asking ??= this.#ask();
     if (this.#asking !== null) await this.#asking;
     if (this.#aside === STRANGER && step.kind === 'status') {
-      return statusOfStranger(objectName(this.platform), this.#lifecycle.founders ?? []);
+      return statusOfStranger(objectName(this.platform), this.#lifecycle.others ?? []);
     }
     if (this.#aside !== null) await this.#openAsMember();
     // An entry of the log may be what the operator rescues the member from.
@@ -342,14 +359,14 @@ export class MemberObject extends ObjectRole {
   }
 }
 
-function hintsOf(founders: readonly string[]): readonly MemberHint[] {
-  return founders.map((name) => ({ name, isLearner: false, location: null }));
+function hintsOf(members: readonly string[]): readonly MemberHint[] {
+  return members.map((name) => ({ name, isLearner: false, location: null }));
 }
 
 /** Like that of a removed member, it points to the cluster. */
-function statusOfStranger(objectName: string, founders: readonly MemberHint[]): RestoreStatus {
+function statusOfStranger(objectName: string, others: readonly MemberHint[]): RestoreStatus {
   const name = objectName.slice(objectName.lastIndexOf('/') + 1);
-  const place = { name, members: founders.map(peerOf), membersIndex: -1, isOut: true };
+  const place = { name, members: others.map(peerOf), membersIndex: -1, isOut: true };
   const idle = { stoppedBy: [], restoredBy: null, receivedBytes: 0, isComplete: false };
   return { ...place, ...idle, revision: 0, problem: null };
 }

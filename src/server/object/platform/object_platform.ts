@@ -24,6 +24,7 @@ import type { SignedTokens } from '../../settings/signed_tokens.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
+import type { Founding } from '../clusters/founding.ts';
 import { directoryDowngrades } from '../clusters/other_cluster.ts';
 import { instrumented } from '../meter/instrumented_disk.ts';
 import { MetricsRecorder } from '../meter/metrics_recorder.ts';
@@ -47,6 +48,7 @@ export interface Instance {
   readonly server: EtcdServer | null;
   readonly named: MemberEnvironment['named'] | null;
   readonly sockets: SocketPings;
+  readonly founding: Pick<Founding, 'enrol' | 'report'> | null;
   onBackup(isNewBucket: boolean): void;
   wait(reason: string): void;
   fail(reason: string, isRemoved?: boolean): void;
@@ -171,6 +173,7 @@ export class ObjectPlatform {
       sleep: (ms) => this.#timers.sleep(ms),
       sync: this.sync,
       onIdentity: (identity) => this.meter.configure(settings, identity, log),
+      enrol: async (identity) => member.founding?.enrol(identity),
       reportWaiting: (reason) => {
         if (member.server !== null) return;
         member.wait(reason);
@@ -222,6 +225,7 @@ export class ObjectPlatform {
       backupBucket: this.meter.usage.metered(bindings.BACKUPS),
       backupOwner: (jurisdiction) => backupOwner(bindings.MEMBER, jurisdiction),
       onBackup: (isNewBucket) => member.onBackup(isNewBucket),
+      onMembers: (members) => inBackground(member.founding?.report(identity, members)),
       setAlarm: (atMs) =>
         this.#timers.set(atMs, () => {
           if (atMs !== null) this.meter.rang(atMs);

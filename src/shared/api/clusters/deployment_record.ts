@@ -3,7 +3,7 @@ import type { MemberRpc } from '../call.ts';
 
 /**
  * The record of a deployment: one object in each jurisdiction, whose name no variable changes. It
- * knows which members have founded the default cluster, and has the named clusters backed up.
+ * knows each object that may have data of the default cluster, and has the named clusters backed up.
  *
  * No cluster can have the name in its path. So a release before 0.5.0 takes the object for a member
  * of an absent cluster: it responds with 404, and writes nothing.
@@ -20,26 +20,43 @@ export type RecordRequest =
   | { readonly kind: 'read' }
   /** Names the founders of a cluster, unless it has some. */
   | { readonly kind: 'found'; readonly cluster: string; readonly founders: readonly string[] }
-  /** The variables select a member with data, or else the directory, which names no founders. */
-  | { readonly kind: 'serve'; readonly cluster: string; readonly founders: readonly string[] }
+  /**
+   * Adds members to their cluster. With `serve` the variables select the sender, which is a member
+   * with data, or else the directory, which names none. Release 0.5.0 ignores `join`.
+   */
+  | {
+      readonly kind: 'serve' | 'join';
+      readonly cluster: string;
+      readonly founders: readonly string[];
+    }
   /** Has each named cluster backed up: once, and again for each new bucket. */
   | { readonly kind: 'sweep'; readonly isNewBucket: boolean };
 
 export interface RecordedCluster {
   /** The value of EDGETCD_CLUSTER. */
   readonly cluster: string;
-  /** The first members of each cluster that has had this name, the one that is served first. */
+  /**
+   * All who have ever been members, of each cluster that has had this name. The one that is served
+   * comes first. Release 0.5.0 takes them for founders, and so begins no cluster without them all.
+   */
   readonly founders: readonly (readonly string[])[];
+  /** No member has joined the founders. */
+  readonly isOriginal?: true;
 }
 
 /** Returns the function that cancels the timer. An object must know all of its timers. */
 export type SetTimer = (callback: () => void, ms: number) => () => void;
 
 /** @throws Error also if the object stalls */
-export function inTime<T>(object: string, request: Promise<T>, setTimer: SetTimer): Promise<T> {
+export function inTime<T>(
+  object: string,
+  request: Promise<T>,
+  setTimer: SetTimer,
+  ms: number = limits.recordReplyMs,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const late = () => reject(new Error(`${object} does not respond`));
-    request.then(resolve, reject).finally(setTimer(late, limits.recordReplyMs));
+    request.then(resolve, reject).finally(setTimer(late, ms));
   });
 }
 
@@ -61,22 +78,6 @@ export async function askRecord(
 /** Where to look for a cluster of a release before 0.5.0, which has kept no record. */
 export const USUAL_FOUNDERS: readonly string[] = ['m1', 'default'];
 
-/**
- * The first members of the cluster whose data an object has. It starts no member.
- * @returns null if it has none, and an empty list if it was removed
- * @throws Error if it does not respond
- */
-export async function foundersAt(
-  object: Pick<MemberRpc, 'cluster'>,
-  name: string,
-  setTimer: SetTimer,
-) {
-  const reply = await inTime(name, object.cluster({ kind: 'describe' }), setTimer);
-  if (reply?.outcome !== 'absent') return null;
-  if (reply.successors) return [];
-  return reply.founders ?? (typeof reply.level === 'number' ? [name] : null);
-}
-
 /** The query of GET /version for an {@link ObjectsReport}. */
 export const OBJECTS_QUERY = 'objects=true';
 
@@ -86,7 +87,7 @@ export interface ObjectsReport {
   readonly jurisdiction: string | null;
   /** The members in ETCD_INITIAL_CLUSTER; null in a federation. */
   readonly listed: readonly string[] | null;
-  /** Those of the first start, if they are on record. */
+  /** Those on record. The `doctor` of release 0.5.0 needs them. */
   readonly founders: readonly string[] | null;
   /** The clusters with data, also the served one. Without members there are only named ones. */
   readonly found: readonly {
@@ -94,6 +95,8 @@ export interface ObjectsReport {
     readonly jurisdiction: string | null;
     readonly members: readonly string[];
   }[];
+  /** The members of two histories of the served cluster. Release 0.5.0 leaves it out. */
+  readonly split?: readonly (readonly string[])[] | null;
 }
 
 /** The value of ETCD_INITIAL_CLUSTER for members of one deployment. */

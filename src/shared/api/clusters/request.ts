@@ -61,8 +61,10 @@ export type ClusterReply =
        * null before their first start. Earlier releases leave it out.
        */
       readonly level?: number | null;
-      /** The members with which this one has begun. Releases before 0.5.0 leave them out. */
+      /** The members that this one knows: in 0.5.0 its first ones, and before that left out. */
       readonly founders?: readonly string[];
+      /** Left out by a member that may not take part, and before 0.6.0. */
+      readonly ids?: MemberIds;
       /** The members that have replaced this one. */
       readonly successors?: readonly string[];
     }
@@ -74,6 +76,14 @@ export type ClusterReply =
   | { readonly outcome: 'elsewhere'; readonly jurisdiction: Jurisdiction | null }
   /** The request had no effect, or did not complete. The client may repeat it. */
   | { readonly outcome: 'failed'; readonly reason: string };
+
+/** The ids by which members tell their own history from another. */
+export interface MemberIds {
+  readonly cluster: string;
+  readonly member: string;
+  /** The id of each known member's database, also of this one's, by the id of the member. */
+  readonly databases: Readonly<Record<string, string>>;
+}
 
 /** The report of a member, which it gives without waking up. */
 export interface MemberDescription {

@@ -23,6 +23,11 @@ export function nameInUrl(url: string): string {
   return OBJECT_URL.exec(url)?.[1] ?? '';
 }
 
+/** The names of those members that are in the same deployment. */
+export function namesInUrls(members: readonly { readonly url: string }[]): readonly string[] {
+  return members.map(({ url }) => nameInUrl(url)).filter((name) => name !== '');
+}
+
 /** Where the platform should create the object; null leaves the choice to the platform. */
 export function locationInUrl(url: string): string | null {
   return OBJECT_URL.exec(url)?.[2] ?? null;
