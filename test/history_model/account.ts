@@ -43,7 +43,7 @@ export const RECORD = RECORD_OBJECT.slice('edgetcd/'.length);
 const VISITS = { key_utf8: 'visits' };
 const CHANGE_ATTEMPTS = 30;
 
-/** Waits for the end of a stall. The signal of a peer's request ends the wait, as on the platform. */
+/** Waits for the end of a stall, or for the signal of a peer's request, as on the platform. */
 function held(waiting: (() => void)[], request: unknown): Promise<void> {
   const { signal }: Partial<Request> = Object(request);
   return new Promise((resolve, reject) => {

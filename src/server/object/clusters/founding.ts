@@ -20,7 +20,6 @@ import type { MemberBindings } from '../../settings/bindings.ts';
 import { memberConfig, type Peer } from '../../settings/member_config.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import type { Sql } from '../../storage/sql.ts';
-import { isBeingRestored } from '../recovery/in_place_restore.ts';
 import { jurisdictionOf } from './cluster_variables.ts';
 
 /** The row of a member with the list and the members for which the record is up to date. */
@@ -103,12 +102,10 @@ export class Founding {
     if (this.#listed.length === 0 || this.#bindings.ETCD_NAME) return false;
     // Only a member that runs writes a second list into the row.
     if (this.#reported?.includes(' ')) return false;
-    return !this.#read(
-      (meta) => meta.number('joined') ?? recordedClusterId(meta) ?? isBeingRestored(meta),
-    );
+    return !this.#read((meta) => meta.number('joined') ?? recordedClusterId(meta));
   }
 
-  /** The members that an earlier instance has found, so that gateways need not wait for the record. */
+  /** The members that an earlier instance has found, so that no gateway waits for the record. */
   get others(): readonly string[] | null {
     return this.#read((meta) => meta.text(OTHERS_ROW))?.split(',') ?? null;
   }

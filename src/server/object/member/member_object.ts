@@ -34,9 +34,11 @@ import { messageOf } from '../../../shared/lib/error.ts';
 import { unhealthyReply } from '../../../shared/metrics/health.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
 import { peerOf } from '../../member/membership/forwarding.ts';
+import { hasDatabase } from '../../member/platform/object_name.ts';
 import { unavailableReply } from '../../member/rpc/dispatch.ts';
 import { unavailableStream } from '../../member/streams/stream_endpoint.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
+import { MetaTable } from '../../storage/meta_table.ts';
 import { PEER_PATH } from '../../transport/peer_link.ts';
 import { jurisdictionOf, ownVariables } from '../clusters/cluster_variables.ts';
 import { askDeploymentLevel } from '../clusters/deployment_level.ts';
@@ -44,6 +46,7 @@ import { type Decision, Founding } from '../clusters/founding.ts';
 import { RecordObject } from '../clusters/record_object.ts';
 import type { ObjectPlatform } from '../platform/object_platform.ts';
 import { ObjectRole, objectName } from '../platform/object_role.ts';
+import { isBeingRestored } from '../recovery/in_place_restore.ts';
 import { ClusterEndpoint } from './cluster_endpoint.ts';
 import { InspectionEndpoint, isScrape } from './inspection_endpoint.ts';
 import { MemberLifecycle } from './member_lifecycle.ts';
@@ -116,6 +119,8 @@ export class MemberObject extends ObjectRole {
       };
       const level = askDeploymentLevel(name, this.#env, sql)?.then(follow, () => {}) ?? null;
       if (!founding?.isUndecided) return level;
+      // The plan of a restore names the members.
+      if (hasDatabase(sql) && isBeingRestored(new MetaTable(sql))) return level;
       const { others } = founding;
       if (others === null) return Promise.all([this.#decide(founding), level]);
       this.#follow({ founds: false, members: others });

@@ -3,7 +3,7 @@ import type { MemberRpc } from '../call.ts';
 
 /**
  * The record of a deployment: one object in each jurisdiction, whose name no variable changes. It
- * knows each object that may have data of the default cluster, and has the named clusters backed up.
+ * knows all who have been members of the default cluster, and has the named clusters backed up.
  *
  * No cluster can have the name in its path. So a release before 0.5.0 takes the object for a member
  * of an absent cluster: it responds with 404, and writes nothing.

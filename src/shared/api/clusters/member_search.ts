@@ -88,7 +88,7 @@ export class MemberSearch {
   }
 }
 
-/** Adds members to the lists of clusters. Lists that share a name are of one, and keep its place. */
+/** Adds members to the lists of clusters. Lists that share a name merge in the first. */
 export function withMembers(
   lists: readonly (readonly string[])[],
   members: readonly string[],
