@@ -235,13 +235,6 @@ export const limits = {
   sessionOperationsMax: 4_096,
   /** Responses are sent when this many bytes are buffered, even if more are about to follow. */
   sessionAnswerFrameBytes: 256 * 1024,
-  /**
-   * Sent but unread bytes: the largest response and another stream buffer. A client that lags
-   * further behind has stopped reading.
-   */
-  sessionUnreadBytesMax: 40 * 1024 * 1024,
-  /** Sent but unread bytes of all sessions of a member. */
-  sessionsUnreadBytesMax: 48 * 1024 * 1024,
   /** Sessions at one member. */
   sessionsMax: 4_096,
   /** Characters of a client's X-Request-Id that are kept. */

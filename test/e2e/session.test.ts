@@ -96,18 +96,23 @@ describe('a session with a member', () => {
     session.socket.close();
   });
 
-  it('is closed if the client requests data without acknowledging it', async () => {
-    const value = new Uint8Array(1_000_000);
-    const etcd = new Etcd({ endpoints: cluster.endpoints });
-    await etcd.put('a large value').value(value);
-    etcd.close();
+  it('sends little to a client that does not acknowledge, and serves the others', async () => {
+    using etcd = new Etcd({
+      endpoints: cluster.endpoints,
+      transport: 'session',
+      timeoutMs: 60_000,
+    });
+    await etcd.put('a large value').value(new Uint8Array(1_000_000));
     const session = await RawSession.open(url());
     const key = utf8('a large value');
     const writer = hello();
     for (let id = 1; id <= 60; id++) writer.operation(operation(id, '/v3/kv/range', { key }));
     session.send(writer.take());
-    expect(await session.closing()).toBe('1013 the client does not read');
-    expect(session.answers.length).toBeLessThan(45);
+    await eventually('the first responses', 20_000, () => session.answers.length > 16);
+    await Promise.all(Array.from({ length: 45 }, () => etcd.get('a large value').buffer()));
+    expect(session.answers.length).toBeLessThan(20);
+    expect(session.closed).toBe(null);
+    session.socket.close();
   });
 });
 

@@ -189,6 +189,8 @@ export const responseLimits = {
   unpackedKeysMax: 4_096,
   /** A piece takes about a millisecond to encode. It has at least one key with its value. */
   pieceBytes: 256 * KiB,
+  /** A self-hosted member sends a larger response to a read over HTTP in pieces. */
+  selfHostedWholeBytesMax: 2.5 * MiB,
   /** What the client of a session may leave unread before the next piece waits. */
   unreadBytesMax: 2 * MiB,
   /**
@@ -196,6 +198,25 @@ export const responseLimits = {
    * compressed message of more than 4 MiB.
    */
   frameBytesMax: 2 * MiB,
+} as const;
+
+/** Responses that a member has sent in sessions, and that their clients have not acknowledged. */
+export const unreadLimits = {
+  /** Of all sessions together: twice the largest response. */
+  bytesMax: 48 * MiB,
+  /**
+   * The same at a self-hosted member, and again for its responses in pieces. A process has no limit
+   * of 128 MB, so six clients that stop reading delay no other one.
+   */
+  selfHostedBytesMax: 256 * MiB,
+  /** Reads leave this much of it to writes, streams and small responses, which cannot wait. */
+  spareBytes: 8 * MiB,
+  /** With this much in one session, its further reads wait. It keeps a distant, fast link busy. */
+  sessionBytesMax: 16 * MiB,
+  /** A smaller response never waits. */
+  smallBytes: 2 * KiB,
+  /** A client that reads nothing for this long is disconnected when another one needs its room. */
+  stallMs: 10_000,
 } as const;
 
 /** The responses of RangeStream. A stream has at most one of them beyond its high-water mark. */

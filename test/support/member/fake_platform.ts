@@ -88,7 +88,7 @@ export class Platform {
       return { caller: null };
     };
     const sockets = new ClientSockets(this, schedule, new AccessVariables(variables));
-    const sessions = new SessionRegistry();
+    const sessions = new SessionRegistry(member.environment);
     const nowMs = () => member.environment.nowMs();
     const start = () => sockets.start({ dispatcher, streams, sessions, nowMs });
     return { member, calls, sockets, sessions, start, service: member.service };

@@ -27,7 +27,7 @@ import type { StateReader } from '../state_reader.ts';
 import { summaryOf } from './call_summary.ts';
 import { LargeReads } from './large_reads.ts';
 import { Pieces } from './pieces.ts';
-import { type Encoded, ResponseEncoder, type ServedCall } from './response_encoder.ts';
+import { type Encoded, ResponseEncoder, type Room, type ServedCall } from './response_encoder.ts';
 
 /** A member or a replica with its methods, by full gRPC name. */
 export interface ServingMember extends StateReader {
@@ -84,13 +84,18 @@ export const JSON_CODEC: Codec<string, Body> = {
       : responses.json(call, response),
 };
 
-export const PROTOBUF_CODEC: Codec<Uint8Array, Uint8Array> = {
-  decode(input, body) {
-    checkSize(body.length);
-    return decodeBinary(input, body);
-  },
-  encode: (responses, call, response) => responses.binary(call, response),
-};
+/** @param room of the connection, if responses share one */
+export function protobufCodec(room?: Room): Codec<Uint8Array, Uint8Array> {
+  return {
+    decode(input, body) {
+      checkSize(body.length);
+      return decodeBinary(input, body);
+    },
+    encode: (responses, call, response) => responses.binary(call, response, room),
+  };
+}
+
+export const PROTOBUF_CODEC = protobufCodec();
 
 /** Called once, with the encoded response or with the error. */
 export type OnResponse<Out> = (
@@ -377,7 +382,7 @@ class UnaryCall<In extends Body, Out extends Body> implements Call, ServedCall {
     if (!(encoded instanceof Promise)) return this.#finish(encoded, null, response);
     inBackground(
       encoded.then(
-        (pieces) => this.#finish(pieces, null),
+        (later) => this.#finish(later, null),
         (error) => this.fail(error),
       ),
     );

@@ -56,6 +56,13 @@ describe('the response to a unary call', () => {
     expect(fromBinary(RangeResponseSchema, bytes).kvs).toHaveLength(20);
   });
 
+  it('of a self-hosted member goes in pieces sooner, and waits for no slow client', () => {
+    encoder = new ResponseEncoder(new FakeEnvironment({ isSelfHosted: true }));
+    expect(read(15, GATEWAY)).toBeTypeOf('string');
+    expect(read(25)).toBeTypeOf('string');
+    for (let i = 0; i < 20; i++) expect(read(100, GATEWAY)).toBeInstanceOf(Pieces);
+  });
+
   it('that is too large rejects a read, but does not deny a write', () => {
     expect(outcomeOf(() => read(21, GATEWAY))).toBe('none');
     expect(outcomeOf(() => read(6))).toBe('none');

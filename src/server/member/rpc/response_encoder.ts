@@ -8,7 +8,8 @@ import { marshalledSize } from '../../../shared/api/protobuf/message_size.ts';
 import { encodeBinary } from '../../../shared/api/protobuf/protobuf.ts';
 import { approximateBytes, binaryPieces, jsonPieces } from '../../../shared/api/response_pieces.ts';
 import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
-import { type MemoryBudget, responseLimits } from '../../../shared/config/memory.ts';
+import type { Patience } from '../../../shared/api/waiting/line.ts';
+import { type MemoryBudget, responseLimits, unreadLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { RESPONSE_LOST, tooLarge } from '../../state/mvcc/response_room.ts';
 import type { MemberEnvironment } from '../environment.ts';
@@ -22,8 +23,15 @@ export interface ServedCall {
   readonly context: CallContext;
 }
 
-/** A response in one piece, or in several as soon as there is room for it. */
-export type Encoded<Whole> = Whole | Pieces | Promise<Pieces>;
+/** A response in one piece or in several, as soon as there is room for it. */
+export type Encoded<Whole> = Whole | Pieces | Promise<Whole | Pieces>;
+
+/** The room of a connection for whole responses: see streams/session_registry.ts. */
+export interface Room {
+  has(bytes: number, canWait: boolean): boolean;
+  /** @returns a function that gives the room back */
+  reserve(bytes: number, caller: Patience): Promise<() => void>;
+}
 
 /**
  * Encodes the responses of unary calls. One that would take too much memory as a whole is encoded
@@ -43,7 +51,10 @@ export class ResponseEncoder {
       countMax: limits.largeReadsWaitingMax,
       refusal: 'tooManyLargeReplies',
     } as const;
-    this.#reads = new ByteBudget(this.#memory.responseBytesMax, rules, environment);
+    const readBytesMax = environment.config.isSelfHosted
+      ? unreadLimits.selfHostedBytesMax
+      : this.#memory.responseBytesMax;
+    this.#reads = new ByteBudget(readBytesMax, rules, environment);
     this.#writes = new ByteBudget(this.#memory.responseBytesMax, rules, environment);
   }
 
@@ -51,7 +62,7 @@ export class ResponseEncoder {
   json(call: ServedCall, response: Message): Encoded<string> {
     const { utf8 = false, pieces } = call.context;
     const output = descriptorOf(call.method.output);
-    const { replyCharsMax } = this.#memory;
+    const replyCharsMax = this.#wholeMax(call);
     let chars = approximateBytes(response);
     // Only a caller that takes no pieces needs the exact size of the base64.
     if (chars * (pieces ? 4 / 3 : 1) <= replyCharsMax) {
@@ -65,12 +76,35 @@ export class ResponseEncoder {
   }
 
   /** @throws EtcdError if the response is too large */
-  binary(call: ServedCall, response: Message): Encoded<Uint8Array> {
+  binary(call: ServedCall, response: Message, room?: Room): Encoded<Uint8Array> {
     const output = descriptorOf(call.method.output);
-    const isWhole = approximateBytes(response) <= this.#memory.replyCharsMax;
-    if (isWhole) return encodeBinary(output, response);
-    const encode = (own: Message) => binaryPieces(output, own, responseLimits.pieceBytes);
-    return this.#inPieces(call, response, encode);
+    const bytes = approximateBytes(response);
+    if (bytes > this.#wholeMax(call)) {
+      const encode = (own: Message) => binaryPieces(output, own, responseLimits.pieceBytes);
+      return this.#inPieces(call, response, encode);
+    }
+    if (!room || room.has(bytes, call.again !== null)) return encodeBinary(output, response);
+    if (call.again === null) throw besideOthers();
+    return this.#whenRoom(call, call.again, room.reserve(bytes, call.context));
+  }
+
+  /** No platform limits the requests of a self-hosted member, and each would have several copies. */
+  #wholeMax({ context, again }: ServedCall): number {
+    const isPaced = this.#environment.config.isSelfHosted && context.pieces && again !== null;
+    return isPaced ? responseLimits.selfHostedWholeBytesMax : this.#memory.replyCharsMax;
+  }
+
+  async #whenRoom(
+    call: ServedCall,
+    again: NonNullable<ServedCall['again']>,
+    reserved: Promise<() => void>,
+  ): Promise<Uint8Array | Pieces> {
+    const release = await reserved;
+    try {
+      return this.binary(call, await again());
+    } finally {
+      release();
+    }
   }
 
   #inPieces(call: ServedCall, response: Message, encode: Encode): Pieces | Promise<Pieces> {
@@ -80,11 +114,7 @@ export class ResponseEncoder {
       return new Pieces(encode(response), bytes, () => budget.release(bytes), this.#environment);
     }
     if (call.again !== null) return this.#readAgain(call, call.again, bytes, encode);
-    const [code, text] = ERRORS.replyTooLarge;
-    throw new EtcdError(
-      code,
-      `${text} beside those of other writes: ${RESPONSE_LOST}`,
-    ).afterEffect();
+    throw besideOthers();
   }
 
   async #readAgain(
@@ -111,6 +141,14 @@ export class ResponseEncoder {
     if (bytes > responseBytesMax) throw tooLarge(`${bytes} vs. ${responseBytesMax}`, !call.again);
     return bytes;
   }
+}
+
+function besideOthers(): EtcdError {
+  const [code, text] = ERRORS.replyTooLarge;
+  return new EtcdError(
+    code,
+    `${text} beside those of other writes: ${RESPONSE_LOST}`,
+  ).afterEffect();
 }
 
 type Encode = (response: Message) => Iterator<Uint8Array>;

@@ -74,7 +74,12 @@ class Platform {
       });
     const nowMs = () => member.environment.nowMs();
     const start = () =>
-      sockets.start({ dispatcher, streams, sessions: new SessionRegistry(), nowMs });
+      sockets.start({
+        dispatcher,
+        streams,
+        sessions: new SessionRegistry(dispatcher.member.environment),
+        nowMs,
+      });
     if (running) start();
     return {
       member,

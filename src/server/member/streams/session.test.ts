@@ -19,7 +19,7 @@ import {
   SESSION_PATH,
 } from '../../../shared/api/session/methods.ts';
 import { Action, ClientFrameWriter } from '../../../shared/api/session/request.ts';
-import { responseLimits } from '../../../shared/config/memory.ts';
+import { responseLimits, unreadLimits } from '../../../shared/config/memory.ts';
 import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { utf8 } from '../../../shared/lib/bytes.ts';
@@ -331,7 +331,7 @@ describe('a session', () => {
   it('disconnects a client that does not read', async () => {
     await greeted();
     send(frame(operation({ id: 1, method: PUT }), operation({ id: 2, method: PUT })));
-    const large = new Uint8Array(limits.sessionUnreadBytesMax / 2 + 1);
+    const large = new Uint8Array(unreadLimits.bytesMax / 2 + 1);
     call(0).done(large, null);
     await settled();
     expect(socket.closed).toBe(null);

@@ -6,6 +6,7 @@ import {
   methodPath,
   SESSION_FRAME_BYTES_MAX,
   SESSION_PATH,
+  SESSION_RECEIVED_EVERY_BYTES,
   SESSION_VERSION,
 } from '../../../shared/api/session/methods.ts';
 import {
@@ -22,7 +23,7 @@ import { limits } from '../../../shared/config.ts';
 import { must } from '../../../shared/lib/assert.ts';
 import { concatBytes, EMPTY_BYTES, ownBytes } from '../../../shared/lib/bytes.ts';
 import { microtask } from '../../../shared/lib/microtask.ts';
-import { type OnResponse, PROTOBUF_CODEC } from '../rpc/dispatch.ts';
+import { type OnResponse, protobufCodec } from '../rpc/dispatch.ts';
 import { Pieces } from '../rpc/pieces.ts';
 import type { Attachment, SocketClient, SocketService } from './client_socket.ts';
 import { reconnectDelayMs } from './reconnect.ts';
@@ -82,6 +83,11 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   #flushing = false;
   #sentBytes = 0;
   #takenBytes = 0;
+  unreadSinceMs = 0;
+  readonly #codec = protobufCodec({
+    has: (bytes, canWait) => this.#sessions.hasRoom(this, bytes, canWait),
+    reserve: (bytes, caller) => this.#sessions.reserve(this, bytes, caller),
+  });
   /** Stream responses in flight, with the sinks that the client's acknowledgement concerns. */
   #underway: {
     readonly endBytes: number;
@@ -99,6 +105,10 @@ export class Session implements SocketClient, SessionPort, Bufferer {
 
   get unreadBytes(): number {
     return this.#sentBytes - this.#takenBytes;
+  }
+
+  get #sessions(): SessionRegistry {
+    return must(this.#service, 'the session has started').sessions;
   }
 
   attachment(): Attachment {
@@ -179,7 +189,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   }
 
   #perform({ sections, receivedBytes }: ClientFrame, service: SocketService): void {
-    if (receivedBytes !== null && !this.#took(receivedBytes, service.sessions)) return;
+    if (receivedBytes !== null && !this.#took(receivedBytes, service)) return;
     // A frame with an unsupported version has no effect besides closing the session.
     const unspoken = sections.find(({ hello }) => hello !== null && !isSpoken(hello))?.hello;
     if (unspoken) {
@@ -284,7 +294,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     const own = mayRead
       ? { ...context, hasLeft: () => this.#operations.get(id) !== open }
       : context;
-    dispatcher.begin(PROTOBUF_CODEC, open.path, request, own, hungUp?.signal, done);
+    dispatcher.begin(this.#codec, open.path, request, own, hungUp?.signal, done);
   }
 
   #endCall(id: number, result: Uint8Array | EtcdError): void {
@@ -381,13 +391,15 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   }
 
   /** Handles an acknowledgement. @returns false if the client cannot have received that much */
-  #took(receivedBytes: number, sessions: SessionRegistry): boolean {
+  #took(receivedBytes: number, service: SocketService): boolean {
     if (receivedBytes < this.#takenBytes || receivedBytes > this.#sentBytes) {
       this.#close(CloseCode.protocolError, `${receivedBytes} bytes were not sent`);
       return false;
     }
-    sessions.unread(this, this.#takenBytes - receivedBytes);
+    const bytes = receivedBytes - this.#takenBytes;
     this.#takenBytes = receivedBytes;
+    if (bytes > 0) this.unreadSinceMs = service.nowMs();
+    service.sessions.unread(-bytes);
     for (;;) {
       const [first] = this.#underway;
       if (first === undefined || first.endBytes > receivedBytes) return true;
@@ -413,6 +425,9 @@ export class Session implements SocketClient, SessionPort, Bufferer {
   #flush(): void {
     if (this.#over || this.#writer.length === 0) return;
     const frame = this.#writer.take();
+    // A client need not acknowledge less.
+    if (this.unreadBytes < SESSION_RECEIVED_EVERY_BYTES)
+      this.unreadSinceMs = this.#service?.nowMs() ?? 0;
     this.#sentBytes += frame.length;
     try {
       this.socket.send(frame);
@@ -420,7 +435,7 @@ export class Session implements SocketClient, SessionPort, Bufferer {
       // The socket is closed, and its close event follows.
     }
     this.#changed();
-    this.#service?.sessions.unread(this, frame.length);
+    this.#service?.sessions.unread(frame.length);
   }
 
   #close(code: number, reason: string): void {
@@ -456,7 +471,8 @@ export class Session implements SocketClient, SessionPort, Bufferer {
     this.#takesPieces = takesPieces;
     this.#sentBytes = sentBytes;
     this.#takenBytes = takenBytes;
-    service.sessions.unread(this, sentBytes - takenBytes);
+    this.unreadSinceMs = service.nowMs();
+    service.sessions.unread(sentBytes - takenBytes);
     for (const { id, path, context: own = this.#context, saved } of streams) {
       const method = must(methodOf(path), 'a stream that was saved has a method');
       const open: OpenOperation = { hungUp: null, stream: null, path };

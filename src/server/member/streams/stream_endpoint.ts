@@ -67,7 +67,7 @@ export class StreamEndpoint {
   /** The member has started: accepts streams, and continues those of hibernating sockets. */
   start(dispatcher: Dispatcher, keys: KeysWaiter | null): void {
     const streams = new StreamRegistry(dispatcher, this.#schedule);
-    const sessions = new SessionRegistry();
+    const sessions = new SessionRegistry(dispatcher.member.environment);
     this.#running = { dispatcher, streams, keys };
     this.#sockets.start({ dispatcher, streams, sessions, nowMs: this.#nowMs });
   }
