@@ -3,6 +3,7 @@ import { release } from '../node/common/version.ts';
 import { ETCD_VERSION } from '../shared/config/etcd_version.ts';
 import { allFlags, CommandError, helpText } from '../shared/lib/command.ts';
 import { isHelp, nearest, parseFlags } from '../shared/lib/flags.ts';
+import { withoutPasswords } from '../shared/lib/passwords.ts';
 import { asTyped } from '../shared/lib/typed_command.ts';
 import { describedAs, isLocal, parse } from './command.ts';
 import {
@@ -45,7 +46,7 @@ export async function run(argv: readonly string[], streams = streamsOf()): Promi
       ? await failureLikeEtcd(cause, started.task)
       : asFailure(cause, started.task?.hasWritten);
     if (failure === null) throw error;
-    const { message, exit } = failure;
+    const [message, exit] = [withoutPasswords(failure.message), failure.exit];
     streams.out.flush();
     streams.err.line(isLikeEtcd ? asTyped(`edgetcd: ${message}`) : `Error: ${message}`);
     return exit;

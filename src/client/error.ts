@@ -1,6 +1,7 @@
 import { hasClass, isError, isRefusal } from '../shared/api/errors/classify.ts';
 import { CLIENT_ERRORS, Code, LOGIN_ADVICE } from '../shared/api/errors/client_errors.ts';
 import { type Outcome, outcomeOfError, outcomeOfLoss } from '../shared/api/errors/outcome.ts';
+import { withoutPasswords } from '../shared/lib/passwords.ts';
 
 export { Code } from '../shared/api/errors/client_errors.ts';
 export type { Outcome } from '../shared/api/errors/outcome.ts';
@@ -98,7 +99,11 @@ export class EtcdNoLeaderError extends EtcdError {
 }
 
 /** An option or a name that a user may have typed is invalid. */
-export class OptionError extends TypeError {}
+export class OptionError extends TypeError {
+  constructor(message: string) {
+    super(withoutPasswords(message));
+  }
+}
 
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
 

@@ -1,5 +1,6 @@
 import { styleText } from 'node:util';
 import { LOG_LEVELS, type LogLevel } from '../../shared/lib/log_level.ts';
+import { withoutPasswords } from '../../shared/lib/passwords.ts';
 import { asTyped } from '../../shared/lib/typed_command.ts';
 
 type Style = 'bold' | 'dim' | 'red' | 'yellow' | 'green';
@@ -26,16 +27,16 @@ export class Console {
   }
 
   line(text = ''): void {
-    this.out.write(`${asTyped(text)}\n`);
+    this.out.write(`${shown(text)}\n`);
   }
 
   /** A condition that may need the operator. */
   warning(text: string): void {
-    this.out.write(`${this.style('yellow', asTyped(text), this.out)}\n`);
+    this.out.write(`${this.style('yellow', shown(text), this.out)}\n`);
   }
 
   error(text: string): void {
-    this.err.write(`${this.style('red', asTyped(text), this.err)}\n`);
+    this.err.write(`${this.style('red', shown(text), this.err)}\n`);
   }
 
   heading(text: string): void {
@@ -46,9 +47,10 @@ export class Console {
   memberLine(member: string, stream: 'stdout' | 'stderr', line: string): void {
     const level = lineLevel(stream, line);
     if (level === null || LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(this.level)) return;
+    const text = withoutPasswords(line);
     const prefix = this.style('dim', `${member} |`, this.err);
     const style = level === 'error' ? 'red' : level === 'warn' ? 'yellow' : null;
-    this.err.write(`${prefix} ${style === null ? line : this.style(style, line, this.err)}\n`);
+    this.err.write(`${prefix} ${style === null ? text : this.style(style, text, this.err)}\n`);
   }
 
   /** Pads each column to the width of its widest cell. */
@@ -69,6 +71,10 @@ export class Console {
     if (sink.isTTY !== true || process.env['NO_COLOR'] !== undefined) return text;
     return styleText(style, text);
   }
+}
+
+function shown(text: string): string {
+  return withoutPasswords(asTyped(text));
 }
 
 /**

@@ -1,4 +1,5 @@
 import { parseDuration } from './duration.ts';
+import { withoutPasswords } from './passwords.ts';
 import { hintOf, parseBoolean } from './values.ts';
 
 /** The configuration is invalid: the member reports it and does not start. */
@@ -8,8 +9,9 @@ export class SettingsError extends Error {
   readonly problems: readonly string[];
 
   constructor(...problems: readonly string[]) {
-    super(problems.join('; '));
-    this.problems = problems;
+    const shown = problems.map(withoutPasswords);
+    super(shown.join('; '));
+    this.problems = shown;
   }
 }
 
@@ -69,7 +71,7 @@ export class EnvReader<N extends string> {
   }
 
   refuse(...problems: readonly string[]): void {
-    this.problems.push(...problems);
+    this.problems.push(...problems.map(withoutPasswords));
   }
 
   /** Returns the result of `read`, or null if it throws a SettingsError, which is collected. */
