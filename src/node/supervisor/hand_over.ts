@@ -15,11 +15,10 @@ export async function handOver(
   variables: Readonly<Record<string, string>>,
   dial?: Dial,
 ): Promise<void> {
-  const { PEER_SECRET: secret, ETCD_HOST_WHITELIST: hosts = '' } = variables;
+  const { PEER_SECRET: secret } = variables;
   // A member without the secret has no peers.
   if (!secret) return;
-  const host = hosts.split(',')[0]?.trim();
-  const headers = { authorization: `Bearer ${secret}`, ...(host && host !== '*' && { host }) };
+  const headers = { authorization: `Bearer ${secret}` };
   const sender = { clusterId: '', memberId: '', databaseId: '' };
   const body = encodeFrame({ sender, body: { kind: 'handOver' } });
   await requestMember(url + PEER_PATH, timeoutMs, { body, headers, dial }).catch(() => undefined);

@@ -40,7 +40,7 @@ import {
 } from './http/path.ts';
 import { givenRequestId, REQUEST_ID_HEADER } from './http/request_id.ts';
 import { errorResponse, methodResponse, notExecutedResponse } from './http/responses.ts';
-import { rejectAtPort } from './http/restricted_port.ts';
+import { isForPeers, rejectAtPort } from './http/restricted_port.ts';
 import { type Invocation, Invocations, workerContext } from './invocation.ts';
 import { answerKeys } from './keys/key_route.ts';
 import { renewByCall } from './lone_renewal.ts';
@@ -236,6 +236,7 @@ async function refusal(
   // As in etcd, the rules for names are those of clients. Only that port adds the token.
   const token = port === 'metrics' ? env.EDGETCD_METRICS_TOKEN : undefined;
   if (token && hasSecret(request.headers, token)) return null;
+  if (isOfPeer(request, env.PEER_SECRET)) return null;
   if (env.ETCD_HOST_WHITELIST) {
     const refused = rejectHost(request, env.ETCD_HOST_WHITELIST);
     if (refused !== null) return refused;
@@ -243,6 +244,13 @@ async function refusal(
   const isLoopback = port === 'loopback' || env.EDGETCD_LOOPBACK_ONLY === 'yes';
   const complaint = isLoopback ? complaintAboutPage(request, env) : null;
   return complaint === null ? null : refusedPage(request, complaint, env, siteOf);
+}
+
+/** A page sends its origin with all but a plain GET, and does not know the secret. */
+function isOfPeer(request: Request, secret: string | undefined): boolean {
+  const { headers } = request;
+  if (!secret || headers.has('origin') || !isForPeers(request)) return false;
+  return hasSecret(headers, secret) === true;
 }
 
 /** The platform may drop a request whose client has gone, unless it is asked to wait. */

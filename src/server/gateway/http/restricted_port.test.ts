@@ -30,3 +30,21 @@ it.each([
   };
   expect([await statusWith('of-the-port'), await statusWith('guessed')]).toEqual([200, refusal]);
 });
+
+it.each([
+  [{ EDGETCD_LOOPBACK_ONLY: 'yes' }, 403],
+  [{ ETCD_HOST_WHITELIST: 'localhost' }, 421],
+])('with %j, only a peer reaches the routes of peers by any name', async (variables, refusal) => {
+  const PEER_SECRET = 'the-secret-of-the-peers-0123456789';
+  const members = new FakeMembers({ ...variables, PEER_SECRET });
+  const statusOf = async (path: string, secret: string, more = {}): Promise<number> => {
+    const headers = { authorization: `Bearer ${secret}`, 'x-etcd-endpoint': 'unknown', ...more };
+    const init = { method: 'POST', headers };
+    return (await members.send(new Request(`http://m1.example:2380${path}`, init))).status;
+  };
+  // The route itself responds that it has no such member.
+  expect(await statusOf('/raft', PEER_SECRET)).toBe(404);
+  expect(await statusOf('/raft', 'guessed')).toBe(refusal);
+  expect(await statusOf('/raft', PEER_SECRET, { origin: 'http://evil.example' })).toBe(refusal);
+  expect(await statusOf('/v3/kv/range', PEER_SECRET)).toBe(refusal);
+});

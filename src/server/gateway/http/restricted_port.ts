@@ -16,3 +16,7 @@ export function rejectAtPort(request: Request, port: string): Response | null {
     Object.hasOwn(PATHS, port) && PATHS[port as keyof typeof PATHS].has(requestPath(request));
   return isServed ? null : textError(404, '404 page not found');
 }
+
+export function isForPeers(request: Request): boolean {
+  return PATHS.peers.has(requestPath(request));
+}
