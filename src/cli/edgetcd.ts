@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { endsAtHangup } from '../node/common/signals.ts';
 import { mayHaveLostBytes, rawArguments } from './raw_arguments.ts';
 import { run } from './run.ts';
 
@@ -6,6 +7,7 @@ import { run } from './run.ts';
 process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
   process.exit(code === 'EPIPE' ? 141 : 1);
 });
+if (!endsAtHangup) process.on('SIGHUP', () => undefined);
 const args = process.argv.slice(2);
 const code = await run(mayHaveLostBytes(args) ? (rawArguments(process.env) ?? args) : args);
 // Some platforms write to pipes in the background.

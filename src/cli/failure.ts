@@ -21,6 +21,7 @@ export const Exit = {
   unknown: 12,
   denied: 13,
   lockLost: 14,
+  lockHeld: 15,
   arguments: 128,
 } as const;
 

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findProcess } from '../../src/node/supervisor/process.ts';
 import { must } from '../../src/shared/lib/assert.ts';
 import { call, encode, put, scan } from './client.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type StartedProgram,
   Workshop,
 } from './cluster.ts';
+import { runEdgetcd } from './edgetcd.ts';
 import { hasEtcdctl } from './etcdctl.ts';
 import { plain } from './etcdctl_pair.ts';
 
@@ -125,6 +127,48 @@ describe('edgetcd lock', () => {
     await call(url, '/v3/kv/deleterange', { key_utf8: 'taken/', prefix: true });
     expect(await run.exited).toBe(14);
     expect(run.output).toMatch(new RegExp(`${what} was lost: the key taken/\\w+ was deleted`));
+  });
+
+  it('takes the command along when it is killed, but not what a finished one has left', async () => {
+    const pidOf = async (name: string, end: string) => {
+      const run = edgetcd(
+        'lock',
+        name,
+        '--',
+        'sh',
+        '-c',
+        `sleep 60 >&- 2>&- & echo pid $!; ${end}`,
+      );
+      await run.waitFor(/pid \d+\n/, 30_000);
+      return { run, pid: Number(/pid (\d+)/.exec(run.output)?.[1]) };
+    };
+    const [finished, killed] = await Promise.all([pidOf('finished', ''), pidOf('killed', 'wait')]);
+    expect(await finished.run.exited).toBe(0);
+    await killed.run.stop('SIGKILL');
+    await eventually('the job has ended', 10_000, () => findProcess(killed.pid) === null);
+    expect(findProcess(finished.pid)).not.toBe(null);
+    process.kill(finished.pid);
+  });
+
+  it('gives up at once or after a time, without running the command', async () => {
+    const holder = edgetcd('lock', 'cron');
+    await holder.waitFor(/cron\//, 30_000);
+    const tried = async (...flags: string[]) =>
+      (await runEdgetcd(url, ['lock', ...flags, 'cron', '--', 'sh', '-c', 'exit 7'])).code;
+    const patient = tried('--wait=2m');
+    for (const flag of ['--no-wait', '--wait=0', '--wait=0.3', '--wait=300ms']) {
+      expect(await tried(flag)).toBe(15);
+    }
+    for (const flag of ['--wait=soon', '--wait=-1s', '--wait='])
+      expect(await tried(flag)).toBe(128);
+    await eventually(
+      'two in the queue',
+      10_000,
+      async () => (await scan(url, 'cron/')).kvs.length === 2,
+    );
+    await holder.stop();
+    expect(await patient).toBe(7);
+    expect([await tried('--no-wait'), await tried('--wait=1ms')]).toEqual([7, 7]);
   });
 
   it('ends the command and what it has started when the lock is lost', async () => {

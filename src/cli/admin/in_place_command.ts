@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Console } from '../../node/common/console.ts';
 import { intIn } from '../../node/common/flag_values.ts';
+import { END_SIGNALS } from '../../node/common/signals.ts';
 import { StartError } from '../../node/common/start_error.ts';
 import type { RestoreStatus } from '../../shared/api/backup/restore_step.ts';
 import { isScratchName } from '../../shared/api/clusters/definition.ts';
@@ -74,8 +75,6 @@ export const commands: Commands = {
     run: restoreInPlace,
   },
 };
-
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** One run of the command. */
 interface Run {
@@ -217,10 +216,10 @@ async function interruptible(work: (signal: AbortSignal) => Promise<void>): Prom
   const interruption = new AbortController();
   const interrupt = (name: string) =>
     interruption.abort(new StartError(`the command has received ${name}`));
-  for (const name of SIGNALS) process.on(name, interrupt);
+  for (const name of END_SIGNALS) process.on(name, interrupt);
   try {
     await work(interruption.signal);
   } finally {
-    for (const name of SIGNALS) process.off(name, interrupt);
+    for (const name of END_SIGNALS) process.off(name, interrupt);
   }
 }

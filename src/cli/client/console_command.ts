@@ -1,3 +1,4 @@
+import { END_SIGNALS } from '../../node/common/signals.ts';
 import { ConsoleServer } from '../../node/proxy/console_server.ts';
 import { isOwnerUrl } from '../../shared/api/owner_route.ts';
 import { messageOf } from '../../shared/lib/error.ts';
@@ -53,7 +54,7 @@ async function runConsole(task: Task): Promise<void> {
     },
   };
   const ended = new Promise((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, resolve);
+    for (const signal of END_SIGNALS) process.once(signal, resolve);
   });
   const [tls, isReadonly] = [target.tls, target.access.read_only === true];
   const options = { endpoints: target.urls, tls, isReadonly, port, token, console };

@@ -1,5 +1,6 @@
-import type { Etcd, Lock } from '../../client/index.ts';
+import { type Etcd, EtcdLockHeldError, type Lock } from '../../client/index.ts';
 import { textOf } from '../../shared/lib/bytes.ts';
+import { parseDuration } from '../../shared/lib/duration.ts';
 import type { Commands } from '../command.ts';
 import { badArguments, Exit, Failure } from '../failure.ts';
 import { wholeNumber } from '../parsed.ts';
@@ -8,6 +9,8 @@ import { firstSignal, runChild } from './child.ts';
 import { isMessage, printMessage, printRange } from './print.ts';
 
 const TTL_SECONDS = 10;
+/** A timer holds 596 hours. */
+const WAIT_MS_MAX = 500 * 3_600_000;
 
 export const commands: Commands = {
   lock: {
@@ -21,13 +24,20 @@ export const commands: Commands = {
         meaning: 'How long the lock survives a holder that has crashed',
         fallback: String(TTL_SECONDS),
       },
+      { flag: 'no-wait', meaning: 'Give up at once if the lock is held' },
+      { flag: 'wait', value: '<duration>', meaning: 'Give up after this time, such as 30s' },
     ],
     notes: [
-      'The command runs in a process group of its own, gets all signals, and is ended if the lock is',
+      'The command runs in a process group of its own, gets our signals, and is ended if the lock is',
       `lost (exit code ${Exit.lockLost}). EDGETCD_FENCING_TOKEN has a number that rises with each`,
       'holder. ETCD_LOCK_KEY and ETCD_LOCK_REV are those of etcdctl.',
+      `If it gives up, the command does not run, and the exit code is ${Exit.lockHeld}.`,
     ],
-    examples: ['lock nightly', 'lock nightly -- ./backup.sh --all'],
+    examples: [
+      'lock nightly',
+      'lock nightly -- ./backup.sh --all',
+      'lock --no-wait nightly -- ./backup.sh',
+    ],
     run: lock,
   },
   elect: {
@@ -47,11 +57,12 @@ async function lock(task: Task): Promise<number> {
   }
   const ttl = task.line.has('ttl') ? wholeNumber(task, 'ttl') : TTL_SECONDS;
   if (ttl < 1) throw badArguments(`--ttl must be 1 or more seconds, not ${ttl}`);
+  const waitMs = waitMsOf(task);
   const etcd = await task.etcd();
   const waiting = new AbortController();
   const ended = firstSignal();
   void ended.then(() => waiting.abort(new Failure('interrupted before the lock was free')));
-  const held = await etcd.lock(name).ttl(ttl).acquire({ signal: waiting.signal });
+  const held = await acquire(etcd.lock(name).ttl(ttl), waitMs, waiting);
   try {
     if (command.length > 0) return await runLocked(held, command);
     await printKeyOf(task, etcd, held.key);
@@ -62,6 +73,41 @@ async function lock(task: Task): Promise<number> {
   } finally {
     await held.release().catch(() => {});
   }
+}
+
+/** As for flock, a number is seconds. @returns null to wait for ever @throws Failure */
+function waitMsOf(task: Task): number | null {
+  const text = task.line.isEmpty('wait') ? '' : task.text('wait');
+  const isAtOnce = task.line.isOn('no-wait');
+  task.line.check(Number.POSITIVE_INFINITY);
+  if (text === null) return isAtOnce ? 0 : null;
+  if (isAtOnce) throw badArguments('give only one of --no-wait and --wait');
+  const waitMs = parseDuration(text) ?? parseDuration(`${text}s`);
+  if (waitMs !== null && waitMs >= 0 && waitMs <= WAIT_MS_MAX) return waitMs;
+  throw badArguments(`--wait must be a duration such as 30s, up to 500h, not "${text}"`);
+}
+
+/**
+ * Gives up only if the cluster says that the lock is held. A cluster that does not respond is
+ * another error, which a script must not take for a job that runs elsewhere.
+ */
+async function acquire(
+  lock: ReturnType<Etcd['lock']>,
+  waitMs: number | null,
+  { signal }: AbortController,
+): Promise<Lock> {
+  if (waitMs === null) return lock.acquire({ signal });
+  if (waitMs > 0) {
+    const late = AbortSignal.timeout(Math.ceil(waitMs));
+    try {
+      return await lock.acquire({ signal: AbortSignal.any([signal, late]) });
+    } catch (error) {
+      if (!late.aborted || signal.aborted) throw error;
+    }
+  }
+  return lock.tryAcquire({ signal }).catch((error: unknown) => {
+    throw error instanceof EtcdLockHeldError ? new Failure(error.message, Exit.lockHeld) : error;
+  });
 }
 
 async function runLocked(held: Lock, command: readonly string[]): Promise<number> {

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
 import type { Console } from './console.ts';
+import { END_SIGNALS } from './signals.ts';
 import { messageOf } from './start_error.ts';
 
 /** What the commands that run until a signal owe to the terminal or the service manager. */
@@ -29,7 +30,7 @@ export function stopSignal(console: Log, kill: () => void = () => undefined): Ab
     kill();
     process.exit(130);
   };
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
+  for (const signal of END_SIGNALS) process.on(signal, onSignal);
   // The process that started this one with a current Node was killed.
   process.on('disconnect', () => onSignal('SIGTERM'));
   // The reader of the log may end first, as `tee` does at Ctrl-C. That must not end a server.
