@@ -8,6 +8,7 @@ import {
   rmSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { END_SIGNALS } from '../../node/common/signals.ts';
 import { StartError } from '../../node/common/start_error.ts';
 import { DATABASES, DataDirectory } from '../../node/supervisor/data_directory.ts';
 import { DirectoryLock } from '../../node/supervisor/directory_lock.ts';
@@ -15,8 +16,6 @@ import { hasDatabases } from '../../node/supervisor/disk_fault.ts';
 import { defaults } from '../../shared/config.ts';
 import { type Omissions, saveSurvivor } from './save_snapshot.ts';
 import { withStoppedMembers } from './stopped_members.ts';
-
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Which data a snapshot of a directory has. */
 export interface DirectorySource {
@@ -37,7 +36,6 @@ export async function saveDirectory(source: DirectorySource, path: string): Prom
   const isOfMember = hasDatabases(dataDir);
   const directory = new DataDirectory(isOfMember ? dirname(dataDir) : dataDir);
   directory.rejectEtcdDirectory();
-  DirectoryLock.checkUnused(directory.path);
   const all = isOfMember ? [basename(dataDir)] : directory.members;
   // All members of a named cluster are in one process.
   const isChosen = (name: string) => member === undefined || named !== undefined || name === member;
@@ -49,17 +47,19 @@ export async function saveDirectory(source: DirectorySource, path: string): Prom
   const copies = mkdtempSync(join(dirname(path), `${basename(path)}.copy-`));
   const remove = () => rmSync(copies, { recursive: true, force: true });
   const interrupt = () => process.once('exit', remove).exit(130);
-  for (const signal of SIGNALS) process.once(signal, interrupt);
+  for (const signal of END_SIGNALS) process.once(signal, interrupt);
   try {
     const paths = new Map(names.map((name) => [name, join(copies, name)]));
-    for (const [name, copy] of paths) copyDatabases(directory.memberPath(name), copy);
+    await DirectoryLock.whileReading(directory.path, () => {
+      for (const [name, copy] of paths) copyDatabases(directory.memberPath(name), copy);
+    });
     return await withStoppedMembers({ cluster, paths, named }, async (client) => {
       const { isSaved, problems } = await saveSurvivor(client, path, member);
       if (!isSaved) throw new StartError(`cannot read ${dataDir}: ${problems.join('; ')}`);
       return { problems, omitsClusters: await client.omitsClusters() };
     });
   } finally {
-    for (const signal of SIGNALS) process.off(signal, interrupt);
+    for (const signal of END_SIGNALS) process.off(signal, interrupt);
     remove();
   }
 }

@@ -2,7 +2,7 @@ import { rmdirSync } from 'node:fs';
 import type { Console } from '../../node/common/console.ts';
 import { messageOf, StartError } from '../../node/common/start_error.ts';
 import { DataDirectory } from '../../node/supervisor/data_directory.ts';
-import { DirectoryLock, killOrphans } from '../../node/supervisor/directory_lock.ts';
+import { DirectoryLock } from '../../node/supervisor/directory_lock.ts';
 
 /**
  * Fills an empty data directory completely or not at all. A killed restore leaves its command in
@@ -18,9 +18,8 @@ export async function fillDirectory(
   const directory = new DataDirectory(path);
   if (!directory.isFree()) throw new StartError(`data-dir "${path}" is not empty`);
   const isNew = directory.create();
-  const lock = announce(directory, command);
+  const lock = await announce(directory, command, console);
   try {
-    await killOrphans(lock, console);
     directory.beginRestore(command);
     await fill(directory, lock);
     directory.endRestore();
@@ -35,10 +34,14 @@ export async function fillDirectory(
   }
 }
 
-function announce(directory: DataDirectory, command: string): DirectoryLock {
+async function announce(
+  directory: DataDirectory,
+  command: string,
+  console: Console,
+): Promise<DirectoryLock> {
   const isFirst = directory.announceRestore(command);
   try {
-    return DirectoryLock.acquire(directory.path);
+    return await DirectoryLock.acquire(directory.path, console);
   } catch (error) {
     // A cluster or another restore is running here.
     if (isFirst) directory.endRestore();

@@ -59,7 +59,14 @@ export async function withStoppedMembers<T>(
         if (fault !== null) faults.add(fault.cause);
       };
       const listeners = [{ host: HOST, port }];
-      const started = await startWorkerd({ script, persistPath, bindings, listeners, onLine });
+      const started = await startWorkerd({
+        script,
+        persistPath,
+        bindings,
+        listeners,
+        onLine,
+        lock,
+      });
       processes.push(started);
       lock?.setMember(name, started.pid);
       urls.push(memberUrl(port));

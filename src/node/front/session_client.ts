@@ -10,6 +10,7 @@ import { isClusterUrl } from '../../shared/api/clusters/url.ts';
 import { Code, EtcdError } from '../../shared/api/errors/error.ts';
 import { type StatusResponse, StatusResponseSchema } from '../../shared/api/gen/rpc_pb.ts';
 import { decodeJson } from '../../shared/api/json/json.ts';
+import { MEMBER_STATE_HEADER } from '../../shared/api/member_state.ts';
 import { type Method, methodOf } from '../../shared/api/methods.ts';
 import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { decodeBinary, encodeBinary } from '../../shared/api/protobuf/protobuf.ts';
@@ -143,10 +144,10 @@ function connect(
   return socket;
 }
 
-/** The error in the response to a refused session; null if another attempt may succeed. */
+/** The error in the response to a refused session; null if it names no cause that lasts. */
 async function refusalOf(url: string, response: IncomingMessage): Promise<EtcdError | null> {
   const { statusCode = 0 } = response;
-  if (statusCode >= 500) return null;
+  if (statusCode >= 500 && !(MEMBER_STATE_HEADER in response.headers)) return null;
   try {
     const { code, message } = JSON.parse(await text(response)) as { code: Code; message: string };
     return EtcdError.reported(code, message);

@@ -15,7 +15,7 @@ import { must } from '../../shared/lib/assert.ts';
 import { type Endpoint, type FixedEndpoints, isForAny, responsiveFirst } from './endpoints.ts';
 import { type Others, SessionAttempts } from './session_attempts.ts';
 import { type Operation, SessionClient } from './session_client.ts';
-import type { CallListener, Upstream, UpstreamCall } from './upstream.ts';
+import { type CallListener, NO_CONNECTION, type Upstream, type UpstreamCall } from './upstream.ts';
 
 /** The calls of a lane share sessions only with each other. */
 export type Lane = 'grpc' | 'writes' | 'reads' | 'lists';
@@ -233,7 +233,7 @@ class SessionCall implements UpstreamCall, Operation {
     const request = this.#request;
     const isSafe = mayRepeat(outcomeOfLoss(sent), this.#method.effect === 'read');
     if (request !== null && isSafe && --this.#triesLeft > 0) return this.#begin(request);
-    const unsent = this.#session?.refusal ?? unreachable();
+    const unsent = unsentError(this.#session?.refusal ?? null, this.#method);
     this.#end(sent ? EtcdError.of('timeoutDueToConnectionLost') : unsent);
   }
 
@@ -271,7 +271,9 @@ function linearizable(method: Method, bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** Uses the message of grpc-go, by which etcd's clients recognize that they may repeat a write. */
-function unreachable(): EtcdError {
-  return new EtcdError(Code.unavailable, 'there is no connection available');
+/** etcd's clients try another member with a read after any such error, and with a write after one. */
+function unsentError(refusal: EtcdError | null, { effect }: Method): EtcdError {
+  if (refusal && (refusal.code !== Code.unavailable || effect === 'read')) return refusal;
+  const [code, text] = NO_CONNECTION;
+  return new EtcdError(code, refusal ? `${text}: ${refusal.message}` : text);
 }

@@ -279,6 +279,33 @@ describe('a stream with a slow client', () => {
   });
 });
 
+describe('large responses to the reads of one connection', () => {
+  it('are read again when the client has taken the earlier ones, and delay no write', async () => {
+    client.close();
+    client = new Client(`${HOST}:${port}`, credentials.createInsecure(), {
+      'grpc.max_receive_message_length': -1,
+    });
+    const large = new Uint8Array(grpcProxyLimits.bufferBytesMax / 3 + 1);
+    const reads = [0, 1, 2, 3].map(() => call('/etcdserverpb.KV/Range', Uint8Array.of(1)));
+    const write = call('/etcdserverpb.KV/Put', Uint8Array.of(2));
+    const sent = () => cluster.calls.filter(({ requests }) => requests.length > 0);
+    await until('all are sent', () => sent().length === 5);
+    for (const [i, each] of sent().entries()) {
+      each.message(i < 4 ? large : Uint8Array.of(7));
+      each.end(null);
+    }
+    expect(sent()).toHaveLength(5);
+    reads[3]?.cancel();
+    expect(await write.answer).toEqual(Buffer.of(7));
+    await until('one read is repeated', () => sent().length === 6);
+    cluster.last.message(Uint8Array.of(8));
+    cluster.last.end(null);
+    const answers = await Promise.all(reads.slice(0, 3).map(({ answer }) => answer));
+    expect(answers.map((each) => (each as Buffer).length)).toEqual([large.length, large.length, 1]);
+    expect(sent()).toHaveLength(6);
+  });
+});
+
 describe('the gRPC port', () => {
   it('supports HTTP/1', async () => {
     const address = client.getChannel().getTarget().replace('dns:', '');

@@ -11,7 +11,7 @@ import { addReflectionService } from './reflection_service.ts';
 import { addServices, type ServiceHost } from './services.ts';
 import { WatchBroadcasts } from './watch_broadcasts.ts';
 
-export interface GrpcProxyOptions extends Pick<ServiceHost, 'listedUrl'> {
+export interface GrpcProxyOptions extends Pick<ServiceHost, 'listedUrl' | 'dataDirectory'> {
   readonly upstream: Upstream;
   /** Of the writes on their way to that cluster. By default it is a member beside this process. */
   readonly writeBytesMax?: number;
@@ -31,7 +31,7 @@ export class GrpcProxy extends GrpcServer {
   readonly #upstream: Upstream;
   readonly #named: NamedClusters;
 
-  constructor({ named, isHealthy, pages, listedUrl, ...options }: GrpcProxyOptions) {
+  constructor({ named, isHealthy, pages, listedUrl, dataDirectory, ...options }: GrpcProxyOptions) {
     super(pages);
     const { ownWriteBytesMax, writeBytesMax } = grpcProxyLimits;
     const upstream = new PacedUpstream(options.upstream, options.writeBytesMax ?? ownWriteBytesMax);
@@ -41,7 +41,11 @@ export class GrpcProxy extends GrpcServer {
       named ? (name) => new PacedUpstream(named(name), writeBytesMax) : null,
     );
     this.metrics = new GrpcProxyMetrics(() => broadcasts.sharedCount + this.#named.sharedCount);
-    addServices(this, { upstream, broadcasts, metrics: this.metrics, listedUrl }, this.#named);
+    addServices(
+      this,
+      { upstream, broadcasts, metrics: this.metrics, listedUrl, dataDirectory },
+      this.#named,
+    );
     addHealthService(this, isHealthy);
     addReflectionService(this);
   }

@@ -6,6 +6,7 @@ import { grpcTimeoutMs } from '../../shared/api/grpc_timeout.ts';
 import { limits } from '../../shared/config.ts';
 import { concatBytes } from '../../shared/lib/bytes.ts';
 import { messageOf } from '../../shared/lib/error.ts';
+import { NO_CONNECTION } from '../front/upstream.ts';
 import { lengthOf } from './backlog.ts';
 import { encodeHeaders, type Headers } from './http2/hpack.ts';
 import type { ServerStream, StreamReceiver } from './http2/http2_stream.ts';
@@ -96,6 +97,11 @@ export class ServerCall implements StreamReceiver {
         at < chunks.length - 1 ? null : written,
       );
     });
+  }
+
+  /** Null if the connection has room for a response of this size, or else the wait for it. */
+  reserve(bytes: number): Promise<void> | null {
+    return bytes <= COPIED_BYTES_MAX ? null : this.#stream.out.reserve(bytes);
   }
 
   /** Sends the only response of a successful call, and ends the call. */
@@ -211,7 +217,7 @@ function prefixOf(length: number): Buffer {
 }
 
 /** etcd's Go client knows these errors by their exact text, so a detail goes in a trailer. */
-const EXACT_TEXTS = [ERRORS.tooManyRequests, ERRORS.noSpace];
+const EXACT_TEXTS = [ERRORS.tooManyRequests, ERRORS.noSpace, NO_CONNECTION];
 
 function statusOf({ code, message }: EtcdError): readonly (readonly [string, string])[] {
   const text = EXACT_TEXTS.find((each) => detailOf(message, each))?.[1] ?? message;

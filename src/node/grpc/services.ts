@@ -5,6 +5,7 @@ import { Cluster } from '../../shared/api/gen/rpc_pb.ts';
 import { type Method, RPCS } from '../../shared/api/methods.ts';
 import { descriptorOf } from '../../shared/api/protobuf/descriptors.ts';
 import { grpcProxyLimits } from '../../shared/config/node/bridge.ts';
+import { must } from '../../shared/lib/assert.ts';
 import type { UpstreamCall } from '../front/upstream.ts';
 import { GrpcClientStream } from './client_stream.ts';
 import { callContext } from './grpc_context.ts';
@@ -19,6 +20,8 @@ import { SnapshotRelay } from './snapshot_relay.ts';
 /** What the services of etcd's API need from the gRPC proxy. */
 export interface ServiceHost extends ClusterHost {
   readonly metrics: GrpcProxyMetrics;
+  /** That of a member. It takes a snapshot's file if the temporary directory cannot. */
+  readonly dataDirectory?: string | undefined;
   /** The client URL of all members, by the one that the caller has used. Without it, their own. */
   readonly listedUrl?: ((callers: string | null) => string | null) | undefined;
 }
@@ -36,8 +39,8 @@ export function addServices(server: GrpcServer, host: ServiceHost, named: NamedC
       if (cluster === undefined) return serve(call);
       try {
         // The URL of a named cluster has a path, which a gRPC client cannot use.
-        const { metrics, listedUrl = (callers) => callers } = host;
-        return serviceOf({ ...named.of(cluster), metrics, listedUrl }, method)(call);
+        const { metrics, dataDirectory, listedUrl = (callers) => callers } = host;
+        return serviceOf({ ...named.of(cluster), metrics, dataDirectory, listedUrl }, method)(call);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         host.metrics.handled(method, error.code);
@@ -62,18 +65,47 @@ function serviceOf(host: ServiceHost, method: Method): Service {
   return relayed(host, method);
 }
 
-/** A call with one request and one response. */
+/**
+ * A call with one request and one response. A shared session cannot wait for one client. So a read
+ * drops its response if its connection has too many unsent ones, and goes again when there is room.
+ */
 class UnaryCall implements CallReceiver {
-  readonly #metrics: GrpcProxyMetrics;
+  readonly #host: ServiceHost;
   readonly #method: Method;
-  readonly #opened: UpstreamCall;
-  #hasRequest = false;
+  readonly #call: ServerCall;
+  #opened: UpstreamCall;
+  #request: Uint8Array | null = null;
+  #isCancelled = false;
 
-  constructor({ upstream, metrics, listedUrl }: ServiceHost, method: Method, call: ServerCall) {
-    this.#metrics = metrics;
+  constructor(host: ServiceHost, method: Method, call: ServerCall) {
+    this.#host = host;
     this.#method = method;
+    this.#call = call;
+    this.#opened = this.#open();
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#request !== null) throw new EtcdError(Code.internal, 'grpc: a second request');
+    this.#request = bytes;
+    this.#send();
+  }
+
+  finished(): void {
+    if (this.#request === null) throw new EtcdError(Code.internal, 'grpc: there is no request');
+  }
+
+  cancelled(): void {
+    this.#isCancelled = true;
+    this.#host.metrics.handled(this.#method, Code.canceled);
+    this.#opened.cancel();
+  }
+
+  #open(): UpstreamCall {
+    const { upstream, metrics, listedUrl } = this.#host;
+    const method = this.#method;
+    const call = this.#call;
     let answer: Uint8Array | null = null;
-    this.#opened = upstream.open(method, callContext(call), {
+    return upstream.open(method, callContext(call), {
       message: (bytes, provenance) => {
         const isList = listedUrl && method.service === Cluster.typeName;
         answer = isList
@@ -82,27 +114,29 @@ class UnaryCall implements CallReceiver {
         if (provenance) call.setMetadata(provenanceHeaders(provenance));
       },
       end: (error) => {
+        const response = error === null ? answer : null;
+        answer = null;
+        const room = response && method.effect === 'read' ? call.reserve(response.length) : null;
+        if (room !== null) return this.#repeatAfter(room);
         metrics.handled(method, error?.code ?? Code.ok);
-        if (error === null && answer !== null) call.answer(answer);
+        if (response !== null) call.answer(response);
         else call.end(error);
       },
     });
   }
 
-  message(bytes: Uint8Array): void {
-    if (this.#hasRequest) throw new EtcdError(Code.internal, 'grpc: a second request');
-    this.#hasRequest = true;
-    this.#opened.send(bytes);
+  #send(): void {
+    this.#opened.send(must(this.#request, 'the request has arrived'));
     this.#opened.finish();
   }
 
-  finished(): void {
-    if (!this.#hasRequest) throw new EtcdError(Code.internal, 'grpc: there is no request');
-  }
-
-  cancelled(): void {
-    this.#metrics.handled(this.#method, Code.canceled);
-    this.#opened.cancel();
+  #repeatAfter(room: Promise<void>): void {
+    const repeat = (): void => {
+      if (this.#isCancelled) return;
+      this.#opened = this.#open();
+      this.#send();
+    };
+    room.then(repeat).catch((error: EtcdError) => this.#call.end(error));
   }
 }
 
@@ -123,7 +157,12 @@ function relayed(host: ServiceHost, method: Method): Service {
 function snapshot(host: ServiceHost, method: Method): Service {
   return (call) => {
     const client = openStream(host, method, call, () => snapshotRelay.close());
-    const snapshotRelay = new SnapshotRelay(host.upstream, callContext(call), client);
+    const snapshotRelay = new SnapshotRelay(
+      host.upstream,
+      callContext(call),
+      client,
+      host.dataDirectory,
+    );
     const ignore = (): void => undefined;
     return { message: ignore, finished: ignore, cancelled: () => client.cancelled() };
   };

@@ -27,7 +27,7 @@ const BLOB_BYTES = 32 * 1024;
 export class SnapshotRelay {
   readonly #client: ClientStream;
   readonly #stream = new SnapshotStream();
-  readonly #file = openUnnamed();
+  readonly #file: number;
   readonly #export = new BackendExport({
     write: (bytes, offset) => writeSync(this.#file, bytes, 0, bytes.length, offset),
   });
@@ -35,7 +35,13 @@ export class SnapshotRelay {
   #version = '';
   #over = false;
 
-  constructor(upstream: Upstream, context: CallContext, client: ClientStream) {
+  constructor(
+    upstream: Upstream,
+    context: CallContext,
+    client: ClientStream,
+    dataDirectory?: string,
+  ) {
+    this.#file = openUnnamed(dataDirectory);
     this.#client = client;
     this.#call = upstream.open(METHOD, context, {
       message: (bytes) => this.#guarded(() => this.#received(bytes)),

@@ -22,6 +22,7 @@ export function clientPort(
   [dial, ...standby]: readonly [Dial, ...Dial[]],
   environment: Readonly<Record<string, string | undefined>>,
   hasGrpc: boolean,
+  dataDirectory?: string,
 ): Port {
   const url = originOf(urlOf({ ...listener, isTls: false }));
   const endpoints = new FixedEndpoints([url], dial, standby);
@@ -38,6 +39,7 @@ export function clientPort(
   }
   const grpc = new GrpcProxy({
     upstream: pool,
+    dataDirectory,
     named: namedUpstreams([url], pool, dial, standby),
     // Like etcd, the port serves pages by HTTP/2 only with TLS.
     pages: (socket) => ('encrypted' in socket ? http : null),

@@ -75,6 +75,8 @@ const FORCED = 'forced';
 const LOCK_FILE = /^lock($|\.)/;
 /** What file systems keep at the root of a volume. It belongs to them, so a restore leaves it. */
 const OF_VOLUME = ['lost+found', '.snapshot', '.snapshots', '.zfs'];
+/** The directory of the private sockets of members with TLS. */
+export const SOCKETS = '.sockets';
 /** The directory that the runtime creates inside a member's directory. */
 export const DATABASES = 'edgetcd-EtcdMember';
 

@@ -2,17 +2,19 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
-  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { isInstalled } from '../../../test/support/node/installed.ts';
 import { must } from '../../shared/lib/assert.ts';
+import { DATABASES } from './data_directory.ts';
 import { DirectoryLock } from './directory_lock.ts';
 import { findProcess, isAlive, killNow, type ProcessId } from './process.ts';
 
@@ -40,55 +42,104 @@ describe('DirectoryLock', () => {
   const writeLock = (supervisor: ProcessId, members: Record<string, ProcessId> = {}) =>
     writeFileSync(path(), JSON.stringify({ supervisor, members }));
 
-  test('keeps other processes out until its release', () => {
-    const lock = DirectoryLock.acquire(directory);
-    expect(lock.leftovers).toEqual([]);
-    expect(() => DirectoryLock.acquire(directory)).toThrow(`in use by process ${process.pid}`);
+  const warnings: string[] = [];
+  const acquire = async (): Promise<DirectoryLock> => {
+    warnings.length = 0;
+    return await DirectoryLock.acquire(directory, { warning: (text) => warnings.push(text) });
+  };
+  const reading = () => DirectoryLock.whileReading(directory, () => undefined);
+  /** What a process in another container writes: this one cannot find its pid. */
+  const UNSEEN = { pid: 1, started: 'in another namespace' };
+  const expectInUseElsewhere = () =>
+    Promise.all(
+      [acquire(), reading()].map((tried) => expect(tried).rejects.toThrow('another container')),
+    );
+
+  test('keeps other processes out until its release', async () => {
+    const lock = await acquire();
+    expect(warnings).toEqual([]);
+    await expect(acquire()).rejects.toThrow(`in use by process ${process.pid}`);
+    await expect(reading()).rejects.toThrow(`in use by process ${process.pid}`);
     lock.release();
-    DirectoryLock.acquire(directory).release();
+    await reading();
+    (await acquire()).release();
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  test('a member recorded after the release does not restore the lock', () => {
-    const lock = DirectoryLock.acquire(directory);
+  test('keeps other containers out until the last process that has it dies', async () => {
+    const lock = await acquire();
+    const member = spawn('sleep', ['60'], {
+      stdio: ['ignore', 'ignore', 'ignore', lock.descriptor],
+    });
+    children.push(member);
+    lock.release();
+    writeLock(UNSEEN);
+    await expectInUseElsewhere();
+    expect(readLock(path())).toMatchObject({ supervisor: UNSEEN });
+    member.kill('SIGKILL');
+    (await acquire()).release();
+  });
+
+  test.runIf(process.platform === 'linux' && isInstalled('perl', '-v'))(
+    'notices a member of an earlier release in another container by its open database',
+    async () => {
+      mkdirSync(join(directory, 'm1', DATABASES), { recursive: true });
+      // The shared lock that SQLite keeps.
+      const script = `open F, '+>', $ARGV[0]; fcntl F, 6, my $lock = pack 'x32' or die; warn; sleep 60`;
+      const member = spawn('perl', ['-e', script, join(directory, 'm1', DATABASES, 'a.sqlite')]);
+      children.push(member);
+      await once(member.stderr, 'data');
+      writeLock(UNSEEN);
+      await expectInUseElsewhere();
+      member.kill('SIGKILL');
+      (await acquire()).release();
+    },
+  );
+
+  test('a member recorded after the release does not restore the lock', async () => {
+    const lock = await acquire();
     lock.release();
     lock.setMember('m1', process.pid);
     expect(existsSync(path())).toBe(false);
   });
 
-  test('of a dead process passes to the next one, with the members that still run', async () => {
+  test('of a dead process passes to the next one, which kills its members', async () => {
     const [supervisor, alive, dead] = [await sleeper(), await sleeper(), await sleeper()];
     writeLock(supervisor, { m1: alive, m2: dead });
-    expect(() => DirectoryLock.acquire(directory)).toThrow(`in use by process ${supervisor.pid}`);
+    await expect(acquire()).rejects.toThrow(`in use by process ${supervisor.pid}`);
     expect(await killNow(supervisor, 2_000)).toBe(true);
     expect(await killNow(dead, 2_000)).toBe(true);
-    expect(DirectoryLock.acquire(directory).leftovers).toEqual([alive]);
-    expect(() => DirectoryLock.acquire(directory)).toThrow(`in use by process ${process.pid}`);
+    await expect(reading()).rejects.toThrow(`in use by process ${alive.pid}`);
+    (await acquire()).release();
+    expect(warnings).toEqual([expect.stringContaining(`killing process ${alive.pid}`)]);
+    expect(isAlive(alive)).toBe(false);
   });
 
-  test('is free if another program has the pid of the owner', () => {
-    const reused = { pid: process.pid, started: 'long ago' };
-    writeLock(reused, { m1: reused });
-    expect(DirectoryLock.acquire(directory).leftovers).toEqual([]);
+  test.each([
+    [
+      'another program has the pid of the owner',
+      () => {
+        const reused = { pid: process.pid, started: 'long ago' };
+        writeLock(reused, { m1: reused });
+      },
+    ],
+    ['its file is incomplete', () => writeFileSync(path(), '{"superv')],
+  ])('is free if %s', async (_, prepare) => {
+    prepare();
+    (await acquire()).release();
+    expect(warnings).toEqual([]);
   });
 
   test('records members for the next supervisor', async () => {
     const member = await sleeper();
-    const lock = DirectoryLock.acquire(directory);
+    const lock = await acquire();
     lock.setMember('m1', member.pid);
     lock.setMember('m2', process.pid);
     lock.setMember('m2', null);
     // The lock as a killed supervisor leaves it, read by a later process.
     const content = must(readLock(path()), 'the lock is there');
     expect(content).toEqual({ supervisor: self(), members: { m1: member } });
-  });
-
-  test('an incomplete lock file counts while it is new', () => {
-    writeFileSync(path(), '{"superv');
-    expect(() => DirectoryLock.acquire(directory)).toThrow('another process that is starting');
-    const longAgo = new Date(Date.now() - 60_000);
-    utimesSync(path(), longAgo, longAgo);
-    expect(DirectoryLock.acquire(directory).leftovers).toEqual([]);
+    lock.release();
   });
 
   test('isAlive is false for a zombie', async () => {

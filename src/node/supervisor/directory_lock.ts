@@ -1,8 +1,10 @@
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../shared/lib/assert.ts';
 import type { Console } from '../common/console.ts';
 import { StartError, systemCode } from '../common/start_error.ts';
+import { hasOpenDatabase, type LockKind, type OpenDirectory, openLocked } from './kernel_lock.ts';
 import { findProcess, isAlive, killNow, type ProcessId } from './process.ts';
 
 /** The processes that use a data directory: the supervisor and its members. */
@@ -11,41 +13,66 @@ interface LockContent {
   readonly members: Readonly<Record<string, ProcessId>>;
 }
 
-/** A lock file without readable content is still being written, unless it is older than this. */
-const writeTimeoutMs = 5_000;
+type Log = Pick<Console, 'warning'>;
+
+const LOCK_FILE = 'lock';
 const leftoverTimeoutMs = 3_000;
+/** The kernel releases the locks of a killed process only when its last thread has ended. */
+const patience = { tries: 6, stepMs: 200 } as const;
 
 /**
  * The exclusive right to run on a data directory, because two processes on the same databases
- * corrupt them. A new process takes over the lock of a dead one.
+ * corrupt them. The kernel holds it. The file `lock` names the processes: for error messages, for
+ * the next supervisor if this one is killed, and for releases up to 0.5, which have only that file.
  */
 export class DirectoryLock {
-  /** Members that a dead supervisor left running: they still have the databases open. */
-  readonly leftovers: readonly ProcessId[];
+  /** The open directory. Members inherit it, so the lock lasts as long as any of them. */
+  readonly descriptor: number;
   private readonly path: string;
   private readonly members = new Map<string, ProcessId>();
   private released = false;
 
-  private constructor(path: string, leftovers: readonly ProcessId[]) {
+  private constructor(path: string, descriptor: number) {
     this.path = path;
-    this.leftovers = leftovers;
+    this.descriptor = descriptor;
   }
 
-  /** @throws StartError when a live process holds the lock */
-  static acquire(directory: string): DirectoryLock {
-    const path = join(directory, 'lock');
-    if (create(path)) return new DirectoryLock(path, []);
-    const leftovers = removeStale(path, directory);
-    // Another process may have created its lock in between.
-    if (!create(path)) throw inUseError(directory, read(path)?.supervisor.pid);
-    return new DirectoryLock(path, leftovers);
+  /**
+   * Also kills the members of a dead supervisor, which still have their databases open.
+   * @throws StartError when a live process uses the directory
+   */
+  static async acquire(directory: string, console: Log): Promise<DirectoryLock> {
+    const path = join(directory, LOCK_FILE);
+    const found = read(path);
+    if (found && isAlive(found.supervisor)) throw inUseError(directory, found.supervisor.pid);
+    await killOrphans(Object.values(found?.members ?? {}).filter(isAlive), console);
+    const { descriptor, problem } = await openUnused(directory, 'exclusive');
+    if (problem !== null) {
+      console.warning(`cannot lock ${directory} (${problem}): start no second container on it`);
+    }
+    try {
+      replaceStale(path, directory);
+    } catch (error) {
+      closeSync(descriptor);
+      throw error;
+    }
+    return new DirectoryLock(path, descriptor);
   }
 
-  /** For a reader that cannot write. @throws StartError when a live process uses the directory */
-  static checkUnused(directory: string): void {
-    const found = read(join(directory, 'lock'));
+  /**
+   * Keeps members out while `work` reads the directory, which may be read-only.
+   * @throws StartError when a live process uses the directory
+   */
+  static async whileReading(directory: string, work: () => void): Promise<void> {
+    const found = read(join(directory, LOCK_FILE));
     const user = found && [found.supervisor, ...Object.values(found.members)].find(isAlive);
     if (user) throw inUseError(directory, user.pid);
+    const { descriptor } = await openUnused(directory, 'shared');
+    try {
+      work();
+    } finally {
+      closeSync(descriptor);
+    }
   }
 
   /** Records a member's process (null: none), so that a later supervisor can kill it. */
@@ -62,19 +89,34 @@ export class DirectoryLock {
   }
 
   release(): void {
+    if (this.released) return;
     this.released = true;
-    rmSync(this.path, { force: true });
+    try {
+      rmSync(this.path, { force: true });
+    } finally {
+      closeSync(this.descriptor);
+    }
   }
 }
 
-/** Kills the members of a dead supervisor, which still have their databases open. */
-export async function killOrphans(lock: DirectoryLock, console: Console): Promise<void> {
-  for (const leftover of lock.leftovers) {
+async function killOrphans(orphans: readonly ProcessId[], console: Log): Promise<void> {
+  for (const orphan of orphans) {
     console.warning(
-      `killing process ${leftover.pid}, a member that still runs from an earlier start`,
+      `killing process ${orphan.pid}, a member that still runs from an earlier start`,
     );
-    if (await killNow(leftover, leftoverTimeoutMs)) continue;
-    throw new StartError(`process ${leftover.pid} of an earlier start does not end; kill it first`);
+    if (await killNow(orphan, leftoverTimeoutMs)) continue;
+    throw new StartError(`process ${orphan.pid} of an earlier start does not end; kill it first`);
+  }
+}
+
+/** Locks a directory in which the lock file names no process that this one can see. */
+async function openUnused(directory: string, kind: LockKind): Promise<OpenDirectory> {
+  for (let tries = 1; ; tries++) {
+    const mayRunElsewhere = existsSync(join(directory, LOCK_FILE)) && hasOpenDatabase(directory);
+    const opened = mayRunElsewhere ? null : openLocked(directory, kind);
+    if (opened !== null) return opened;
+    if (tries === patience.tries) throw inUseError(directory, null);
+    await sleep(patience.stepMs);
   }
 }
 
@@ -84,14 +126,16 @@ function encode(members: LockContent['members']): string {
   return `${JSON.stringify(content, null, 2)}\n`;
 }
 
-/** Creates the lock file. @returns false if it exists */
-function create(path: string): boolean {
+/** Writes the lock file, unless a process without the kernel's lock has just written its own. */
+function replaceStale(path: string, directory: string): void {
+  const found = read(path);
+  if (found && isAlive(found.supervisor)) throw inUseError(directory, found.supervisor.pid);
   try {
+    rmSync(path, { force: true });
     writeFileSync(path, encode({}), { flag: 'wx' });
-    return true;
   } catch (error) {
     const code = systemCode(error);
-    if (code === 'EEXIST') return false;
+    if (code === 'EEXIST') throw inUseError(directory, null);
     // On a full disk the call leaves an empty file.
     if (code === 'ENOSPC' || code === 'EDQUOT') rmSync(path, { force: true });
     if (code === undefined) throw error;
@@ -130,46 +174,8 @@ function isProcessId(value: unknown): value is ProcessId {
   );
 }
 
-/**
- * Removes the lock of a dead process. @returns the members that it left running @throws StartError
- * when the owner is alive
- */
-function removeStale(path: string, directory: string): ProcessId[] {
-  const found = read(path);
-  if (found === null && ageMs(path) < writeTimeoutMs) throw inUseError(directory, undefined);
-  if (found !== null && isAlive(found.supervisor)) {
-    throw inUseError(directory, found.supervisor.pid);
-  }
-  // The file is renamed and read again rather than deleted, because it may be a different one:
-  // 1. This process reads the lock of a dead supervisor.
-  // 2. Another process removes that lock and creates its own.
-  // 3. This process renames the new lock, finds its owner alive, and puts it back.
-  const aside = `${path}.stale.${process.pid}`;
-  try {
-    renameSync(path, aside);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return [];
-    throw error;
-  }
-  const moved = read(aside);
-  if (moved !== null && isAlive(moved.supervisor)) {
-    renameSync(aside, path);
-    throw inUseError(directory, moved.supervisor.pid);
-  }
-  rmSync(aside, { force: true });
-  return Object.values(found?.members ?? {}).filter(isAlive);
-}
-
-function ageMs(path: string): number {
-  try {
-    return Date.now() - statSync(path).mtimeMs;
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
-}
-
-function inUseError(directory: string, pid: number | undefined): StartError {
-  const owner = pid === undefined ? 'another process that is starting' : `process ${pid}`;
+function inUseError(directory: string, pid: number | null): StartError {
+  const owner = pid === null ? 'another process, possibly in another container' : `process ${pid}`;
   return new StartError(
     `the data directory ${directory} is in use by ${owner}; stop it, or choose another with --data-dir`,
   );

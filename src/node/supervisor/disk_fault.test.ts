@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, test } from 'vitest';
+import { scratchDirectory } from '../../../test/support/cli/run.ts';
 import { diskFaultIn, findDiskFault } from './disk_fault.ts';
 import { freePort, HOST } from './ports.ts';
 import { serveUnavailable } from './unavailable_server.ts';
@@ -45,7 +46,7 @@ test.each([
   '{"msg":"request","path":"/v3/x: SQLITE_CORRUPT',
   'm1 | a key: SQLITE_CORRUPT',
 ])('the line "%s" reports no disk fault', (line) => {
-  expect(diskFaultIn(line, '/d')).toBeNull();
+  expect(diskFaultIn(line, scratchDirectory())).toBeNull();
 });
 
 test('the server of an unavailable member responds 503 with the reason, and frees its port', async () => {

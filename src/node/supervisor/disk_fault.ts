@@ -28,7 +28,7 @@ const MEBIBYTE = 1024 * 1024;
 const PROBE_BYTES = 4_096;
 
 /**
- * Checks the directory of a member that is not running. SQLite opens an unwritable database
+ * Checks the directory of a member. SQLite opens an unwritable database
  * read-only without an error, and a member on a full disk would exit again and again.
  * @param freeBytesMin the number of bytes that must be free
  */
@@ -42,8 +42,7 @@ export function findDiskFault(directory: string, freeBytesMin = 0): DiskFault | 
     }
     writeFileSync(probe, new Uint8Array(PROBE_BYTES));
     rmSync(probe);
-    const { bavail, bsize } = statfsSync(databases);
-    return bavail * bsize < freeBytesMin ? full(directory, freeBytesMin) : null;
+    return freeBytesOf(databases) < freeBytesMin ? full(directory, freeBytesMin) : null;
   } catch (error) {
     try {
       rmSync(probe, { force: true });
@@ -55,6 +54,12 @@ export function findDiskFault(directory: string, freeBytesMin = 0): DiskFault | 
       return full(directory, Math.max(freeBytesMin, MEBIBYTE));
     return temporary(`${directory} cannot be written (${code})`, 'when it can');
   }
+}
+
+/** The space that is left on the disk of a directory. @throws Error */
+export function freeBytesOf(directory: string): number {
+  const { bavail, bsize } = statfsSync(directory);
+  return bavail * bsize;
 }
 
 function full(directory: string, freeBytesMin: number): DiskFault {
@@ -92,5 +97,7 @@ export function diskFaultIn(line: string, directory: string): DiskFault | null {
   if (code === 'READONLY' || code === 'CANTOPEN' || code === 'IOERR') {
     return temporary(`the disk of ${directory} fails (SQLITE_${code})`, 'when it works');
   }
-  return null;
+  // The gateway reports the error of a commit in words of its own. A client may have caused any
+  // other line, so the disk itself decides.
+  return line.includes(': SQLITE_') ? findDiskFault(directory, FREE_BYTES_MIN) : null;
 }

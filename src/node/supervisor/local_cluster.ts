@@ -5,7 +5,7 @@ import { messageOf, StartError } from '../common/start_error.ts';
 import type { MemberTls } from '../tls/tls_settings.ts';
 import { bundleWorker, workerEntry } from './bundle.ts';
 import { DataDirectory } from './data_directory.ts';
-import { DirectoryLock, killOrphans } from './directory_lock.ts';
+import { DirectoryLock } from './directory_lock.ts';
 import { MemberPorts, type PortPlan } from './member_ports.ts';
 import { SupervisedMember } from './member_process.ts';
 import { HOST } from './ports.ts';
@@ -86,10 +86,9 @@ export class LocalCluster {
   ): Promise<LocalCluster> {
     const directory = new DataDirectory(options.dataDir);
     directory.create();
-    const lock = DirectoryLock.acquire(directory.path);
+    const lock = await DirectoryLock.acquire(directory.path, console);
     let tls: ProcessTls | null = null;
     try {
-      await killOrphans(lock, console);
       directory.checkComplete();
       // Before the plan, which has lasting effects.
       const script = await bundleWorker(workerEntry);
@@ -99,7 +98,7 @@ export class LocalCluster {
         hosts: options.hosts ?? [HOST, 'localhost'],
         warn,
       };
-      tls = options.tls && (await ProcessTls.open(options.tls, around));
+      tls = options.tls && (await ProcessTls.open(options.tls, around, lock));
       const planned = await plan(directory, lock, tls);
       const members: SupervisedMember[] = [];
       const allPorts: MemberPorts[] = [];
@@ -114,7 +113,7 @@ export class LocalCluster {
             name,
             url,
             dial,
-            spec: { script, bindings, persistPath, listeners, services, lookup },
+            spec: { script, bindings, persistPath, listeners, services, lookup, lock },
             restart: options.restart,
             console,
             onProcess: (pid) => recordProcess(directory, lock, name, pid),
@@ -132,7 +131,11 @@ export class LocalCluster {
 
   /** @throws StartError when a member's process does not start */
   async start(): Promise<void> {
-    for (const ports of this.ports) await ports.open(this.ports.filter((it) => it !== ports));
+    for (const ports of this.ports)
+      await ports.open(
+        this.ports.filter((it) => it !== ports),
+        this.directory.path,
+      );
     const starts = this.members.map((member) =>
       member.start().catch((error) => {
         throw new StartError(`${member.name} does not start: ${messageOf(error)}`);

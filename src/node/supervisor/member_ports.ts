@@ -117,10 +117,16 @@ export class MemberPorts {
    * @param others the other members of this process, whose client ports are of the same kinds
    * @throws StartError when a port is unavailable
    */
-  async open(others: readonly MemberPorts[]): Promise<void> {
+  async open(others: readonly MemberPorts[], dataDirectory: string): Promise<void> {
     for (const [i, { address, tls, dial, hasGrpc }] of this.#clients.entries()) {
       const standby = others.flatMap((other) => other.#clients[i]?.dial ?? []);
-      const port = clientPort(address, [dial, ...standby], this.#plan.variables, hasGrpc);
+      const port = clientPort(
+        address,
+        [dial, ...standby],
+        this.#plan.variables,
+        hasGrpc,
+        dataDirectory,
+      );
       this.#fronts.push({ port, address, tls, isForClients: true });
     }
     for (const { port, address, tls } of this.#fronts) {

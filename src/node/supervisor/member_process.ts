@@ -9,15 +9,17 @@ import {
   diskFaultIn,
   FREE_BYTES_MIN,
   findDiskFault,
+  freeBytesOf,
   hasDatabases,
 } from './disk_fault.ts';
 import { handOver } from './hand_over.ts';
+import { requestMember } from './member_request.ts';
 import { type Probe, probeMember } from './probe.ts';
 import { sendSignal } from './process.ts';
 import { serveUnavailable } from './unavailable_server.ts';
 import { describeExit, startWorkerd, type WorkerdProcess, type WorkerdSpec } from './workerd.ts';
 
-/** How often to check the disk of a member that cannot run because of it. */
+/** How often to check the disk of a member. */
 const diskTrialMs = 1_000;
 
 /**
@@ -148,10 +150,24 @@ export class SupervisedMember {
    */
   private handleLine(stream: 'stdout' | 'stderr', line: string): void {
     if (this.stopping.signal.aborted || this.fault !== null) return;
-    const { console, spec } = this.options;
-    console.memberLine(this.name, stream, line);
-    this.fault = diskFaultIn(line, spec.persistPath);
+    this.options.console.memberLine(this.name, stream, line);
+    this.stopAtFault(line);
+  }
+
+  private stopAtFault(report: string): void {
+    this.fault ??= diskFaultIn(report, this.options.spec.persistPath);
     if (this.fault !== null) void this.current?.stop();
+  }
+
+  /**
+   * A write that fails at its commit ends the instance without a line in the log. So a member with
+   * little space is asked for its health. It goes on as long as its files have room.
+   */
+  private async checkDisk(): Promise<void> {
+    const { spec, dial } = this.options;
+    if (freeBytesOf(spec.persistPath) >= FREE_BYTES_MIN) return;
+    const { body } = await requestMember(`${originOf(this.url)}/health`, diskTrialMs, { dial });
+    this.stopAtFault(body);
   }
 
   private async supervise(first: WorkerdProcess | null): Promise<void> {
@@ -213,7 +229,11 @@ export class SupervisedMember {
       this.options.console.warning(`${step}, which stops the timers of ${this.name}; it restarts`);
       sendSignal(running.pid, 'SIGKILL');
     });
-    const exit = await running.exited.finally(stopWatching);
+    const checks = setInterval(() => this.checkDisk().catch(() => undefined), diskTrialMs);
+    const exit = await running.exited.finally(() => {
+      stopWatching();
+      clearInterval(checks);
+    });
     await sleep(signalDelayMs);
     if (!this.stopping.signal.aborted) await running.stop();
     this.setPid(null);

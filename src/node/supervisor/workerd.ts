@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type IOType, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { must } from '../../shared/lib/assert.ts';
 import type { Address } from '../common/listen_url.ts';
+import { endsAtHangup } from '../common/signals.ts';
 import { freeSockets, HOST } from './ports.ts';
 import { type Lookup, ResolverServer } from './system_resolver.ts';
 import { type Compatibility, type WorkerdSocket, workerdConfig } from './workerd_config.ts';
@@ -47,6 +48,8 @@ export interface WorkerdSpec {
    * so that the caller, which handles both, can let it hand over its leadership.
    */
   readonly ignoresTerminal?: boolean;
+  /** The lock of the data directory. The process inherits its descriptor, with the same number. */
+  readonly lock?: { readonly descriptor: number } | undefined;
   /** Called with each line that the process writes. */
   onLine(stream: 'stdout' | 'stderr', line: string): void;
 }
@@ -66,22 +69,26 @@ export interface WorkerdProcess {
 /** How long workerd may finish requests in flight after SIGTERM before it is killed. */
 const drainMs = 500;
 
+const CONFIG_FILE = 'config.capnp';
+
 /**
  * Node cannot start a process that ignores signals, but a shell can. The program keeps the shell's
  * pid, and stays in our process group, so that SIGKILL for the group ends it too.
  */
-const IGNORING_TERMINAL = ['/bin/sh', '-c', 'trap "" INT HUP; exec "$@"', 'sh'] as const;
+function ignoring(signals: string) {
+  return ['/bin/sh', '-c', `trap "" ${signals}; exec "$@"`, 'sh'] as const;
+}
 
 /** Starts a member. @throws Error when workerd does not start */
 export async function startWorkerd(spec: WorkerdSpec): Promise<WorkerdProcess> {
-  // workerd reads its configuration and the Worker only from files, and only when it starts.
-  const directory = mkdtempSync(join(tmpdir(), 'edgetcd-workerd-'));
   const resolver = spec.lookup ? await ResolverServer.listen(spec.lookup) : null;
+  let directory: string | null = null;
   try {
-    const child = launch(directory, spec, {
-      ...spec.services,
-      ...(resolver && { RESOLVER: resolver.address }),
-    });
+    const variables = variablesOf(spec);
+    const services = { ...spec.services, ...(resolver && { RESOLVER: resolver.address }) };
+    mkdirSync(spec.persistPath, { recursive: true });
+    directory = writeFiles(filesOf(spec, Object.keys(variables), services), spec.persistPath);
+    const child = launch(join(directory, CONFIG_FILE), spec, variables);
     let startLines: string[] | null = [];
     forwardLines(child, (stream, line) => {
       startLines?.push(line);
@@ -104,41 +111,75 @@ export async function startWorkerd(spec: WorkerdSpec): Promise<WorkerdProcess> {
     resolver?.close();
     throw error;
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    if (directory !== null) remove(directory);
   }
 }
 
-/** Writes the configuration and starts the process. */
-function launch(
-  directory: string,
-  spec: WorkerdSpec,
-  services: Record<string, Address>,
-): ChildProcess {
-  const { script, entry, persistPath, listeners, inspectorPort, runtime } = spec;
-  const v8Flags = spec.v8Flags ?? process.env['EDGETCD_V8_FLAGS']?.split(' ').filter(Boolean);
-  const variables = {
+function variablesOf({ bindings }: WorkerdSpec): Record<string, string> {
+  return {
     EDGETCD_VERSION_INDEX_BYTES: String(versionIndexBytes),
     EDGETCD_SELF_HOSTED: 'true',
     // These members stand in for etcd's, whose operators and clients compact.
     EDGETCD_RECLAIM_SPACE: 'named',
-    ...spec.bindings,
+    ...bindings,
   };
-  const files = {
+}
+
+/** The configuration and the Worker's modules, by their names. */
+function filesOf(
+  spec: WorkerdSpec,
+  variables: readonly string[],
+  services: Record<string, Address>,
+): Record<string, string> {
+  const { script, entry, persistPath, listeners, runtime } = spec;
+  const modules = {
     ...(entry === undefined ? {} : { 'entry.js': entry }),
     'worker.js': script,
     ...spec.modules,
   };
-  const config = {
-    modules: Object.keys(files),
-    variables: Object.keys(variables),
+  const config = workerdConfig({
+    modules: Object.keys(modules),
+    variables,
     authorities: extraAuthorities(),
     compatibility: runtime,
+    persistPath,
+    listeners,
+    services,
+    v8Flags: spec.v8Flags ?? process.env['EDGETCD_V8_FLAGS']?.split(' ').filter(Boolean),
+  });
+  return { ...modules, [CONFIG_FILE]: config };
+}
+
+/**
+ * workerd reads its configuration and the Worker only from files, and only when it starts. They go
+ * beside the databases if the temporary directory is missing, read-only or full.
+ * @returns their directory
+ */
+function writeFiles(files: Readonly<Record<string, string>>, persistPath: string): string {
+  const writeInto = (directory: string): string => {
+    try {
+      mkdirSync(directory, { recursive: true, mode: 0o700 });
+      for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+      return directory;
+    } catch (error) {
+      remove(directory);
+      throw error;
+    }
   };
-  mkdirSync(persistPath, { recursive: true });
+  try {
+    return writeInto(mkdtempSync(join(tmpdir(), 'edgetcd-workerd-')));
+  } catch {
+    return writeInto(join(persistPath, 'starting'));
+  }
+}
+
+function remove(directory: string): void {
+  rmSync(directory, { recursive: true, force: true });
+}
+
+function launch(path: string, spec: WorkerdSpec, variables: Record<string, string>): ChildProcess {
+  const { listeners, inspectorPort, runtime, lock } = spec;
   freeSockets(listeners);
-  const path = join(directory, 'config.capnp');
-  writeFileSync(path, workerdConfig({ ...config, persistPath, listeners, services, v8Flags }));
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const inspector =
     inspectorPort === undefined ? [] : [`--inspector-addr=${HOST}:${inspectorPort}`];
   const serve = [
@@ -149,11 +190,11 @@ function launch(
     ...(runtime?.args ?? []),
     path,
   ] as const;
-  const [program, ...args] = spec.ignoresTerminal ? [...IGNORING_TERMINAL, ...serve] : serve;
-  const child = spawn(program, args, {
-    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
-    env: { ...process.env, ...variables },
-  });
+  const ignored = spec.ignoresTerminal ? 'INT HUP' : endsAtHangup ? null : 'HUP';
+  const [program, ...args] = ignored === null ? serve : [...ignoring(ignored), ...serve];
+  const stdio: (IOType | number)[] = ['ignore', 'pipe', 'pipe', 'pipe'];
+  if (lock) stdio.push(...Array(lock.descriptor - stdio.length).fill('ignore'), lock.descriptor);
+  const child = spawn(program, args, { stdio, env: { ...process.env, ...variables } });
   // No member outlives the supervisor.
   const kill = (): void => void child.kill('SIGKILL');
   process.once('exit', kill);

@@ -1,5 +1,7 @@
 import type { Duplex } from 'node:stream';
+import { ByteBudget } from '../../../shared/api/waiting/byte_budget.ts';
 import { grpcProxyLimits } from '../../../shared/config/node/bridge.ts';
+import { wallClock } from '../../../shared/lib/timers.ts';
 import {
   ConnectionError,
   ErrorCode,
@@ -29,6 +31,12 @@ export class FrameWriter {
   #mustSendTableSize = false;
   /** Streams whose data waits for a window or for the socket, the longest waiting first. */
   readonly #waiting = new Set<StreamOutlet>();
+  /** The large responses to reads that the client has not taken yet. */
+  readonly responses = new ByteBudget(
+    grpcProxyLimits.bufferBytesMax,
+    { countMax: Infinity, refusal: 'tooManyLargeReplies' },
+    wallClock,
+  );
   /** The window of a new stream and the largest frame, by the settings of the client. */
   streamWindowBytes = INITIAL_WINDOW_BYTES;
   frameBytesMax = FRAME_BYTES_MAX;
@@ -146,6 +154,7 @@ export class StreamOutlet {
   #chunks: Chunk[] = [];
   /** The header block that ends the stream after its data. */
   #trailers: Buffer | null = null;
+  #reservedBytes = 0;
   #over = false;
 
   /** @param ended called when the end has been written */
@@ -154,6 +163,24 @@ export class StreamOutlet {
     this.#id = id;
     this.#ended = ended;
     this.#windowBytes = writer.streamWindowBytes;
+  }
+
+  /**
+   * Reserves room for a response until the stream closes, unless it has some.
+   * @returns null if it has room now. The promise rejects if the stream closes first.
+   */
+  reserve(bytes: number): Promise<void> | null {
+    if (this.#over || this.#reservedBytes > 0) return null;
+    const { responses } = this.#writer;
+    const reserved = (): void => {
+      this.#reservedBytes = bytes;
+      if (this.#over) this.close();
+    };
+    // The call has its own deadline, which closes the stream.
+    const caller = { timeoutMs: Infinity, hasLeft: () => this.#over };
+    if (!responses.tryReserve(bytes)) return responses.reserve(bytes, caller, reserved);
+    reserved();
+    return null;
   }
 
   headers(block: Buffer): void {
@@ -222,6 +249,9 @@ export class StreamOutlet {
     this.#over = true;
     this.#chunks = [];
     this.#writer.forget(this);
+    const bytes = this.#reservedBytes;
+    this.#reservedBytes = 0;
+    if (bytes > 0) this.#writer.responses.release(bytes);
   }
 
   /** Whether the window would stay within the limit of the protocol. */
