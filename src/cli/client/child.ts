@@ -58,7 +58,7 @@ export async function runChild(
 }
 
 /**
- * Starts a shell that kills a process group when this process dies, as it does by SIGKILL. The shell
+ * Starts a shell that kills a process group when this process dies, even by SIGKILL. The shell
  * reads the id of the group, and then either a second line or the end of its input. It has a
  * session of its own, so a signal for our group does not reach it.
  */

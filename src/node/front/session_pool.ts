@@ -271,7 +271,7 @@ function linearizable(method: Method, bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** etcd's clients try another member with a read after any such error, and with a write after one. */
+/** etcd's clients repeat a read elsewhere after any such error, and a write only after one. */
 function unsentError(refusal: EtcdError | null, { effect }: Method): EtcdError {
   if (refusal && (refusal.code !== Code.unavailable || effect === 'read')) return refusal;
   const [code, text] = NO_CONNECTION;

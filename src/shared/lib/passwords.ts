@@ -1,5 +1,5 @@
 /**
- * A message with `***` for the password of each URL in it, because logs and responses keep messages.
+ * A message with `***` for the password of each URL in it, because logs and responses keep it.
  * A wrong URL may have any character in its password, so that ends only at the last @.
  */
 export function withoutPasswords(text: string): string {

@@ -88,7 +88,7 @@ export class ResponseEncoder {
     return this.#whenRoom(call, call.again, room.reserve(bytes, call.context));
   }
 
-  /** No platform limits the requests of a self-hosted member, and each would have several copies. */
+  /** Nothing limits the requests of a self-hosted member, and each would have several copies. */
   #wholeMax({ context, again }: ServedCall): number {
     const isPaced = this.#environment.config.isSelfHosted && context.pieces && again !== null;
     return isPaced ? responseLimits.selfHostedWholeBytesMax : this.#memory.replyCharsMax;
