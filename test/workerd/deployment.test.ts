@@ -34,27 +34,28 @@ describe('a deployment with invalid settings', () => {
   });
 
   it('reports why a member cannot start', async () => {
-    // The member's own variables name m1, m2 and m3, so it waits to be added to the cluster.
+    // The gateway's list names an object that is no member, and the request insists on it.
     const vars = { ETCD_INITIAL_CLUSTER: 'm9=do://m9' };
-    const { status, json } = await until(
-      () => send(vars, '/v3/kv/put', PUT),
-      ({ text }) => text.includes(NOT_ADDED),
-    );
-    const message = `etcdserver: ${NOT_ADDED}`;
+    const init = { ...PUT, headers: { 'x-etcd-endpoint': 'm9' } };
+    const { status, json } = await send(vars, '/v3/kv/put', init);
+    const message =
+      'etcdserver: this object has no data, and the cluster has begun with other members';
     expect([status, json]).toEqual([503, { error: message, code: 14, message }]);
-    const health = await send(vars, '/health');
-    expect(health.status).toBe(503);
-    expect(health.json['health']).toBe('false');
-    expect(health.text).toContain(NOT_ADDED);
-    expect((await send(vars, '/metrics')).status).toBe(200);
+    await until(
+      () => send(vars, '/v3/kv/put', PUT),
+      (reply) => reply.status === 200,
+    );
   });
 
   it('tells peers why a member cannot start', async () => {
     const sender = { clusterId: 'c', memberId: 'a', databaseId: 'd' };
     const frame = encodeFrame({ sender, body: { kind: 'messages', messages: [] } });
     const member = env.MEMBER.getByName('edgetcd/m9');
-    const answer = await member.raft(frame.slice().buffer as ArrayBuffer);
-    const { status, reason } = decodeReply(new Uint8Array(answer));
+    const { status, reason } = await until(
+      async () =>
+        decodeReply(new Uint8Array(await member.raft(frame.slice().buffer as ArrayBuffer))),
+      (reply) => reply.reason === NOT_ADDED,
+    );
     expect([status, reason]).toEqual(['starting', NOT_ADDED]);
   });
 });

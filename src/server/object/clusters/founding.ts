@@ -97,6 +97,11 @@ export class Founding {
     this.#reported = this.#read((meta) => meta.text(LISTED_ROW));
   }
 
+  /** Whether the variables bring gateways to this object. */
+  get isListed(): boolean {
+    return this.#listed.includes(this.#member);
+  }
+
   /** Whether the object must find out if the cluster has begun, before it starts. */
   get isUndecided(): boolean {
     if (this.#listed.length === 0 || this.#bindings.ETCD_NAME) return false;
@@ -152,7 +157,7 @@ export class Founding {
     try {
       // The first members connect these to the ones on record.
       const all = isDirectory ? [] : namesInUrls([...identity.members, ...members]);
-      const kind = isDirectory || this.#listed.includes(this.#member) ? 'serve' : 'join';
+      const kind = isDirectory || this.isListed ? 'serve' : 'join';
       const isOnRecord = await this.#add(kind, all);
       if (isOnRecord && this.#reported === report) new MetaTable(this.#sql).set(LISTED_ROW, report);
     } catch {

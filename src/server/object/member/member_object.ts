@@ -204,7 +204,7 @@ export class MemberObject extends ObjectRole {
   async #othersOfStranger(): Promise<readonly MemberHint[] | undefined> {
     if (this.isOpen) return this.#aside === STRANGER ? this.#lifecycle.others : undefined;
     const founding = Founding.of(objectName(this.platform), this.#env, this.platform);
-    if (!founding?.isUndecided) return undefined;
+    if (!founding?.isListed || !founding.isUndecided) return undefined;
     const others = founding.others ?? (await founding.findOthers().catch(() => null));
     return others ? hintsOf(others) : undefined;
   }
