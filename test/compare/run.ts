@@ -127,7 +127,8 @@ class App {
       const used = slow.calls.findLast(({ method }) => method === 'call' || method === 'batch');
       slow.stall(must(used, 'a call').object.replace('edgetcd/', ''), faultMs);
     } else if (fault === 'crashed holder') {
-      const holder = WORKLOADS[workload].holds?.(this.#call(this.#etcd, key, 'holder'));
+      const ttlSeconds = Math.max(1, Math.ceil(faultMs / 1_000));
+      const holder = WORKLOADS[workload].holds?.(this.#call(this.#etcd, key, 'holder'), ttlSeconds);
       const crash = holder?.then((lease) => lease.release()).catch(() => {});
       // It takes a free lock before the next call, and otherwise waits for its turn.
       await Promise.race([crash, slow.sleep(1_000)]);

@@ -32,7 +32,7 @@ export interface Scenario {
   readonly fault: 'none' | 'crashed holder' | 'lost response' | 'stall' | 'deploy';
   /** The share of the calls that begin before the fault. */
   readonly faultAt: number;
-  /** How long a stall lasts, or the outage of the network that begins with a lost response. */
+  /** The time of a stall, of the outage that begins with a lost response, or a holder's TTL. */
   readonly faultMs: number;
 }
 
@@ -60,6 +60,7 @@ export const PLAIN: Omit<Scenario, 'seed' | 'workload'> = {
 /** These bound the CPU time of most scenarios. Three members send heartbeats all the time. */
 const SECONDS_MAX = 30;
 const BYTES_MAX = 400_000;
+const CALLS_AFTER_CRASH_MAX = 600;
 /** Calls that compete have more ways to go wrong, so their workloads are drawn more often. */
 const COMPETING_WEIGHT = 4;
 
@@ -89,7 +90,7 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
   );
   const outageMs = oneOf(0, between(1_000, 9_000));
   const isFar = prng.next() < 0.3;
-  return {
+  const scenario: Scenario = {
     seed,
     workload,
     calls: perSecond && perSecond >= 1 ? Math.min(calls, SECONDS_MAX * perSecond) : calls,
@@ -110,6 +111,12 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
     faultAt: fault === 'none' ? 0 : oneOf(0, Math.floor(10 * prng.next()) / 10),
     faultMs: fault === 'stall' ? between(500, 20_000) : fault === 'lost response' ? outageMs : 0,
   };
+  if (fault !== 'crashed holder') return scenario;
+  // A steady load goes on after the holder's time, when the queue begins to move again.
+  const faultMs = 1_000 * between(5, 30);
+  if (!perSecond || calls < 50) return { ...scenario, faultMs };
+  const outlasting = Math.min(CALLS_AFTER_CRASH_MAX, Math.round(perSecond * (faultMs / 1_000 + 3)));
+  return { ...scenario, faultMs, faultAt: 0, calls: outlasting };
 }
 
 function drawWorkload(prng: Prng): WorkloadName {

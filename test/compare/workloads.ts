@@ -21,7 +21,7 @@ export interface Workload {
   /** One call of the program, which may be several of the client. It throws if it fails. */
   run(call: Call): PromiseLike<unknown>;
   /** Takes what the calls wait for. @returns its lease, whose holder then crashes */
-  holds?(call: Call): Promise<Lease>;
+  holds?(call: Call, ttlSeconds: number): Promise<Lease>;
   /** It reads ranges of the stored keys, so their number matters. */
   readonly ranges?: true;
   /** Its calls wait for each other, or defeat each other. */
@@ -34,7 +34,8 @@ export const KEYS = 'keys/';
 
 const WORK_MS = 5;
 
-const holdsLock = async ({ etcd, key }: Call) => (await etcd.lock(`lock/${key}`).acquire()).lease;
+const holdsLock = async ({ etcd, key }: Call, ttlSeconds: number) =>
+  (await etcd.lock(`lock/${key}`).ttl(ttlSeconds).acquire()).lease;
 
 /** The methods of the client, and the recipes of docs/guide. */
 const workloads = {
@@ -156,9 +157,9 @@ const workloads = {
     },
   },
   election: {
-    async holds({ etcd, key }) {
+    async holds({ etcd, key }, ttlSeconds) {
       // A candidate is a key with a lease below the name of the election.
-      const lease = etcd.lease(10);
+      const lease = etcd.lease(ttlSeconds);
       await lease.put(`election/${key}/${(await lease.grant()).toString(16)}`, 'crashed');
       return lease;
     },
