@@ -23,6 +23,48 @@ export const ACCEPTED: readonly Accepted[] = [
       'Calls of update() take turns only within one client. Turns that the clients of an isolate ' +
       'share make one request wait for another, which the platform may have ended.',
   },
+  {
+    part: 'scripts',
+    against: ['32497df', '063c0e8'],
+    figures: ['exit code', 'standard output'],
+    when: ({ verb, isInDoubt, hasRival, reached }) =>
+      hasRival && (verb === 'profiles' ? reached === '' : isInDoubt),
+    reason:
+      'Logins of two clusters may be meant in this folder, and each release has taken another. ' +
+      'A change lists the choices, a read names the one that it takes, and none is current.',
+  },
+  {
+    part: 'scripts',
+    against: ['32497df', '063c0e8'],
+    figures: ['exit code'],
+    when: ({ way, isInDoubt, isBesideDev }) => way === 'bare' && isInDoubt && isBesideDev,
+    reason:
+      'While edgetcd dev runs, a clone or a Worker without members does not fall through to the ' +
+      "project's login.",
+  },
+  {
+    part: 'scripts',
+    against: ['32497df'],
+    figures: ['exit code'],
+    when: ({ way, reached }) => way === 'empty variable' && reached === '',
+    reason: 'An empty name comes from an unset variable, and must not select another cluster.',
+  },
+  {
+    part: 'scripts',
+    against: ['32497df'],
+    figures: ['exit code', 'standard output', 'changed cluster'],
+    when: ({ isByEarlier, isMixed }) => isByEarlier || isMixed,
+    reason:
+      'The owner goes back to 0.4.0 after a login in the project. It does not see that login, and ' +
+      "its own records no folder, so it may be another project's and must not replace it.",
+  },
+  {
+    part: 'scripts',
+    against: ['32497df', '063c0e8'],
+    figures: ['standard output'],
+    when: ({ verb, reached }) => verb === 'profiles' && reached === 'meant',
+    reason: 'profiles marks the same cluster, in a list with the projects of the logins.',
+  },
 ];
 
 export function acceptance(part: string, earlier: string, { figure, facts }: Finding) {

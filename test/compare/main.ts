@@ -7,6 +7,7 @@ import type { Finding, Part, Sides } from './part.ts';
 import { programs, report, runner } from './programs.ts';
 import { loadRelease } from './release.ts';
 import { PLAIN, type Scenario } from './scenario.ts';
+import { scripts } from './scripts.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
 const USAGE = `npm run compare -- [FLAGS]
@@ -42,7 +43,7 @@ function readOptions() {
   if (!Number.isInteger(seed)) throw new Error('--seed must be a whole number');
   if (!Number.isInteger(scenarios) || scenarios < 1) throw new Error('--scenarios is at least 1');
   const workload = values.workload === undefined ? undefined : workloadOf(values.workload);
-  const PARTS: readonly Part[] = [programs(workload)];
+  const PARTS: readonly Part[] = [programs(workload), scripts];
   const only = values.part ?? (workload && 'programs');
   const parts = PARTS.filter(({ name }) => name === (only ?? name));
   if (parts.length === 0) throw new Error(`there is no part ${only}`);

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
@@ -73,17 +72,10 @@ describe('a login', () => {
     await using world = new World(product);
     const [shop, blog] = [await shopIn(world), await world.worker('blog')];
     const [folder = '', namesake = ''] = ['blog', 'other/blog'].map((path) => world.project(path));
-    const git = (cwd: string, line: string) =>
-      execFileSync('git', `-c user.name=a -c user.email=a@example.com ${line}`.split(' '), {
-        cwd,
-        stdio: 'pipe',
-      });
-    for (const [i, each] of [folder, namesake].entries()) {
-      for (const line of ['init', 'add .', `commit --no-gpg-sign -m ${i}`]) git(each, line);
-    }
+    for (const each of [folder, namesake]) world.commit(each);
     await world.logIn(blog, 'prod', { folder });
-    git(world.home, 'clone blog clone');
-    git(folder, 'worktree add ../tree');
+    world.git(world.home, 'clone blog clone');
+    world.git(folder, 'worktree add ../tree');
     cpSync(join(folder, 'wrangler.toml'), join(world.home, 'export/wrangler.toml'));
     renameSync(folder, `${folder}-2027`);
     for (const name of ['clone', 'tree', 'export', 'blog-2027']) {

@@ -1,11 +1,12 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:http';
+import http, { createServer, type Server } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { basename, join, resolve } from 'node:path';
-import { PassThrough } from 'node:stream';
+import { basename, join, relative, resolve } from 'node:path';
+import { duplexPair, PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import timers from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
@@ -119,6 +120,14 @@ export class Worker {
   }
 }
 
+/** A connection in memory that refuses each request. A client would repeat a failed connection. */
+function connectNowhere() {
+  const [ours, theirs] = duplexPair();
+  const refusal = JSON.stringify({ code: 3, message: 'no cluster runs here' });
+  createServer((_, out) => out.writeHead(400).end(refusal)).emit('connection', theirs);
+  return ours;
+}
+
 export interface Typing {
   /** The folder of the shell. */
   readonly folder?: string;
@@ -137,11 +146,13 @@ export class World {
   readonly #product: Product;
   readonly #workers: Worker[] = [];
   readonly #servers: Server[] = [];
+  readonly #urls = new Set<string>();
   readonly #variables = { XDG_CONFIG_HOME: this.home, XDG_STATE_HOME: this.home };
   readonly #devEnds: NodeJS.ExitListener[] = [];
   readonly #real = {
     now: Date.now,
     sleep: timers.setTimeout,
+    request: http.request,
     folder: process.cwd(),
     loadWorker: Reflect.get(globalThis, 'loadWorker') as unknown,
   };
@@ -152,8 +163,16 @@ export class World {
     Date.now = () => this.clock.nowMs();
     performance.now = () => this.clock.nowMs() - performance.timeOrigin;
     Object.assign(timers, { setTimeout: (ms: number) => this.clock.advance(ms) });
+    Object.assign(http, { request: this.#request });
     syncBuiltinESMExports();
   }
+
+  /** A command without a target must not reach an etcd at the usual port of this machine. */
+  readonly #request = (url: string, options: object, respond: () => void) => {
+    const isServed = this.#urls.has(new URL(url).origin);
+    const own = isServed ? {} : { createConnection: connectNowhere };
+    return this.#real.request(url, { ...options, ...own }, respond);
+  };
 
   /** @param bucket from {@link fakeBucket} */
   async worker(name: string, variables: Variables = {}, bucket?: ReturnType<typeof fakeBucket>) {
@@ -176,7 +195,9 @@ export class World {
     }).listen(0, '127.0.0.1');
     this.#servers.push(server);
     await once(server, 'listening');
-    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    this.#urls.add(url);
+    return url;
   }
 
   /** @returns the folder of a new project, whose Worker has the last name of the path */
@@ -187,6 +208,19 @@ export class World {
     const text = `name = "${basename(path)}"\n${hasMembers ? members : ''}`;
     writeFileSync(join(folder, 'wrangler.toml'), text);
     return folder;
+  }
+
+  /** Runs git without the settings of this machine's user, or the variables of a hook. */
+  git(cwd: string, line: string): void {
+    const words = `-c user.name=owner -c user.email=owner@example.com ${line}`.split(' ');
+    const env = { PATH: process.env['PATH'], HOME: this.home };
+    execFileSync('git', words, { cwd, env, stdio: 'pipe' });
+  }
+
+  /** Makes the folder a repository with a history of its own. */
+  commit(folder: string): void {
+    const message = relative(this.home, folder);
+    for (const line of ['init', 'add .', `commit -m ${message}`]) this.git(folder, line);
   }
 
   /** Does what `edgetcd dev` does when it starts, and when wrangler is ready. */
@@ -237,11 +271,12 @@ export class World {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const { now, sleep, folder, loadWorker } = this.#real;
+    const { now, sleep, request, folder, loadWorker } = this.#real;
     process.chdir(folder);
     Date.now = now;
     Reflect.deleteProperty(performance, 'now');
     Object.assign(timers, { setTimeout: sleep });
+    Object.assign(http, { request });
     syncBuiltinESMExports();
     Object.assign(globalThis, { loadWorker });
     for (const server of this.#servers) server.close().closeAllConnections();
