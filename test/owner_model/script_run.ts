@@ -128,7 +128,7 @@ class Laptop {
     const outcome = this.#outcomeOf(results, changed.sort());
     // A restore prints sizes, times and ids.
     return verb === 'drill'
-      ? { ...outcome, output: outcome.output.replace(/\b[\da-f.]*\d\w*/g, '#') }
+      ? { ...outcome, output: outcome.output.replace(/\b[\da-f.]*\d[\w,]*/g, '#') }
       : outcome;
   }
 
