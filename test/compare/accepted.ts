@@ -24,6 +24,31 @@ export const ACCEPTED: readonly Accepted[] = [
       'share make one request wait for another, which the platform may have ended.',
   },
   {
+    part: 'programs',
+    against: ['32497df'],
+    figures: ['requests', 'rows written', 'awake ms'],
+    when: ({ fault, members, startMs, earlier, later }) =>
+      (fault === 'stall' || (members === 3 && (fault === 'deploy' || startMs >= 500))) &&
+      later <= 3 * earlier,
+    reason:
+      'A member that stalls, or takes seconds to start and elect, gets probes, and its calls get ' +
+      'second attempts. So a cluster serves during a stall, and a caller cannot tell the two apart.',
+  },
+  {
+    part: 'programs',
+    against: ['32497df'],
+    figures: ['rows read'],
+    when: ({ workload, cluster, stored, calls, earlier, later }) =>
+      workload === 'queue' &&
+      cluster === 'named' &&
+      stored > 1_000 &&
+      calls > 500 &&
+      later - earlier <= stored,
+    reason:
+      "The budget of a tenant's memory holds only the oldest 1,000 keys of a queue, so the member " +
+      'reads the queue again after so many jobs.',
+  },
+  {
     part: 'scripts',
     against: ['32497df', '063c0e8'],
     figures: ['exit code', 'standard output'],
