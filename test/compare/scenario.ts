@@ -115,7 +115,7 @@ export function drawScenario(seed: number, only?: WorkloadName): Scenario {
   // A steady load goes on after the holder's time, when the queue begins to move again.
   const faultMs = 1_000 * between(5, 30);
   if (!perSecond || calls < 50) return { ...scenario, faultMs };
-  const outlasting = Math.min(CALLS_AFTER_CRASH_MAX, Math.round(perSecond * (faultMs / 1_000 + 3)));
+  const outlasting = Math.min(CALLS_AFTER_CRASH_MAX, Math.round(perSecond * (faultMs / 1_000 + 6)));
   return { ...scenario, faultMs, faultAt: 0, calls: outlasting };
 }
 
