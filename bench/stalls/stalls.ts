@@ -2,6 +2,7 @@ import { seededPrng } from '../../src/shared/lib/prng.ts';
 import { type Release, releaseOf } from '../../test/support/testing/site.ts';
 import { SlowSite } from '../../test/support/testing/slow_site.ts';
 import { fixed, renderRows, whole } from '../table.ts';
+import { measureLocks } from './locks.ts';
 
 const SEEDS = [1, 2, 3];
 /** The worst hours of a field report: see docs/internals/emulation.md. */
@@ -56,7 +57,9 @@ export async function measureStalls(
       ]);
     }
   }
-  return `Milliseconds, in ${SEEDS.length} runs of ${minutes} minutes:\n\n${renderRows(rows)}`;
+  const times = `Milliseconds, in ${SEEDS.length} runs of ${minutes} minutes:\n\n${renderRows(rows)}`;
+  progress('locks');
+  return `${times}\n\n${await measureLocks(await releaseOf(), Math.ceil(minutes / 5))}`;
 }
 
 /** A put and a get in each second, and three locks, each of which is taken again if it is lost. */
