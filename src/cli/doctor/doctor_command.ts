@@ -15,6 +15,7 @@ import { commandFor } from '../shell_word.ts';
 import type { Task } from '../task.ts';
 import { checkClocks } from './clock_check.ts';
 import { checkNamedBackups, checkObjects, noteNoBucket } from './deployment_checks.ts';
+import { checkStorage } from './limit_check.ts';
 import { Report } from './report.ts';
 
 const PREFIX = '/edgetcd-doctor/';
@@ -56,6 +57,7 @@ async function doctor(task: Task): Promise<number> {
     throw badArguments('--silence must be a duration such as 10m, and at most 24h');
   const report = new Report(task.out);
   const found = await reach(task, report);
+  await checkStorage(task, report);
   if (found.length === 0) return Exit.error;
   const hasLeader = checkMembers(found, report);
   // Each further request would wait for a leader until its timeout.

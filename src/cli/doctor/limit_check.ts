@@ -2,6 +2,8 @@ import {
   isOutOfSubrequests,
   LIMITS_QUERY,
   type ProbedLimits,
+  STORAGE_PARAMETER,
+  type StorageHealth,
 } from '../../shared/api/limit_probes.ts';
 import { platformLimits } from '../../shared/config/platform.ts';
 import { sizeText } from '../client/go_text.ts';
@@ -10,6 +12,17 @@ import type { Report } from './report.ts';
 
 /** The probes make a thousand calls between objects. */
 const PROBES_MS = 60_000;
+
+/** Reports a platform that stores nothing more. It needs no login, which would be a write. */
+export async function checkStorage({ target, timeoutMs }: Task, report: Report): Promise<void> {
+  const url = `${target.urls[0]}/health?serializable=true&${STORAGE_PARAMETER}=true`;
+  const health: Partial<StorageHealth> | null = await target
+    .fetch(url, { signal: AbortSignal.timeout(timeoutMs) })
+    .then(async (response) => JSON.parse(await response.text()))
+    // The next check reports a server that does not respond.
+    .catch(() => null);
+  if (health?.storage === 'refused') report.line('FAIL', `${health.reason}`);
+}
 
 /** Lets the deployment try concurrent calls, their depth, their number, a row, and a clock. */
 export async function checkLimits(task: Task, report: Report): Promise<void> {

@@ -61,6 +61,7 @@ import { restoreMember, saveMember } from './routes/operator_routes.ts';
 import { admitOwner } from './routes/owner_route.ts';
 import { forwardToMember } from './routes/peer_route.ts';
 import { PLAIN_PATHS, plainAnswer, probeLimits } from './routes/status_routes.ts';
+import { withStorageCheck } from './routes/storage_check.ts';
 import { withTlsFiles } from './routes/tls_files.ts';
 import { watchRequestOf } from './sse_query.ts';
 import { knownBody, withText } from './text_fields.ts';
@@ -392,6 +393,8 @@ async function status(c: Context<Bindings>, site: Deployment): Promise<Response>
     const destination = { ...destinationOf(request, true), isScrape: path === '/metrics' };
     const own = await callWithFailover(site.cluster, destination, ask);
     const reply = await withTlsFiles(path, own, c.env.TLS_FILES);
+    if (path === '/health')
+      return plainAnswer(path, await withStorageCheck(reply, query, site, c.env));
     if (path !== '/metrics' || reply.status !== 200) return plainAnswer(path, reply);
     const bill = await billOf(site.cluster, destination.endpoint);
     return plainAnswer(path, { ...reply, body: reply.body + bill });

@@ -50,6 +50,7 @@ export interface GatewayEnv extends DiscoveryEnv, NamedClusterEnv {
   readonly EDGETCD_REPLICAS?: string;
   readonly EDGETCD_REPLICAS_MAX?: string;
   readonly EDGETCD_WORKER_LOCATION?: string;
+  readonly EDGETCD_SELF_HOSTED?: string;
   readonly EDGETCD_SHARED_BATCHES?: string;
   readonly EDGETCD_STREAM_HEARTBEATS?: string;
   readonly EDGETCD_STREAM_PROBES?: string;

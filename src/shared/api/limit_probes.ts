@@ -1,6 +1,16 @@
 /** `GET /version?limits=true` tries limits of the platform, for `edgetcd doctor --thorough`. */
 export const LIMITS_QUERY = 'limits=true';
 
+/** `GET /health?storage=true` also tries whether a database can grow, as `edgetcd doctor` does. */
+export const STORAGE_PARAMETER = 'storage';
+
+/** The response of /health if none can. */
+export interface StorageHealth {
+  readonly health: 'false';
+  readonly reason: string;
+  readonly storage: 'refused';
+}
+
 /** The path of `inspect` by which an object runs a probe. No client reaches it. */
 export const PROBE_PATH = '/probe';
 
@@ -11,6 +21,8 @@ export type Probe = (typeof PROBES)[number];
 export interface ProbeRequest {
   /** `echo` only responds. `hold` waits first, and responds with the time of its arrival. */
   readonly probe: Probe | 'echo' | 'hold';
+  /** Of the row that `rowBytes` tries; by default the largest. */
+  readonly bytes?: number;
   /** The names of the probes' objects begin with this one. */
   readonly cluster: string;
   /** The level of this call, with the Worker as the first. */

@@ -23,6 +23,9 @@ export const gatewayLimits = {
    */
   platformErrorMs: 60_000,
   platformErrorsMax: 10,
+  /** The row by which /health tries the storage needs new pages. No reply proves nothing. */
+  storageCheckBytes: 16_384,
+  storageCheckMs: 2_000,
   platformErrorCharsMax: 300,
   /** How often a removed member that gateways still call looks for the current members. */
   forwardingSearchMs: 60_000,

@@ -45,7 +45,7 @@ export async function serveProbe(
     depth: () => (depth > DEPTH_TRIED ? echo() : call('depth').catch(refusedAfter(request.depth))),
     subrequests: () => tryCalls(() => call('echo')),
     clockMs: () => tryClock(storage),
-    rowBytes: () => tryRow(storage).catch(refusedAfter(0)),
+    rowBytes: () => tryRow(storage, request.bytes).catch(refusedAfter(0)),
   };
   const body = JSON.stringify(await probes[request.probe]());
   return { status: 200, contentType: 'application/json', body };
@@ -95,11 +95,13 @@ async function tryCalls(call: () => Promise<unknown>): Promise<ProbeResult> {
   return { allowed, refusal: null };
 }
 
-async function tryRow(storage: DurableObjectStorage): Promise<ProbeResult> {
-  const allowed = platformLimits.rowBytesMax;
+async function tryRow(
+  storage: DurableObjectStorage,
+  allowed: number = platformLimits.rowBytesMax,
+): Promise<ProbeResult> {
   try {
-    storage.sql.exec('CREATE TABLE IF NOT EXISTS probe (value BLOB)');
-    storage.sql.exec('INSERT INTO probe VALUES (?)', new ArrayBuffer(allowed));
+    storage.sql.exec('CREATE TABLE IF NOT EXISTS probe_row (at INTEGER PRIMARY KEY, value BLOB)');
+    storage.sql.exec('INSERT OR REPLACE INTO probe_row VALUES (?, ?)', 0, new ArrayBuffer(allowed));
     await storage.sync();
     return { allowed, refusal: null };
   } finally {
