@@ -55,7 +55,7 @@ async function urlsOf({ site, etcd }: ScaledPlan): Promise<string[]> {
 async function add(plan: ScaledPlan, url: string, isLearner: boolean, share = 1): Promise<void> {
   plan.prepare(nameInUrl(url), share);
   await plan.site.hurry(plan.etcd.call('/v3/cluster/member/add', { peerURLs: [url], isLearner }));
-  await plan.site.clock.advance(20_000);
+  await plan.site.clock.advance(30_000);
 }
 
 describe.each(Object.entries(PLANS))('a nearly full quota: %s', (name, [options, fitsTwice]) => {
@@ -153,7 +153,7 @@ describe('a member without room for a snapshot', () => {
     return 'm4';
   }
 
-  it.each([leaveBehind, addSmall].slice(0, 1))('shows, lets all sleep, and catches up: %#', async (setUp) => {
+  it.each([leaveBehind, addSmall])('shows, lets all sleep, and catches up: %#', async (setUp) => {
     allowErrors(/SQLITE_FULL|the instance of this member has ended/);
     const warnings = vi.spyOn(console, 'warn').mockImplementation(() => {});
     onTestFinished(() => warnings.mockRestore());

@@ -69,8 +69,18 @@ export interface MemberEnvironment extends NodeEnvironment {
   readonly downgradeDirectory?: (target: string | null) => Promise<void>;
   /** Calls the replica with this object name. Absent where the cluster can have none. */
   readonly push?: (replica: string, push: Push) => Promise<PushReply>;
+  /** Absent unless a probe has found the limit of the database. */
+  readonly databaseLimit?: DatabaseLimit | undefined;
   /** Absent where clients have no WebSockets. */
   readonly sockets?: SocketPings;
+}
+
+/** A limit may be a fault that has passed, or that of an earlier plan. */
+export interface DatabaseLimit {
+  /** Whether the member may drop history and raise NOSPACE for it. */
+  isConfirmed(): boolean;
+  /** The member lacks room. If the evidence is old, it restarts and probes again. */
+  retry(): void;
 }
 
 /** What the platform knows about the WebSockets of clients, also after a hibernation. */

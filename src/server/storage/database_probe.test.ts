@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../shared/config.ts';
+import { seededPrng } from '../../shared/lib/prng.ts';
 import { Database } from '../../testing/sql/database.ts';
 import { freePlanLimit, isNearFreePlan, isProbing, probe } from './database_probe.ts';
 import { MetaTable } from './meta_table.ts';
@@ -11,13 +12,21 @@ type Place = 'statement' | 'commit';
 /** A database with so many bytes of other rows, where no row beyond the limit becomes durable. */
 function platform(bytes: number, bytesMax: number, place: Place = 'statement') {
   const database = new Database();
-  const site = { peak: 0, restarts: 0, isReset: (_step: number) => false, isBroken: false };
+  const site = {
+    ...{ peak: 0, restarts: 0, nowMs: 0, isConfirmed: false },
+    isReset: (_step: number) => false,
+    isBroken: (_grows: boolean) => false,
+  };
+  const sleep = async (ms: number) => {
+    site.nowMs += ms;
+  };
+  let isGrowing = false;
   const size = () => bytes + database.databaseSize;
   let [steps, isOver] = [0, false];
   const sql = new Sql({
     exec(query, ...bindings) {
       if (isOver) throw new Error('the instance has ended');
-      if (site.isBroken && query.includes('INTO log_')) throw new Error('out of memory');
+      if (query.includes('INTO log_') && site.isBroken(isGrowing)) throw new Error('out of memory');
       const cursor = database.exec(query, ...bindings);
       site.peak = Math.max(site.peak, size());
       if (place === 'statement' && size() > bytesMax) throw new Error('any text');
@@ -29,6 +38,7 @@ function platform(bytes: number, bytesMax: number, place: Place = 'statement') {
   });
   const transactionSync = <T>(body: () => T): T =>
     database.transaction(() => {
+      isGrowing = true;
       const result = body();
       isOver = size() > bytesMax || site.isReset(steps++);
       if (isOver) throw new Error('the instance has ended');
@@ -40,9 +50,14 @@ function platform(bytes: number, bytesMax: number, place: Place = 'statement') {
     for (; site.restarts < 100; site.restarts++, isOver = false) {
       const known = freePlanLimit(meta, quota);
       if (known !== null || !(isProbing(meta) || isNearFreePlan(sql, meta))) return known;
-      const storage = { transactionSync, sync: async () => {} };
-      const found = await probe(sql, storage, meta, quota).catch(() => undefined);
-      if (found !== undefined) return found;
+      const sync = async () => {
+        isGrowing = false;
+      };
+      const storage = { transactionSync, sync };
+      const found = await probe({ sql, storage, sleep }, meta, quota).catch(() => undefined);
+      if (found === undefined) continue;
+      site.isConfirmed = found?.isConfirmed ?? false;
+      return found?.bytes ?? null;
     }
     throw new Error('the member does not start');
   };
@@ -68,10 +83,20 @@ describe.each<Place>(['statement', 'commit'])('with a refusal at the %s', (place
     expect(site.peak).toBeLessThan(990_100_000);
   });
 
-  it('keeps a limit for one instance only if no step was durable', async () => {
-    const { meta, start } = platform(999_900_000, 1e9, place);
+  it('confirms by small steps a limit that leaves no room for a large one', async () => {
+    const { meta, site, start } = platform(999_500_000, 1e9, place);
     expect(await start()).toBeGreaterThan(999_900_000);
-    expect([freePlanLimit(meta, 0), isProbing(meta)]).toEqual([null, false]);
+    expect([site.isConfirmed, freePlanLimit(meta, 0)]).toEqual([true, expect.any(Number)]);
+  });
+
+  it('neither confirms nor records a limit if no step was durable', async () => {
+    const { meta, site, start } = platform(999_990_000, 1e9, place);
+    expect(await start()).toBeGreaterThan(999_990_000);
+    expect([site.isConfirmed, freePlanLimit(meta, 0), isProbing(meta)]).toEqual([
+      false,
+      null,
+      false,
+    ]);
   });
 });
 
@@ -101,12 +126,30 @@ it('takes no resets for a limit, although two of three steps meet one', async ()
 
 it('takes no failure of all large rows for a limit', async () => {
   const { meta, site, start } = platform(990_000_000, 1e10);
-  site.isReset = (step) => (site.isBroken = step === 5);
-  await expect(start()).rejects.toThrow('does not start');
-  expect(freePlanLimit(meta, 0)).toBeNull();
-  [site.isBroken, site.restarts] = [false, 0];
+  let writes = 0;
+  site.isBroken = () => ++writes > 5;
+  expect([await start(), freePlanLimit(meta, 0), isProbing(meta)]).toEqual([null, null, false]);
+});
+
+it('takes no brief failure of growth alone for a limit', async () => {
+  const { site, start } = platform(990_000_000, 1e10);
+  let writes = 0;
+  site.isBroken = (grows) => grows && ++writes > 5 && site.nowMs < 1_500;
   expect(await start()).toBeNull();
 });
+
+it.each([0.05, 0.2, 0.5, 0.9])(
+  'records no plan if a share of %f of all rows fails',
+  async (share) => {
+    const prng = seededPrng(1);
+    for (let i = 0; i < 4; i++) {
+      const { meta, site, start } = platform(990_000_000, 1e10);
+      site.isBroken = () => prng.next() < share;
+      await start();
+      expect([site.isConfirmed, freePlanLimit(meta, 0)]).toEqual([false, null]);
+    }
+  },
+);
 
 it('does not trust the unfinished probes of an earlier release', async () => {
   const { meta, start } = platform(600_000_000, 1e10);
@@ -151,6 +194,7 @@ it.runIf(sqlite).each(PAGE_LIMITS)('finds a limit of %i pages, and can commit', 
     }
   };
   const storage = { transactionSync, sync: async () => {} };
-  expect(await probe(sql, storage, new MetaTable(sql), 0)).toBe(990_000_000);
+  const found = await probe({ sql, storage, sleep: async () => {} }, new MetaTable(sql), 0);
+  expect(found).toEqual({ bytes: 990_000_000, isConfirmed: true });
   expect(() => database.exec('COMMIT')).not.toThrow();
 });

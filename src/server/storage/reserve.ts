@@ -33,20 +33,19 @@ export class Reserve {
     while (this.#bytes < Math.min(bytes, limits.reserveBytes)) this.add();
   }
 
-  add(): void {
+  add(bytes: number = limits.reserveRowBytes): void {
     const sql = this.#sql;
     const before = sql.databaseBytes;
     sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
-    this.#write(this.#bytes);
-    this.#save(this.#bytes + Math.max(limits.reserveRowBytes, sql.databaseBytes - before));
+    this.#write(this.#bytes, bytes);
+    this.#save(this.#bytes + Math.max(bytes, sql.databaseBytes - before));
   }
 
-  /** Writes as much as {@link add} without growing. */
-  rewrite(): void {
-    if (this.#bytes === 0) return;
+  /** Writes as much as the first {@link add}, which had these bytes, without growing. */
+  rewrite(bytes: number): void {
     // To replace a row, SQLite takes new pages before it frees the old ones.
     this.#sql.run(`DELETE FROM ${TABLE} WHERE at <= ?`, 1);
-    this.#write(0);
+    this.#write(0, bytes);
   }
 
   /** Returns to the usual size after a probe. */
@@ -68,8 +67,8 @@ export class Reserve {
   }
 
   /** With two rows, SQLite keeps a statement journal, and a refusal need not end the instance. */
-  #write(at: number): void {
-    const body = new Uint8Array(limits.reserveRowBytes / 2);
+  #write(at: number, bytes: number): void {
+    const body = new Uint8Array(Math.floor(bytes / 2));
     this.#sql.run(`INSERT OR REPLACE INTO ${TABLE} VALUES (?, ?), (?, ?)`, at, body, at + 1, body);
   }
 

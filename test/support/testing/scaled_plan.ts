@@ -49,6 +49,8 @@ export class ScaledPlan {
     this.#bytesMax = scale * databaseBytes;
     const quota = { ETCD_QUOTA_BACKEND_BYTES: `${this.quotaBytes}`, EDGETCD_FEATURE_DELAY: '0' };
     this.site = new Site(release, members, { ...quota, ...variables });
+    // A timer lies between each two chunks of a snapshot.
+    this.site.clock.lateMsMax = 20;
     for (let i = 1; i <= (members ?? 1); i++) this.prepare(`m${i}`);
     this.etcd = this.site.client();
   }

@@ -178,6 +178,8 @@ export class Quota {
 
   /** Makes room for a command that is not admitted, or raises the alarm and rejects it. */
   awaitRoom(request: CommandRequest, check: PermissionCheck, done: Admission): void {
+    if (costBytes(request) > 0) this.#retryLimit();
+    if (this.#isLimitDoubtful) return done(EtcdError.of('unconfirmedLimit'));
     if (!this.#compacts && this.#awaitsCompaction(request)) return done(this.#uncompacted);
     if (!this.#reclaims) return this.#refuse(request, EtcdError.of('noSpace'), done);
     const { electionTimeoutMs, quotaBackendBytes } = this.#environment.config;
@@ -197,6 +199,7 @@ export class Quota {
   /** A command has been applied without an error. */
   applied({ command: { request }, error, changes }: ApplyResult): void {
     const { soft, machine } = this.#node;
+    if (this.#isLimitDoubtful) return this.#retryLimit();
     if (error) return;
     const isLeader = soft.role === 'leader';
     // An entry of an earlier term may be followed by a compaction that has made room.
@@ -227,6 +230,8 @@ export class Quota {
   answerPeer(request: Uint8Array): Uint8Array {
     const { revision, sizes } = this.#node.machine;
     if (!this.#space.isFull) return utf8('room');
+    this.#retryLimit();
+    if (this.#isLimitDoubtful) return utf8('behind');
     if (revision < Number(textOf(request))) return utf8('behind');
     if (!this.#compacts || sizes.isCompacted) throw this.#full;
     this.#lookForRoom();
@@ -253,7 +258,18 @@ export class Quota {
     }
   }
 
+  get #isLimitDoubtful(): boolean {
+    return this.#environment.databaseLimit?.isConfirmed() === false;
+  }
+
+  /** The restart would cut off the client of a long deletion, which makes room anyway. */
+  #retryLimit(): void {
+    if (this.#node.machine.isMidEntry) return;
+    this.#node.guard(() => this.#environment.databaseLimit?.retry());
+  }
+
   #lookForRoom(): void {
+    if (this.#isLimitDoubtful) return;
     if (this.#reclaim === null) this.#begin(KEY_OVERHEAD_BYTES);
     else this.#reclaim.isOutdated = true;
   }

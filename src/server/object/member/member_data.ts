@@ -12,6 +12,7 @@ import type { MemberBindings } from '../../settings/bindings.ts';
 import { memberConfig } from '../../settings/member_config.ts';
 import { openSignedTokens } from '../../settings/signed_tokens.ts';
 import { DatabaseMigration, openDatabase } from '../platform/database.ts';
+import { doubtedLimit } from '../platform/full_database.ts';
 import type { Instance, ObjectPlatform, OpenData } from '../platform/object_platform.ts';
 import { BEING_RESTORED, InPlaceRestore, isBeingRestored } from '../recovery/in_place_restore.ts';
 import { ReplacedState } from '../recovery/replaced_state.ts';
@@ -62,8 +63,10 @@ export class MemberData {
       migration.begin(ctx, (reason) => this.#owner.fail(reason));
       return 'the member is starting: it migrates its data';
     }
-    const { disk, settings } = await openDatabase(sql, storage, name, given.settings);
-    const data = { ...given, settings, disk };
+    const { disk, limit } = await openDatabase(this.#platform.probeHost, name, given.settings);
+    const settings = limit.config;
+    const restart = (reason: string) => this.#platform.restart(reason);
+    const data = { ...given, settings, disk, limit: doubtedLimit(limit, { sql, restart }) };
     this.#opened = { data, restore: this.#openRestore(data) };
     return settings.restore || isBeingRestored(disk.meta) ? BEING_RESTORED : data;
   }

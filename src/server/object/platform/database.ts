@@ -7,30 +7,39 @@ import { recordName } from '../../member/platform/object_name.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
 import { versionedState } from '../../state/migrations.ts';
 import { TABLES, type TableStore } from '../../state/store/table_store.ts';
+import { type ProbeHost, probeAgain } from '../../storage/database_probe.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { versionedStorage } from '../../storage/migrations.ts';
 import type { Sql } from '../../storage/sql.ts';
 import { type Durability, SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
-import { findLimit, makeRoomToStart } from './full_database.ts';
+import { findLimit, type Limit, makeRoomToStart } from './full_database.ts';
 
 /**
  * Opens the database of a member or a replica, and fits the settings to its limit.
  * @throws Error when its rows do not have the current version
  */
 export async function openDatabase(
-  sql: Sql,
-  durability: Durability,
+  host: ProbeHost,
   name: string,
   configured: MemberConfig,
-): Promise<{ disk: SqlDisk; settings: MemberConfig }> {
-  const limit = findLimit(sql, durability, configured);
+): Promise<{ disk: SqlDisk; limit: Limit }> {
+  const { sql, storage } = host;
+  const open = (limit: Limit) => {
+    const disk = new SqlDisk(sql, storage, TABLES, limit.config.quotaBackendBytes, limit.bytesMax);
+    makeRoomToStart(disk);
+    return { disk, limit };
+  };
+  const found = findLimit(host, configured);
   // Without a pause, the reads below are shared with those of the caller.
-  const { bytesMax, config } = limit instanceof Promise ? await limit : limit;
-  const disk = new SqlDisk(sql, durability, TABLES, config.quotaBackendBytes, bytesMax);
-  makeRoomToStart(disk);
-  recordName(disk.meta, name);
-  return { disk, settings: config };
+  let opened = open(found instanceof Promise ? await found : found);
+  // The rows that a full database has just dropped may have made room for a step.
+  if (opened.limit.probed?.isConfirmed === false && sql.databaseBytes < opened.limit.bytesMax) {
+    probeAgain(opened.disk.meta);
+    opened = open(await findLimit(host, configured));
+  }
+  recordName(opened.disk.meta, name);
+  return opened;
 }
 
 /** The parts with a version of their own. The state is read only once the storage is current. */

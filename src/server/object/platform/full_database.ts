@@ -1,36 +1,51 @@
 import { limits } from '../../../shared/config.ts';
 import { MalformedError } from '../../../shared/lib/binary.ts';
+import type { DatabaseLimit } from '../../member/environment.ts';
 import { confStateOf } from '../../member/raft_node/conf_state.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
 import { isTornIn } from '../../state/migrations.ts';
 import { StateMachine } from '../../state/state_machine.ts';
 import { TABLES } from '../../state/store/table_store.ts';
-import { freePlanLimit, isNearFreePlan, isProbing, probe } from '../../storage/database_probe.ts';
+import {
+  freePlanLimit,
+  isNearFreePlan,
+  isProbing,
+  type ProbedLimit,
+  type ProbeHost,
+  probe,
+  probeAgain,
+  probeReachBytes,
+  recordedLimitMs,
+} from '../../storage/database_probe.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
-import type { Sql } from '../../storage/sql.ts';
-import type { Durability, SqlDisk } from '../../storage/sql_disk.ts';
+import type { SqlDisk } from '../../storage/sql_disk.ts';
 import { SqlTableStore } from '../../storage/sql_table_store.ts';
 
 /** The size at which the platform refuses rows, and the settings that suit it. */
-interface Limit {
+export interface Limit {
   readonly bytesMax: number;
   readonly config: MemberConfig;
+  /** Absent unless a probe has found the limit. It may be tried again from `untilMs` on. */
+  readonly probed?: { readonly isConfirmed: boolean; readonly untilMs: number };
 }
 
 /** @returns a promise only if the member must probe */
-export function findLimit(
-  sql: Sql,
-  storage: Durability,
-  config: MemberConfig,
-): Limit | Promise<Limit> {
+export function findLimit(host: ProbeHost, config: MemberConfig): Limit | Promise<Limit> {
+  const { sql } = host;
   const { isSelfHosted, hasDefaultQuota, quotaBackendBytes } = config;
   const meta = new MetaTable(sql);
   // A disk may be full only for a while.
   const setting = isSelfHosted ? null : hasDefaultQuota ? 0 : quotaBackendBytes;
-  const usual = isSelfHosted ? Number.POSITIVE_INFINITY : limits.paidPlanBytes;
-  const limitOf = (probed: number | null): Limit => {
+  const limitOf = (found: ProbedLimit | null): Limit => {
     const planned = setting === null ? null : freePlanLimit(meta, setting);
-    return { bytesMax: planned ?? probed ?? usual, config: planned ? onFreePlan(config) : config };
+    if (planned !== null) {
+      const probed = { isConfirmed: true, untilMs: recordedLimitMs(meta) + limits.recordedLimitMs };
+      return { bytesMax: planned, config: onFreePlan(config), probed };
+    }
+    if (found === null) return { bytesMax: isSelfHosted ? Infinity : limits.paidPlanBytes, config };
+    const { bytes, isConfirmed } = found;
+    const lastsMs = isConfirmed ? limits.unrecordedLimitMs : limits.unconfirmedLimitMs;
+    return { bytesMax: bytes, config, probed: { isConfirmed, untilMs: Date.now() + lastsMs } };
   };
   const known = limitOf(null);
   if (known.config.isOnFreePlan) return known;
@@ -39,7 +54,26 @@ export function findLimit(
     (!isSelfHosted && isNearFreePlan(sql, meta)) ||
     // Any other limit may have ended the previous instance in the middle of a deletion.
     isTornIn(new SqlTableStore(sql, meta, TABLES));
-  return isDue ? probe(sql, storage, meta, setting).then(limitOf) : known;
+  return isDue ? probe(host, meta, setting).then(limitOf) : known;
+}
+
+/** A limit that a probe has found, as a running member sees it. */
+export function doubtedLimit(
+  { bytesMax, config, probed }: Limit,
+  { sql, restart }: Pick<ProbeHost, 'sql'> & { readonly restart: (reason: string) => void },
+): DatabaseLimit | undefined {
+  if (probed === undefined) return undefined;
+  let isEnding = false;
+  const retry = (): void => {
+    const { databaseBytes } = sql;
+    // A probe that ends below the limit would forget a true plan.
+    const isFar = config.isOnFreePlan && databaseBytes + probeReachBytes(databaseBytes) <= bytesMax;
+    if (isEnding || isFar || Date.now() < probed.untilMs) return;
+    isEnding = true;
+    probeAgain(new MetaTable(sql));
+    restart('the member tries the limit of its database again');
+  };
+  return { isConfirmed: () => probed.isConfirmed && !isEnding, retry };
 }
 
 function onFreePlan(config: MemberConfig): MemberConfig {

@@ -6,7 +6,7 @@ import { microtask } from '../../../shared/lib/microtask.ts';
 import type { Fetch } from '../../member/bootstrap/http_body.ts';
 import type { JoinEnvironment } from '../../member/bootstrap/join_environment.ts';
 import { boundResolver } from '../../member/bootstrap/resolver.ts';
-import type { MemberEnvironment, SocketPings } from '../../member/environment.ts';
+import type { DatabaseLimit, MemberEnvironment, SocketPings } from '../../member/environment.ts';
 import type { EtcdServer } from '../../member/etcd_server.ts';
 import { decodeHeldRecord, nextAlarmMs } from '../../member/lease/held_record.ts';
 import type { JoinedMember } from '../../member/membership/join.ts';
@@ -21,6 +21,7 @@ import { type Schedule, Timers } from '../../member/platform/timers.ts';
 import type { MemberBindings } from '../../settings/bindings.ts';
 import type { MemberConfig } from '../../settings/member_config.ts';
 import type { SignedTokens } from '../../settings/signed_tokens.ts';
+import type { ProbeHost } from '../../storage/database_probe.ts';
 import { MetaTable } from '../../storage/meta_table.ts';
 import { Sql, type SqlBackend } from '../../storage/sql.ts';
 import type { SqlDisk } from '../../storage/sql_disk.ts';
@@ -39,6 +40,7 @@ export interface OpenData {
   readonly settings: MemberConfig;
   readonly bindings: MemberBindings;
   readonly disk: SqlDisk;
+  readonly limit?: DatabaseLimit | undefined;
   readonly signedTokens: SignedTokens | null;
 }
 
@@ -94,6 +96,10 @@ export class ObjectPlatform {
       this.schedule(work, 0),
     );
     this.#timers = new Timers(this.nowMs, this.meter.usage.active);
+  }
+
+  get probeHost(): ProbeHost {
+    return { sql: this.sql, storage: this.ctx.storage, sleep: (ms) => this.#timers.sleep(ms) };
   }
 
   /** Ends this instance, by default once the response is sent. The platform starts the next one. */
@@ -203,7 +209,7 @@ export class ObjectPlatform {
 
   /** What a running member uses. */
   memberEnvironment(
-    { settings, bindings, disk, signedTokens }: OpenData,
+    { settings, bindings, disk, limit, signedTokens }: OpenData,
     { identity, peers }: JoinedMember,
     log: JoinEnvironment['log'],
     member: Instance,
@@ -212,6 +218,7 @@ export class ObjectPlatform {
       config: settings,
       identity,
       disk: instrumented(disk, this.meter.metrics.disk, this.meter.installing, this.nowMs),
+      databaseLimit: limit,
       links: peers.links,
       peers,
       left: () => member.stopServing(),

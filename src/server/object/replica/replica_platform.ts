@@ -88,7 +88,7 @@ export class ReplicaPlatform {
       signedTokens,
       place,
       identity: { clusterId, memberId: NO_MEMBER },
-      disk: (await openDatabase(platform.sql, platform.ctx.storage, name, config)).disk,
+      disk: (await openDatabase(platform.probeHost, name, config)).disk,
       log: logger(config, (line) => platform.meter.usage.logged(line)),
       feed: this.#feed(config),
       push: platform.pushes(this.#bindings, config.jurisdiction),

@@ -13,6 +13,7 @@ export const LIMIT_ERRORS = {
   ),
   tooManyKeptWrites: tooMany('too many writes wait for read leases or for room; try again'),
   reclaimingSpace: tooMany('the quota is full while the member drops old history; try again'),
+  unconfirmedLimit: tooMany('the database has refused rows, and may be full; try again'),
   tooManyReads: tooMany('the queue of reads at this member is full; send fewer at once'),
   tooManyLongReads: tooMany('too many long reads wait at this member; read or sort fewer keys'),
   tooManyLargeReads: tooMany('too many large reads wait for memory; use a limit, or send fewer'),

@@ -40,8 +40,22 @@ export const spaceLimits = {
   probeRoomBytes: 32 * MiB,
   /** A probe writes more, and the reserve, so that the next starts need none. */
   probeBytes: 72 * MiB,
-  /** Each may cost a restart. So many unrelated failures do not meet one step in a row. */
+  /** Each may cost a restart. A brief fault ends in the pause before the next. */
   probeAttempts: 3,
+  probePauseMs: 1_000,
+  /** An error that leaves the instance alive costs little, so an attempt needs so many in a row. */
+  probeErrors: 4,
+  /** The writes that must pass between two attempts. Random faults rarely spare so many. */
+  probeControls: 16,
+  /** The size of a step beside the usual one, once the first of those has failed. */
+  probeFineShare: 1 / 32,
+  /**
+   * After this time a member that lacks room tries its limit again, which costs a restart: one that
+   * no probe has confirmed, one that it has not recorded, and that of the Free plan.
+   */
+  unconfirmedLimitMs: 2_000,
+  unrecordedLimitMs: 60_000,
+  recordedLimitMs: 3_600_000,
   /** The quota that suits the Free plan. Log, overdraft and reserve fit beside it. */
   freePlanQuotaBytes: 600_000_000,
   /** A member with peers also needs room for the snapshot of a whole state. */

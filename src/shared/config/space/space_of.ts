@@ -8,7 +8,7 @@ export interface Sizes {
   readonly sizeBytes?: number;
   /** A reader keeps compacted versions. */
   readonly isCompactionHeld?: boolean;
-  /** The state came by a snapshot, and is larger until its large values are moved. */
+  /** An earlier release has staged the state, which is larger until its large values are moved. */
   readonly isShrinking?: boolean;
   /** What only the next write lets a compaction remove. It costs rows, so it is asked for late. */
   readonly stuckBytes?: () => number;
