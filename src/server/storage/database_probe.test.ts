@@ -54,7 +54,11 @@ function platform(bytes: number, bytesMax: number, place: Place = 'statement') {
         isGrowing = false;
       };
       const storage = { transactionSync, sync };
-      const found = await probe({ sql, storage, sleep }, meta, quota).catch(() => undefined);
+      const found = await probe(
+        { sql, storage, sleep, wallClockMs: () => site.nowMs },
+        meta,
+        quota,
+      ).catch(() => undefined);
       if (found === undefined) continue;
       site.isConfirmed = found?.isConfirmed ?? false;
       return found?.bytes ?? null;
@@ -194,7 +198,11 @@ it.runIf(sqlite).each(PAGE_LIMITS)('finds a limit of %i pages, and can commit', 
     }
   };
   const storage = { transactionSync, sync: async () => {} };
-  const found = await probe({ sql, storage, sleep: async () => {} }, new MetaTable(sql), 0);
+  const found = await probe(
+    { sql, storage, sleep: async () => {}, wallClockMs: () => 0 },
+    new MetaTable(sql),
+    0,
+  );
   expect(found).toEqual({ bytes: 990_000_000, isConfirmed: true });
   expect(() => database.exec('COMMIT')).not.toThrow();
 });

@@ -60,6 +60,7 @@ export interface ProbeHost {
   readonly sql: Sql;
   readonly storage: Durability;
   sleep(ms: number): Promise<void>;
+  wallClockMs(): number;
 }
 
 export interface ProbedLimit {
@@ -98,7 +99,7 @@ export async function probe(
   if (isPlan) {
     meta.set(LIMIT_ROW, bytes);
     meta.set(SETTING_ROW, setting);
-    meta.set(TIME_ROW, Date.now());
+    meta.set(TIME_ROW, host.wallClockMs());
   }
   return { bytes, isConfirmed };
 }

@@ -99,7 +99,8 @@ export class ObjectPlatform {
   }
 
   get probeHost(): ProbeHost {
-    return { sql: this.sql, storage: this.ctx.storage, sleep: (ms) => this.#timers.sleep(ms) };
+    const sleep = (ms: number) => this.#timers.sleep(ms);
+    return { sql: this.sql, storage: this.ctx.storage, sleep, wallClockMs: () => Date.now() };
   }
 
   /** Ends this instance, by default once the response is sent. The platform starts the next one. */
