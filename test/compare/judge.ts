@@ -26,7 +26,7 @@ export type Pair = Readonly<Record<'earlier' | 'later', Run>>;
 /** One figure of both releases, for each seed. */
 export type Samples = Readonly<Record<keyof Pair, readonly number[]>>;
 
-/** Equal releases have all of their figures in the wrong order once in 924 times. */
+/** By chance, six runs of one release are all worse than six of an equal one once in 924 times. */
 export const SEEDS = 6;
 const TOLERANCE = 1.2;
 const MORE_SERVED = 1.05;
