@@ -1,12 +1,12 @@
 import type { Finding } from './part.ts';
 
-/** A difference from earlier releases that we accept. If a user could notice it, Upgrades has it. */
+/** A difference that we accept. If a user could notice it, Upgrades has it too. */
 export interface Accepted {
   readonly part: string;
   /** The earlier releases, by the first seven digits of their commits. */
   readonly against: readonly string[];
   readonly figures: readonly string[];
-  /** The facts of a program are its scenario, and the figure of the `earlier` and `later` release. */
+  /** The facts of a program are its scenario, and the figure as `earlier` and `later`. */
   // biome-ignore lint/suspicious/noExplicitAny: each part has facts of its own
   when(facts: Readonly<Record<string, any>>): boolean;
   readonly reason: string;
