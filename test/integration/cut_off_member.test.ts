@@ -115,7 +115,7 @@ describe.each<EtcdOptions>([{}, { transport: 'fetch' }, { transport: 'session' }
         await slow.sleep(IDLE_MS);
         const { awakeMs, rowsWritten } = slow;
         await slow.sleep(IDLE_MS);
-        // A stream over HTTP keeps its own member in memory. A wake in each check would write 200 rows.
+        // A stream over HTTP keeps its member in memory. Checks by wakes would write 200 rows.
         const inMemoryMs = options.transport === 'fetch' ? IDLE_MS : 0;
         expect(slow.awakeMs - awakeMs).toBeLessThan(inMemoryMs + IDLE_MS / 20);
         expect(slow.rowsWritten - rowsWritten).toBeLessThan(40);

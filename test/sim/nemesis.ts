@@ -177,7 +177,7 @@ export class Nemesis {
   }
 
   /**
-   * The leader is cut off with many writes in flight, and returns over a slow link. So its successor
+   * The leader is cut off with many writes in flight, and returns over a slow link. Its successor
    * seems silent to it, and shortens its log while it waits for the reports of the others.
    */
   #longTail(): void {

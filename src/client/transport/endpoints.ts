@@ -65,7 +65,7 @@ export class Endpoint {
   /**
    * Opens a stream that follows changes, for a client with other endpoints. A member without a
    * leader may miss what the others commit, so the stream requires one. If it returns to a member
-   * that has just refused it, no other has taken it. It then runs here for a while without a leader.
+   * that has just refused it, no other has taken it. It then runs here for a while anyway.
    * @param hangUp ends the stream
    */
   async *follow<T>(

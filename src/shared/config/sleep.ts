@@ -54,7 +54,7 @@ export const sleepLimits = {
    * The platform evicts the peers after ten seconds, and their next start would read rows.
    */
   quorumReadMs: 9_000,
-  /** How long the cluster sleeps before a member wakes it for a WebSocket that requires a leader. */
+  /** How long the cluster sleeps before a member wakes it for a socket that requires a leader. */
   quorumCheckMs: 10_000,
   /**
    * The longest time between checks for a WebSocket that requires a leader. Each check keeps the
