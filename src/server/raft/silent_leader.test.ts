@@ -85,8 +85,8 @@ describe('the followers of a silent leader', () => {
   }
 
   it('commit no entry of an earlier term by counting', () => {
-    const [solo, reply] = asking([entry(1, 1)], { term: 2 });
-    solo.receive(reply({ term: 2 }));
+    const [solo, reply] = asking([entry(1, 1), entry(2, 2)]);
+    solo.receive(reply({ durableIndex: 1 }));
     expect(solo.status.commit).toBe(0);
   });
 
@@ -112,6 +112,8 @@ describe('the followers of a silent leader', () => {
   it('report nothing after a vote in a later term', () => {
     const solo = new Solo({ options, log: [entry(1, 1)], term: 2 });
     const request = { type: 'quorumRead', from: C, to: ME, term: 1, epoch: 1, id: 1 } as const;
+    expect(solo.ask(request)).not.toHaveProperty('durableIndex');
+    solo.receive(append({ term: 2, entries: [entry(1, 2)] }));
     expect(solo.ask(request)).not.toHaveProperty('durableIndex');
   });
 
