@@ -95,13 +95,13 @@ function factsOf({ step, meaning: { deployment, login, rivals }, is }: Differenc
   return {
     verb: isCommand ? step.verb : step.kind,
     way: isCommand ? step.way : 'flag',
-    /** It has changed nothing, and has said that it does not know which target is meant. */
+    /** It has changed nothing, and has said that the target is in doubt. */
     isInDoubt: is.changed.length === 0 && /--profile \S+ --endpoints|only reads go/.test(is.errors),
     /** A login in the command's own project, by the later release, leaves no doubt. */
     hasRival: rivals.some(competes) && !(isOwn && !login?.isByEarlier),
     isBesideDev: is.dev !== undefined && folderOf(is.dev as never).work === here.work,
     isByEarlier: !isCommand && step.isByEarlier,
-    /** The earlier release has saved the meant login, and the later one another in the same work. */
+    /** The earlier release has saved the meant login, after the later one had saved another. */
     isMixed: login?.isByEarlier === true && rivals.some(isRecorded),
     reached: isCommand
       ? reachedBy(step, is)
