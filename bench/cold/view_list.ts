@@ -22,8 +22,8 @@ export const VIEWS = {
 export type ViewName = keyof typeof VIEWS;
 
 /**
- * The same at a hand-written object, as the methods and keys of one call. It runs one call at a time,
- * so it needs no lock.
+ * The same at a hand-written object, as the methods and keys of one call. It runs one call at a
+ * time, so it needs no lock.
  */
 export const PLAIN_VIEWS: Readonly<Record<ViewName, readonly string[]>> = {
   get: ['range a'],

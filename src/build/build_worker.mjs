@@ -60,9 +60,9 @@ function inFunction(_, imports, code, name) {
 }
 
 /**
- * Wrangler bundles `worker.js` with the app, and by default adds a call to each function that restores
- * its name. It leaves the other modules as they are. esbuild moves the gateway into one of those if
- * the member's module imports it too.
+ * Wrangler bundles `worker.js` with the app, and by default adds a call to each function that
+ * restores its name. It leaves the other modules as they are. esbuild moves the gateway into one of
+ * those if the member's module imports it too.
  */
 function gatewayApart(outputs) {
   const entries = Object.values(outputs).filter(({ entryPoint }) => entryPoint !== undefined);

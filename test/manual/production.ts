@@ -22,7 +22,7 @@ interface Site {
   /** The built Worker with the members, and its wrangler.toml, both below the project. */
   readonly script: string;
   readonly toml: string;
-  /** Its first TOML block may add variables, or replace the service binding of the client's page. */
+  /** Its first TOML block may add variables, or replace the guide's service binding. */
   readonly page: string;
   /** The source of the Worker at http://app/; by default one that counts its visits. */
   readonly source?: string;

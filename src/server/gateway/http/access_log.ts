@@ -9,8 +9,8 @@ const STATUS_PATH = '/v3/maintenance/status';
 /**
  * Whether a request is logged. EDGETCD_ACCESS_LOG selects none, API requests with a server error
  * (the default), or all. Probes are expected to fail while a member starts, so only `all` logs
- * them. Under `edgetcd dev` the same holds for a call that no member has accepted: it meets each new
- * cluster, and the client repeats it.
+ * them. Under `edgetcd dev` the same holds for a call that no member has accepted: it meets each
+ * new cluster, and the client repeats it.
  */
 export function isLogged(
   env: GatewayEnv,
