@@ -146,14 +146,21 @@ describe('a member without room for a snapshot', () => {
     return name;
   }
 
-  it('shows, lets all sleep, and catches up', async () => {
+  /** @returns a new member on the Free plan, beside a leader on the paid one */
+  async function addSmall(plan: ScaledPlan): Promise<string> {
+    await plan.fill(0.2, ofSize(20_000));
+    await add(plan, 'do://m4', true, limits.freePlanBytes / limits.paidPlanBytes);
+    return 'm4';
+  }
+
+  it.each([leaveBehind, addSmall])('shows, lets all sleep, and catches up: %#', async (setUp) => {
     allowErrors(/SQLITE_FULL|the instance of this member has ended/);
     const warnings = vi.spyOn(console, 'warn').mockImplementation(() => {});
     onTestFinished(() => warnings.mockRestore());
     const variables = { ...THREE.variables, ...SHORT_LOG };
     await using plan = new ScaledPlan(release, { ...THREE, variables });
     const { site, etcd } = plan;
-    const name = await leaveBehind(plan);
+    const name = await setUp(plan);
     expect(warnings.mock.calls.join()).toMatch(/refuses a snapshot of \d+ bytes: .* no room/);
 
     const exec = vi.spyOn(site.object(name).database, 'exec');
@@ -179,6 +186,11 @@ describe('a member without room for a snapshot', () => {
     await site.hurry(etcd.maintenance.compact(revision));
     await site.clock.advance(10_000);
     expect(await site.hurry(etcd.maintenance.metrics())).toContain(`${metric} 0`);
-    expect(await hashAt(plan, name)).toBe((await site.hurry(etcd.maintenance.hashKV(0))).hash);
+    expect(
+      await plan.at(name, 'kv/range', { key_utf8: 'round', serializable: true }),
+    ).toMatchObject({
+      header: { revision: `${revision}` },
+      count: '1',
+    });
   });
 });

@@ -17,9 +17,11 @@ const SCALED = [
   ...['probeFromBytes', 'probeToBytes', 'probeRoomBytes', 'probeBytes', 'stateBytesMax'],
 ] as const;
 const STEPS = {
-  ...{ reserveRowBytes: 16_384, snapshotChunkBytes: 65_536, restoreStepBytes: 262_144 },
-  ...{ headroomBytes: 335_000, deletionHeadroomBytes: 150_000, fullSegmentBytes: 65_536 },
+  ...{ reserveRowBytes: 16_384, snapshotChunkBytes: 32_768, restoreStepBytes: 262_144 },
+  ...{ headroomBytes: 335_000, deletionHeadroomBytes: 20_000, fullSegmentBytes: 65_536 },
 };
+
+const USUAL_STEP_BYTES = limits.restoreStepBytes;
 
 export interface Plan {
   /** Of the real plan, before they are scaled. */
@@ -42,8 +44,11 @@ export class ScaledPlan {
     const usual = budgetCheck.limits;
     const scaled = SCALED.map((name) => [name, Math.floor(scale * limits[name as 'probeBytes'])]);
     budgetCheck.limits = { ...Object.fromEntries(scaled), ...STEPS };
+    // The command's steps too: a probe must reach beyond one that the database has rolled back.
+    Object.assign(limits, { restoreStepBytes: STEPS.restoreStepBytes });
     onTestFinished(() => {
       budgetCheck.limits = usual;
+      Object.assign(limits, { restoreStepBytes: USUAL_STEP_BYTES });
     });
     this.quotaBytes = Math.floor(scale * quotaBytes);
     this.#bytesMax = scale * databaseBytes;
