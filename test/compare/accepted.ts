@@ -26,7 +26,7 @@ export const ACCEPTED: readonly Accepted[] = [
   {
     part: 'programs',
     against: ['32497df'],
-    figures: ['requests', 'rows written', 'awake ms'],
+    figures: ['requests', 'rows read', 'rows written', 'awake ms'],
     when: ({ fault, members, startMs, earlier, later }) =>
       (fault === 'stall' || (members === 3 && (fault === 'deploy' || startMs >= 500))) &&
       later <= 3 * earlier,
