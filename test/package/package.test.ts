@@ -309,6 +309,18 @@ describe("the quick start's user", () => {
     expect(await site.text('http://app/')).toBe('visit 2');
   });
 
+  it('copies the files of the page on records, and their types pass', () => {
+    const folder = join(project, 'src', 'recipe');
+    const client = "declare const etcd: import('edgetcd/client').Etcd;\n";
+    mkdirSync(folder);
+    for (const { code, directives } of blocksOf(read('docs/guide/records.md'))) {
+      const { file } = directives;
+      writeFileSync(join(folder, file ?? 'use.ts'), file ? code : client + code);
+    }
+    run(project, 'npx', 'tsc');
+    rmSync(folder, { recursive: true });
+  });
+
   it('installs it from a fresh clone of its own repository', () => {
     const clone = join(workshop, 'elsewhere', 'clone');
     const commit = 'git -c user.name=owner -c user.email=owner@example.com commit -qm first';
