@@ -51,6 +51,6 @@ it('the bill has a Worker request for each request that has shared a batch', asy
   await all('billed', 'put', Array(20).fill({ key_utf8: 'a' }));
   const after = await usage();
   expect(after.requests - before.requests).toBeLessThan(10);
-  // And the two requests for the usage.
-  expect(after.worker - before.worker).toBe(20 + 2);
+  // And the first scrape. The second alone is not worth the row that would save it.
+  expect(after.worker - before.worker).toBe(20 + 1);
 });
