@@ -99,7 +99,8 @@ export class ObjectPlatform {
   }
 
   get probeHost(): ProbeHost {
-    const sleep = (ms: number) => this.#timers.sleep(ms);
+    // After a timer that counts as active time the meter would save its row, in a full database.
+    const sleep = (ms: number) => new Promise<void>((resolve) => this.schedule(resolve, ms));
     return { sql: this.sql, storage: this.ctx.storage, sleep, wallClockMs: () => Date.now() };
   }
 
