@@ -38,7 +38,9 @@ export class Reserve {
     const before = sql.databaseBytes;
     sql.run(`CREATE TABLE IF NOT EXISTS ${TABLE} (at INTEGER PRIMARY KEY, body BLOB NOT NULL)`);
     this.#write(this.#bytes, bytes);
-    this.#save(this.#bytes + Math.max(bytes, sql.databaseBytes - before));
+    // Small steps count without their overhead, so that they need all the room of a usual one.
+    const grownBytes = bytes < limits.reserveRowBytes ? 0 : sql.databaseBytes - before;
+    this.#save(this.#bytes + Math.max(bytes, grownBytes));
   }
 
   /** Writes as much as the first {@link add}, which had these bytes, without growing. */

@@ -167,7 +167,10 @@ export class SmallPlan {
     const { etcd } = this;
     const keyBytes = intBetween(this.#prng, 200, 400);
     await this.persist(() => etcd.put('other', 'stays'));
-    while (this.keys.length < keyCount) {
+    for (let known = this.failures; this.keys.length < keyCount; ) {
+      // A probe takes seconds, in which a real client writes only a tiny share of a database.
+      if (known < this.failures) await this.site.clock.advance(6_000);
+      known = this.failures;
       const keys = Array.from({ length: 8 }, () =>
         `${prefix}${this.#prng.next()}`.padEnd(keyBytes, 'x'),
       );
